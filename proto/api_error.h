@@ -241,8 +241,9 @@ enum sr_retry_class {
     X(SUBJECT_NOT_HIDDEN, FAILED_PRECONDITION, BY_CODE,                                            \
       "strongroom: subject: it has no erasure in its grace period")                                \
     X(SUBJECT_TOO_LARGE, FAILED_PRECONDITION, BY_CODE,                                             \
-      "strongroom: subject: its records exceed about 30 MiB or 80000 keys: delete some, "          \
-      "then erase it")                                                                             \
+      "strongroom: unchanged_since: the subject has too many records to check: erase it by name")  \
+    X(ERASURE_BEGUN, FAILED_PRECONDITION, BY_CODE,                                                 \
+      "strongroom: the erasure of the subject has begun, and can no longer be stopped")            \
     X(TOO_MANY_HIDDEN, RESOURCE_EXHAUSTED, BY_CODE,                                                \
       "strongroom: too many erasures are in their grace period: confirm or cancel some")           \
     X(SECOND_APPROVER, PERMISSION_DENIED, BY_CODE,                                                 \
@@ -299,6 +300,12 @@ enum sr_retry_class {
     X(EXPORT_AFTER, INVALID_ARGUMENT, BY_CODE, "strongroom: after: it is outside the range")       \
     X(SINCE_COMPACTED, OUT_OF_RANGE, BY_CODE,                                                      \
       "strongroom: since_revision: it was compacted, or lost in a takeover")                       \
+    X(POSITION_INVALID, INVALID_ARGUMENT, BY_CODE,                                                 \
+      "strongroom: position: it is not from a feed with this range and pattern")                   \
+    X(POSITION_COMPACTED, OUT_OF_RANGE, BY_CODE,                                                   \
+      "strongroom: position: the changes since then were compacted: start the feed again")         \
+    X(POSITION_REPLACED, OUT_OF_RANGE, BY_CODE,                                                    \
+      "strongroom: position: a takeover has replaced its history: start the feed again")           \
     X(COMPRESSION_INVALID, INTERNAL, BY_CODE, "strongroom: invalid sizes of compressed values")    \
     X(POLICY_INVALID, INVALID_ARGUMENT, BY_CODE, "strongroom: invalid change to the policy")       \
     X(POLICY_UNKNOWN, UNAVAILABLE, WHEN_READY,                                                     \

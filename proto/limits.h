@@ -78,6 +78,9 @@
 #define SR_HIDDEN_LONG_FACTOR 256
 /* Likewise for the requester and the reason together. */
 #define SR_HIDDEN_LONG_TEXT_BYTES 576
+/* The weight of the keys that one command deletes of a subject that is too large to erase at once.
+ */
+#define SR_ERASURE_STEP_WEIGHT 50000
 /* Hidden subjects in one response. */
 #define SR_HIDDEN_LISTED_MAX 1000
 /* Rows that one command sweeps, or in which it starts grace periods. */

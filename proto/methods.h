@@ -204,6 +204,9 @@ enum sr_method_audit {
     X(HISTORY_EXPORT, "/strongroom.v1.History/Export",                                             \
       V1(export_request), V1(export_response),                                                     \
       "/strongroom/history/export", "history.export", BY_KEYS)                                     \
+    X(HISTORY_CHANGES, "/strongroom.v1.History/Changes",                                           \
+      V1(changes_request), V1(changes_response),                                                   \
+      "/strongroom/history/changes", "history.changes", BY_KEYS)                                   \
                                                                                                    \
     X(INDEX_FIND, "/strongroom.v1.Index/Find",                                                     \
       V1(find_request), V1(find_response),                                                         \

@@ -61,6 +61,8 @@ enum sr_wire_type {
     X(EXPORT_NEXT_AFTER, strongroom__v1__export_response, next_after, 3, LEN)                      \
     X(EXPORT_COMPACT_REVISION, strongroom__v1__export_response, compact_revision, 4, VARINT)       \
     X(EXPORT_EPOCH, strongroom__v1__export_response, epoch, 5, VARINT)                             \
+    X(CHANGES_CHANGES, strongroom__v1__changes_response, changes, 2, LEN)                          \
+    X(CHANGE_VERSION, strongroom__v1__change, version, 6, LEN)                                     \
     X(ITEM_RECORD, strongroom__v1__export_item, record, 1, LEN)                                    \
     X(ITEM_DELETION, strongroom__v1__export_item, deletion, 2, LEN)                                \
     X(ITEM_HIDDEN, strongroom__v1__export_item, hidden, 3, LEN)                                    \

@@ -237,6 +237,34 @@ static int await_completion(struct erase *erase, uint64_t number, const char *su
                           "the records are deleted, but their key is not destroyed everywhere yet");
 }
 
+/* Waits for the erasure of @count large @subjects, whose records the leader deletes in steps. */
+static int await_steps(struct erase *erase, const char *const *subjects, size_t count,
+                       json_t *result)
+{
+    uint64_t deadline_ms = sr_clock_monotonic_ms() + (uint64_t)erase->wait_seconds * 1000;
+    size_t done = 0;
+    while (done < count && sr_clock_monotonic_ms() < deadline_ms) {
+        const Strongroom__V1__ErasureQueryResponse *found = query(erase, subjects[done]);
+        if (found != NULL && found->state > STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN) {
+            done++;
+        } else {
+            progress_show("waiting until all records are deleted");
+            (void)usleep(POLL_MS * 1000);
+        }
+    }
+    progress_clear();
+    if (done == count && (!erase->may_read_status || fetch_status(erase))) {
+        uint64_t number = erase->may_read_status ? erase->status->state->erasures : 0;
+        return await_completion(erase, number, subjects[count - 1], result);
+    }
+    json_object_set_new(result, "complete", json_false());
+    output_result(result, "not complete yet\n");
+    return erase->wait_seconds == 0
+               ? EXIT_DONE
+               : output_failure(erase->command, EXIT_UNKNOWN, "follow it with `" NAME " status`",
+                                "not all records are deleted yet");
+}
+
 /* Returns where a confirmation prints the requests, or NULL. Only a prompt needs them as text
  * beside JSON. */
 static FILE *review_stream(const struct erase *erase)
@@ -325,9 +353,14 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     json_t *result = json_pack("{sI sI sI sI}", "subjects", (json_int_t)list.changed, "records",
                                (json_int_t)list.records, "empty", (json_int_t)list.empty, "skipped",
                                (json_int_t)list.skipped);
-    code = list.hidden == 0 && !erase->cancels
-               ? await_completion(erase, list.last_erasure, list.last_subject, result)
-               : await_witnesses(erase, result);
+    if (list.hidden > 0 || erase->cancels) {
+        code = await_witnesses(erase, result);
+    } else if (list.in_steps.size > 0) {
+        code = await_steps(erase, (const char *const *)(void *)list.in_steps.data,
+                           list.in_steps.size / sizeof(const char *), result);
+    } else {
+        code = await_completion(erase, list.last_erasure, list.last_subject, result);
+    }
     size_t were_done = erase->cancels ? list.visible : list.erased;
     if (list.skipped > were_done) {
         return output_failure(
@@ -354,6 +387,11 @@ static int erase_subject(struct command_context *ctx, struct erase *erase)
     const Strongroom__V1__EraseResponse *response =
         (const Strongroom__V1__EraseResponse *)sr_remote_call(
             erase->remote, method_of(erase), REMOTE_CHANGE, &request.base, NULL, &erase->err);
+    if (response != NULL && !erase->cancels && erase_is_in_steps(response)) {
+        output_result(NULL, "the subject is large, so its records are deleted in steps\n");
+        return await_steps(erase, &(const char *){erase->subject}, 1,
+                           text_to_json(json_object(), "subject", strongroom_text(erase->subject)));
+    }
     if (response != NULL && response->hidden != NULL) {
         if (!erase->cancels && response->hidden->records == 0) {
             output_warning("this subject has no current records: check the spelling");

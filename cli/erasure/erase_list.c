@@ -128,6 +128,7 @@ void erase_list_set(struct erase_list *list, char *subject)
 void erase_list_close(struct erase_list *list)
 {
     sr_buf_close(&list->text);
+    sr_buf_close(&list->in_steps);
     sr_free(list->subjects);
 }
 
@@ -143,7 +144,11 @@ static void count(struct erase_list *list, const char *subject,
                                                             : 0;
     list->changed++;
     list->retained += retained_until_ms > sr_clock_wall_ms();
-    list->hidden += entry == NULL;
+    if (erase_is_in_steps(response)) {
+        sr_buf_append(&list->in_steps, (const void *)&subject, sizeof(subject));
+    } else {
+        list->hidden += entry == NULL;
+    }
     list->empty += records == 0;
     list->records += records;
     if (entry != NULL && entry->number > list->last_erasure) {

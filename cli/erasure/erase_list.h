@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "cli/core/command.h"
+#include "proto/erasure.pb-c.h"
 
 /* Zero it at first. */
 struct erase_list {
@@ -32,7 +33,14 @@ struct erase_list {
     uint64_t records;
     uint64_t last_erasure;    /* its number */
     const char *last_subject; /* of that erasure; NULL: none */
+    struct sr_buf in_steps;   /* const char *: the subjects for which erase_is_in_steps */
 };
+
+/* Whether the subject of @response is hidden only because it is too large to erase at once. */
+static inline bool erase_is_in_steps(const Strongroom__V1__EraseResponse *response)
+{
+    return response->hidden != NULL && response->hidden->grace_period_ms == 0;
+}
 
 /* Reads one subject from each nonempty line of @path, which is "-" for standard input. SR_INVALID:
  * there is none, or the file is not text. Or as sr_file_read. */

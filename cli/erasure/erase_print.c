@@ -79,8 +79,8 @@ static void print_retention(FILE *out, uint64_t until_ms)
 static void print_details(FILE *out, const Strongroom__HiddenSubject *request)
 {
     print_escaped(out, "  reason:    ", strongroom_text(request->reason));
-    fprintf(out, "\n  records:   %" PRIu64 " current, and all earlier versions\n",
-            request->records);
+    fprintf(out, "\n  records:   %s%" PRIu64 " current, and all earlier versions\n",
+            request->has_more_records ? "at least " : "", request->records);
     print_retention(out, request->retained_until_ms);
     (void)fflush(out);
 }
@@ -99,6 +99,9 @@ void erase_print_details(json_t *object, const Strongroom__HiddenSubject *reques
 {
     text_to_json(object, "reason", strongroom_text(request->reason));
     json_object_set_new(object, "records", json_integer((json_int_t)request->records));
+    if (request->has_more_records) {
+        json_object_set_new(object, "has_more_records", json_true());
+    }
     json_object_set_new(object, "retained_until_ms",
                         json_integer((json_int_t)request->retained_until_ms));
     if (!output_is_json()) {
@@ -143,7 +146,8 @@ json_t *erase_print_hidden(const Strongroom__HiddenSubject *hidden, bool is_canc
     if (!output_is_json()) {
         fputs(is_canceled ? "canceled " : "hidden ", stdout);
         text_print(subject, false);
-        printf(": %" PRIu64 " records, %s at revision %" PRId64, hidden->records,
+        printf(": %s%" PRIu64 " records, %s at revision %" PRId64,
+               hidden->has_more_records ? "at least " : "", hidden->records,
                is_canceled ? "visible again" : "hidden", hidden->revision);
         if (!is_canceled) {
             fputs(" by ", stdout);

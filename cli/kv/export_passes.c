@@ -37,6 +37,7 @@
 #define VALUES           STRONGROOM__V1__EXPORT_REQUEST__CONTENT__VALUES
 #define KEYS             STRONGROOM__V1__EXPORT_REQUEST__CONTENT__KEYS
 #define SUBJECTS         STRONGROOM__V1__EXPORT_REQUEST__CONTENT__SUBJECTS
+#define ERASURES         STRONGROOM__V1__EXPORT_REQUEST__CONTENT__ERASURES
 
 #define RESTART_HINT     "this export cannot be completed: discard its output, and start a new one"
 
@@ -139,8 +140,8 @@ static int unpack(struct range_export *export, struct page *page)
             "invalid response: %s", page->response == NULL ? err.text : "it has no header");
         return EXIT_FAILED;
     }
-    /* The node still serves retained history after a compaction. But that removes erased subjects
-     * and purged records, which no later page could name. */
+    /* The node still serves retained history after a compaction. But that removes erased subjects,
+     * which no later page could name. */
     int64_t compacted = page->response->compact_revision;
     if (export->out != NULL && compacted > state->revision && compacted > state->compact_revision) {
         return output_failure(ctx->command, EXIT_FAILED, RESTART_HINT,
@@ -183,7 +184,8 @@ static bool handle_subject(struct range_export *export, const Strongroom__V1__Ex
     struct strongroom_bytes subject =
         text_from(is_erased ? item->erased->subject : item->hidden->subject);
     bool is_for_first_pass =
-        state->since_revision > 0 && is_erased && item->erased->epoch <= state->epoch;
+        state->pass == PASS_ERASED ||
+        (state->since_revision > 0 && is_erased && item->erased->epoch <= state->epoch);
     if (is_for_first_pass != (state->pass == PASS_ERASED) ||
         starts_with(subject, text_of(&state->last_subject))) {
         return true;
@@ -304,7 +306,9 @@ static int export_page(struct range_export *export, int64_t *limit)
     struct command_context *ctx = export->ctx;
     SR_AUTO(page_close) struct page page = {0};
     bool has_values = export->state.pass == PASS_RECORDS;
-    if (call(export, next_request(export, has_values ? VALUES : SUBJECTS, *limit))) {
+    static const Strongroom__V1__ExportRequest__Content contents[] = {
+        [PASS_ERASED] = ERASURES, [PASS_RECORDS] = VALUES, [PASS_RECHECK] = SUBJECTS};
+    if (call(export, next_request(export, contents[export->state.pass], *limit))) {
         int code = unpack(export, &page);
         return code == EXIT_DONE ? handle_page(export, page.response, NULL) : code;
     }

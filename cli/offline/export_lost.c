@@ -60,15 +60,6 @@ static struct strongroom_bytes bytes_of(ProtobufCBinaryData data)
     return (struct strongroom_bytes){(const char *)data.data, data.len};
 }
 
-/* A request to erase a subject (a person) hides its records, and rewrites each of them so that
- * watchers notice. Such an event is printed as "hide" and without a value, because no client has
- * put it. */
-static bool is_hiding(const struct lost *lost, const struct sr_watch_event *event)
-{
-    const struct sr_hidden_subject *hidden = sr_view_find_hidden(lost->view, event->key);
-    return hidden != NULL && hidden->revision == event->revision && !event->is_delete;
-}
-
 static void print_event(struct lost *lost, const struct sr_watch_event *event,
                         const struct sr_buf *packed)
 {
@@ -79,19 +70,22 @@ static void print_event(struct lost *lost, const struct sr_watch_event *event,
     const Mvccpb__KeyValue *record = response->events[0]->kv;
     const Mvccpb__KeyValue *previous = response->events[0]->prev_kv;
     char time[SR_RFC3339_CHARS];
-    bool hides = is_hiding(lost, event);
     const char *type = event->is_delete ? "delete" : "put";
-    json_t *object =
-        json_pack("{ss sI ss}", "type", hides ? "hide" : type, "revision",
-                  (json_int_t)event->revision, "time", sr_rfc3339_text(event->time_ms, time));
+    /* A request to erase a subject (a person) hides its records, and a cancellation restores them.
+     * Those events are printed without a value, because no client has written the record. */
+    if (event->is_of_marker) {
+        type = event->is_delete ? "hide" : "restore";
+    }
+    json_t *object = json_pack("{ss sI ss}", "type", type, "revision", (json_int_t)event->revision,
+                               "time", sr_rfc3339_text(event->time_ms, time));
     text_to_json(object, "key", bytes_of(record->key));
-    if (!event->is_delete && !hides) {
+    if (!event->is_delete && !event->is_of_marker) {
         text_to_json(object, "value", bytes_of(record->value));
     }
     if (record->lease != 0) {
         json_object_set_new(object, "lease", text_json_lease((uint64_t)record->lease));
     }
-    if (previous != NULL && !hides) {
+    if (previous != NULL) {
         text_to_json(object, "previous_value", bytes_of(previous->value));
     }
     output_object_to(lost->out, object);
@@ -103,7 +97,7 @@ static void print_event(struct lost *lost, const struct sr_watch_event *event,
  * content is in separate chunks. */
 static int print_blob(struct lost *lost, const struct sr_watch_event *event)
 {
-    if (is_hiding(lost, event)) {
+    if (event->is_of_marker) {
         return SR_OK;
     }
     const struct strongroom_record record = {.key = bytes_of(sr_binary_from(event->key)),

@@ -200,8 +200,9 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
         changes[count] = SR_ERASURE_CHANGE(DESTROY, destroy, &requests[count]);
         /* A restore takes the holds and the hidden subjects from different times. */
         bool is_held = sr_hold_set_protects(retention.holds, due[count]->prefix);
-        if (is_held || sr_identities_is_revoked_administrator(&node->config->policy, policy,
-                                                              due[count]->requester)) {
+        bool can_cancel = due[count]->deleted == 0;
+        if (can_cancel && (is_held || sr_identities_is_revoked_administrator(
+                                          &node->config->policy, policy, due[count]->requester))) {
             requests[count].reason = is_held ? held : revoked;
             changes[count] = SR_ERASURE_CHANGE(CANCEL, cancel, &requests[count]);
         }

@@ -15,9 +15,13 @@ struct sr_hidden_subject {
     struct sr_bytes prefix; /* no prefix in a set begins with another */
     const char *requester;
     const char *reason;
-    int64_t revision; /* its puts at this revision are shown to watchers as deletes */
+    int64_t revision; /* of the marker that has hidden it */
     uint64_t time_ms;
     uint64_t records;
+    bool has_more_records; /* it has more than one command can count */
+    /* The records that its erasure has deleted so far. Once there are any, it cannot be canceled.
+     */
+    uint64_t deleted;
     uint64_t last_write_ms; /* from which its retention period counts; 0: it has no version */
     uint64_t grace_period_ms;
     uint64_t due_ms;

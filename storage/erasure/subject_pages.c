@@ -91,6 +91,8 @@ static void pack_row(const struct sr_subject_row *row, struct sr_buf *out)
     sr_buf_append_u64(out, hidden->due_ms);
     sr_buf_append_u64(out, hidden->clock_id);
     sr_buf_append_u64(out, hidden->deadline_ms);
+    sr_buf_append_u64(out, hidden->deleted);
+    sr_buf_append_u8(out, hidden->has_more_records);
 }
 
 static void pack_page(const struct sr_subjects *table, struct sr_subjects_point point,
@@ -176,6 +178,8 @@ static bool unpack_hidden(const struct sr_subjects *table, struct sr_reader *rea
     hidden.due_ms = sr_read_u64(reader);
     hidden.clock_id = sr_read_u64(reader);
     hidden.deadline_ms = sr_read_u64(reader);
+    hidden.deleted = sr_read_u64(reader);
+    hidden.has_more_records = sr_read_u8(reader) != 0;
     if (reader->failed || prefix.size > SR_KEY_BYTES_MAX || !sr_subjects_can_hide(table, &hidden) ||
         sr_sha256(prefix, id, NULL) != SR_OK ||
         memcmp(id, row->subject.id, SR_SUBJECT_ID_BYTES) != 0) {

@@ -9,7 +9,8 @@
  *    row      ID 16, key 32 (or zeros), its epoch u32, erased u32, created u64, unused u64,
  *             size u16 of the prefix if it is hidden, and otherwise 0
  *    hidden   follows its row: prefix, size u8 and requester, size u16 and reason, and as u64:
- *             revision, time, records, last write, grace period, due date, clock ID, deadline
+ *             revision, time, records, last write, grace period, due date, clock ID, deadline,
+ *             deleted; then has more records u8
  *
  * Any thread may pack, as of a point that is pinned or not yet destroyed. For other points, the
  * functions return SR_REJECTED. The caller wipes what they append.
@@ -22,7 +23,7 @@
 
 #define SR_SUBJECT_HEAD_BYTES   (4 + SR_KEY_BYTES + SR_KEY_BYTES)
 #define SR_SUBJECT_ROW_BYTES    (SR_SUBJECT_ID_BYTES + SR_KEY_BYTES + 26)
-#define SR_SUBJECT_HIDDEN_BYTES 67 /* without the strings */
+#define SR_SUBJECT_HIDDEN_BYTES 76 /* without the strings */
 #define SR_SUBJECT_PAGE_ROWS    4096u
 #define SR_SUBJECT_PAGES_MAX    (SR_SUBJECTS_MAX / SR_SUBJECT_PAGE_ROWS)
 #define SR_SUBJECT_PAGE_BYTES_MAX                                                                  \

@@ -47,8 +47,7 @@ static void close_view(struct export *export)
 static int add_version(struct export *export, struct sr_snapshot_version *version,
                        struct sr_err *err)
 {
-    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
-    if (sr_purge_marker_keys(version->key, &end, &(struct sr_interval){0})) {
+    if (sr_marker_kind_of(version->key) != SR_MARKER_NONE) {
         return SR_OK;
     }
     if (export->view == NULL) {

@@ -21,12 +21,15 @@
  * tombstone exactly at C is kept, because a reader at C must see the deletion and its revision. The
  * next compaction starts again with the events at C and removes it.
  *
- * The walk skips the events of retained keys once (history/retention.h). A purge marker
- * removes those versions through the index. Only the end of a retention or hold makes the walk
- * start again further back.
+ * The walk skips the events of retained keys once (history/retention.h). The marker of a purge or
+ * an erasure (history/marker.h) removes those versions through the index. Only the end of a
+ * retention or hold makes the walk start again further back.
  *
- * A key is retained if the policy or a legal hold keeps its history. A purge marker is the
- * tombstone of an internal key that orders the removal of such history nevertheless. A key that
+ * A purge must not wait a month for C to reach its marker. So a second walk runs ahead, looks only
+ * for those markers, and removes the purged values. It leaves their tombstones to the first walk,
+ * because watchers need them, and because apply charges for those after C on all members alike.
+ *
+ * A key is retained if the policy or a legal hold keeps its history. A key that
  * is too long for LMDB also has links: rows of `idx` that lead a scan to it (lmdb/links.h).
  *
  * Each batch runs inside a transaction of flush.c, which also stores the position of the walk.
@@ -34,6 +37,7 @@
  */
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/access_change.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/lmdb/links.h"
 #include "storage/mvcc/store_internal.h"
@@ -43,7 +47,7 @@
  * copy, and does not affect the result. */
 #define GROUP_EVENTS 128
 /* A batch ends after this many links of long keys and purged versions, because each changes a
- * random page. The limit on events alone would not bound the transaction, as one purge marker can
+ * random page. The limit on events alone would not bound the transaction, as one marker can
  * remove any number of versions. */
 #define BATCH_SCATTERED 2048
 
@@ -60,6 +64,9 @@ struct batch {
     MDB_cursor *log;
     struct sr_retention retention;
     struct sr_buf name; /* of the current event, if the policy retains any key */
+    struct sr_compaction *compaction;
+    /* Processes one event. SR_AGAIN: the batch is full, and the next one must repeat it. */
+    int (*process)(struct batch *batch, struct event *event, struct sr_err *err);
     int64_t target;
     int64_t limit; /* last revision to process */
     struct event *events;
@@ -68,14 +75,19 @@ struct batch {
 
 bool sr_compaction_is_pending(const struct sr_compaction *compaction)
 {
-    return compaction->cursor_rev <= compaction->target;
+    return compaction->cursor.revision <= compaction->target;
 }
 
 /* @limit is below the target while the next incremental backup still needs the versions in between.
  * A compaction can thus be pending, and yet have nothing that it may do now. */
 bool sr_compaction_has_work(const struct sr_compaction *compaction, int64_t limit)
 {
-    return compaction->cursor_rev <= limit;
+    return compaction->cursor.revision <= limit;
+}
+
+bool sr_compaction_has_purges(const struct sr_compaction *compaction, int64_t limit)
+{
+    return compaction->purge_cursor.revision <= limit;
 }
 
 void sr_compaction_set_target(struct sr_compaction *compaction, int64_t target)
@@ -86,9 +98,9 @@ void sr_compaction_set_target(struct sr_compaction *compaction, int64_t target)
     /* Tombstones at the old target were kept. Revisit its events to remove them. A cursor that is
      * still before them will get there anyway, and must not skip ahead. Before the first
      * compaction, there is no old target. */
-    if (compaction->cursor_rev >= compaction->target && compaction->target > 0) {
-        compaction->cursor_rev = compaction->target;
-        compaction->cursor_sub = 0;
+    if (compaction->cursor.revision >= compaction->target && compaction->target > 0) {
+        compaction->cursor.revision = compaction->target;
+        compaction->cursor.sub = 0;
     }
     compaction->target = target;
 }
@@ -98,7 +110,7 @@ void sr_compaction_set_target(struct sr_compaction *compaction, int64_t target)
 int64_t sr_compaction_reached(const struct sr_compaction *compaction)
 {
     /* The cursor names the next event. At sub 0, no event of its revision has been processed. */
-    int64_t last = compaction->cursor_rev - (compaction->cursor_sub == 0);
+    int64_t last = compaction->cursor.revision - (compaction->cursor.sub == 0);
     return last > compaction->rewound_from ? last : compaction->rewound_from;
 }
 
@@ -107,12 +119,12 @@ void sr_compaction_rewind(struct sr_compaction *compaction, int64_t revision)
     /* History that was retained from the target or later has not made the walk skip anything.
      * Neither has history that the cursor has yet to reach. Repeating events is harmless, because
      * the same rules apply to the versions that are left. */
-    if (revision < compaction->target && revision <= compaction->cursor_rev) {
+    if (revision < compaction->target && revision <= compaction->cursor.revision) {
         /* Versions up to the old position are gone. An incremental backup must still learn that,
          * or it would read the log table as if it were complete. */
         compaction->rewound_from = sr_compaction_reached(compaction);
-        compaction->cursor_rev = revision > 0 ? revision : 0;
-        compaction->cursor_sub = 0;
+        compaction->cursor.revision = revision > 0 ? revision : 0;
+        compaction->cursor.sub = 0;
     }
 }
 
@@ -306,13 +318,14 @@ static int is_superseded(struct batch *batch, const struct event *event, int64_t
     return status == 0 ? SR_OK : sr_lmdb_failed(status, "compaction: read index", err);
 }
 
-/* Moves the idx cursor to the oldest version of @name. SR_NOT_FOUND: there is none. */
-static int find_oldest(struct batch *batch, struct sr_idx_key *name, struct sr_version *ret,
-                       struct sr_err *err)
+/* Moves the idx cursor to the oldest version of @name after the revision @after. SR_NOT_FOUND:
+ * there is none. */
+static int find_oldest(struct batch *batch, struct sr_idx_key *name, int64_t after,
+                       struct sr_version *ret, struct sr_err *err)
 {
-    /* LMDB can only seek forward. So seek past the key's versions, and step back to the last
+    /* LMDB can only seek forward. So seek past the key's later versions, and step back to the last
      * one. */
-    sr_idx_key_set_last(name);
+    sr_idx_key_set_revision(name, after);
     MDB_val key = sr_idx_key_val(name);
     MDB_val encrypted;
     int code = mdb_cursor_get(batch->idx, &key, &encrypted, MDB_SET_RANGE);
@@ -337,7 +350,7 @@ static int purge_key(struct batch *batch, struct sr_bytes key, int64_t revision,
         sr_name_encrypt(batch->store->lmdb.codec, key.data, key.size, event.key.bytes);
     for (; batch->scattered < BATCH_SCATTERED; batch->scattered++) {
         struct sr_version oldest = {0};
-        int status = find_oldest(batch, &event.key, &oldest, err);
+        int status = find_oldest(batch, &event.key, 0, &oldest, err);
         if (status != SR_OK) {
             return status == SR_NOT_FOUND ? SR_OK : status;
         }
@@ -360,42 +373,65 @@ static int purge_key(struct batch *batch, struct sr_bytes key, int64_t revision,
 
 SR_DEFINE_AUTO_PTR(sr_view_free, struct sr_view *);
 
-/* Carries out @event if it is a purge marker. SR_AGAIN: the batch is full. The next batch then
- * scans from the first key again. It gets further, because keys that are already purged do not
- * count toward its limit. */
-static int purge(struct batch *batch, struct event *event, struct sr_err *err)
+/* Compacts each key of @keys to @bound. They are records, or the markers of their purges, and are
+ * skipped unless the marker batch->name covers the record. SR_AGAIN: the batch is full. */
+static int purge_keys(struct batch *batch, struct sr_view *view, const struct sr_interval *keys,
+                      int64_t bound, struct sr_err *err)
 {
-    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
-    SR_AUTO_PTR(sr_view_free) struct sr_view *view = NULL; /* in addition to those of clients */
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
-    struct sr_interval keys;
-    if (!sr_purge_marker_keys(sr_buf_bytes(&batch->name), &end, &keys)) {
-        return SR_OK;
-    }
-    struct sr_version marker = {0};
-    SR_TRY(find_version(batch, event, &marker, err));
-    /* The view does not see this transaction's removals. That is safe because it only supplies the
-     * names, and purge_key looks up their versions in the transaction. */
-    SR_TRY(sr_view_new(batch->store, &view, err));
-    SR_TRY(sr_view_begin(view, false, err));
-    /* An ordinary scan skips deleted keys, and those of a person whose erasure is pending. Their
-     * history must be purged too. */
-    view->shows_hidden = true;
-    SR_TRY(sr_scan_open(view, &keys, INT64_MAX, NULL, &scan, err));
+    bool are_markers = sr_key_is_internal(keys->begin);
+    SR_TRY(sr_scan_open(view, keys, INT64_MAX, NULL, &scan, err));
     sr_scan_include_deleted(scan);
+    if (are_markers) {
+        sr_scan_include_internal(scan);
+    }
     struct sr_bytes key;
     struct sr_version version;
     int status;
     while ((status = sr_scan_next(scan, &key, &version, err)) == SR_OK) {
         /* A marker abbreviates a very long name, and its interval then also has the keys of other
          * names with the same start. */
-        if (!sr_purge_marker_covers(sr_buf_bytes(&batch->name), key)) {
-            continue;
+        if (sr_marker_covers(sr_buf_bytes(&batch->name),
+                             are_markers ? sr_marker_name_start(key) : key)) {
+            SR_TRY(purge_key(batch, key, bound, err));
         }
-        /* A marker stores the revision up to which it purges in create_revision. */
-        SR_TRY(purge_key(batch, key, marker.create_revision, err));
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+/* Carries out @event if it is the marker of a purge or an erasure. SR_AGAIN: the batch is full. The
+ * next batch then scans from the first key again. It gets further, because keys that are already
+ * purged do not count toward its limit. */
+static int purge(struct batch *batch, struct event *event, struct sr_err *err)
+{
+    enum sr_marker_kind kind = sr_marker_kind_of(sr_buf_bytes(&batch->name));
+    if (kind != SR_MARKER_PURGE && kind != SR_MARKER_ERASE) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
+    SR_AUTO_PTR(sr_view_free) struct sr_view *view = NULL; /* in addition to those of clients */
+    struct sr_interval keys = sr_marker_interval(sr_buf_bytes(&batch->name), &end);
+    struct sr_version marker = {0};
+    SR_TRY(find_version(batch, event, &marker, err));
+    /* The view does not see this transaction's removals. That is safe because it only supplies the
+     * names, and purge_key looks up their versions in the transaction. */
+    SR_TRY(sr_view_new(batch->store, &view, err));
+    SR_TRY(sr_view_begin(view, false, err));
+    /* An ordinary scan skips the keys of a person whose erasure is pending. Their history must be
+     * purged too. */
+    view->shows_hidden = true;
+    SR_TRY(purge_keys(batch, view, &keys, marker.create_revision, err));
+    if (kind == SR_MARKER_PURGE) {
+        return SR_OK;
+    }
+    /* The markers of the subject's purges would keep the keys of its records forever. They are
+     * removed last, because readers need them while any purged version is stored. */
+    SR_AUTO(sr_buf_wipe) struct sr_buf first = {0};
+    sr_marker_key(SR_MARKER_PURGE, keys.begin, &first);
+    sr_buf_clear(&end);
+    sr_append_prefix_end(sr_buf_bytes(&first), &end);
+    keys = (struct sr_interval){sr_buf_bytes(&first), sr_buf_bytes(&end)};
+    return purge_keys(batch, view, &keys, marker.create_revision, err);
 }
 
 /* Sets batch->name to the plaintext key of @event, which retention rules are matched against. */
@@ -454,7 +490,47 @@ static int compact_event(struct batch *batch, struct event *event, struct sr_err
                              : remove_version(batch, event->key.encrypted_name_size, &version, err);
 }
 
-static int compact_events(struct batch *batch, struct sr_compaction *compaction, size_t events_max,
+/* Removes the values of @key before @bound, and leaves its tombstones. SR_AGAIN: the batch is full.
+ * As in purge_key, the oldest is removed first. */
+static int remove_values(struct batch *batch, struct sr_bytes key, int64_t bound,
+                         struct sr_err *err)
+{
+    struct sr_idx_key name;
+    name.encrypted_name_size =
+        sr_name_encrypt(batch->store->lmdb.codec, key.data, key.size, name.bytes);
+    /* The tombstones that are passed do not count toward the batch. They change no page, and each
+     * batch starts at the oldest, so many of them would otherwise prevent all progress. */
+    for (struct sr_version version = {0}; batch->scattered < BATCH_SCATTERED;) {
+        int status = find_oldest(batch, &name, version.mod_revision, &version, err);
+        if (status != SR_OK || version.mod_revision >= bound) {
+            return status == SR_NOT_FOUND ? SR_OK : status;
+        }
+        if (!version.tombstone) {
+            SR_TRY(remove_version(batch, name.encrypted_name_size, &version, err));
+            batch->scattered++;
+        }
+    }
+    return SR_AGAIN;
+}
+
+/* Processes @event for the walk that runs ahead of the target. */
+static int purge_event(struct batch *batch, struct event *event, struct sr_err *err)
+{
+    SR_TRY(decrypt_name(batch, event, err));
+    struct sr_bytes key = sr_buf_bytes(&batch->name);
+    /* No request can purge a key that is abbreviated. A restore can, but it also compacts. */
+    if (sr_marker_kind_of(key) != SR_MARKER_PURGE || key.size == SR_KEY_BYTES_MAX) {
+        return SR_OK;
+    }
+    struct sr_version marker = {0};
+    SR_TRY(find_version(batch, event, &marker, err));
+    if (marker.create_revision > batch->compaction->purged_before) {
+        batch->compaction->purged_before = marker.create_revision;
+    }
+    return remove_values(batch, sr_marker_name_start(key), marker.create_revision, err);
+}
+
+static int process_events(struct batch *batch, struct sr_log_cursor *cursor, size_t events_max,
                           struct sr_err *err)
 {
     size_t done = 0;
@@ -462,27 +538,57 @@ static int compact_events(struct batch *batch, struct sr_compaction *compaction,
     while (done < events_max) {
         size_t want = events_max - done < GROUP_EVENTS ? events_max - done : GROUP_EVENTS;
         size_t count = 0;
-        SR_TRY(
-            read_group(batch, compaction->cursor_rev, compaction->cursor_sub, want, &count, err));
+        SR_TRY(read_group(batch, cursor->revision, cursor->sub, want, &count, err));
         for (size_t i = 0; i < count; i++) {
-            SR_TRY(compact_event(batch, &batch->events[i], err));
-            compaction->cursor_rev = batch->events[i].revision;
-            compaction->cursor_sub = batch->events[i].sub + 1;
+            SR_TRY(batch->process(batch, &batch->events[i], err));
+            cursor->revision = batch->events[i].revision;
+            cursor->sub = batch->events[i].sub + 1;
         }
         done += count;
         /* No event is left up to the limit. The last one may have a lower revision, so the
          * cursor must be moved past the limit for the compaction to count as finished. */
         if (count < want) {
-            compaction->cursor_rev = batch->limit + 1;
-            compaction->cursor_sub = 0;
+            cursor->revision = batch->limit + 1;
+            cursor->sub = 0;
             break;
         }
     }
     return SR_OK;
 }
 
-/* After an error, @txn may have half of a removal, and @compaction may have advanced. The flush
- * aborts the transaction and discards its copy of @compaction. */
+/* After an error, the transaction may have half of a removal, and @cursor may have advanced. The
+ * flush aborts the transaction and discards its copy of the progress. */
+static int run_batch(struct batch *batch, struct sr_log_cursor *cursor, size_t events_max,
+                     struct sr_err *err)
+{
+    /* No snapshot or backup holds a pin, which would entitle it to the old versions. */
+    sr_check(batch->store->removing);
+    int status = mdb_cursor_open(batch->txn, batch->store->lmdb.idx, &batch->idx);
+    if (status == 0) {
+        status = mdb_cursor_open(batch->txn, batch->store->lmdb.log, &batch->log);
+    }
+    if (status == 0) {
+        batch->events = sr_calloc(GROUP_EVENTS, sizeof(*batch->events));
+        status = process_events(batch, cursor, events_max, err);
+        /* A full batch is committed like any other. The cursor is still at the unfinished event. */
+        status = status == SR_AGAIN ? SR_OK : status;
+        /* A purge can remove versions without moving the cursor. The scrub detects that by this
+         * count. */
+        batch->compaction->batches++;
+        sr_buf_wipe(&batch->name);
+        sr_free(batch->events);
+    } else {
+        status = sr_lmdb_failed(status, "compaction", err);
+    }
+    if (batch->idx != NULL) {
+        mdb_cursor_close(batch->idx);
+    }
+    if (batch->log != NULL) {
+        mdb_cursor_close(batch->log);
+    }
+    return status;
+}
+
 int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
                        const struct sr_system_record *policy, int64_t limit, size_t events_max,
                        struct sr_err *err)
@@ -490,38 +596,25 @@ int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compactio
     struct batch batch = {.store = store,
                           .txn = txn,
                           .retention = sr_retention_in(policy),
+                          .compaction = compaction,
+                          .process = compact_event,
                           .target = compaction->target,
                           .limit = limit};
-    int status;
-
-    /* No snapshot or backup holds a pin, which would entitle it to the old versions. The target is
-     * already announced, so that a view that opens during the commit starts again instead of
-     * missing versions. */
-    sr_check(store->removing);
+    /* The target is already announced, so that a view that opens during the commit starts again
+     * instead of missing versions. */
     sr_check(atomic_load(&store->compacting_to) == compaction->target);
     sr_check(limit <= compaction->target); /* readers may still need what comes later */
-    status = mdb_cursor_open(txn, store->lmdb.idx, &batch.idx);
-    if (status == 0) {
-        status = mdb_cursor_open(txn, store->lmdb.log, &batch.log);
-    }
-    if (status == 0) {
-        batch.events = sr_calloc(GROUP_EVENTS, sizeof(*batch.events));
-        status = compact_events(&batch, compaction, events_max, err);
-        /* A full batch is committed like any other. The cursor is still at the unfinished event. */
-        status = status == SR_AGAIN ? SR_OK : status;
-        /* A purge can remove versions without moving the cursor. The scrub detects that by this
-         * count. */
-        compaction->batches++;
-        sr_buf_wipe(&batch.name);
-        sr_free(batch.events);
-    } else {
-        status = sr_lmdb_failed(status, "compaction", err);
-    }
-    if (batch.idx != NULL) {
-        mdb_cursor_close(batch.idx);
-    }
-    if (batch.log != NULL) {
-        mdb_cursor_close(batch.log);
-    }
-    return status;
+    return run_batch(&batch, &compaction->cursor, events_max, err);
+}
+
+int sr_compaction_purge_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
+                             int64_t limit, size_t events_max, struct sr_err *err)
+{
+    struct batch batch = {.store = store,
+                          .txn = txn,
+                          .compaction = compaction,
+                          .process = purge_event,
+                          .limit = limit};
+    sr_check(atomic_load(&store->purging_to) >= limit);
+    return run_batch(&batch, &compaction->purge_cursor, events_max, err);
 }

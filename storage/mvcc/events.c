@@ -106,7 +106,6 @@ static int step_in_table(struct sr_events *events, const struct sr_memtable *tab
     events->key = sr_memtable_key(entry);
     sr_work_spend_key(work, events->key);
     events->value = sr_memtable_value(entry);
-    events->author = sr_memtable_author(entry);
     move_to(events, entry->version.mod_revision, entry->version.sub + 1);
     return is_wanted(events) ? SR_OK : SR_AGAIN;
 }
@@ -142,7 +141,6 @@ static int step_in_lmdb(struct sr_events *events, struct sr_work *work, struct s
     SR_TRY(sr_event_decrypt(reader, &event, err));
     events->version = event.version;
     events->value = event.value;
-    events->author = event.author;
     return SR_OK;
 }
 

@@ -39,9 +39,6 @@ struct sr_events {
     struct sr_version version;
     struct sr_bytes key;
     struct sr_bytes value;
-    /* Packed (version_author.h). No subject's key encrypts it, so even a tombstone of a hidden or
-     * erased record has a readable one, which must not be shown. */
-    struct sr_bytes author;
     /* Where it was found. The next step continues from this entry, which saves a search. `stored`
      * reads LMDB, and owns the decrypted bytes of an event from there. */
     const struct sr_memtable_entry *entry; /* NULL: not in a memtable */

@@ -45,9 +45,10 @@ struct flush {
     struct sr_index_buffer index_buffer;
     struct sr_subject_files subject_files;
     struct sr_buf scratch;
-    size_t events_max; /* that compaction may process */
-    bool may_remove;   /* no pin is held */
-    int64_t limit;     /* how far compaction may go */
+    size_t events_max;   /* that compaction may process */
+    bool may_remove;     /* no pin is held */
+    int64_t limit;       /* how far compaction may go */
+    int64_t purge_limit; /* likewise, for purges */
 };
 
 static int put_record(struct flush *flush, MDB_cursor *cursor,
@@ -86,6 +87,36 @@ static int put_log(struct flush *flush, struct sr_err *err)
         SR_TRY(put_record(flush, cursor, entry, &plain, err));
     }
     return SR_OK;
+}
+
+/* Returns up to which revision the purges of @state may be carried out. Like compaction, they wait
+ * until the next incremental backup no longer needs the versions. An import or a restore has no
+ * applied index until its end, and reads back all that it has written. */
+static int64_t purge_limit_of(struct sr_store *store, const struct sr_state *state)
+{
+    return state->applied_index > 0 ? sr_pin_limit(store, state->purge_revision) : 0;
+}
+
+/* Removes a batch of purged values, under the same conditions as a batch of compaction. */
+static int remove_purged(struct flush *flush, struct sr_err *err)
+{
+    struct sr_store *store = flush->store;
+    struct sr_compaction *compaction = &flush->compaction;
+    /* If all earlier purges are done, only this memtable can have a marker. Otherwise a purge would
+     * have to examine all events since the previous one. */
+    if (flush->memtable != NULL && compaction->purge_cursor.revision <= flush->memtable->after &&
+        !sr_compaction_has_purges(compaction, store->durable.purge_revision)) {
+        compaction->purge_cursor = (struct sr_log_cursor){.revision = flush->memtable->after + 1};
+    }
+    flush->purge_limit = purge_limit_of(store, &flush->state);
+    if (!flush->may_remove || flush->events_max == 0 ||
+        !sr_compaction_has_purges(compaction, flush->purge_limit) ||
+        flush->index_buffer.indexed < flush->purge_limit) {
+        return SR_OK;
+    }
+    atomic_store(&store->purging_to, flush->state.purge_revision);
+    return sr_compaction_purge_step(store, flush->txn, compaction, flush->purge_limit,
+                                    flush->events_max, err);
 }
 
 static int fill(struct flush *flush, struct sr_err *err)
@@ -138,6 +169,7 @@ static int fill(struct flush *flush, struct sr_err *err)
         SR_TRY(sr_compaction_step(store, flush->txn, &flush->compaction, policy, flush->limit,
                                   flush->events_max, err));
     }
+    SR_TRY(remove_purged(flush, err));
     /* The import of a snapshot stores its progress with its data, so that it can resume. */
     if (store->incoming.size > 0) {
         SR_TRY(sr_meta_put_encrypted(&store->lmdb, flush->txn, "incoming",
@@ -180,15 +212,18 @@ static void finish_flush(struct flush *flush)
     struct sr_memtable *memtable = flush->memtable;
     struct sr_memtable *drained;
     bool compacting = sr_compaction_has_work(&flush->compaction, flush->limit);
+    bool purging = sr_compaction_has_purges(&flush->compaction, flush->purge_limit);
+    bool awaits_index = (compacting && flush->index_buffer.indexed < flush->limit) ||
+                        (purging && flush->index_buffer.indexed < flush->purge_limit);
 
     sr_check(flush->txn == NULL);
     store->compaction = flush->compaction;
     /* Other threads must not read store->compaction, and get these copies. An erasure, for example,
      * learns from compacted_to that its versions are removed. The cursor's own revision may be only
      * partly compacted, and so is not reported. */
-    atomic_store(&store->compacted_to, store->compaction.cursor_rev - 1);
+    atomic_store(&store->compacted_to, store->compaction.cursor.revision - 1);
     atomic_store(&store->compaction_batches, store->compaction.batches);
-    atomic_store(&store->compaction_pending, compacting && flush->may_remove);
+    atomic_store(&store->compaction_pending, (compacting || purging) && flush->may_remove);
     if (memtable != NULL) {
         /* This precedes clearing `frozen`. In between, a view would find these versions nowhere. */
         sr_index_buffer_fill(store, memtable);
@@ -201,8 +236,7 @@ static void finish_flush(struct flush *flush)
     }
     /* If compaction waits for the index, the buffer is written even if it is not full. On an
      * idle store, it would never fill. */
-    drained = sr_index_buffer_rotate(store, &flush->index_buffer,
-                                     compacting && flush->index_buffer.indexed < flush->limit);
+    drained = sr_index_buffer_rotate(store, &flush->index_buffer, awaits_index);
     pthread_mutex_unlock(&store->mutex);
     /* Freeing a table wipes its memory, which takes too long to do under the mutex. */
     sr_memtable_unref(drained);
@@ -322,7 +356,9 @@ static int flush_step(struct sr_store *store, bool with_memtable, size_t events_
     if (flush.memtable == NULL &&
         !(with_memtable && (sr_index_buffer_is_lagging(store) || store->entries.has_deferred))) {
         bool is_pending =
-            sr_compaction_has_work(&store->compaction, limit) && !sr_pin_any_held(store);
+            (sr_compaction_has_work(&store->compaction, limit) ||
+             sr_compaction_has_purges(&store->compaction, purge_limit_of(store, &flush.state))) &&
+            !sr_pin_any_held(store);
         atomic_store(&store->compaction_pending, is_pending);
         if (!is_pending || events_max == 0) {
             return SR_OK;

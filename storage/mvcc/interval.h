@@ -23,6 +23,9 @@ struct sr_interval {
 /* Whether @key is in @interval. An interval whose end is not after its beginning contains no
  * key, apart from the two special ends. */
 bool sr_interval_contains(const struct sr_interval *interval, struct sr_bytes key);
+/* Narrows @interval to the keys that @other has too, and borrows from that. Returns false if they
+ * have none in common, and @interval must then not be used. */
+bool sr_interval_narrow(struct sr_interval *interval, const struct sr_interval *other);
 
 /* Whether @interval is written as one key, as in a request that omits range_end. This tests only
  * the form, so it is false for a range with an end, even if only one key fits into it. */

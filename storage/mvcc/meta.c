@@ -12,7 +12,9 @@
  *    applied index u64, revision u64, compact revision u64, hash 32,
  *    compaction: target u64, cursor revision u64, cursor sub u32; indexed revision u64,
  *    term u64, configuration: index u64, size u16, bytes, zeros up to SR_CONFIGURATION_BYTES_MAX,
- *    timeline (timeline.h), compaction: rewound from u64, batches u64,
+ *    timeline (timeline.h),
+ *    purges: last revision u64, cursor revision u64, cursor sub u32, purged before u64,
+ *    compaction: rewound from u64, batches u64,
  *    table digests (table_digest.h): key 16, a sum u64 for each table
  *
  * The digests are appended by sr_meta_put_state. The other fields of struct sr_state have their
@@ -26,16 +28,18 @@
 #include "storage/mvcc/store_internal.h"
 
 _Static_assert(SR_STATE_BYTES == 8 + 8 + 8 + 32 + 8 + 8 + 4 + 8 + 8 + 8 + 2 +
-                                     SR_CONFIGURATION_BYTES_MAX + SR_TIMELINE_BYTES + 8 + 8,
+                                     SR_CONFIGURATION_BYTES_MAX + SR_TIMELINE_BYTES + 28 + 8 + 8,
                "layout");
+
+#define PURGES_OFFSET (102 + SR_CONFIGURATION_BYTES_MAX + SR_TIMELINE_BYTES)
 
 void sr_state_init(struct sr_state *state, struct sr_compaction *compaction)
 {
     /* As in etcd, an empty store is at revision 1, and the first change makes revision 2. The
      * compact revision is -1 until the first compaction. */
     *state = (struct sr_state){.revision = 1, .compact_revision = -1};
-    /* The cursor starts at 0, beyond the target -1, so no compaction is pending. */
-    *compaction = (struct sr_compaction){.target = -1};
+    /* The cursor starts at 0, beyond the target -1, so no compaction is pending. Nor is a purge. */
+    *compaction = (struct sr_compaction){.target = -1, .purge_cursor.revision = 1};
 }
 
 void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
@@ -52,8 +56,8 @@ void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
     /* The compact revision only makes old versions unreadable. Each node removes them later in
      * batches, and the target and cursor let it resume after a restart. */
     sr_put_u64(out + 56, (uint64_t)compaction->target);
-    sr_put_u64(out + 64, (uint64_t)compaction->cursor_rev);
-    sr_put_u32(out + 72, compaction->cursor_sub);
+    sr_put_u64(out + 64, (uint64_t)compaction->cursor.revision);
+    sr_put_u32(out + 72, compaction->cursor.sub);
     sr_put_u64(out + 76, (uint64_t)indexed);
     sr_put_u64(out + 84, state->term);
     sr_put_u64(out + 92, state->configuration_index);
@@ -64,6 +68,10 @@ void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
     /* The timeline has the latest commit time, and the revisions that restores have skipped.
      * Without it, a restarted node could not reject a read at a skipped revision. */
     sr_timeline_pack(&state->timeline, out + 102 + SR_CONFIGURATION_BYTES_MAX);
+    sr_put_u64(out + PURGES_OFFSET, (uint64_t)state->purge_revision);
+    sr_put_u64(out + PURGES_OFFSET + 8, (uint64_t)compaction->purge_cursor.revision);
+    sr_put_u32(out + PURGES_OFFSET + 16, compaction->purge_cursor.sub);
+    sr_put_u64(out + PURGES_OFFSET + 20, (uint64_t)compaction->purged_before);
     /* The cursor is rewound when retained history is released. This field then still shows an
      * incremental backup which revisions may be incomplete. */
     sr_put_u64(out + SR_STATE_BYTES - 16, (uint64_t)compaction->rewound_from);
@@ -80,16 +88,20 @@ static int unpack_state(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_s
         .applied_index = sr_get_u64(in),
         .revision = (int64_t)sr_get_u64(in + 8),
         .compact_revision = (int64_t)sr_get_u64(in + 16),
+        .purge_revision = (int64_t)sr_get_u64(in + PURGES_OFFSET),
         .term = sr_get_u64(in + 84),
         .configuration_index = sr_get_u64(in + 92),
         .configuration_size = (uint16_t)(in[100] << 8 | in[101]),
     };
     struct sr_compaction compaction = {
         .target = (int64_t)sr_get_u64(in + 56),
-        .cursor_rev = (int64_t)sr_get_u64(in + 64),
-        .cursor_sub = sr_get_u32(in + 72),
+        .cursor.revision = (int64_t)sr_get_u64(in + 64),
+        .cursor.sub = sr_get_u32(in + 72),
         .rewound_from = (int64_t)sr_get_u64(in + SR_STATE_BYTES - 16),
         .batches = sr_get_u64(in + SR_STATE_BYTES - 8),
+        .purge_cursor = {(int64_t)sr_get_u64(in + PURGES_OFFSET + 8),
+                         sr_get_u32(in + PURGES_OFFSET + 16)},
+        .purged_before = (int64_t)sr_get_u64(in + PURGES_OFFSET + 20),
     };
     int64_t indexed = (int64_t)sr_get_u64(in + 76);
 
@@ -98,9 +110,10 @@ static int unpack_state(const uint8_t in[SR_STATE_BYTES], struct sr_state *ret_s
      * assertion. Compaction and indexing can lag behind the state, but never be ahead of it. */
     if (state.revision < 1 || state.compact_revision < -1 ||
         state.compact_revision > state.revision || compaction.target < -1 ||
-        compaction.target > state.compact_revision || compaction.cursor_rev < 0 || indexed < 1 ||
-        indexed > state.revision || state.configuration_size > SR_CONFIGURATION_BYTES_MAX ||
-        state.configuration_index > state.applied_index ||
+        compaction.target > state.compact_revision || compaction.cursor.revision < 0 ||
+        indexed < 1 || indexed > state.revision ||
+        state.configuration_size > SR_CONFIGURATION_BYTES_MAX || state.purge_revision < 0 ||
+        state.purge_revision > state.revision || state.configuration_index > state.applied_index ||
         !sr_timeline_unpack(in + 102 + SR_CONFIGURATION_BYTES_MAX, state.revision,
                             &state.timeline)) {
         return sr_err_set(err, SR_CORRUPT, "meta: invalid state");

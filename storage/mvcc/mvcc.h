@@ -8,7 +8,7 @@
  *
  * A tombstone is the version that a delete creates. A subject is a person whose records share a
  * key prefix; it is hidden while its erasure is pending. Internal keys are a reserved range that
- * no request can see, for the chunks of blobs and for purge markers (history/retention.h).
+ * no request can see, for the chunks of blobs and for markers (history/marker.h).
  *
  * Apart from SR_NOT_FOUND and SR_AGAIN, an error of a read means that the store has failed.
  */
@@ -17,6 +17,7 @@
 
 #include "proto/internal_key.h"
 #include "proto/limits.h"
+#include "storage/mvcc/history/marker.h"
 #include "storage/mvcc/interval.h"
 #include "storage/mvcc/view.h"
 
@@ -35,8 +36,8 @@ struct sr_version {
     uint32_t sub;
     uint32_t value_size; /* as stored: after compression and its subject's encryption */
     uint32_t plain_size; /* before compression (compression.h); 0: the value is not compressed */
-    /* If this is set, `version` is 0. So is create_revision, except in a purge marker, which keeps
-     * the revision that bounds its purge there. */
+    /* If this is set, `version` is 0. So is create_revision, except in a marker, which keeps
+     * its bound there. */
     bool tombstone;
     bool encrypted;       /* the value is encrypted with its subject's key (subject_value.h) */
     uint16_t author_size; /* of its packed author (version_author.h); 0: it has none */
@@ -86,13 +87,14 @@ static inline void sr_work_spend_value(struct sr_work *work, const struct sr_ver
 /* ---- Reading, on the thread that opened the view ---- */
 
 /* The newest version of @key at or below @revision. SR_NOT_FOUND, without setting @err, if there is
- * none, if it is a tombstone, or if the key is hidden or internal. A revision beyond the view's is
- * treated as the view's. The caller must check for a compacted revision, where versions may be
- * missing without an error. */
+ * none, if it is a tombstone or purged, or if the key is hidden or internal. A revision beyond the
+ * view's is treated as the view's. The caller must check for a compacted revision, where versions
+ * may be missing without an error. */
 int sr_view_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
                 struct sr_version *ret_version, struct sr_err *err);
-/* The same, but it also finds tombstones, hidden keys, and internal keys. History, erasure, and the
- * reads of blobs need those versions. The caller is responsible for what it reveals to a client. */
+/* The same, but it also finds tombstones, hidden keys, internal keys, and the purged versions that
+ * this node has not removed yet. History, erasure, and the reads of blobs need those versions. The
+ * caller is responsible for what it reveals to a client. */
 int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
                     struct sr_version *ret_version, struct sr_err *err);
 /* Append to @value the value of @version, which this view has returned. In another view, compaction
@@ -105,6 +107,20 @@ int sr_view_value(struct sr_view *view, struct sr_bytes key, const struct sr_ver
  * the value, so this costs as much as reading that. */
 int sr_view_author(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,
                    struct sr_buf *author, struct sr_err *err);
+
+/* Raises *@bound to that of each marker of @kind for @name, up to @revision. An empty name, such as
+ * the subject of a key that has none, has no markers. */
+int sr_view_marker_bound(struct sr_view *view, enum sr_marker_kind kind, struct sr_bytes name,
+                         int64_t revision, int64_t *bound, struct sr_err *err);
+/* Raises *@bound to that of each purge of @key. It needs no lookup if the store has had no purge
+ * after *@bound. */
+int sr_view_purge_bound(struct sr_view *view, struct sr_bytes key, int64_t *bound,
+                        struct sr_err *err);
+/* SR_NOT_FOUND, without @err: a purge up to @revision has removed @version of @key. It must then be
+ * omitted even if this node still stores it. A tombstone is never omitted: it has no value, and a
+ * watcher that missed it would keep its copy of the record. */
+int sr_view_check_purged(struct sr_view *view, int64_t revision, struct sr_bytes key,
+                         const struct sr_version *version, struct sr_err *err);
 
 /* Reads the live keys of an interval at one revision, in key order. */
 struct sr_scan;
@@ -128,6 +144,8 @@ void sr_scan_include_deleted(struct sr_scan *scan);
  * compacted versions at its own pace. Erasure needs this to find retained history. A command must
  * not let those differences affect its result. */
 void sr_scan_include_compacted(struct sr_scan *scan);
+/* Makes @scan return the keys of hidden subjects too, without affecting the view's other reads. */
+void sr_scan_include_hidden(struct sr_scan *scan);
 /* Makes @scan return internal keys too. The code that manages blobs needs this to list their parts
  * and references. */
 void sr_scan_include_internal(struct sr_scan *scan);

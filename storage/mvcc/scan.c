@@ -280,6 +280,7 @@ struct sr_scan {
     bool includes_deleted;
     bool includes_compacted;
     bool includes_internal;
+    bool includes_hidden;
     struct sr_buf key_bytes;
     /* In the writer's view. */
     size_t opening_cost;  /* not charged yet */
@@ -301,6 +302,25 @@ static bool before_end(const struct sr_interval *interval, struct sr_bytes key)
 bool sr_interval_contains(const struct sr_interval *interval, struct sr_bytes key)
 {
     return sr_bytes_compare(key, interval->begin) >= 0 && before_end(interval, key);
+}
+
+bool sr_interval_narrow(struct sr_interval *interval, const struct sr_interval *other)
+{
+    if (sr_interval_is_single(interval)) {
+        return sr_interval_contains(other, interval->begin);
+    }
+    if (sr_interval_is_single(other)) {
+        bool is_contained = sr_interval_contains(interval, other->begin);
+        *interval = *other;
+        return is_contained;
+    }
+    if (sr_bytes_compare(other->begin, interval->begin) > 0) {
+        interval->begin = other->begin;
+    }
+    if (!sr_interval_is_open_ended(other) && before_end(interval, other->end)) {
+        interval->end = other->end;
+    }
+    return before_end(interval, interval->begin);
 }
 
 /* Moves all sources to the first key at or after @begin; with @above, after it. */
@@ -484,6 +504,21 @@ static int skip_internal(struct sr_scan *scan)
 
 /* ---- Steps ---- */
 
+/* Whether the scan returns @version of its current key. SR_NOT_FOUND, without @err: it does not. */
+static int check_returned(struct sr_scan *scan, const struct sr_version *version,
+                          struct sr_err *err)
+{
+    /* The records of a person whose erasure is pending are hidden. */
+    if ((version->tombstone && !scan->includes_deleted) ||
+        (!scan->includes_hidden && sr_view_hides(scan->view, scan->key) != NULL)) {
+        return SR_NOT_FOUND;
+    }
+    /* As in sr_view_get, only a scan of the time before a purge can find a purged version. */
+    return scan->revision < scan->view->state.purge_revision
+               ? sr_view_check_purged(scan->view, INT64_MAX, scan->key, version, err)
+               : SR_OK;
+}
+
 int sr_scan_next(struct sr_scan *scan, struct sr_bytes *ret_key, struct sr_version *ret_version,
                  struct sr_err *err)
 {
@@ -530,10 +565,10 @@ int sr_scan_step(struct sr_scan *scan, struct sr_work *work, struct sr_bytes *re
              * were still one run. */
             scan->run_cost = 0;
         }
-        /* The records of a person whose erasure is pending are hidden. They are charged like
-         * others. */
-        if ((!version.tombstone || scan->includes_deleted) &&
-            sr_view_hides(scan->view, key) == NULL) {
+        /* A key that is omitted here has been charged like any other. */
+        int status = check_returned(scan, &version, err);
+        if (status != SR_NOT_FOUND) {
+            SR_TRY(status);
             break;
         }
     }
@@ -550,6 +585,11 @@ void sr_scan_include_deleted(struct sr_scan *scan)
 void sr_scan_include_compacted(struct sr_scan *scan)
 {
     scan->includes_deleted = scan->includes_compacted = true;
+}
+
+void sr_scan_include_hidden(struct sr_scan *scan)
+{
+    scan->includes_hidden = true;
 }
 
 void sr_scan_include_internal(struct sr_scan *scan)

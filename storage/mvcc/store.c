@@ -45,9 +45,10 @@ void sr_store_publish(struct sr_store *store, uint64_t index)
     /* An open view would keep LMDB from reusing pages while the store is idle. */
     sr_view_end(store->writer);
     store->apply.applied_index = index;
-    /* The epoch changes with an erasure, which removes keys from earlier revisions too. Cached
-     * key counts must stop serving those revisions before a reader can see the erasure. */
-    if (store->apply.subjects.epoch != store->published.subjects.epoch) {
+    /* The epoch changes with an erasure, which removes keys from earlier revisions too, as does a
+     * purge. Cached key counts must stop serving those revisions before a reader can see either. */
+    if (store->apply.subjects.epoch != store->published.subjects.epoch ||
+        store->apply.purge_revision != store->published.purge_revision) {
         sr_count_index_advance(store->counts, store->apply.revision);
     }
     pthread_mutex_lock(&store->mutex);

@@ -40,16 +40,24 @@ struct sr_count_index;   /* storage/mvcc/count/count_index.h */
 struct sr_idx_key;       /* storage/mvcc/lmdb/record.h */
 struct sr_apply_context; /* storage/state/apply.c */
 
+/* The next event that a walk through the table `log` processes. */
+struct sr_log_cursor {
+    int64_t revision;
+    uint32_t sub;
+};
+
 /* How far compaction has removed old versions from LMDB. This is local to a node, and lags
  * behind the replicated compact revision. The cursor is rewound when retained history is
  * released; `rewound_from` then still shows an incremental backup which revisions may be
  * incomplete. */
 struct sr_compaction {
-    int64_t target;     /* remove versions that are replaced at this revision; -1: none yet */
-    int64_t cursor_rev; /* the next event to process; above target: done */
-    uint32_t cursor_sub;
-    int64_t rewound_from; /* the last revision that it had processed before any rewind */
+    int64_t target; /* remove versions that are replaced at this revision; -1: none yet */
+    struct sr_log_cursor cursor; /* above target: done */
+    int64_t rewound_from;        /* the last revision that it had processed before any rewind */
     uint64_t batches; /* so far; a batch can remove versions without changing the other fields */
+    /* A second walk carries out purges, which must not wait for the target to reach them. */
+    struct sr_log_cursor purge_cursor; /* above the state's purge_revision: done */
+    int64_t purged_before;             /* purges have removed no version from this revision on */
 };
 
 /* While a pin is held, no version, request ID, or audit block is removed from LMDB (pin.c). It is
@@ -148,6 +156,8 @@ struct sr_store {
      * transaction commits. A view with an older compact revision may have lost versions, and is
      * reopened. */
     _Atomic int64_t compacting_to;
+    _Atomic int64_t
+        purging_to; /* likewise, for the markers of purges and a view's purge_revision */
     _Atomic int64_t compacted_to; /* LMDB has no version that a compaction up to here removes */
     _Atomic uint64_t compaction_batches; /* as of the last flush */
     _Atomic uint64_t quota_bytes;        /* see sr_store_set_quota */
@@ -215,10 +225,10 @@ int sr_shares_write(struct sr_store *store, MDB_txn *txn, struct sr_err *err);
 
 /* ---- inside the core ---- */
 
-/* meta.c: sr_state and sr_compaction as value "state" of `meta`. 118 is the size of the integers
+/* meta.c: sr_state and sr_compaction as value "state" of `meta`. 146 is the size of the integers
  * and the hash. @indexed is the revision up to which LMDB's index is complete; startup rebuilds the
  * index buffer from there. */
-#define SR_STATE_BYTES (118 + SR_CONFIGURATION_BYTES_MAX + SR_TIMELINE_BYTES)
+#define SR_STATE_BYTES (146 + SR_CONFIGURATION_BYTES_MAX + SR_TIMELINE_BYTES)
 void sr_state_init(struct sr_state *state, struct sr_compaction *compaction);
 void sr_state_pack(uint8_t out[SR_STATE_BYTES], const struct sr_state *state,
                    const struct sr_compaction *compaction, int64_t indexed);
@@ -349,5 +359,11 @@ void sr_compaction_rewind(struct sr_compaction *compaction, int64_t revision);
 int sr_compaction_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
                        const struct sr_system_record *policy, int64_t limit, size_t events_max,
                        struct sr_err *err);
+/* Whether a marker of a purge up to @limit may not have been carried out yet. */
+bool sr_compaction_has_purges(const struct sr_compaction *compaction, int64_t limit);
+/* Like sr_compaction_step, but only removes the values that were purged up to @limit, whatever the
+ * target is. purging_to must be at least @limit. */
+int sr_compaction_purge_step(struct sr_store *store, MDB_txn *txn, struct sr_compaction *compaction,
+                             int64_t limit, size_t events_max, struct sr_err *err);
 
 #endif

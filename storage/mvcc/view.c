@@ -17,8 +17,8 @@
  *
  * Compaction may also have removed versions between the two steps, up to a compact revision later
  * than this view's. Then the view may lack versions, so it is opened again. The flush thread
- * announces how far it compacts before it commits. The same holds for index entries, of which LMDB
- * has only one version.
+ * announces how far it compacts before it commits. The same holds for purges, and for index
+ * entries, of which LMDB has only one version.
  */
 #include "storage/mvcc/view.h"
 
@@ -191,6 +191,7 @@ int sr_view_begin(struct sr_view *view, bool writer, struct sr_err *err)
         /* This check follows the start of the transaction, so it notices every removal that the
          * transaction can see. A retry gets a published state that includes that flush. */
         if (atomic_load(&store->compacting_to) <= view->state.compact_revision &&
+            atomic_load(&store->purging_to) <= view->state.purge_revision &&
             atomic_load(&store->entries.flushing) <= view->entry_sequence) {
             return SR_OK;
         }
@@ -376,6 +377,45 @@ int sr_view_get_any(struct sr_view *view, struct sr_bytes key, int64_t revision,
     return status == SR_OK || status == SR_NOT_FOUND ? status : sr_view_failed(view, err);
 }
 
+int sr_view_marker_bound(struct sr_view *view, enum sr_marker_kind kind, struct sr_bytes name,
+                         int64_t revision, int64_t *bound, struct sr_err *err)
+{
+    if (name.size == 0 || revision <= *bound) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_buf_wipe) struct sr_buf key = {0};
+    struct sr_version marker = {0};
+    sr_marker_key(kind, name, &key);
+    int status = SR_OK;
+    /* An older marker can have a higher bound than a newer one. But no bound exceeds its
+     * marker's revision, which ends the search. */
+    while (revision > *bound &&
+           (status = sr_view_get_any(view, sr_buf_bytes(&key), revision, &marker, err)) == SR_OK) {
+        *bound = marker.create_revision > *bound ? marker.create_revision : *bound;
+        revision = marker.mod_revision - 1;
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+int sr_view_purge_bound(struct sr_view *view, struct sr_bytes key, int64_t *bound,
+                        struct sr_err *err)
+{
+    int64_t last = view->state.purge_revision;
+    return last > 0 ? sr_view_marker_bound(view, SR_MARKER_PURGE, key, last, bound, err) : SR_OK;
+}
+
+int sr_view_check_purged(struct sr_view *view, int64_t revision, struct sr_bytes key,
+                         const struct sr_version *version, struct sr_err *err)
+{
+    if (version->tombstone) {
+        return SR_OK;
+    }
+    int64_t bound = version->mod_revision;
+    revision = revision < view->state.purge_revision ? revision : view->state.purge_revision;
+    SR_TRY(sr_view_marker_bound(view, SR_MARKER_PURGE, key, revision, &bound, err));
+    return bound > version->mod_revision ? SR_NOT_FOUND : SR_OK;
+}
+
 /* Returns only what a client may see: no deletion, no internal key such as the chunk of a blob, and
  * no record of a hidden subject. Retention, purges, and blobs need those, and use
  * sr_view_get_any. */
@@ -386,6 +426,11 @@ int sr_view_get(struct sr_view *view, struct sr_bytes key, int64_t revision,
     SR_TRY(sr_view_get_any(view, key, revision, &version, err));
     if (version.tombstone || sr_key_is_internal(key) || sr_view_hides(view, key) != NULL) {
         return SR_NOT_FOUND;
+    }
+    /* A purge removes only versions that were replaced before it, so a later read cannot find one.
+     */
+    if (revision < view->state.purge_revision) {
+        SR_TRY(sr_view_check_purged(view, INT64_MAX, key, &version, err));
     }
     *ret_version = version;
     return SR_OK;

@@ -48,10 +48,11 @@ struct sr_incremental_reader {
 };
 
 /* A compaction removes only versions that are older than its target revision and not newer than the
- * last event that it has processed. */
+ * last event that it has processed. A purge can remove later ones. */
 static bool is_complete_after(const struct sr_compaction *compaction, int64_t since)
 {
-    return compaction->target - 1 <= since || sr_compaction_reached(compaction) <= since;
+    return (compaction->target - 1 <= since || sr_compaction_reached(compaction) <= since) &&
+           compaction->purged_before - 1 <= since;
 }
 
 /* Pruned entries are omitted. A restore then reports that entries are missing. */
@@ -96,8 +97,7 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
     if (!is_complete_after(&compaction, info->since)) {
         return sr_err_set(
             err, SR_REJECTED,
-            "compaction to revision %lld has removed required history; a full backup is needed",
-            (long long)compaction.target);
+            "a compaction or a purge has removed required history; a full backup is needed");
     }
     info->until = bounds.until_max > 0 && bounds.until_max < state.revision ? bounds.until_max
                                                                             : state.revision;

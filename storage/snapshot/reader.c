@@ -6,9 +6,9 @@
  * The store keeps changing in the meantime. New versions have later revisions and are skipped; old
  * versions remain because a pin holds off compaction.
  *
- * A snapshot omits what a compaction to its compact revision would remove. While that compaction is
- * unfinished, the reader looks up each version at or below the compact revision to check whether it
- * is superseded.
+ * A snapshot omits purged values, and what a compaction to its compact revision would remove. While
+ * that compaction is unfinished, the reader looks up each version at or below the compact revision
+ * to check whether it is superseded.
  */
 #include <string.h>
 
@@ -125,7 +125,8 @@ static int load_state(struct sr_snapshot_reader *reader, struct sr_view *view, s
         return sr_err_set(err, SR_NOT_FOUND, "nothing has been flushed yet");
     }
     reader->compacted = compaction.target == reader->state.compact_revision &&
-                        !sr_compaction_is_pending(&compaction);
+                        !sr_compaction_is_pending(&compaction) &&
+                        !sr_compaction_has_purges(&compaction, reader->state.purge_revision);
     if (reader->is_backup) {
         reader->state.subjects = (struct sr_subjects_point){0};
     }
@@ -272,10 +273,9 @@ static int add_event(struct sr_snapshot_reader *reader, struct sr_view *view,
                                           .key = event->key,
                                           .value = event->value,
                                           .author = event->author};
-    int status = reader->compacted
-                     ? SR_OK
-                     : sr_check_retained(view, reader->retention, reader->state.compact_revision,
-                                         version.key, &event->version, err);
+    int status = reader->compacted ? SR_OK
+                                   : sr_check_retained(view, reader->retention, &reader->state,
+                                                       version.key, &event->version, err);
     if (status != SR_NOT_FOUND) {
         SR_TRY(status);
         if (ends_before(reader, &version, reader->last)) {

@@ -516,8 +516,15 @@ int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
                                        header->system_records[id].secret, err));
     }
     SR_TRY(sr_holds_load(store, err));
-    /* A snapshot has no superseded versions. */
-    store->compaction = (struct sr_compaction){.target = compacted, .cursor_rev = compacted + 1};
+    /* A snapshot has no superseded or purged versions. The incremental backups of a restore can
+     * have purged ones, so the walk for those starts after it. */
+    int64_t point = writer->point.state.revision;
+    int64_t last_purge = store->apply.purge_revision;
+    store->compaction =
+        (struct sr_compaction){.target = compacted,
+                               .cursor.revision = compacted + 1,
+                               .purge_cursor.revision = point + 1,
+                               .purged_before = last_purge < point ? last_purge : point};
     /* A restore can have a later policy, which retains fewer. */
     SR_SHARED const Strongroom__V1__PolicyState *before =
         sr_shared_unpack(&strongroom__v1__policy_state__descriptor,
@@ -527,6 +534,7 @@ int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
         sr_released_from((struct sr_retention){before, point_holds},
                          sr_retention_in(store->system_records[SR_SYSTEM_POLICY])));
     store->apply = header->state;
+    store->apply.purge_revision = last_purge; /* it comes from the markers, and not from a header */
     sr_store_publish(store, header->state.applied_index);
     return SR_OK;
 }

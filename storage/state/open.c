@@ -160,8 +160,10 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
     /* A compaction that the last process began continues where its cursor was stored. The cursor's
      * own revision may be only partly processed, so just the one before it counts as compacted. */
     atomic_store(&store->compacting_to, store->compaction.target);
-    atomic_store(&store->compacted_to, store->compaction.cursor_rev - 1);
-    atomic_store(&store->compaction_pending, sr_compaction_is_pending(&store->compaction));
+    atomic_store(&store->compacted_to, store->compaction.cursor.revision - 1);
+    atomic_store(&store->compaction_pending,
+                 sr_compaction_is_pending(&store->compaction) ||
+                     sr_compaction_has_purges(&store->compaction, store->durable.purge_revision));
     /* Without this, the sizes of the database and the disk are unknown until the first flush. */
     sr_store_refresh(store);
     *ret = SR_TAKE(store);

@@ -8,7 +8,7 @@ add_subdirectory(years)
 add_library(simulation STATIC
     faults.c membership.c network.c rpc.c rpc_service.c world.c checks/at_most_once.c checks/audit.c
     checks/determinism.c checks/durability.c checks/history.c checks/linearizability.c checks/retention.c
-    checks/model.c checks/permissions.c checks/storage.c member/disk.c member/files.c member/keys.c
+    checks/feed.c checks/model.c checks/permissions.c checks/storage.c member/disk.c member/files.c member/keys.c
     member/member.c member/member_api.c member/member_core.c member/member_hooks.c
     member/member_log.c member/member_rollback.c member/member_snapshot.c member/member_state.c
     failover/acceptor.c failover/failover.c failover/forks.c failover/operator.c

@@ -139,21 +139,6 @@ void api_fail_share(struct sr_call *call, enum sr_api_error error, enum sr_resou
                  api_share_message(call->identity, error, resource));
 }
 
-/* The most that one command can copy. */
-#define HIDDEN_COPY_BYTES_MAX ((int64_t)SR_COMMAND_COST_MAX * SR_COST_UNIT_BYTES)
-
-/* Whether @share has space to hide a subject, which is a person's records, for the grace period of
- * an erasure. Hiding copies the records, and so does a cancellation, which must stay possible. So
- * there must be space for two copies, either of all that the identity uses, or of the most that one
- * command can copy. The size of the subject is unknown here, but it exceeds neither. The original
- * and two copies explain the division by 3. */
-static bool can_hide(const struct sr_share *share)
-{
-    const struct sr_quota *quota = &share->quotas[SR_RESOURCE_DATABASE];
-    return quota->used <= quota->limit / 3 ||
-           quota->used <= quota->limit - 2 * HIDDEN_COPY_BYTES_MAX;
-}
-
 /* Whether @identity may store another request ID. Those expire by the timestamps of commands, at
  * most one second for each. So one command a second must get through, or on an otherwise idle
  * cluster the identity would stay over its share forever. */
@@ -204,10 +189,6 @@ enum sr_resource api_lacking_resource(struct api_identity *identity,
         if (needs[i] && api_exceeds(identity, i)) {
             return i;
         }
-    }
-    if (hides && !can_hide(identity->share)) {
-        sr_share_report(identity->share, SR_RESOURCE_DATABASE);
-        return SR_RESOURCE_DATABASE;
     }
     return SR_RESOURCES;
 }

@@ -62,26 +62,6 @@ bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,
     return error == SR_API_NONE;
 }
 
-/* From this part of the size limit on, one subject is hidden at a time. Otherwise, the copies of a
- * bulk erasure would stop all puts for the grace period. */
-#define BULK_SPACE_PERCENT 98
-
-static bool has_space_to_hide(struct sr_api *api, const struct sr_call *call)
-{
-    struct sr_store *store = api->env->store;
-    if (api_accepts_puts(api)) {
-        const struct sr_space space = sr_store_space(store);
-        return space.totals[SR_RESOURCE_HIDDEN] == 0 ||
-               space.totals[SR_RESOURCE_DATABASE] <
-                   space.capacities[SR_RESOURCE_DATABASE] / 100 * BULK_SPACE_PERCENT;
-    }
-    /* An erasure frees retained history, so an administrator's may use half of the reserve. A node
-     * that is not full itself has no measure of what the full ones have left. */
-    uint64_t free_bytes = (uint64_t)sr_gauge_read(&sr_store_metrics(store)->disk_free_bytes);
-    return api_is_listed_admin(api, call) && !sr_store_has_space(store) &&
-           free_bytes > config_of(api)->storage.disk_reserve_bytes / 2;
-}
-
 static Strongroom__ErasureChange make_change(Strongroom__ErasureChange__ChangeCase kind,
                                              Strongroom__ErasureErase *erase)
 {
@@ -107,12 +87,6 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     }
     if (strlen(request->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
         sr_call_fail_api(call, SR_API_REASON_INVALID);
-        return;
-    }
-    /* Hiding writes a copy of the records. So does a cancellation, but that must stay possible. */
-    if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE &&
-        policy_of(api)->erasure.grace_period_ms > 0 && !has_space_to_hide(api, call)) {
-        sr_call_fail_api(call, SR_API_NO_SPACE);
         return;
     }
     uint8_t random[SR_KEY_BYTES];

@@ -14,6 +14,7 @@
 #include "proto/shared.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/state/history/changes.h"
 #include "storage/state/history/export.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/history/versions.h"
@@ -95,7 +96,7 @@ static void handle_revision_at(struct sr_api *api, struct sr_call *call, Protobu
     }
 }
 
-/* ---- List and Export, which each read one page ---- */
+/* ---- List, Export, and Changes, which each read one page ---- */
 
 struct list_read {
     struct sr_buf body;
@@ -133,6 +134,10 @@ static int read_page(struct sr_api *api, struct api_pending *pending,
     if (request->descriptor == &strongroom__v1__export_request__descriptor) {
         return sr_export_page((const Strongroom__V1__ExportRequest *)request, view,
                               &list_read_of(pending)->body, err);
+    }
+    if (request->descriptor == &strongroom__v1__changes_request__descriptor) {
+        return sr_changes_page((const Strongroom__V1__ChangesRequest *)request, view,
+                               &list_read_of(pending)->body, err);
     }
     if (is_inside_hidden(view, (const void *)request)) {
         return sr_reject(err, SR_API_SUBJECT_HIDDEN);
@@ -197,6 +202,11 @@ static void handle_export(struct sr_api *api, struct sr_call *call, ProtobufCMes
     start_page(api, call, request->key, request->serializable);
 }
 
+static void handle_changes(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    start_page(api, call, ((Strongroom__V1__ChangesRequest *)message)->key, false);
+}
+
 /* Learners serve serializable reads. */
 static unsigned export_flags(unsigned flags, const ProtobufCMessage *message)
 {
@@ -207,6 +217,7 @@ static unsigned export_flags(unsigned flags, const ProtobufCMessage *message)
 static const struct api_method methods[] = {
     {SR_METHOD_HISTORY_REVISION_AT, handle_revision_at, .flags = 0},
     {SR_METHOD_HISTORY_LIST, handle_list, .flags = 0, .returns_records = true},
+    {SR_METHOD_HISTORY_CHANGES, handle_changes, .flags = 0, .returns_records = true},
     {SR_METHOD_HISTORY_EXPORT, handle_export, .flags = 0, .flags_for = export_flags,
      .returns_records = true},
     {0},

@@ -289,6 +289,7 @@ static void close_watches(void *state)
     sr_hashmap_close(&watches->by_id);
     sr_buf_close(&watches->packed);
     sr_buf_close(&watches->long_read.body);
+    sr_buf_wipe(&watches->next_key);
     sr_free(watches->events);
     sr_free(watches->matches);
     sr_free(watches);

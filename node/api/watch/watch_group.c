@@ -49,8 +49,9 @@ struct group {
     struct sr_buf matches; /* struct match */
     struct sr_buf packed;
     size_t total_bytes;
-    int64_t revision; /* of the last event that was read */
-    bool is_full;     /* no further revision is added */
+    int64_t revision;     /* of the last event that was read */
+    bool is_full;         /* no further revision is added */
+    bool ends_in_subject; /* the batch ends among the events of one marker */
 };
 
 static struct member *member_at(const struct group *group, uint32_t number)
@@ -252,6 +253,12 @@ static void deliver(struct group *group, const struct member *member, struct sr_
         count = member->earlier_count;
         end.sub = 0;
         watcher->reads_alone = end.revision == group->start.revision;
+    } else if (group->ends_in_subject) {
+        /* A group cannot resume there, because its members would need a key besides their position.
+         */
+        end.sub = 0;
+        watcher->reads_alone =
+            end.revision == group->start.revision && watcher->position.revision == end.revision;
     }
     if (count > 0 && !send_matches(group, member, count, view_revision)) {
         watcher_set_unsynced(group->watches, watcher); /* it waits for its client */
@@ -277,6 +284,7 @@ void watch_group_read(struct api_watches *watches, struct sr_view *view)
     const struct sr_event_filter filter = {is_watched, &watches->index};
     struct sr_event_iter *iter = sr_event_iter_open(view, group.start, &filter);
     int status = read_events(&group, iter, &end, &err);
+    group.ends_in_subject = end.sub > 0 && sr_event_iter_next_key(iter).size > 0;
     sr_event_iter_close(iter);
     if (status != SR_OK) {
         sr_log(SR_LOG_ERROR, "api", "failed to read watch events", "reason=\"%s\"", err.text);

@@ -49,7 +49,8 @@ static bool send_events(struct batch *batch, size_t size, bool is_fragment)
 
 /* Packs the current event of @iter. SR_LIMIT: the client cannot receive the previous fragment. */
 static int add_event(struct batch *batch, struct sr_event_iter *iter,
-                     struct sr_event_position before, struct sr_err *err)
+                     const struct sr_watch_event *event, struct sr_event_position before,
+                     struct sr_err *err)
 {
     struct watcher *watcher = batch->watcher;
     size_t size = batch->body.size;
@@ -58,7 +59,11 @@ static int add_event(struct batch *batch, struct sr_event_iter *iter,
         if (!send_events(batch, size, true)) {
             return SR_LIMIT;
         }
-        watcher->position = before;
+        if (event->is_of_marker) {
+            watcher_move(watcher, sr_event_position(iter), event->key);
+        } else {
+            watcher_move(watcher, before, (struct sr_bytes){0});
+        }
         batch->complete_bytes = 0;
     }
     batch->events++;
@@ -86,12 +91,13 @@ static int read_events(struct batch *batch, struct sr_event_iter *iter, struct s
             }
             batch->revision = event.revision;
         }
-        SR_TRY(add_event(batch, iter, before, err));
+        SR_TRY(add_event(batch, iter, &event, before, err));
     }
 }
 
 /* Saves a partial revision, to be continued in the next iteration. */
-static void save_partial(struct batch *batch, struct sr_event_position next)
+static void save_partial(struct batch *batch, struct sr_event_position next,
+                         struct sr_bytes next_key)
 {
     struct api_watches *watches = batch->watches;
     struct watcher *watcher = batch->watcher;
@@ -111,27 +117,32 @@ static void save_partial(struct batch *batch, struct sr_event_position next)
     watches->long_read.watcher = watcher;
     watches->long_read.body = batch->body;
     watches->long_read.next = next;
+    sr_buf_wipe(&watches->long_read.next_key);
+    sr_buf_append(&watches->long_read.next_key, next_key.data, next_key.size);
     batch->body = (struct sr_buf){0};
 }
 
-static void finish_batch(struct batch *batch, int status, struct sr_event_position next)
+static void finish_batch(struct batch *batch, int status, struct sr_event_position next,
+                         struct sr_bytes next_key)
 {
     struct api_watches *watches = batch->watches;
     struct watcher *watcher = batch->watcher;
+    struct sr_bytes resume_key = {0};
     if (status == SR_NOT_FOUND || (status == SR_AGAIN && next.revision > batch->revision)) {
         batch->complete_bytes = batch->body.size;
         batch->resume = next;
+        resume_key = next_key;
     }
     if (batch->complete_bytes == 0 && batch->body.size > 0) {
-        save_partial(batch, next);
+        save_partial(batch, next, next_key);
         return;
     }
     if (batch->complete_bytes > 0 && !send_events(batch, batch->complete_bytes, false)) {
         watcher_set_unsynced(watches, watcher); /* it waits for its client */
         return;
     }
-    watcher->position = batch->resume;
-    watcher->reads_alone = false;
+    watcher_move(watcher, batch->resume, resume_key);
+    watcher->reads_alone = resume_key.size > 0;
     if (watcher->position.revision > batch->view_revision) {
         watcher_set_live(watches, watcher, batch->view_revision);
     } else {
@@ -146,21 +157,24 @@ static void read_alone(struct api_watches *watches, struct watcher *watcher, str
                           .view_revision = sr_view_revision(view),
                           .resume = watcher->position};
     struct sr_event_position next = watcher->position;
+    const struct sr_buf *next_key = watcher->next_key;
     if (watches->long_read.watcher == watcher) {
         batch.body = watches->long_read.body;
         watches->long_read.body = (struct sr_buf){0};
         next = watches->long_read.next;
+        next_key = &watches->long_read.next_key;
         batch.revision = next.revision;
     }
     struct sr_err err = {0};
     const struct sr_interval interval = watch_set_interval(watcher->set);
     const struct sr_event_filter filter = sr_event_filter_of(&interval);
+    SR_AUTO_PTR(sr_event_iter_close)
     struct sr_event_iter *iter = sr_event_iter_open(view, next, &filter);
+    sr_event_iter_limit(iter, &interval);
+    sr_event_iter_resume(iter, next_key != NULL ? sr_buf_bytes(next_key) : (struct sr_bytes){0});
     int status = read_events(&batch, iter, &err);
-    next = sr_event_position(iter);
-    sr_event_iter_close(iter);
     if (status == SR_OK || status == SR_AGAIN || status == SR_NOT_FOUND) {
-        finish_batch(&batch, status, next);
+        finish_batch(&batch, status, sr_event_position(iter), sr_event_iter_next_key(iter));
     } else if (status == SR_LIMIT) {
         watcher_set_unsynced(watches, watcher); /* it waits for its client */
     } else {

@@ -62,6 +62,9 @@ struct watcher {
     struct watch_stream *stream;
     struct watch_set *set;
     int64_t id;
+    /* Completes `position` while that is within a subject (sr_event_iter_next_key); otherwise NULL.
+     * Only a watcher that reads alone has one. */
+    struct sr_buf *next_key;
     struct sr_event_position position; /* all earlier events have been sent */
     uint32_t last_match : 22;          /* watch_live.c, while it delivers a revision */
     enum watcher_state state : 2;
@@ -108,6 +111,7 @@ struct api_watches {
     /* The reader for live watchers. */
     size_t live_count;
     struct sr_event_position next; /* all earlier events have been delivered */
+    struct sr_buf next_key;        /* completes `next` within a subject */
     bool is_long;                  /* the revision at next is too large to be delivered live */
     struct sr_store_notifier notifier;
     bool notifier_armed; /* it is armed, or its message is in flight */
@@ -124,6 +128,7 @@ struct api_watches {
         const struct watcher *watcher; /* NULL: none */
         struct sr_buf body;
         struct sr_event_position next;
+        struct sr_buf next_key;
     } long_read;
 };
 
@@ -209,5 +214,9 @@ static inline bool watcher_wants(const struct watcher *watcher, const struct sr_
 {
     return event->is_delete ? !watcher->no_deletes : !watcher->no_puts;
 }
+
+/* watcher.c: moves @watcher to @position, and to a copy of @next_key unless that is empty. */
+void watcher_move(struct watcher *watcher, struct sr_event_position position,
+                  struct sr_bytes next_key);
 
 #endif

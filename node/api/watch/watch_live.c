@@ -225,7 +225,11 @@ void watch_live_read(struct api_watches *watches, struct sr_view *view, uint64_t
     }
     struct sr_err err = {0};
     struct sr_event_iter *iter = sr_event_iter_open(view, watches->next, NULL);
+    sr_event_iter_resume(iter, sr_buf_bytes(&watches->next_key));
     int status = read_events(watches, iter, deadline_ns, &err);
+    struct sr_bytes next_key = sr_event_iter_next_key(iter);
+    sr_buf_wipe(&watches->next_key);
+    sr_buf_append(&watches->next_key, next_key.data, next_key.size);
     sr_event_iter_close(iter);
     if (status == SR_AGAIN) {
         watches->has_new_events = true;

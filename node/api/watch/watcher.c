@@ -166,6 +166,25 @@ void watcher_add(struct api_watches *watches, struct watch_stream *stream, int64
     }
 }
 
+static void free_next_key(struct watcher *watcher)
+{
+    if (watcher->next_key != NULL) {
+        sr_buf_wipe(watcher->next_key);
+        sr_free(SR_TAKE(watcher->next_key));
+    }
+}
+
+void watcher_move(struct watcher *watcher, struct sr_event_position position,
+                  struct sr_bytes next_key)
+{
+    watcher->position = position;
+    free_next_key(watcher);
+    if (next_key.size > 0) {
+        watcher->next_key = sr_zalloc(sizeof(*watcher->next_key));
+        sr_buf_append(watcher->next_key, next_key.data, next_key.size);
+    }
+}
+
 void watcher_free(struct api_watches *watches, struct watcher *watcher)
 {
     if (watcher->stream->fragmenting == watcher) {
@@ -176,6 +195,7 @@ void watcher_free(struct api_watches *watches, struct watcher *watcher)
     sr_hashmap_remove(&watches->by_id, &watcher->by_id);
     count_watcher(watches, watcher, -1);
     watch_index_release(&watches->index, watcher->set);
+    free_next_key(watcher);
     sr_free(watcher);
 }
 
@@ -186,6 +206,7 @@ void watch_history_discard(struct api_watches *watches, const struct watcher *wa
     }
     watches->long_read.watcher = NULL;
     sr_buf_close(&watches->long_read.body);
+    sr_buf_wipe(&watches->long_read.next_key);
     (void)sr_call_reserve(watcher->stream->stream.call, 0);
     while (!sr_list_is_empty(&watches->stalled)) {
         struct sr_list *item = watches->stalled.next;

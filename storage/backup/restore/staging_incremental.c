@@ -75,25 +75,19 @@ static void ensure_lease(struct sr_store *store, const struct sr_version *versio
     }
 }
 
-/* A restore that stops within an archive does not know when its compactions happened. But a purge
- * includes one, and the deletion of a blob's reference follows one. Without it, purged versions
- * would return, as would blobs without their chunks. */
+/* A restore that stops within an archive does not know when its compactions happened. But the
+ * deletion of a blob's reference can follow one. Without it, blobs would return without their
+ * chunks. */
 static void infer_compaction(struct sr_staged *staged, struct sr_bytes key, int64_t revision)
 {
-    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
     struct sr_blob_name name;
-    int64_t last = staged->incremental.compact_revision;
-    int64_t inferred = -1;
-    /* A purge of one key compacts at the revision of its marker, which has no range end unless the
-     * key is so long that it is abbreviated. The marker of an erasure has a range end, and shows no
-     * compaction, because an erasure need not compact. No compaction can be later than the one at
-     * the archive's end. For a blob, the exact revision is unknown, so the latest possible one is
-     * assumed. */
-    if (sr_purge_marker_keys(key, &end, &(struct sr_interval){0})) {
-        inferred = end.size == 0 && revision <= last ? revision : -1;
-    } else if (sr_blob_name_parse(key, &name) && name.part == SR_BLOB_REFERENCE) {
-        inferred = last < revision ? last : revision;
+    if (!sr_blob_name_parse(key, &name) || name.part != SR_BLOB_REFERENCE) {
+        return;
     }
+    /* The exact revision is unknown, so the latest possible one is assumed. No compaction can be
+     * later than the one at the archive's end. */
+    int64_t last = staged->incremental.compact_revision;
+    int64_t inferred = last < revision ? last : revision;
     if (inferred > staged->state.compact_revision) {
         staged->state.compact_revision = inferred;
     }

@@ -48,6 +48,7 @@ struct sweep {
     /* For each version: its key, that key's size u32, and the revision u64 of the next version. The
      * size follows the key because the list is read backward. */
     struct sr_buf to_purge;
+    struct sr_buf to_mark; /* erased subjects that need a marker, each preceded by its size u16 */
 
     int64_t revision; /* the next version is at or after (revision, sub) */
     uint32_t sub;
@@ -125,9 +126,9 @@ static int check_version(struct sweep *sweep, const struct sr_events *event)
     return SR_OK;
 }
 
-/* Notes a purge for a version that is erased or has no key, if a retention or a legal hold would
+/* Notes a purge for a version that has no key, if a retention or a legal hold would
  * keep it through compactions. The purge ends at the next version of its record, which may be
- * readable, and must stay. @is_lost: it has no key, and a later version. */
+ * readable, and must stay. @is_lost: it has a later version. */
 static int note_purge(struct sweep *sweep, const struct sr_events *event, bool is_lost,
                       struct sr_err *err)
 {
@@ -144,7 +145,7 @@ static int note_purge(struct sweep *sweep, const struct sr_events *event, bool i
                       next.mod_revision != 0 ? (uint64_t)next.mod_revision : INT64_MAX);
     /* Retained history counts as a loss, unless the old cluster had purged it anyway. */
     if (is_lost) {
-        int64_t compacted = INT64_MAX; /* so that all purge markers count */
+        int64_t compacted = INT64_MAX; /* so that all markers count */
         SR_TRY(sr_key_compact_revision(event->view, retention, event->key, &compacted, err));
         sweep->staged->keyless += compacted < next.mod_revision;
     }
@@ -162,11 +163,46 @@ static int purge_keys(struct sweep *sweep, struct sr_change *change, struct sr_e
         int64_t purged;
         SR_TRY(sr_view_last_purge(change->view, key, INT64_MAX, &purged, err));
         if (purged < bound) {
-            sr_change_purge(change, SR_PURGE_KEY, key, bound);
+            sr_change_mark(change, SR_MARKER_PURGE, key, bound);
         }
         end -= key.size + 4 + 8;
     }
     sr_buf_clear(&sweep->to_purge);
+    return SR_OK;
+}
+
+/* Notes that the subject of an erased version needs the marker of its erasure, unless the restored
+ * history has that. A retention would otherwise keep the version forever. */
+static int note_erasure(struct sweep *sweep, const struct sr_events *event, bool is_live,
+                        struct sr_err *err)
+{
+    struct sr_bytes subject = {event->key.data,
+                               sr_subject_patterns_match(&sweep->patterns, event->key, UINT32_MAX)};
+    int64_t bound = event->version.mod_revision;
+    SR_TRY(sr_view_marker_bound(event->view, SR_MARKER_ERASE, subject, INT64_MAX, &bound, err));
+    /* A live record is deleted after any marker that an earlier batch has written, and needs
+     * another. */
+    if (subject.size > 0 && (is_live || bound == event->version.mod_revision)) {
+        sr_buf_append_u16(&sweep->to_mark, (uint16_t)subject.size);
+        sr_buf_append(&sweep->to_mark, subject.data, subject.size);
+    }
+    return SR_OK;
+}
+
+/* A subject is listed for each of its versions, but a revision must not change a key twice. */
+static int mark_erasures(struct sweep *sweep, struct sr_change *change, struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(sweep->to_mark.data, sweep->to_mark.size);
+    while (sr_reader_left(&reader) > 0) {
+        struct sr_bytes subject = sr_read_bytes(&reader, sr_read_u16(&reader));
+        int64_t bound = change->base_revision;
+        SR_TRY(
+            sr_view_marker_bound(change->view, SR_MARKER_ERASE, subject, INT64_MAX, &bound, err));
+        if (bound == change->base_revision) {
+            sr_change_mark(change, SR_MARKER_ERASE, subject, INT64_MAX);
+        }
+    }
+    sr_buf_clear(&sweep->to_mark);
     return SR_OK;
 }
 
@@ -194,9 +230,9 @@ static int visit_version(struct sweep *sweep, const struct sr_events *event, str
         sweep->staged->keyless += result == SR_KEY;
         sweep->staged->erased += result != SR_KEY;
     }
-    return status == SR_OK || status == SR_NOT_FOUND
-               ? note_purge(sweep, event, result == SR_KEY && !is_live, err)
-               : status;
+    SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+    return result == SR_KEY ? note_purge(sweep, event, !is_live, err)
+                            : note_erasure(sweep, event, is_live, err);
 }
 
 static int visit_versions(struct sweep *sweep, struct sr_events *events, struct sr_work *work,
@@ -263,6 +299,7 @@ static int delete_pending(struct sweep *sweep, struct sr_err *err)
     sr_buf_clear(&sweep->to_delete);
     SR_TRY(status);
     SR_TRY(purge_keys(sweep, &change, err));
+    SR_TRY(mark_erasures(sweep, &change, err));
     SR_TRY(sr_change_end(&change, err));
     SR_TRY(audit_deletion(sweep, "erased", &sweep->erased, err));
     SR_TRY(audit_deletion(sweep, "keyless", &sweep->keyless, err));
@@ -277,7 +314,8 @@ static int sweep_versions(struct sweep *sweep, struct sr_err *err)
         status = more ? SR_OK : status;
         SR_TRY(status);
         /* Deleting in batches bounds the memory, and the size of each revision. */
-        if (!more || sweep->to_delete.size + sweep->to_purge.size > SR_SNAPSHOT_CHUNK_FILL) {
+        if (!more || sweep->to_delete.size + sweep->to_purge.size + sweep->to_mark.size >
+                         SR_SNAPSHOT_CHUNK_FILL) {
             SR_TRY(delete_pending(sweep, err));
         }
     }
@@ -350,6 +388,7 @@ static void sweep_close(struct sweep *sweep)
     sr_buf_wipe(&sweep->plain);
     sr_buf_wipe(&sweep->to_delete);
     sr_buf_wipe(&sweep->to_purge);
+    sr_buf_wipe(&sweep->to_mark);
     sr_buf_wipe(&sweep->erased);
     sr_buf_wipe(&sweep->keyless);
 }

@@ -86,6 +86,15 @@ void sr_view_guard(struct sr_view *view, struct sr_read_guard *guard)
     }
 }
 
+bool sr_view_disturb_if_purged(struct sr_view *view, int64_t revision)
+{
+    if (view->guard == NULL || view->state.purge_revision <= revision) {
+        return false;
+    }
+    view->guard->is_disturbed = true;
+    return true;
+}
+
 void sr_read_guard_reset(struct sr_read_guard *guard)
 {
     sr_system_record_unref(guard->erasure);

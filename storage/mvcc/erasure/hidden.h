@@ -64,6 +64,9 @@ struct sr_read_guard {
  * too. The view only borrows @guard, so pass NULL before the view serves another read. Reads return
  * no error for a disturbance, so test is_disturbed before using their results. */
 void sr_view_guard(struct sr_view *view, struct sr_read_guard *guard);
+/* For a read at @revision that misses a version which an earlier view had. If a purge can explain
+ * that, this disturbs the guard of @view, and returns true. */
+bool sr_view_disturb_if_purged(struct sr_view *view, int64_t revision);
 /* Releases and zeroes @guard. A read that restarts must call this too, or it would stay
  * disturbed. */
 void sr_read_guard_reset(struct sr_read_guard *guard);

@@ -1,25 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Matches keys against retained patterns, legal holds, and purge markers.
+ * Matches keys against retained patterns, legal holds, and markers.
  *
  * Compaction normally removes the versions that were replaced before the store's compact
  * revision. A pattern of the policy, or a legal hold on a subject (a person's key prefix), fixes
- * the compact revision of its keys at an earlier value. A purge marker raises it again. A marker
- * is the tombstone of an internal key, and its create_revision is the bound up to which it
- * purges.
+ * the compact revision of its keys at an earlier value. The marker of a purge or an erasure
+ * raises it again (marker.h).
  *
  * Each member removes versions at its own pace. So whether a version is readable is computed
  * from replicated state, and never from whether it is still stored.
  */
 #include "storage/mvcc/history/retention.h"
 
-#include "proto/access_change.h"
 #include "proto/internal_key.h"
 #include "proto/message.h"
 #include "proto/shared.h"
 #include "proto/subject.h"
 #include "proto/subjects.pb-c.h"
-#include "storage/encryption/curves.h"
 #include "storage/mvcc/store_internal.h"
 
 static int64_t smaller(int64_t a, int64_t b)
@@ -67,11 +64,14 @@ void sr_retention_close(struct sr_retention *retention)
 
 int64_t sr_retained_from(struct sr_retention retention, struct sr_bytes key)
 {
-    /* Internal keys, such as the markers themselves, are never retained, even if a pattern
-     * matches. */
-    if (!sr_retains_any(retention) || sr_key_is_internal(key)) {
+    bool is_marker = sr_marker_kind_of(key) != SR_MARKER_NONE;
+    /* Other internal keys are never retained, even if a pattern matches. */
+    if (!sr_retains_any(retention) || (sr_key_is_internal(key) && !is_marker)) {
         return SR_NOT_RETAINED;
     }
+    /* A marker is retained with any of the records that it concerns. A change feed that reads their
+     * history would otherwise not learn that they are gone. */
+    key = is_marker ? sr_marker_name_start(key) : key;
     const Strongroom__V1__PolicyState *policy = retention.policy;
     /* One hold suffices. A new hold inherits the revision of those that cover it, and a wider hold
      * that is placed later cannot reach further back. So the innermost has the earliest
@@ -79,7 +79,9 @@ int64_t sr_retained_from(struct sr_retention retention, struct sr_bytes key)
     const Strongroom__V1__LegalHold *hold = sr_hold_of(retention.holds, key);
     int64_t from = hold != NULL ? hold->revision : SR_NOT_RETAINED;
     for (size_t i = 0; i < policy->n_retained; i++) {
-        if (sr_subject_size(policy->retained[i]->keys, key) > 0) {
+        const char *pattern = policy->retained[i]->keys;
+        if (is_marker ? sr_key_patterns_overlap(sr_bytes_of(pattern), key)
+                      : sr_subject_size(pattern, key) > 0) {
             from = smaller(from, policy->retained[i]->revision);
         }
     }
@@ -135,92 +137,6 @@ int64_t sr_released_from(struct sr_retention before, struct sr_retention after)
     return release.from;
 }
 
-/* ---- Purge markers ---- */
-
-/* The key of a marker is the internal prefix, the kind, and the name. If that would reach the size
- * limit of a key, the name is abbreviated to its start and its SHA-256. So a marker has exactly
- * SR_KEY_BYTES_MAX bytes if and only if it is abbreviated. */
-#define MARKER_HEAD_BYTES (SR_INTERNAL_PREFIX_BYTES + 1)
-#define LONG_NAME_BYTES   (SR_KEY_BYTES_MAX - MARKER_HEAD_BYTES)
-#define NAME_START_BYTES  (LONG_NAME_BYTES - SR_SHA256_BYTES)
-
-void sr_purge_marker(enum sr_purge_kind kind, struct sr_bytes name, struct sr_buf *out)
-{
-    sr_buf_append(out, SR_INTERNAL_PREFIX, SR_INTERNAL_PREFIX_BYTES);
-    sr_buf_append_u8(out, (uint8_t)kind);
-    if (name.size < LONG_NAME_BYTES) {
-        sr_buf_append(out, name.data, name.size);
-        return;
-    }
-    uint8_t digest[SR_SHA256_BYTES];
-    sr_check(sr_sha256(name, digest, NULL) == SR_OK);
-    sr_buf_append(out, name.data, NAME_START_BYTES);
-    sr_buf_append(out, digest, sizeof(digest));
-}
-
-bool sr_purge_marker_covers(struct sr_bytes marker, struct sr_bytes key)
-{
-    /* The caller has taken @key from the marker's interval, which is exact unless the name is
-     * abbreviated. */
-    if (marker.size < SR_KEY_BYTES_MAX) {
-        return true;
-    }
-    /* The name is the key itself, or for a subject, one of its few prefixes that are long enough.
-     */
-    enum sr_purge_kind kind = marker.data[MARKER_HEAD_BYTES - 1];
-    for (size_t size = kind == SR_PURGE_KEY ? key.size : LONG_NAME_BYTES; size <= key.size;
-         size++) {
-        SR_AUTO(sr_buf_wipe) struct sr_buf candidate = {0};
-        sr_purge_marker(kind, (struct sr_bytes){key.data, size}, &candidate);
-        if (sr_bytes_equal(sr_buf_bytes(&candidate), marker)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool sr_purge_marker_keys(struct sr_bytes key, struct sr_buf *end, struct sr_interval *ret)
-{
-    const size_t head = MARKER_HEAD_BYTES;
-    uint8_t kind = key.size > head && sr_key_is_internal(key) ? key.data[head - 1] : 0;
-    if (kind != SR_PURGE_KEY && kind != SR_PURGE_SUBJECT) {
-        return false;
-    }
-    ret->begin = (struct sr_bytes){key.data + head, key.size - head};
-    /* For a single key, the end stays empty. */
-    bool is_abbreviated = key.size == SR_KEY_BYTES_MAX;
-    if (is_abbreviated) {
-        ret->begin.size = NAME_START_BYTES;
-    }
-    if (is_abbreviated || kind == SR_PURGE_SUBJECT) {
-        sr_append_prefix_end(ret->begin, end);
-    }
-    ret->end = sr_buf_bytes(end);
-    return true;
-}
-
-/* Raises @last to the bound of each marker for @name up to @revision. */
-static int find_marker(struct sr_view *view, enum sr_purge_kind kind, struct sr_bytes name,
-                       int64_t revision, int64_t *last, struct sr_err *err)
-{
-    SR_AUTO(sr_buf_wipe) struct sr_buf key = {0};
-    struct sr_version marker;
-    /* The key has no subject, and so no marker of that kind. */
-    if (name.size == 0) {
-        return SR_OK;
-    }
-    sr_purge_marker(kind, name, &key);
-    int status = SR_OK;
-    /* An older marker can have a higher bound than a newer one. But no bound exceeds its
-     * marker's revision, which ends the search. */
-    while (revision > *last &&
-           (status = sr_view_get_any(view, sr_buf_bytes(&key), revision, &marker, err)) == SR_OK) {
-        *last = larger(*last, marker.create_revision);
-        revision = marker.mod_revision - 1;
-    }
-    return status == SR_NOT_FOUND ? SR_OK : status;
-}
-
 /* ---- Views ---- */
 
 /* The writer's view is that of apply. It must see the last command's changes, whether or not
@@ -264,19 +180,29 @@ int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revisi
                        struct sr_err *err)
 {
     *ret = -1;
-    SR_TRY(find_marker(view, SR_PURGE_SUBJECT, sr_view_subject(view, key), revision, ret, err));
-    return find_marker(view, SR_PURGE_KEY, key, revision, ret, err);
+    /* An erasure also removes the markers of its subject's purges, which have the keys of records.
+     * The other markers name only the subject, like that of the erasure itself. */
+    if (sr_marker_kind_of(key) == SR_MARKER_PURGE) {
+        key = sr_marker_name_start(key);
+    } else if (sr_key_is_internal(key)) {
+        return SR_OK;
+    } else {
+        SR_TRY(sr_view_marker_bound(view, SR_MARKER_PURGE, key, revision, ret, err));
+    }
+    return sr_view_marker_bound(view, SR_MARKER_ERASE, sr_view_subject(view, key), revision, ret,
+                                err);
 }
 
-/* Compaction removes a marker only after the versions that it purges. So a member that no longer
+/* Replaces the store's compact revision in @revision by the one to which compaction takes @key.
+ * Compaction removes a marker only after the versions that it purges. So a member that no longer
  * finds the marker cannot expose any of them. */
-int sr_key_compact_revision(struct sr_view *view, struct sr_retention retention,
-                            struct sr_bytes key, int64_t *revision, struct sr_err *err)
+static int find_compacted(struct sr_view *view, struct sr_retention retention, struct sr_bytes key,
+                          int64_t *revision, struct sr_err *err)
 {
     int64_t from = sr_retained_from(retention, key);
     int64_t purged;
-    /* Otherwise the key has the store's compact revision. A marker counts only once that revision
-     * has reached it, and so could not raise it further. */
+    /* Otherwise the key has the store's compact revision. Compaction carries out a marker only once
+     * that revision has reached it, and so could not raise it further. */
     if (from < *revision) {
         SR_TRY(sr_view_last_purge(view, key, *revision, &purged, err));
         *revision = purged > from ? purged : from;
@@ -284,16 +210,26 @@ int sr_key_compact_revision(struct sr_view *view, struct sr_retention retention,
     return SR_OK;
 }
 
-int sr_check_retained(struct sr_view *view, struct sr_retention retention, int64_t compact_revision,
-                      struct sr_bytes key, const struct sr_version *version, struct sr_err *err)
+int sr_key_compact_revision(struct sr_view *view, struct sr_retention retention,
+                            struct sr_bytes key, int64_t *revision, struct sr_err *err)
+{
+    SR_TRY(find_compacted(view, retention, key, revision, err));
+    return sr_view_purge_bound(view, key, revision, err);
+}
+
+int sr_check_retained(struct sr_view *view, struct sr_retention retention,
+                      const struct sr_state *state, struct sr_bytes key,
+                      const struct sr_version *version, struct sr_err *err)
 {
     struct sr_version newest;
+    int64_t compact_revision = state->compact_revision;
+    SR_TRY(sr_view_check_purged(view, state->purge_revision, key, version, err));
     /* Even a tombstone is kept at exactly the store's compact revision, because a watch can start
      * there and must get that event. */
     if (version->mod_revision >= compact_revision) {
         return SR_OK;
     }
-    SR_TRY(sr_key_compact_revision(view, retention, key, &compact_revision, err));
+    SR_TRY(find_compacted(view, retention, key, &compact_revision, err));
     if (version->mod_revision > compact_revision) {
         return SR_OK;
     }
@@ -317,7 +253,7 @@ int sr_view_check_retained(struct sr_view *view, struct sr_bytes key,
                            const struct sr_version *version, struct sr_err *err)
 {
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
-    return sr_check_retained(view, retention, view->state.compact_revision, key, version, err);
+    return sr_check_retained(view, retention, &view->state, key, version, err);
 }
 
 int sr_view_get_oldest(struct sr_view *view, struct sr_bytes key, int64_t revision,
@@ -361,14 +297,19 @@ static struct sr_bytes prefix_of(const struct sr_interval *keys)
     return (struct sr_bytes){keys->begin.data, size + ends_prefix};
 }
 
+int64_t sr_view_retained_from(const struct sr_view *view, const struct sr_interval *keys)
+{
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    return sr_retained_from(retention, prefix_of(keys));
+}
+
 bool sr_view_lacks_history(const struct sr_view *view, const struct sr_interval *keys,
                            int64_t revision)
 {
     if (!sr_view_lacks_revision(view, revision)) {
         return false;
     }
-    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
     /* No retention has the revisions that a restore has skipped. */
-    return revision < sr_retained_from(retention, prefix_of(keys)) ||
+    return revision < sr_view_retained_from(view, keys) ||
            sr_timeline_skips(&view->state.timeline, revision);
 }

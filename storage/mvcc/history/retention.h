@@ -10,13 +10,14 @@
  *
  *    the store's;
  *    or, if a retained pattern or a legal hold matches, the one from when that began;
- *    or, if it is later, the bound of a purge marker that the store's compact revision has reached.
+ *    or, if it is later, the bound of a purge, or of an erasure that the store's compact revision
+ *    has reached (marker.h).
  *
  * Which versions remain readable depends only on replicated state. So members agree on what can be
  * read, however far each has removed versions. Any thread.
  *
  * Retention starts at the compact revision of its time, because some members have already
- * removed what is older. A purge marker is stored as a version, so that it also reaches backups.
+ * removed what is older.
  */
 #ifndef SR_STORAGE_MVCC_HISTORY_RETENTION_H
 #define SR_STORAGE_MVCC_HISTORY_RETENTION_H
@@ -25,6 +26,8 @@
 #include "storage/mvcc/history/hold_set.h"
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/system_record.h"
+
+struct sr_state;
 
 /* It is above every revision, so the minimum with a compact revision needs no special case. */
 #define SR_NOT_RETAINED INT64_MAX
@@ -66,23 +69,6 @@ int64_t sr_retained_by_time(struct sr_retention retention, uint64_t time_ms);
  * SR_NOT_RETAINED. Compaction has skipped that history, and must return to this revision. */
 int64_t sr_released_from(struct sr_retention before, struct sr_retention after);
 
-/* ---- Purge markers ----
- *
- * A marker is the tombstone of an internal key that names a record or a subject. Its
- * create_revision is its bound: the revision to which it compacts them. A name that is too long for
- * that key is abbreviated to its start and its hash. */
-
-enum sr_purge_kind { SR_PURGE_KEY = 'K', SR_PURGE_SUBJECT = 'P' };
-
-/* Sets the empty @out to the key of the marker for @name. */
-void sr_purge_marker(enum sr_purge_kind kind, struct sr_bytes name, struct sr_buf *out);
-/* Whether @key is a marker's. If so, @ret gets an interval that includes the purged keys, and
- * borrows from @key and the empty @end. */
-bool sr_purge_marker_keys(struct sr_bytes key, struct sr_buf *end, struct sr_interval *ret);
-/* Whether @marker purges @key, which is in its interval. The interval of an abbreviated name also
- * has the keys of other names with the same start. */
-bool sr_purge_marker_covers(struct sr_bytes marker, struct sr_bytes key);
-
 /* ---- In a view. An error means that the store has failed. ---- */
 
 /* Returns references, for sr_retention_close. For a reader, they may be newer than @view. That is
@@ -96,20 +82,20 @@ struct sr_bytes sr_view_subject(const struct sr_view *view, struct sr_bytes key)
  * it, so that a later erasure ends the upload. */
 uint32_t sr_view_erased_epoch(struct sr_view *view, struct sr_bytes key);
 /* Sets @ret to the highest bound of the markers for @key or its subject up to @revision, or to -1.
- * Pass the compact revision for the purges that are in effect, or INT64_MAX to include those that
- * still wait for a compaction.
+ * Pass the compact revision for those that compaction carries out, or INT64_MAX for all.
  */
 int sr_view_last_purge(struct sr_view *view, struct sr_bytes key, int64_t revision, int64_t *ret,
                        struct sr_err *err);
 /* Replaces the store's compact revision in @revision by that of @key. */
 int sr_key_compact_revision(struct sr_view *view, struct sr_retention retention,
                             struct sr_bytes key, int64_t *revision, struct sr_err *err);
-/* SR_NOT_FOUND, without @err: a compaction to @compact_revision removes @version. A reader must
- * then omit it even if this node still stores it. A snapshot passes the retention and the compact
- * revision that it began with, so that all its views select the same versions. */
-int sr_check_retained(struct sr_view *view, struct sr_retention retention, int64_t compact_revision,
-                      struct sr_bytes key, const struct sr_version *version, struct sr_err *err);
-/* The same, with the retention and the compact revision of @view. */
+/* SR_NOT_FOUND, without @err: the compaction or a purge of @state removes @version. A reader must
+ * then omit it even if this node still stores it. A snapshot passes the retention and the
+ * state that it began with, so that all its views select the same versions. */
+int sr_check_retained(struct sr_view *view, struct sr_retention retention,
+                      const struct sr_state *state, struct sr_bytes key,
+                      const struct sr_version *version, struct sr_err *err);
+/* The same, with the retention and the state of @view. */
 int sr_view_check_retained(struct sr_view *view, struct sr_bytes key,
                            const struct sr_version *version, struct sr_err *err);
 /* Finds the oldest stored version of @key at or after @revision, by bisection. It is zeroed if
@@ -118,10 +104,13 @@ int sr_view_check_retained(struct sr_view *view, struct sr_bytes key,
  * blobs, for example, needs this to learn whether a stored version still refers to a blob. */
 int sr_view_get_oldest(struct sr_view *view, struct sr_bytes key, int64_t revision,
                        struct sr_work *work, struct sr_version *ret, struct sr_err *err);
+/* Returns the revision from which one pattern or hold retains all @keys, or SR_NOT_RETAINED. */
+int64_t sr_view_retained_from(const struct sr_view *view, const struct sr_interval *keys);
 /* As sr_view_lacks_revision, but false for a compacted revision if a pattern or hold retains the
  * common prefix of @keys from there on. One rule must cover the entire range, or a read could
  * silently lack some keys. The result stays true for a revision that a restore has skipped. A
- * read at a compacted revision must omit purged versions, by sr_view_check_retained. */
+ * read at a compacted revision must omit the versions of erased subjects, by
+ * sr_view_check_retained. */
 bool sr_view_lacks_history(const struct sr_view *view, const struct sr_interval *keys,
                            int64_t revision);
 

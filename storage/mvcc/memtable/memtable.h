@@ -47,6 +47,10 @@ struct sr_state {
     uint64_t term; /* of the entry at the applied index; 0: none yet */
     int64_t revision;
     int64_t compact_revision; /* -1: never compacted */
+    /* The revision of the last marker of a purge; 0: none. It only saves lookups of markers, and is
+     * derived from the stored ones. So it can be lower on a member whose snapshot no longer had a
+     * compacted marker, and must not affect the result of a command. */
+    int64_t purge_revision;
     /* The latest commit time, and the revisions that restores have skipped. */
     struct sr_timeline timeline;
     /* A hash chain over the applied changes, which members compare to detect a divergence. */

@@ -31,8 +31,10 @@ static int needs_reference(struct sr_view *view, const struct sr_blob_name *name
     SR_AUTO(sr_blob_wipe) struct sr_blob blob = {0};
     struct sr_version version;
     SR_TRY(sr_blob_get_part(view, *name, INT64_MAX, &version, &key, err));
-    SR_TRY(
-        sr_view_get_oldest(view, sr_buf_bytes(&key), (int64_t)name->number, work, &version, err));
+    /* A purged value must not be read, because it may be removed at any time. */
+    int64_t from = (int64_t)name->number;
+    SR_TRY(sr_view_purge_bound(view, sr_buf_bytes(&key), &from, err));
+    SR_TRY(sr_view_get_oldest(view, sr_buf_bytes(&key), from, work, &version, err));
     int status = sr_blob_of_version(view, sr_buf_bytes(&key), &version, &blob, err);
     /* A record that cannot be decrypted (SR_KEY) may have this blob, and a deletion is final. One
      * that is erased (SR_NOT_FOUND) or is no blob (SR_INVALID) does not need it. */

@@ -249,27 +249,25 @@ void sr_cost_lease(struct sr_cost *cost, const struct sr_lease_summary *lease,
                       (use == SR_LEASE_REVOKE ? REVOKE + cost->author_weight : AUTHORIZE));
 }
 
-int sr_cost_subject(struct sr_cost *cost, const struct sr_interval *keys, bool rewrites,
+int sr_cost_subject(struct sr_cost *cost, const struct sr_interval *keys, uint64_t *ret_records,
                     struct sr_err *err)
 {
     struct sr_work scanning = {.left = SIZE_MAX};
     struct sr_scan *scan = NULL;
     struct sr_bytes key;
     struct sr_version version;
+    *ret_records = 0;
     sr_work_spend(&cost->work, SR_SCAN_COST);
     int status = sr_scan_open(cost->view, keys, INT64_MAX, NULL, &scan, err);
     while (status == SR_OK && cost->work.left > 0 &&
            (status = sr_scan_step(scan, &scanning, &key, &version, err)) == SR_OK) {
         sr_work_spend(&cost->work, ERASE * sr_key_weight(key));
-        /* Hiding a subject, or canceling that, writes each value again. It is copied as it is
-         * stored, so the uncompressed size does not matter. */
-        sr_cost_bytes(cost, rewrites ? version.value_size : 0);
+        ++*ret_records;
     }
     sr_scan_close(scan);
-    /* The scan also pays for deleted keys, but that must not exceed the budget. The remedy for a
-     * subject that is too large to erase is to delete some records, which would otherwise not help.
-     * So the scan's work is counted separately, and one unit is left, because 0 means that the
-     * budget is exceeded. */
+    /* The scan also pays for deleted keys, but that must not exceed the budget. A subject that is
+     * too large is deleted in steps, which would otherwise never end. So the scan's work is counted
+     * separately, and one unit is left, because 0 means that the budget is exceeded. */
     if (cost->work.left > 0) {
         sr_work_spend(&cost->work, SIZE_MAX - scanning.left);
         cost->work.left += cost->work.left == 0;

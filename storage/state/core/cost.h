@@ -74,11 +74,10 @@ enum sr_lease_use { SR_LEASE_AUTHORIZE, SR_LEASE_REVOKE };
 void sr_cost_lease(struct sr_cost *cost, const struct sr_lease_summary *lease,
                    enum sr_lease_use use);
 
-/* Charges for deleting the @keys of a subject (a person who is being erased), and with @rewrites
- * for copying their values, as hiding the subject or canceling its erasure does. Tombstones use up
- * the budget but never exceed it, so that deleting some records always helps if a subject is too
- * large to erase. */
-int sr_cost_subject(struct sr_cost *cost, const struct sr_interval *keys, bool rewrites,
+/* Charges for deleting the @keys of a subject (a person who is being erased), and sets @ret_records
+ * to the number of those that it has charged for. Tombstones use up the budget but never exceed it.
+ */
+int sr_cost_subject(struct sr_cost *cost, const struct sr_interval *keys, uint64_t *ret_records,
                     struct sr_err *err);
 /* Charges for holding or copying @size bytes of stored data. The request's own values are free,
  * because the size of a log entry bounds them. */

@@ -5,18 +5,11 @@
  * scans the keys, including deleted ones, and skips the rest of a subject at its first recent
  * write. The work of a page is bounded, so a page can end within a subject, or list none.
  *
- * Requesting an erasure and canceling it both write the subject's records again, which must not
- * restart the period. Each cancellation therefore leaves an internal key, which leads from its
- * revision to the versions before the request. Wherever that fails, the later time counts, so a
- * subject can be listed too late, but not too early. Keys name people, so their buffers are wiped.
+ * Keys name people, so their buffers are wiped.
  *
  *    page token: the last write so far of the subject that has the next key u64, the next key
- *    internal key "C" REVISION: a canceled erasure. Its value is the revision u64 of the request
  */
 #include "storage/state/erasure/due.h"
-
-#include <inttypes.h>
-#include <stdio.h>
 
 #include "base/check.h"
 #include "proto/erasure.pb-c.h"
@@ -25,19 +18,10 @@
 #include "proto/shared.h"
 #include "proto/subject.h"
 #include "storage/mvcc/history/retention.h"
-#include "storage/state/kv/revision.h"
 
 /* The work of opening a scan. Each step opens one, so it is charged even for a subject of which no
  * key is read. A page would otherwise pass such subjects too cheaply. */
 #define SEEK_WORK 4
-
-/* Has space for the internal prefix, the letter, 16 hexadecimal digits, and the NUL. */
-#define CANCELLATION_KEY_BYTES 32
-/* Bounds the work for one key. Earlier cancellations count as writes. */
-#define CANCELLATIONS_MAX 64
-/* Likewise for all keys of the subject of one command. Apply cannot continue on another page, and
- * all other writes wait for it. */
-#define CANCELLATIONS_WORK_MAX 100000
 
 struct page {
     struct sr_view *view;
@@ -50,66 +34,13 @@ struct page {
     uint64_t last_write_ms;
 };
 
-static struct sr_bytes name_cancellation(int64_t revision, char out[CANCELLATION_KEY_BYTES])
-{
-    (void)snprintf(out, CANCELLATION_KEY_BYTES, "%sC%016" PRIx64, SR_INTERNAL_PREFIX,
-                   (uint64_t)revision);
-    return sr_bytes_of(out);
-}
-
-int sr_due_note_cancellation(struct sr_change *change, int64_t requested, struct sr_err *err)
-{
-    char name[CANCELLATION_KEY_BYTES];
-    uint8_t value[8];
-    sr_put_u64(value, (uint64_t)requested);
-    return sr_change_set_internal(change, name_cancellation(sr_change_revision(change), name),
-                                  (struct sr_bytes){value, sizeof(value)}, err);
-}
-
-/* Replaces @version, which a cancellation wrote, by the one before the request. SR_NOT_FOUND: it is
- * another write, or that version is compacted. */
-static int undo_cancellation(struct sr_view *view, struct sr_bytes key, struct sr_version *version,
-                             struct sr_err *err)
-{
-    char buffer[CANCELLATION_KEY_BYTES];
-    struct sr_bytes name = name_cancellation(version->mod_revision, buffer);
-    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    struct sr_version found;
-    SR_TRY(sr_view_get_any(view, name, INT64_MAX, &found, err));
-    SR_TRY(sr_view_value(view, name, &found, &value, err));
-    int64_t requested = value.size == 8 ? (int64_t)sr_get_u64(value.data) : 0;
-    /* A request precedes its cancellation, and follows the version to find. Any other value is
-     * ignored, so the later time counts. */
-    if (requested <= 1 || requested >= version->mod_revision) {
-        return SR_NOT_FOUND;
-    }
-    SR_TRY(sr_view_get_any(view, key, requested - 1, &found, err));
-    /* Apply uses this result too, so it must not rest on a version that other members may have
-     * removed. */
-    SR_TRY(sr_view_check_retained(view, key, &found, err));
-    *version = found;
-    return SR_OK;
-}
-
-/* Raises @last_write_ms to the last write of @key, whose newest version is @version. Looks behind
- * at most @cancellations_max cancellations, and spends @work on each. */
+/* Raises @last_write_ms to the last write of @key, whose newest version is @version. */
 static int note_write(struct sr_view *view, struct sr_bytes key, struct sr_version version,
-                      int cancellations_max, struct sr_work *work, uint64_t *last_write_ms,
-                      struct sr_err *err)
+                      uint64_t *last_write_ms, struct sr_err *err)
 {
+    /* A compacted deletion does not count, because other members may have removed it already. */
     int status = version.tombstone ? sr_view_check_retained(view, key, &version, err) : SR_OK;
-    if (status == SR_NOT_FOUND) { /* other members may have removed it already */
-        return SR_OK;
-    }
-    /* A cancellation rewrites an existing record, so it never makes a first version or a tombstone.
-     * Looking behind one only lowers the time, which is pointless once that is not the latest. */
-    for (int i = 0; status == SR_OK && i < cancellations_max && version.version > 1 &&
-                    version.time_ms > *last_write_ms;
-         i++) {
-        sr_work_spend(work, sr_key_weight(key));
-        status = undo_cancellation(view, key, &version, err);
-    }
-    if (version.time_ms > *last_write_ms) {
+    if (status == SR_OK && version.time_ms > *last_write_ms) {
         *last_write_ms = version.time_ms;
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
@@ -119,7 +50,6 @@ int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint
                       struct sr_err *err)
 {
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
-    struct sr_work work = {.left = CANCELLATIONS_WORK_MAX};
     struct sr_bytes key;
     struct sr_version version;
     int64_t erased;
@@ -133,8 +63,7 @@ int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint
     while ((status = sr_scan_next(scan, &key, &version, err)) == SR_OK) {
         /* The deletes of an earlier erasure are not writes of the subject. */
         if (version.time_ms > *ret_ms && (!version.tombstone || version.mod_revision > erased)) {
-            SR_TRY(note_write(view, key, version, work.left > 0 ? CANCELLATIONS_MAX : 0, &work,
-                              ret_ms, err));
+            SR_TRY(note_write(view, key, version, ret_ms, err));
         }
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
@@ -271,8 +200,7 @@ static int check_subject(struct page *page, struct sr_bytes subject, struct sr_s
         status = sr_scan_step(scan, &page->work, &key, &version, err);
         /* The deletes of an erasure do not count, or an erased subject would become due again. */
         if (status == SR_OK && (!version.tombstone || version.mod_revision > erased)) {
-            SR_TRY(note_write(page->view, key, version, CANCELLATIONS_MAX, &page->work,
-                              &page->last_write_ms, err));
+            SR_TRY(note_write(page->view, key, version, &page->last_write_ms, err));
         }
     }
     /* The scan has reached the end of the subject without finding a recent write. If no write has

@@ -15,14 +15,8 @@
 #include "storage/mvcc/view.h"
 #include "storage/policy/policy.h"
 
-struct sr_change;
 struct sr_interval;
 
-/* Apply thread: records that @change cancels the erasure that was requested at the revision
- * @requested. Both rewrite the records, which must not restart their period. Call it after
- * rewriting at least one record, because the note is stored under the revision of @change, which
- * advances only with the first event. Fails only if the store fails. */
-int sr_due_note_cancellation(struct sr_change *change, int64_t requested, struct sr_err *err);
 /* Reads one page in @view, with the work of one batch of a range, and appends the packed
  * ListDueResponse, without its header, to @body. SR_INVALID, without @err: @token is malformed. Any
  * other error means that the store has failed. @token is empty for the first page. @policy must not

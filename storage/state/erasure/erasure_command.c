@@ -92,6 +92,10 @@ static void enter_epoch(Strongroom__ErasureState *state, ProtobufCBinaryData ran
  *       ▲ └────────────────┼──erase without a grace period──▲
  *       └─────cancel───────┘
  *
+ * Hiding and canceling each write one marker, whatever the size of the subject. If it has more
+ * records than one command may delete, a confirmation deletes only the first ones, and ends the
+ * grace period. The leader then repeats `destroy` until the rest fits (decision 0267).
+ *
  * Each step starts a key epoch, so the erasure state is uploaded with the keys, and a restore
  * rejects an older copy. Each step finishes its revision, because the state's link in the state
  * hash follows it.
@@ -107,6 +111,9 @@ struct step {
     struct sr_subject subject;
     /* The request that hid the subject before this step; NULL: it was visible. */
     const struct sr_hidden_subject *hidden;
+    /* Set by charge: the live records, or if is_large, as many as one command can examine. */
+    uint64_t records;
+    bool is_large;
     struct sr_interval keys;
     uint8_t end[SR_KEY_BYTES_MAX];
 };
@@ -157,17 +164,14 @@ static void reply_hidden(const struct step *step, const struct sr_hidden_subject
     reply_with(step, &response);
 }
 
-/* Charges for the subject's records. Only a request can be too large: a hidden subject cannot grow,
- * and its erasure must end one way or the other. A step that only exceeds what is left for its log
- * entry is still rejected, because it is then proposed again. */
-static int charge(struct step *step, bool rewrites, struct sr_err *err)
+/* Counts the subject's records, and charges for them. A step that only exceeds what is left for its
+ * log entry is rejected, and then proposed again. */
+static int charge(struct step *step, struct sr_err *err)
 {
-    SR_TRY(sr_cost_subject(step->change.cost, &step->keys, rewrites, err));
+    SR_TRY(sr_cost_subject(step->change.cost, &step->keys, &step->records, err));
     enum sr_api_error error = sr_cost_error(step->change.cost);
-    if (error == SR_API_TOO_EXPENSIVE) {
-        return step->hidden == NULL ? sr_reject(err, SR_API_SUBJECT_TOO_LARGE) : SR_OK;
-    }
-    return sr_reject(err, error);
+    step->is_large = error == SR_API_TOO_EXPENSIVE;
+    return step->is_large ? SR_OK : sr_reject(err, error);
 }
 
 /* Returns the pattern of the subject. Its control rows, from which a takeover repeats the step,
@@ -179,12 +183,13 @@ static const char *pattern_of(const struct step *step)
     return pattern != NULL ? pattern->text : "";
 }
 
-/* Finds the start of the subject's retention period, before the step rewrites or deletes its
- * records. Without a period, the scan is skipped, and one that is added later counts from now. */
+/* Finds the start of the subject's retention period, before the step deletes its
+ * records. Without a period, the scan is skipped, and one that is added later counts from now. So
+ * does that of a subject that is too large to scan, which errs toward a warning. */
 static int find_last_write(const struct step *step, uint64_t *ret_ms, struct sr_err *err)
 {
     *ret_ms = step->hidden != NULL ? step->hidden->last_write_ms : step->wall_ms;
-    if (step->hidden != NULL ||
+    if (step->hidden != NULL || step->is_large ||
         sr_subject_period(sr_policy_current(step->change.store), step->keys.begin) == 0) {
         return SR_OK;
     }
@@ -206,44 +211,32 @@ static void audit_erasure(const struct step *step, uint64_t records, uint64_t la
 
 /* ---- Hiding ---- */
 
-/* Puts @key again, with its value and its lease. */
-static int rewrite(struct sr_change *change, struct sr_bytes key, struct sr_err *err)
+/* Stores @hidden, or NULL for a visible subject, and finishes the step. */
+static int store_hidden(struct step *step, const struct sr_hidden_subject *hidden,
+                        struct sr_err *err)
 {
-    Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    struct sr_reply unwanted = {0};
-    request.key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
-    request.ignore_value = request.ignore_lease = true;
-    return sr_change_put(change, &request, &unwanted, err);
-}
-
-/* Hides the visible subject as @hidden describes, or shows the hidden one. Watchers get an event
- * for each record: a delete or a put (events.c). The records are written again only to cause those
- * events, without which the person would stay in the caches of clients. */
-static int toggle(struct step *step, struct sr_hidden_subject hidden, struct sr_err *err)
-{
-    Strongroom__ErasureState *state = &step->builder->state;
-    SR_TRY(charge(step, true, err));
-    SR_TRY(find_last_write(step, &hidden.last_write_ms, err));
-    SR_TRY(sr_change_each(&step->change, &step->keys, rewrite, err));
-    hidden.records = step->change.events;
-    if (step->hidden == NULL) {
-        audit_erasure(step, hidden.records, hidden.last_write_ms);
-    } else if (hidden.records > 0) {
-        /* Without this note, the rewritten records would restart the subject's retention period. */
-        SR_TRY(sr_due_note_cancellation(&step->change, step->hidden->revision, err));
-    }
-    hidden.revision = sr_change_revision(&step->change);
-    sr_subjects_hide(step->table, step->subject.id, step->hidden == NULL ? &hidden : NULL,
-                     hidden.revision);
-    sr_control_stamp_hidden(step->change.store, step->subject.id, pattern_of(step),
-                            step->hidden == NULL ? &hidden : NULL);
+    sr_subjects_hide(step->table, step->subject.id, hidden, sr_change_revision(&step->change));
     /* No key is destroyed, so the new epoch keeps the key from which new subject keys are
      * derived. */
     sr_subjects_advance(step->table, NULL);
-    enter_epoch(state, step->command->random);
-    sr_count(&step->builder->store->metrics.erasure_requests, step->hidden == NULL);
-    reply_hidden(step, &hidden);
+    enter_epoch(&step->builder->state, step->command->random);
     return sr_change_end(&step->change, err);
+}
+
+/* Hides the visible subject as @hidden describes, or shows the hidden one. Watchers and change
+ * feeds learn that from the marker, without which the person would stay in the caches of clients.
+ */
+static int toggle(struct step *step, struct sr_hidden_subject hidden, struct sr_err *err)
+{
+    bool hides = step->hidden == NULL;
+    sr_change_mark(&step->change, hides ? SR_MARKER_HIDE : SR_MARKER_RESTORE, step->keys.begin,
+                   INT64_MAX);
+    hidden.revision = sr_change_revision(&step->change);
+    sr_control_stamp_hidden(step->change.store, step->subject.id, pattern_of(step),
+                            hides ? &hidden : NULL);
+    sr_count(&step->builder->store->metrics.erasure_requests, hides);
+    reply_hidden(step, &hidden);
+    return store_hidden(step, hides ? &hidden : NULL, err);
 }
 
 /* Returns the longer of the request's period and the policy's. The node that received the request
@@ -267,6 +260,8 @@ static int hide(struct step *step, struct sr_err *err)
     struct sr_hidden_subject request = {.prefix = step->keys.begin,
                                         .requester = step->command->requester,
                                         .reason = step->command->reason,
+                                        .records = step->records,
+                                        .has_more_records = step->is_large,
                                         .time_ms = step->wall_ms,
                                         .grace_period_ms = grace_period_of(step)};
     /* This date is only an estimate for clients. The period itself runs on the replicated clock of
@@ -275,6 +270,8 @@ static int hide(struct step *step, struct sr_err *err)
     if (!sr_subjects_can_hide(step->table, &request)) {
         return sr_reject(err, SR_API_TOO_MANY_HIDDEN);
     }
+    SR_TRY(find_last_write(step, &request.last_write_ms, err));
+    audit_erasure(step, request.records, request.last_write_ms);
     return toggle(step, request, err);
 }
 
@@ -293,7 +290,7 @@ static int delete_records(struct step *step, Strongroom__ErasureEntry *entry, st
     sr_entries_note_erasure(step->change.store, step->keys.begin, step->wall_ms);
     /* The marker lets compaction remove the subject's history, even if a retention rule covers
      * it. */
-    sr_change_purge(&step->change, SR_PURGE_SUBJECT, step->keys.begin, INT64_MAX);
+    sr_change_mark(&step->change, SR_MARKER_ERASE, step->keys.begin, INT64_MAX);
     entry->revision = sr_change_revision(&step->change);
     return sr_change_end(&step->change, err);
 }
@@ -337,6 +334,23 @@ static bool can_list(const Strongroom__ErasureState *state, const Strongroom__Er
            bytes <= (size_t)SR_ERASURES_LISTED_MAX * 4 * SR_ERASURE_TEXT_BYTES_MAX;
 }
 
+/* Deletes some records of a hidden subject that has too many for one command. Its grace period
+ * becomes 0, so that the leader continues at once, also after a takeover. */
+static int delete_some(struct step *step, struct sr_err *err)
+{
+    const Strongroom__ErasureState *state = &step->builder->state;
+    struct sr_hidden_subject hidden = *step->hidden;
+    SR_TRY(sr_change_delete_first(&step->change, &step->keys, SR_ERASURE_STEP_WEIGHT, err));
+    hidden.deleted += step->change.events;
+    hidden.grace_period_ms = 0;
+    hidden.clock_id = state->clock_id;
+    hidden.deadline_ms = state->clock_ms;
+    audit_erasure(step, step->change.events, hidden.last_write_ms);
+    reply_hidden(step, &hidden);
+    return store_hidden(step, &hidden, err);
+}
+
+/* The caller has charged for a visible subject. */
 static int destroy(struct step *step, struct sr_err *err)
 {
     struct erasure_builder *builder = step->builder;
@@ -347,7 +361,12 @@ static int destroy(struct step *step, struct sr_err *err)
     if (!builder->repeats_erasure && sr_apply_may_lack_holds(builder->store)) {
         return sr_reject(err, SR_API_REMAINDER_UNREAD);
     }
-    SR_TRY(charge(step, false, err));
+    SR_TRY(step->hidden != NULL ? charge(step, err) : SR_OK);
+    /* A large subject is hidden first even without a grace period, so that it cannot grow, and so
+     * that no reader sees a part of it. */
+    if (step->is_large) {
+        return step->hidden != NULL ? delete_some(step, err) : hide(step, err);
+    }
     /* The targets keep their oldest keys until all targets and standby regions have this log index.
      * Otherwise the erasure could be complete, although a takeover would lack it. */
     state->erasure_index = builder->store->apply.applied_index + 1;
@@ -362,6 +381,8 @@ static int destroy(struct step *step, struct sr_err *err)
     entry->retained_until_ms = retained_until(step, last_write_ms);
     SR_TRY(delete_records(step, entry, err));
     audit_erasure(step, entry->records, last_write_ms);
+    /* The earlier steps have audit entries of their own, but the status shows the total. */
+    entry->records += step->hidden != NULL ? step->hidden->deleted : 0;
     SR_TRY(remove_legacy(step, entry, err));
     /* The failure message of an index can name one of the subject's keys. */
     SR_TRY(sr_indexes_forget(builder->store, step->keys.begin, err));
@@ -401,17 +422,15 @@ static int check_unchanged(struct step *step, struct sr_err *err)
     struct sr_bytes key;
     struct sr_version version;
     /* The scan below has no limit of its own, so a subject that is too large is rejected first. */
-    const struct sr_work uncharged = step->change.cost->work;
-    SR_TRY(charge(step, false, err));
+    if (step->is_large) {
+        return sr_reject(err, SR_API_SUBJECT_TOO_LARGE);
+    }
     SR_TRY(sr_scan_open(step->change.view, &step->keys, INT64_MAX, NULL, &scan, err));
     /* A delete is a change too, and retention can keep one from before the compact revision. */
     sr_scan_include_compacted(scan);
     for (;;) {
         int status = sr_scan_next(scan, &key, &version, err);
         if (status == SR_NOT_FOUND) {
-            /* Hiding or destroying charges for the same records. Two charges would reject a subject
-             * that can be erased without the condition. */
-            step->change.cost->work = uncharged;
             return SR_OK;
         }
         SR_TRY(status);
@@ -447,6 +466,9 @@ static int confirm(struct step *step, struct sr_err *err)
 
 static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, struct sr_err *err)
 {
+    if (step->hidden == NULL && kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
+        SR_TRY(charge(step, err));
+    }
     /* The takeover has already checked the holds, some of which do not prevent an earlier
      * erasure. */
     if (step->builder->repeats_erasure) {
@@ -455,15 +477,16 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
     const struct sr_hidden_subject *hidden = step->hidden;
     SR_AUTO(sr_retention_close)
     struct sr_retention retention = sr_view_retention(step->change.view);
-    bool is_held = sr_hold_set_protects(retention.holds, step->keys.begin);
+    /* Stopping an erasure that has deleted some records would leave a part of a person. */
+    bool has_begun = hidden != NULL && hidden->deleted > 0;
+    bool is_held = !has_begun && sr_hold_set_protects(retention.holds, step->keys.begin);
     /* A legal hold is checked at each step, because it can be placed during the grace period. A
      * cancellation destroys nothing, and stays possible. */
     if (is_held && kind != STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
         return sr_reject(err, SR_API_SUBJECT_HELD);
     }
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
-        /* Hiding has rewritten the records, so a repeated request would fail this check because of
-         * the first one. */
+        /* A repeated request changes nothing, and so needs no check. */
         if (hidden == NULL && step->command->unchanged_since > 0) {
             SR_TRY(check_unchanged(step, err));
         }
@@ -475,7 +498,7 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
         return sr_reject(err, SR_API_SUBJECT_NOT_HIDDEN);
     }
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
-        return toggle(step, *hidden, err);
+        return has_begun ? sr_reject(err, SR_API_ERASURE_BEGUN) : toggle(step, *hidden, err);
     }
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) {
         return confirm(step, err);

@@ -75,6 +75,8 @@ Strongroom__HiddenSubject sr_grace_period_describe(const Strongroom__ErasureStat
     message.time_ms = hidden->time_ms;
     message.revision = hidden->revision;
     message.records = hidden->records;
+    message.has_more_records = hidden->has_more_records;
+    message.deleted_records = hidden->deleted;
     message.requester = sr_unconst(hidden->requester);
     message.reason = sr_unconst(hidden->reason);
     /* The person who confirms the erasure must see which retention it cuts short. That is computed

@@ -32,6 +32,12 @@ static int is_legacy(const struct sr_change *change, struct sr_bytes key, int64_
     /* A retention rule or a legal hold keeps a key's history before the store's compact
      * revision. */
     SR_TRY(sr_key_compact_revision(change->view, retention, key, &compacted, err));
+    /* Only a purge takes a key beyond the store's compact revision. What it has removed is unknown,
+     * and may still be in the Raft log and in backups. */
+    if (compacted > change->compact_revision && revision > change->compact_revision) {
+        *ret = true;
+        return SR_OK;
+    }
     int status = sr_view_get_any(change->view, key, revision > compacted ? revision : compacted,
                                  &version, err);
     if (status == SR_NOT_FOUND && compacted < change->compact_revision) {

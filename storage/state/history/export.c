@@ -13,8 +13,9 @@
  *    the subject is hidden      name the subject
  *    otherwise                  write the record or the deletion, if it is after since_revision
  *
- * A record that was created after since_revision may replace an erased one with the same key. Its
- * subject is then named too, before the record.
+ * The records of a subject that was restored after since_revision count as changed, because the
+ * receiver has dropped them. An erased subject may have no version left that would show it, so the
+ * content ERASURES scans the markers of erasures instead of the records.
  *
  * An erased version stays stored until a compaction passes the erasure, which is later than any
  * revision at which it was live. So while the revisions of the request are not compacted, no erased
@@ -22,6 +23,7 @@
  */
 #include "storage/state/history/export.h"
 
+#include "proto/access_change.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "proto/subject.h"
@@ -29,6 +31,7 @@
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/history/selection.h"
 #include "storage/state/range/range.h"
 #include "storage/state/range/response.h"
 
@@ -45,6 +48,9 @@ struct page {
     /* The subjects that were named last. The keys of a subject are adjacent. */
     struct sr_buf hidden;
     struct sr_buf erased;
+    /* The subject that was examined last, and whether it was restored after since_revision. */
+    struct sr_buf examined;
+    bool is_restored;
 };
 
 static void pack_bytes(struct sr_buf *body, enum sr_response_tag tag, struct sr_bytes bytes)
@@ -112,7 +118,8 @@ static int find_live(struct page *page, struct sr_bytes key, const struct sr_ver
         if (page->revision >= sr_view_compact_revision(page->view)) {
             return SR_OK;
         }
-        /* In retained history, omit a purged version even if this node has not removed it yet. */
+        /* In retained history, omit a compacted version even if this node has not removed it yet.
+         */
         sr_work_spend(&page->work, 2 * sr_key_weight(key));
         return sr_view_check_retained(page->view, key, version, err);
     }
@@ -121,35 +128,36 @@ static int find_live(struct page *page, struct sr_bytes key, const struct sr_ver
         return SR_NOT_FOUND;
     }
     sr_work_spend(&page->work, sr_key_weight(key));
+    /* If a purge has removed what was live then, the receiver may have it, and needs the deletion.
+     */
+    int64_t purged = since;
+    SR_TRY(sr_view_purge_bound(page->view, key, &purged, err));
+    if (purged > since) {
+        int64_t erased = version->mod_revision - 1;
+        SR_TRY(sr_view_marker_bound(page->view, SR_MARKER_ERASE, sr_view_subject(page->view, key),
+                                    page->revision, &erased, err));
+        *ret = *version;
+        return erased >= version->mod_revision ? SR_NOT_FOUND : SR_OK;
+    }
     SR_TRY(sr_view_get_any(page->view, key, since, ret, err));
     return ret->tombstone ? SR_NOT_FOUND : SR_OK;
 }
 
-/* Names the subject of @key if the live @version replaces a record that was live at since_revision,
- * and has been erased. If all keys of a subject are written again, nothing else shows its erasure,
- * and a receiver would keep what it has archived or derived from the erased values. */
-static int name_replaced(struct page *page, struct sr_bytes key, const struct sr_version *version,
-                         struct sr_err *err)
+/* Sets page->is_restored for the subject of @key. */
+static int examine_subject(struct page *page, struct sr_bytes key, struct sr_err *err)
 {
-    int64_t since = page->request->since_revision;
-    /* An erasure deletes the live records, so a record that is older than since_revision is the
-     * same one. */
-    if (since == 0 || version->tombstone || version->create_revision <= since ||
-        sr_view_erased_epoch(page->view, key) == 0) {
+    struct sr_bytes subject = sr_view_subject(page->view, key);
+    if (sr_bytes_equal(subject, sr_buf_bytes(&page->examined))) {
         return SR_OK;
     }
-    struct sr_version earlier;
-    sr_work_spend(&page->work, sr_key_weight(key));
-    int status = sr_view_get_any(page->view, key, since, &earlier, err);
-    if (status != SR_OK || earlier.tombstone) {
-        return status == SR_NOT_FOUND ? SR_OK : status;
-    }
-    status = sr_view_check_erased(page->view, key, &earlier, since, &page->work, err);
-    if (status == SR_NOT_FOUND) {
-        name_erased(page, key);
-        return SR_OK;
-    }
-    return status;
+    sr_buf_clear(&page->examined);
+    sr_buf_append(&page->examined, subject.data, subject.size);
+    int64_t restored = page->request->since_revision;
+    sr_work_spend(&page->work, sr_key_weight(subject));
+    SR_TRY(sr_view_marker_bound(page->view, SR_MARKER_RESTORE, subject, page->revision, &restored,
+                                err));
+    page->is_restored = restored > page->request->since_revision;
+    return SR_OK;
 }
 
 /* Exports @key, which has @version at the page's revision. */
@@ -175,28 +183,30 @@ static int export_key(struct page *page, struct sr_bytes key, const struct sr_ve
         return SR_OK;
     }
     SR_TRY(status);
-    SR_TRY(name_replaced(page, key, version, err));
     const struct sr_hidden_subject *hidden = sr_view_find_hidden(page->view, key);
     if (hidden != NULL) {
         name_subject(page, SR_TAG_ITEM_HIDDEN, hidden->prefix, 0, &page->hidden);
         return SR_OK;
     }
-    return request->content != STRONGROOM__V1__EXPORT_REQUEST__CONTENT__SUBJECTS &&
-                   version->mod_revision > request->since_revision
-               ? pack_change(page, key, version, err)
-               : SR_OK;
+    if (request->content == STRONGROOM__V1__EXPORT_REQUEST__CONTENT__SUBJECTS) {
+        return SR_OK;
+    }
+    if (version->mod_revision > request->since_revision) {
+        return pack_change(page, key, version, err);
+    }
+    SR_TRY(examine_subject(page, key, err));
+    return page->is_restored ? pack_change(page, key, version, err) : SR_OK;
 }
 
+/* SR_NOT_FOUND: @key has no version at the revision. */
 static int export_single(struct page *page, struct sr_bytes key, struct sr_err *err)
 {
     struct sr_version version;
     if (sr_key_is_internal(key) || page->request->after.len > 0) {
         return SR_OK;
     }
-    int status = sr_view_get_any(page->view, key, page->revision, &version, err);
-    if (status != SR_OK) {
-        return status == SR_NOT_FOUND ? SR_OK : status;
-    }
+    SR_TRY(sr_view_get_any(page->view, key, page->revision, &version, err));
+    SR_TRY(sr_view_check_purged(page->view, INT64_MAX, key, &version, err));
     return export_key(page, key, &version, err);
 }
 
@@ -226,13 +236,77 @@ static int export_interval(struct page *page, const struct sr_interval *interval
     return SR_OK;
 }
 
-/* Whether the page's revision is gone for the keys that it selects. */
-static bool lacks_revision(const struct page *page, const struct sr_interval *interval)
+/* Names the subject of the erasure @marker if that concerns the export. Sets @subject in any case.
+ */
+static int export_erasure(struct page *page, const struct sr_interval *interval,
+                          struct sr_bytes key, const struct sr_version *marker,
+                          struct sr_buf *subject, struct sr_err *err)
 {
-    /* A retention of "person/" and a star covers such a pattern, but not the range "person/". */
-    struct sr_interval pattern = {.begin = sr_bytes_of(page->request->pattern)};
-    return sr_view_lacks_history(page->view, interval, page->revision) &&
-           (pattern.begin.size == 0 || sr_view_lacks_history(page->view, &pattern, page->revision));
+    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
+    bool is_in_period = marker->mod_revision > page->request->since_revision &&
+                        marker->mod_revision <= page->revision;
+    SR_TRY(is_in_period ? sr_view_value(page->view, key, marker, &value, err) : SR_OK);
+    sr_marker_name(key, sr_buf_bytes(&value), subject);
+    if (is_in_period &&
+        sr_selection_overlaps(interval, page->request->pattern, sr_buf_bytes(subject))) {
+        name_erased(page, sr_buf_bytes(subject));
+    }
+    return SR_OK;
+}
+
+/* Scans the markers of erasures, which sort like their subjects. */
+static int export_erasures(struct page *page, const struct sr_interval *interval,
+                           struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf first = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf subject = {0};
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    struct sr_bytes after = sr_bytes_from(page->request->after);
+    /* The range can begin within a subject, whose marker then sorts before it. */
+    struct sr_bytes enclosing = sr_view_subject(page->view, interval->begin);
+    struct sr_bytes start = after.size > 0       ? after
+                            : enclosing.size > 0 ? enclosing
+                                                 : interval->begin;
+    sr_marker_key(SR_MARKER_ERASE, start, &first);
+    sr_append_prefix_end((struct sr_bytes){first.data, SR_MARKER_HEAD_BYTES}, &end);
+    const struct sr_interval markers = {sr_buf_bytes(&first), sr_buf_bytes(&end)};
+    SR_TRY(sr_scan_open(page->view, &markers, page->revision,
+                        after.size > 0 ? &markers.begin : NULL, &scan, err));
+    sr_scan_include_deleted(scan);
+    sr_scan_include_internal(scan);
+    for (;;) {
+        struct sr_bytes key;
+        struct sr_version marker;
+        int status = sr_scan_next(scan, &key, &marker, err);
+        if (status != SR_OK) {
+            return status == SR_NOT_FOUND ? SR_OK : status;
+        }
+        SR_TRY(export_erasure(page, interval, key, &marker, &subject, err));
+        sr_work_spend(&page->work, 2 * sr_key_weight(key));
+        struct sr_bytes name = sr_buf_bytes(&subject);
+        bool is_inside = sr_interval_contains(interval, name);
+        if (!is_inside && sr_bytes_compare(name, interval->begin) > 0) {
+            return SR_OK;
+        }
+        /* The next page could not find its place after an abbreviated marker. */
+        if (page->work.left == 0 && is_inside && key.size < SR_KEY_BYTES_MAX) {
+            pack_bytes(page->body, SR_TAG_EXPORT_NEXT_AFTER, name);
+            return SR_OK;
+        }
+    }
+}
+
+static int export_content(struct page *page, const struct sr_interval *interval, struct sr_err *err)
+{
+    if (page->request->content == STRONGROOM__V1__EXPORT_REQUEST__CONTENT__ERASURES) {
+        return export_erasures(page, interval, err);
+    }
+    if (sr_interval_is_single(interval)) {
+        int status = export_single(page, interval->begin, err);
+        return status == SR_NOT_FOUND ? SR_OK : status;
+    }
+    return sr_interval_is_empty(interval) ? SR_OK : export_interval(page, interval, err);
 }
 
 static enum sr_api_error check_request(const struct page *page, const struct sr_interval *interval)
@@ -251,12 +325,13 @@ static enum sr_api_error check_request(const struct page *page, const struct sr_
     if (page->revision > sr_view_revision(page->view)) {
         return SR_API_FUTURE_REVISION;
     }
-    if (lacks_revision(page, interval)) {
+    if (sr_selection_lacks_revision(page->view, interval, request->pattern, page->revision)) {
         return SR_API_COMPACTED;
     }
-    /* Retained history would not do here, because it lacks the subjects that were erased since. */
+    /* Retained history would not do here, because it lacks the deletions of purged records. And a
+     * restore can hide or show subjects without a marker. */
     return request->since_revision > 0 &&
-                   sr_view_lacks_revision(page->view, request->since_revision)
+                   request->since_revision < sr_view_watch_revision(page->view)
                ? SR_API_SINCE_COMPACTED
                : SR_API_NONE;
 }
@@ -276,12 +351,11 @@ int sr_export_page(const Strongroom__V1__ExportRequest *request, struct sr_view 
 
     /* The view serves other reads afterward, which must not see hidden records. */
     view->shows_hidden = true;
-    int status = sr_interval_is_single(&interval)  ? export_single(&page, interval.begin, err)
-                 : sr_interval_is_empty(&interval) ? SR_OK
-                                                   : export_interval(&page, &interval, err);
+    int status = export_content(&page, &interval, err);
     view->shows_hidden = false;
     sr_buf_wipe(&page.hidden);
     sr_buf_wipe(&page.erased);
+    sr_buf_wipe(&page.examined);
     if (sr_view_compact_revision(view) > 0) {
         sr_response_number(body, SR_TAG_EXPORT_COMPACT_REVISION, sr_view_compact_revision(view));
     }

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Carries out a purge, which removes the old versions of one record although its history is
- * retained. It finds the first version to keep, writes a purge marker with that bound, and
- * compacts. The marker is an internal key that ends the retention of the record's earlier versions,
- * so that compaction removes them.
+ * retained. It finds the first version to keep, and writes a marker with that bound. Readers omit
+ * the earlier values from then on, and each node's flush thread removes them.
  *
  * A takeover (a restore, a recovery, or a promotion) must repeat the purge, or the versions would
  * return. But its history may end earlier, or have other versions. So a purge has a scope, which
@@ -77,7 +76,11 @@ static int find_retained(struct sr_view *view, struct sr_bytes key, int64_t revi
                          struct sr_version *ret, struct sr_err *err)
 {
     SR_TRY(sr_view_get_any(view, key, revision, ret, err));
-    return sr_view_check_retained(view, key, ret, err);
+    /* A member that has removed a purged value finds the deletion before it instead. So that must
+     * count as missing too. */
+    int64_t bound = ret->mod_revision;
+    SR_TRY(sr_view_purge_bound(view, key, &bound, err));
+    return bound > ret->mod_revision ? SR_NOT_FOUND : sr_view_check_retained(view, key, ret, err);
 }
 
 int sr_purge_find_version(struct sr_view *view, struct sr_bytes key, int64_t revision,
@@ -92,7 +95,7 @@ int sr_purge_find_version(struct sr_view *view, struct sr_bytes key, int64_t rev
 }
 
 /* Planning is separate from sr_purge_run, because apply cannot undo a change. A takeover skips the
- * purge unless has_versions is set, and so does not compact the history in vain. */
+ * purge unless has_versions is set. */
 int sr_purge_plan(struct sr_view *view, struct sr_bytes key,
                   const Strongroom__V1__PurgeScope *scope, struct sr_purge_plan *ret,
                   struct sr_err *err)
@@ -133,11 +136,6 @@ int sr_purge_run(struct sr_change *change, struct sr_bytes key, struct sr_purge_
     if (plan.deletes) {
         SR_TRY(sr_change_delete_keys(change, &key, 1, err));
     }
-    sr_change_purge(change, SR_PURGE_KEY, key, plan.bound);
-    /* The marker takes effect when a compaction reaches its revision, which must exist first. */
-    SR_TRY(sr_change_end(change, err));
-    /* Otherwise, a Range or a Watch at an earlier revision would still return the versions. Those
-     * calls expect a complete history after the compact revision, so the entire store is compacted,
-     * and not only this record. */
-    return sr_compact(change->store, change->hash, sr_change_revision(change), err);
+    sr_change_mark(change, SR_MARKER_PURGE, key, plan.bound);
+    return sr_change_end(change, err);
 }

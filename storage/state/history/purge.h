@@ -57,8 +57,7 @@ struct sr_purge_plan {
     /* The current value is covered, because a takeover has lost the write that replaced it.
      * Compaction never removes a current value, so the record must be deleted. */
     bool deletes;
-    /* At least one version is covered. Otherwise a takeover skips the purge, which would compact
-     * the history in vain. */
+    /* At least one version is covered. Otherwise a takeover skips the purge. */
     bool has_versions;
 };
 
@@ -67,9 +66,7 @@ struct sr_purge_plan {
 int sr_purge_plan(struct sr_view *view, struct sr_bytes key,
                   const Strongroom__V1__PurgeScope *scope, struct sr_purge_plan *ret,
                   struct sr_err *err);
-/* Carries out @plan as the only content of @change, which this ends, because the purge takes effect
- * only when a compaction reaches its finished revision. It also compacts all history that is not
- * retained, because etcd's Range and Watch would otherwise still return the versions. The caller
+/* Carries out @plan as the only content of @change, which this ends. The caller
  * checks that no legal hold forbids their removal. */
 int sr_purge_run(struct sr_change *change, struct sr_bytes key, struct sr_purge_plan plan,
                  struct sr_err *err);

@@ -94,12 +94,30 @@ static void append_text(struct sr_buf *body, enum sr_response_tag tag, struct sr
     }
 }
 
-void sr_versions_append_author(struct sr_buf *body, struct sr_bytes author)
+static void append_author(struct sr_buf *body, struct sr_bytes author)
 {
     struct sr_version_author fields = sr_version_author_unpack(author);
     append_text(body, SR_TAG_VERSION_AUTHOR, fields.name);
     append_text(body, SR_TAG_VERSION_ON_BEHALF_OF, fields.on_behalf_of);
     append_text(body, SR_TAG_VERSION_PURPOSE, fields.purpose);
+}
+
+int sr_versions_append_fields(struct sr_buf *body, struct sr_view *view, struct sr_bytes key,
+                              const struct sr_version *version, bool with_value, struct sr_err *err)
+{
+    size_t content = body->size;
+    SR_TRY(sr_response_key_value(body, SR_TAG_VERSION_KV, view, key, version, with_value, err));
+
+    if (body->size == content) { /* erased since the view was opened */
+        return SR_NOT_FOUND;
+    }
+    sr_response_number(body, SR_TAG_VERSION_DELETED, version->tombstone);
+    sr_response_number(body, SR_TAG_VERSION_TIME_MS, (int64_t)version->time_ms);
+    sr_response_number(body, SR_TAG_VERSION_SIZE, plain_size_of(version));
+    SR_AUTO(sr_buf_wipe) struct sr_buf author = {0};
+    SR_TRY(sr_view_author(view, key, version, &author, err));
+    append_author(body, sr_buf_bytes(&author));
+    return SR_OK;
 }
 
 static int pack_version(struct page *page, struct sr_bytes key, const struct sr_version *version,
@@ -115,18 +133,7 @@ static int pack_version(struct page *page, struct sr_bytes key, const struct sr_
         sr_work_spend(&page->work, version->value_size / 1024);
     }
     size_t content = sr_response_begin(body, SR_TAG_HISTORY_VERSIONS);
-    SR_TRY(
-        sr_response_key_value(body, SR_TAG_VERSION_KV, page->view, key, version, with_value, err));
-
-    if (body->size == content) { /* erased since the view was opened */
-        return SR_NOT_FOUND;
-    }
-    sr_response_number(body, SR_TAG_VERSION_DELETED, version->tombstone);
-    sr_response_number(body, SR_TAG_VERSION_TIME_MS, (int64_t)version->time_ms);
-    sr_response_number(body, SR_TAG_VERSION_SIZE, plain_size_of(version));
-    SR_AUTO(sr_buf_wipe) struct sr_buf author = {0};
-    SR_TRY(sr_view_author(page->view, key, version, &author, err));
-    sr_versions_append_author(body, sr_buf_bytes(&author));
+    SR_TRY(sr_versions_append_fields(body, page->view, key, version, with_value, err));
     if (page->request->with_previous && page->compacted > 0) {
         sr_response_number(body, SR_TAG_VERSION_COMPACT_REVISION, page->compacted);
     }

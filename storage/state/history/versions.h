@@ -10,7 +10,7 @@
 #define SR_STORAGE_STATE_HISTORY_VERSIONS_H
 
 #include "proto/history.pb-c.h"
-#include "storage/mvcc/view.h"
+#include "storage/mvcc/mvcc.h"
 
 /* Reads one page on the thread of @view, and appends the packed HistoryResponse, without its
  * header, to @body. The header is left to the caller, which knows the Raft term. The caller
@@ -34,8 +34,11 @@
 int sr_versions_list(const Strongroom__V1__HistoryRequest *request, struct sr_view *view,
                      struct sr_buf *body, struct sr_err *err);
 
-/* Appends the fields author, on_behalf_of, and purpose of a Version message to @body. @author is
- * packed, as sr_view_author and struct sr_events return it. */
-void sr_versions_append_author(struct sr_buf *body, struct sr_bytes author);
+/* Appends the fields of a Version message for @version, which @view has returned, to @body. The
+ * caller has checked that it may be shown. SR_NOT_FOUND, without @err: its subject was erased since
+ * the view was opened, and nothing is appended. Other errors are those of sr_response_key_value. */
+int sr_versions_append_fields(struct sr_buf *body, struct sr_view *view, struct sr_bytes key,
+                              const struct sr_version *version, bool with_value,
+                              struct sr_err *err);
 
 #endif

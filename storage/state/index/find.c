@@ -346,6 +346,9 @@ static int walk_span(struct walk *walk, const struct sr_span *span, struct sr_er
 static bool wants_event(const void *arg, struct sr_bytes key)
 {
     const struct walk *walk = arg;
+    if (sr_key_is_internal(key)) {
+        return sr_marker_kind_of(key) == SR_MARKER_RESTORE;
+    }
     return is_wanted(walk, key) && sr_index_matches(walk->options->index, key);
 }
 
@@ -359,6 +362,12 @@ static int add_changes(struct walk *walk, struct sr_err *err)
     sr_events_open(&events, walk->view, find->revision, find->sub, &filter);
     int status;
     while ((status = sr_events_next(&events, &work, err)) == SR_OK) {
+        /* The records of a restored subject have no events, and the walk may have passed them while
+         * they were hidden. So the page starts again. */
+        if (sr_key_is_internal(events.key)) {
+            find->revision = 0;
+            return SR_AGAIN;
+        }
         SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
         SR_TRY(first_name(walk, events.key, &name, err));
         /* Names up to the start belong to earlier pages, and the walk itself will reach those after

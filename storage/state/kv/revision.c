@@ -289,33 +289,30 @@ static int delete_interval(struct sr_change *change, const struct sr_interval *i
     return SR_OK;
 }
 
-/* An erasure uses this to put a person's records again when it hides them or is canceled. The
- * visitor writes, so it needs the same batches as a delete. */
-int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
-                   sr_change_visitor *visit, struct sr_err *err)
+int sr_change_delete_first(struct sr_change *change, const struct sr_interval *interval,
+                           size_t weight_max, struct sr_err *err)
 {
     SR_AUTO_PTR(batch_free) struct batch *batch = sr_zalloc(sizeof(*batch));
+    struct sr_work work = {.left = weight_max};
     do {
         SR_TRY(batch_collect(batch, change, interval, err));
-        for (size_t i = 0; i < batch->count; i++) {
-            SR_TRY(visit(change, batch_key(batch, i), err));
+        for (size_t i = 0; i < batch->count && work.left > 0; i++) {
+            SR_TRY(add_tombstone(change, batch_key(batch, i), &batch->items[i].version, err));
+            sr_work_spend(&work, sr_key_weight(batch_key(batch, i)));
         }
-    } while (batch->count == DELETE_BATCH_KEYS);
+    } while (batch->count == DELETE_BATCH_KEYS && work.left > 0);
     return SR_OK;
 }
 
-/* A purge marker lets compaction remove history that is otherwise retained. It is the tombstone of
- * an internal key, with the bound as its create_revision. As a version, it reaches snapshots and
- * backups. */
-void sr_change_purge(struct sr_change *change, enum sr_purge_kind kind, struct sr_bytes name,
-                     int64_t bound)
+void sr_change_mark(struct sr_change *change, enum sr_marker_kind kind, struct sr_bytes name,
+                    int64_t bound)
 {
     /* The marker's key contains @name, which can identify a person who is being erased. */
     SR_AUTO(sr_buf_wipe) struct sr_buf key = {0};
     /* A higher bound would also cover versions that are written later. */
     bound = bound <= change->base_revision ? bound : change->base_revision + 1;
-    sr_purge_marker(kind, name, &key);
-    add_event(change, sr_buf_bytes(&key), (struct sr_bytes){0},
+    sr_marker_key(kind, name, &key);
+    add_event(change, sr_buf_bytes(&key), sr_marker_value(name),
               (struct sr_version){.tombstone = true, .create_revision = bound}, 0);
 }
 

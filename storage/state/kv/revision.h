@@ -22,12 +22,10 @@ int sr_change_delete_range(struct sr_change *change,
                            const Etcdserverpb__DeleteRangeRequest *request, struct sr_reply *reply,
                            struct sr_err *err);
 
-/* Calls @visit, which may change keys, for each live key of @interval. The keys are collected in
- * batches, so that no scan is open during a change. An erasure uses this to put a person's records
- * again when it hides them or is canceled. */
-typedef int sr_change_visitor(struct sr_change *change, struct sr_bytes key, struct sr_err *err);
-int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
-                   sr_change_visitor *visit, struct sr_err *err);
+/* Deletes the first live keys of @interval, until their weight (sr_key_weight) reaches @weight_max.
+ * An erasure uses this for a subject that is too large for one command. */
+int sr_change_delete_first(struct sr_change *change, const struct sr_interval *interval,
+                           size_t weight_max, struct sr_err *err);
 
 /* Puts the internal @key, or deletes it if @value is empty. Deleting a missing key does nothing, so
  * it can be repeated. Internal keys, such as the chunks of blobs, are replicated and backed up like
@@ -35,13 +33,11 @@ int sr_change_each(struct sr_change *change, const struct sr_interval *interval,
 int sr_change_set_internal(struct sr_change *change, struct sr_bytes key, struct sr_bytes value,
                            struct sr_err *err);
 
-/* Writes a purge marker, which lets compaction remove the versions before @bound of the record or
- * subject (a person who can be erased) @name, although their history is retained. It takes effect
- * when sr_compact reaches this revision. The marker is a key, so in one change, call this once for
- * a name, and after its deletions. @bound is limited to this revision, so that later versions are
- * retained again. A @name that is too long for a key is abbreviated to its start and its hash. */
-void sr_change_purge(struct sr_change *change, enum sr_purge_kind kind, struct sr_bytes name,
-                     int64_t bound);
+/* Writes a marker (storage/mvcc/history/marker.h) for the record or subject @name. The marker is a
+ * key, so in one change, call this once for a name, and after its deletions. @bound is limited to
+ * this revision, so that later versions are retained again. Pass INT64_MAX for a subject. */
+void sr_change_mark(struct sr_change *change, enum sr_marker_kind kind, struct sr_bytes name,
+                    int64_t bound);
 /* Compacts the history up to @revision, which is not compacted yet. Except for retained history,
  * reads before it then fail, and superseded versions are removed in the background. This adds its
  * own link to the state hash, so no change may have events that sr_change_end has not finished. The

@@ -70,7 +70,7 @@ static int check_purge(struct sr_policy_step *step, const Strongroom__V1__Pendin
  * The record may have no version here. The row is needed anyway, because backups can have some. */
 static int remove_versions(struct sr_policy_step *step, const Strongroom__V1__PendingAction *action)
 {
-    /* sr_purge_run ends the revision itself, because it must compact up to it. It gets a copy,
+    /* sr_purge_run ends the revision itself. It gets a copy,
      * because apply ends the command's own change afterward, and ending one revision twice would
      * abort the node. */
     struct sr_change change = *step->change;

@@ -282,8 +282,8 @@ static int add_candidate(struct sr_range *range, struct sr_view *view, struct sr
     /* An erasure destroys only the encryption key, so old versions are still stored. They must not
      * appear even as keys or in the count. */
     int found = sr_view_check_erased(view, key, version, range->revision, work, err);
-    /* In retained history, omit a purged version even if this node has not removed it yet.
-     * Otherwise, the result would depend on which node serves the read. */
+    /* In retained history, omit a version that an erasure has compacted, even if this node has not
+     * removed it yet. Otherwise, the result would depend on which node serves the read. */
     if (found == SR_OK && range->revision < range->compact_revision) {
         /* The check looks up the key's own compact revision, and then its version at that
          * revision. */
@@ -323,7 +323,7 @@ bool sr_interval_is_empty(const struct sr_interval *interval)
 /* Whether the keys after those scanned so far can be left to a counter. That needs one match beyond
  * the limit, which decides `more`. A sort needs all keys. The counter uses a cache of this node, so
  * apply, whose work must be the same on all members, must not use it. The counter also does not
- * omit purged versions of retained history. */
+ * omit such versions of retained history as an erasure has compacted. */
 static bool needs_only_count(const struct sr_range *range, const struct sr_view *view)
 {
     const Etcdserverpb__RangeRequest *request = range->request;
@@ -421,6 +421,11 @@ static int fill(struct sr_range *range, struct sr_view *view, struct sr_work *wo
         struct sr_version version;
         /* The scan may have used another view, so look the version up again. */
         int status = sr_view_get(view, key, range->revision, &version, err);
+        if (status == SR_NOT_FOUND && sr_view_disturb_if_purged(view, range->revision)) {
+            /* A purge has removed the version since the scan. The sorter has dropped the candidates
+             * that could take its place, so this is handled like an erasure. */
+            return SR_AGAIN;
+        }
         if (status == SR_NOT_FOUND) {
             return sr_err_set(err, SR_CORRUPT, "range: a scanned key is missing");
         }
@@ -462,7 +467,7 @@ int sr_range_step(struct sr_range *range, struct sr_view *view, size_t work_max,
 {
     struct sr_work work = {.left = work_max};
     /* A compaction since the last batch may have removed versions that the range needs. That also
-     * holds for retained history, because a compaction carries out purges. */
+     * holds for retained history, because a compaction removes erased subjects. */
     if (range->phase != PHASE_START && range->revision < sr_view_compact_revision(view) &&
         (range->compact_revision < sr_view_compact_revision(view) || lacks_revision(range, view))) {
         SR_TRY(restart(range, SR_API_COMPACTED, err));

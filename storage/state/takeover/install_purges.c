@@ -167,8 +167,6 @@ static int repeat(struct sr_control_install *install, const struct sr_control_ro
     if (sr_hold_of(sr_control_current_holds(install), key) != NULL) {
         return keep_held(install, key, err);
     }
-    /* This ends the change itself, because it must then compact up to the new revision. Reads at
-     * earlier revisions would otherwise still return the versions. */
     SR_TRY(sr_purge_run(&change, key, plan, err));
     SR_AUTO(sr_buf_wipe) struct sr_buf keys = {0};
     sr_audit_keys_add(&keys, SR_AUDIT_DELETE, key, (struct sr_bytes){0});
@@ -230,7 +228,8 @@ static int delete_if_covered(struct sr_control_install *install,
 
 /* A decided purge is confirmed or due, and only waits until all backup targets and standby regions
  * have that decision. In an older state, its scope can cover the current value. That is deleted
- * now, because hiding or showing its subject would write it again, outside the scope. */
+ * now, because clients would otherwise read it, and could copy it to a version outside the scope.
+ */
 int sr_control_delete_decided(struct sr_control_install *install, struct sr_err *err)
 {
     SR_SHARED const Strongroom__V1__PolicyState *state =

@@ -152,7 +152,8 @@ static int cancel(struct sr_control_install *install, struct sr_bytes prefix, st
 static int show(struct sr_control_install *install, uint32_t row, struct sr_err *err)
 {
     const struct sr_hidden_subject *hidden = sr_subjects_row_hidden(install->store->subjects, row);
-    int status = cancel(install, hidden->prefix, err);
+    /* An erasure that has begun to delete records counts as carried out in this history. */
+    int status = hidden->deleted > 0 ? SR_OK : cancel(install, hidden->prefix, err);
     sr_hidden_subject_unref(hidden);
     return status;
 }

@@ -7,17 +7,41 @@
  * concerns subjects, the persons whose values are encrypted with a key of their own. A request for
  * erasure first hides a subject for a grace period, and then destroys its key. The old versions
  * stay stored in both cases, so they are filtered here.
+ *
+ * Hiding a subject, or restoring it, writes only a marker. etcd's watchers know only puts and
+ * deletes, so the iterator *expands* the marker: it scans the subject at that revision, and returns
+ * a delete or a put for each record.
  */
 #include "storage/state/watch/events.h"
 
 #include "base/alloc.h"
+#include "proto/access_change.h"
 #include "proto/kv.pb-c.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/range/response.h"
+
+/* The marker that is being expanded. */
+struct expansion {
+    struct sr_scan *scan; /* NULL: there is none */
+    bool hides;
+    struct sr_version marker;
+    struct sr_buf subject;
+    struct sr_buf end;
+    struct sr_interval
+        keys;            /* borrows from the two buffers above, from `start`, and from the limit */
+    struct sr_buf start; /* where an earlier iterator has stopped; empty: at the subject */
+    struct sr_buf next_key;
+    struct sr_buf value; /* of the current record, as stored */
+};
 
 struct sr_event_iter {
     struct sr_events events;
+    const struct sr_event_filter *filter; /* the caller's; NULL: all keys */
+    struct sr_event_filter with_markers;  /* that of `events` */
+    const struct sr_interval *limit;      /* NULL: none */
+    struct expansion expansion;
     struct sr_buf decrypted; /* the current event's value, if it was encrypted */
     size_t previous_bytes;   /* packed since the last event was read, and not charged yet */
 };
@@ -29,19 +53,66 @@ bool sr_event_iter_is_available(const struct sr_view *view, int64_t revision)
     return sr_events_are_available(view, revision);
 }
 
+static bool is_expanded(struct sr_bytes key)
+{
+    enum sr_marker_kind kind = sr_marker_kind_of(key);
+    return kind == SR_MARKER_HIDE || kind == SR_MARKER_RESTORE;
+}
+
+static bool wants_key(const void *arg, struct sr_bytes key)
+{
+    const struct sr_event_iter *iter = arg;
+    /* Other internal keys, such as the chunks of blobs, are stored as versions but are not records.
+     */
+    if (sr_key_is_internal(key)) {
+        return is_expanded(key);
+    }
+    return iter->filter == NULL || iter->filter->wants(iter->filter->arg, key);
+}
+
+static void end_expansion(struct expansion *expansion)
+{
+    sr_scan_close(expansion->scan);
+    sr_buf_wipe(&expansion->subject);
+    sr_buf_wipe(&expansion->end);
+    sr_buf_wipe(&expansion->start);
+    sr_buf_wipe(&expansion->next_key);
+    sr_buf_wipe(&expansion->value);
+    *expansion = (struct expansion){0};
+}
+
 struct sr_event_iter *sr_event_iter_open(struct sr_view *view, struct sr_event_position position,
                                          const struct sr_event_filter *filter)
 {
-    struct sr_event_iter *iter = sr_alloc(sizeof(*iter));
-    iter->decrypted = (struct sr_buf){0};
-    iter->previous_bytes = 0;
-    sr_events_open(&iter->events, view, position.revision, position.sub, filter);
+    struct sr_event_iter *iter = sr_zalloc(sizeof(*iter));
+    iter->filter = filter;
+    iter->with_markers = (struct sr_event_filter){wants_key, iter};
+    sr_events_open(&iter->events, view, position.revision, position.sub, &iter->with_markers);
     return iter;
+}
+
+void sr_event_iter_limit(struct sr_event_iter *iter, const struct sr_interval *keys)
+{
+    iter->limit = keys;
+}
+
+void sr_event_iter_resume(struct sr_event_iter *iter, struct sr_bytes next_key)
+{
+    if (next_key.size > 0 && iter->events.sub > 0) {
+        iter->events.sub--; /* to read the marker again */
+        sr_buf_append(&iter->expansion.start, next_key.data, next_key.size);
+    }
+}
+
+struct sr_bytes sr_event_iter_next_key(const struct sr_event_iter *iter)
+{
+    return sr_buf_bytes(&iter->expansion.next_key);
 }
 
 void sr_event_iter_close(struct sr_event_iter *iter)
 {
     if (iter != NULL) {
+        end_expansion(&iter->expansion);
         sr_events_close(&iter->events);
         sr_buf_wipe(&iter->decrypted);
         sr_free(iter);
@@ -66,28 +137,107 @@ static bool decrypt_value(struct sr_event_iter *iter)
     return status == SR_OK;
 }
 
-/* Prepares the current event for watchers. Returns false if it must be omitted. */
-static bool prepare_event(struct sr_event_iter *iter)
+/* Starts to expand the current event, which is a marker, unless none of its records is needed. */
+static int begin_expansion(struct sr_event_iter *iter, struct sr_work *work, struct sr_err *err)
+{
+    struct expansion *expansion = &iter->expansion;
+    struct sr_events *events = &iter->events;
+    expansion->hides = sr_marker_kind_of(events->key) == SR_MARKER_HIDE;
+    expansion->marker = events->version;
+    sr_marker_name(events->key, events->value, &expansion->subject);
+    struct sr_bytes subject = sr_buf_bytes(&expansion->subject);
+    sr_append_prefix_end(subject, &expansion->end);
+    expansion->keys =
+        (struct sr_interval){expansion->start.size > 0 ? sr_buf_bytes(&expansion->start) : subject,
+                             sr_buf_bytes(&expansion->end)};
+    int64_t revision = events->version.mod_revision;
+    int64_t erased = revision;
+    SR_TRY(sr_view_marker_bound(events->view, SR_MARKER_ERASE, subject, INT64_MAX, &erased, err));
+    sr_work_spend(work, 2 * sr_key_weight(subject));
+    /* A later erasure has deletes of its own, and has destroyed the values. */
+    if (erased > revision ||
+        (iter->limit != NULL && !sr_interval_narrow(&expansion->keys, iter->limit))) {
+        end_expansion(expansion);
+        return SR_OK;
+    }
+    sr_buf_append(&expansion->next_key, expansion->keys.begin.data, expansion->keys.begin.size);
+    SR_TRY(sr_scan_open(events->view, &expansion->keys, revision, NULL, &expansion->scan, err));
+    sr_scan_include_hidden(expansion->scan);
+    return SR_OK;
+}
+
+/* Whether watchers may get the put or the delete in iter->events. SR_NOT_FOUND: they may not. */
+static int check_visible(struct sr_event_iter *iter, struct sr_err *err)
 {
     struct sr_events *events = &iter->events;
-    /* Internal keys, such as the chunks of blobs, are stored as versions but are not records. */
-    if (sr_key_is_internal(events->key)) {
-        return false;
-    }
-    const struct sr_hidden_subject *hidden = sr_view_hides(events->view, events->key);
     /* A delete has no value, and a watcher that missed it would keep its copy of the record. So
      * deletes are sent even for a hidden subject. */
-    if (hidden == NULL || events->version.tombstone) {
-        return !events->version.encrypted || decrypt_value(iter);
+    if (events->version.tombstone) {
+        return SR_OK;
     }
-    /* Hiding a subject puts each of its records again, at hidden->revision. Watchers get those puts
-     * as deletes, so that they drop their copies. The subject's other puts are omitted. */
-    events->version = (struct sr_version){.mod_revision = events->version.mod_revision,
-                                          .sub = events->version.sub,
-                                          .time_ms = events->version.time_ms,
-                                          .tombstone = true};
-    events->value = (struct sr_bytes){0};
-    return events->version.mod_revision == hidden->revision;
+    if (sr_view_hides(events->view, events->key) != NULL) {
+        return SR_NOT_FOUND;
+    }
+    SR_TRY(sr_view_check_purged(events->view, INT64_MAX, events->key, &events->version, err));
+    return !events->version.encrypted || decrypt_value(iter) ? SR_OK : SR_NOT_FOUND;
+}
+
+/* Turns the next record of the expansion into the current event. SR_NOT_FOUND: it is omitted, or
+ * the expansion has ended. SR_AGAIN: @work is exhausted. */
+static int expand(struct sr_event_iter *iter, struct sr_work *work, struct sr_err *err)
+{
+    struct expansion *expansion = &iter->expansion;
+    struct sr_events *events = &iter->events;
+    int status = sr_scan_step(expansion->scan, work, &events->key, &events->version, err);
+    struct sr_bytes last = sr_scan_position(expansion->scan);
+    if (status == SR_NOT_FOUND) {
+        end_expansion(expansion);
+    } else if (last.size > 0) {
+        sr_buf_clear(&expansion->next_key);
+        sr_buf_append(&expansion->next_key, last.data, last.size);
+        sr_buf_append_u8(&expansion->next_key, 0);
+    }
+    SR_TRY(status);
+    if (!wants_key(iter, events->key)) {
+        return SR_NOT_FOUND;
+    }
+    sr_buf_clear(&expansion->value);
+    if (expansion->hides) {
+        events->version = (struct sr_version){.tombstone = true};
+    } else {
+        /* A marker in a memtable can be read although it is compacted. A version that this has
+         * removed was replaced by a later event, which the watcher will get. */
+        if (expansion->marker.mod_revision < sr_view_compact_revision(events->view)) {
+            SR_TRY(sr_view_check_retained(events->view, events->key, &events->version, err));
+        }
+        SR_TRY(sr_view_value(events->view, events->key, &events->version, &expansion->value, err));
+        sr_work_spend_value(work, &events->version);
+    }
+    events->value = sr_buf_bytes(&expansion->value);
+    /* A client resumes its watch after the mod_revision of its last event. With the record's own,
+     * it would go back in time. */
+    events->version.mod_revision = expansion->marker.mod_revision;
+    events->version.time_ms = expansion->marker.time_ms;
+    return check_visible(iter, err);
+}
+
+/* Omitted events cost work too, so a long run of them ends with SR_AGAIN. */
+static int find_event(struct sr_event_iter *iter, struct sr_work *work, struct sr_err *err)
+{
+    int status = SR_NOT_FOUND;
+    while (status == SR_NOT_FOUND) {
+        if (iter->expansion.scan != NULL) {
+            status = expand(iter, work, err);
+            continue;
+        }
+        SR_TRY(sr_events_next(&iter->events, work, err));
+        if (is_expanded(iter->events.key)) {
+            SR_TRY(begin_expansion(iter, work, err));
+        } else {
+            status = check_visible(iter, err);
+        }
+    }
+    return status;
 }
 
 int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch_event *ret,
@@ -98,16 +248,13 @@ int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch
      * Otherwise, small events with large predecessors could block the thread. */
     sr_work_spend(&left, iter->previous_bytes / 1024);
     iter->previous_bytes = 0;
-    int status = sr_events_next(&iter->events, &left, err);
-    /* Omitted events cost work too, so a long run of them ends with SR_AGAIN. */
-    while (status == SR_OK && !prepare_event(iter)) {
-        status = sr_events_next(&iter->events, &left, err);
-    }
+    int status = find_event(iter, &left, err);
     *work = left.left;
     *ret = (struct sr_watch_event){.revision = iter->events.version.mod_revision,
                                    .time_ms = iter->events.version.time_ms,
                                    .key = iter->events.key,
-                                   .is_delete = iter->events.version.tombstone};
+                                   .is_delete = iter->events.version.tombstone,
+                                   .is_of_marker = iter->expansion.scan != NULL};
     return status;
 }
 
@@ -117,9 +264,9 @@ struct sr_event_position sr_event_position(const struct sr_event_iter *iter)
     return (struct sr_event_position){iter->events.revision, iter->events.sub};
 }
 
-/* Appends the version that the event has replaced. If that is hidden or erased (SR_NOT_FOUND), or
- * cannot be decoded (SR_KEY), the event is sent without it, because the watcher must still learn of
- * the change. */
+/* Appends the version that the event has replaced. If that is hidden, purged, or erased
+ * (SR_NOT_FOUND), or cannot be decoded (SR_KEY), the event is sent without it, because the watcher
+ * must still learn of the change. */
 static int pack_previous(struct sr_events *events, struct sr_buf *buf, struct sr_err *err)
 {
     const struct sr_version *version = &events->version;
@@ -156,7 +303,9 @@ int sr_event_iter_pack(struct sr_event_iter *iter, struct sr_buf *buf, bool with
         return SR_OK;
     }
     size_t plain_end = buf->size;
-    int status = with_previous ? pack_previous(events, buf, err) : SR_OK;
+    /* To a watcher, a restored record is new, and a hidden one must not be sent again. */
+    int status =
+        with_previous && iter->expansion.scan == NULL ? pack_previous(events, buf, err) : SR_OK;
     if (status != SR_OK) {
         /* The buffer may hold earlier events, and must not end with half of one. */
         buf->size = before;

@@ -9,8 +9,8 @@
  * A view is a snapshot of the store, and the iterator belongs to its thread. Watchers must not get
  * a value that a read would not return. So the events of internal keys are omitted, as are the puts
  * of a person who is erased or waits for that. The request for such an erasure appears as deletes,
- * so that watchers drop their copies. A put that cannot be decrypted is omitted too, since an error
- * would keep every watcher from passing it.
+ * so that watchers drop their copies, and its cancellation as puts. Purged puts are omitted. So is
+ * a put that cannot be decrypted, since an error would keep every watcher from passing it.
  */
 #ifndef SR_STORAGE_STATE_WATCH_EVENTS_H
 #define SR_STORAGE_STATE_WATCH_EVENTS_H
@@ -49,6 +49,7 @@ struct sr_watch_event {
     uint64_t time_ms;    /* the commit time of that revision, since 1970 */
     struct sr_bytes key; /* valid until the next call */
     bool is_delete;
+    bool is_of_marker; /* no client has written it: its subject was hidden or restored */
 };
 
 /* Whether @view has all events from @revision on. If not, they have been compacted. Check this for
@@ -60,6 +61,9 @@ bool sr_event_iter_is_available(const struct sr_view *view, int64_t revision);
  * sr_event_iter_close. */
 struct sr_event_iter *sr_event_iter_open(struct sr_view *view, struct sr_event_position position,
                                          const struct sr_event_filter *filter);
+/* Declares that the filter wants only @keys, which the iterator borrows. It then need not examine
+ * the other records of a hidden or restored subject. */
+void sr_event_iter_limit(struct sr_event_iter *iter, const struct sr_interval *keys);
 void sr_event_iter_close(struct sr_event_iter *iter); /* before its view; accepts NULL */
 SR_DEFINE_AUTO_PTR(sr_event_iter_close, struct sr_event_iter *);
 
@@ -72,6 +76,14 @@ int sr_event_iter_next(struct sr_event_iter *iter, size_t *work, struct sr_watch
 /* Returns where to resume: after the current event, or after the last one examined. So a batch
  * makes progress even if it has omitted all of its events. */
 struct sr_event_position sr_event_position(const struct sr_event_iter *iter);
+/* The events of a hidden or restored subject all come from one marker, and so have one position.
+ * Among them, this returns the first key that is not examined yet, which is valid until the next
+ * call. Otherwise it is empty. A caller that resumes at the position needs this key too, or it
+ * would skip the rest of the subject. */
+struct sr_bytes sr_event_iter_next_key(const struct sr_event_iter *iter);
+/* Makes an iterator that was just opened resume at such a key, which it copies. It ignores an empty
+ * key, and any key if its position is the beginning of a revision. */
+void sr_event_iter_resume(struct sr_event_iter *iter, struct sr_bytes next_key);
 
 /* Appends the current event to @buf, as an event of a WatchResponse. With @with_previous, it has
  * the version that the event replaced, if that can still be read. Appends nothing after an error,

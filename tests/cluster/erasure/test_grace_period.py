@@ -110,15 +110,14 @@ def test_only_a_second_listed_administrator_confirms(deployment, node):
     assert status(node).state.erasures == 1
 
 
-def test_a_full_disk_rejects_a_request_but_not_a_cancellation(deployment, node):
+def test_a_full_disk_blocks_neither_a_request_nor_a_cancellation(deployment, node):
     cluster = deployment.cluster
-    erase(cluster, SUBJECT)
     assert node.stop() == 0
     cluster.storage["disk_reserve_bytes"] = 1 << 40
     node.write_config()
     node.start()
     wait_for(lambda: "NOSPACE" in cluster.etcdctl("alarm", "list", check=False).stdout, "the alarm")
-    assert "space exceeded" in rejection(node, messages.EraseRequest(subject=b"person/2/", reason="article 17"))
+    send(node, messages.EraseRequest(subject=SUBJECT.encode(), reason="article 17"))
     assert [hidden.subject for hidden in status(node).hidden] == [SUBJECT.encode()]
     assert "visible again" in as_client(cluster, "app", "pending cancel --wait 0").stdout
     assert not status(node).hidden

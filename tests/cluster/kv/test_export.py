@@ -241,6 +241,18 @@ def test_an_erasure_is_named_although_all_keys_were_written_again(one_node):
     assert [line.get("type") for line in sr.json("export", "--since", since)] == [None, "summary"]  # it is named only once
 
 
+def test_changes_name_a_subject_without_records_and_outlast_a_purge(one_node):
+    sr = start(one_node, records={"person/1/a": "archived by the receiver", "person/2/a": "misfiled"})
+    sr("del", "person/1/a")
+    since = put(one_node.nodes[0], b"other", b"")
+    send(one_node.nodes[0], messages.CompactionRequest(revision=since, physical=True))
+    erase(one_node, "person/1/")
+    sr("del", "person/2/a")
+    sr("purge", "person/2/a", "--reason", "misfiled")
+    lines = parse(one_node.strongroom("export", "person/", "--since", str(since)).stdout)[:-1]
+    assert [(line["type"], line.get("subject", line.get("key"))) for line in lines] == [("erased", "person/1/"), ("deleted", "person/2/a")]
+
+
 def test_changes_bring_back_a_subject_whose_erasure_was_canceled(one_node):
     records = {"person/1/a": "v", "person/1/b": "v", "person/2/a": "v"}
     sr = start(one_node, None, records)

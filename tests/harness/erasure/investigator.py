@@ -85,9 +85,9 @@ class Investigator:
             key, size = struct.unpack_from(">16x32s24xH", part, at)
             self.keys.add(key)
             at += 74
-            if size:  # it is hidden: skip the subject, the requester, the reason, and eight numbers
+            if size:  # it is hidden: skip the subject, the requester, the reason, nine numbers, and a flag
                 at += size + 1 + part[at + size]
-                at += 2 + struct.unpack_from(">H", part, at)[0] + 64
+                at += 2 + struct.unpack_from(">H", part, at)[0] + 73
 
     def take_chunks(self, stream):
         self.texts.append(stream)

@@ -324,7 +324,7 @@ static void execute(struct world *world, const Strongroom__Command *command, uin
         break;
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
         change_erasure(model, command->erasure);
-        /* Its purge marker makes a revision, even without a record. */
+        /* Its marker makes a revision, even without a record. */
         model->revision +=
             command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE;
         return;

@@ -10,6 +10,7 @@
 
 struct world;
 struct member;
+struct sr_view;
 
 #define MODEL_KEY_BYTES 24
 #define MODEL_NONE      SIZE_MAX
@@ -65,6 +66,8 @@ void model_apply(struct world *world, uint64_t term, struct sr_bytes packed);
 void model_check(struct member *member);
 /* Checks that @member lists the retained history of the model (retention.c). */
 void model_check_history(struct member *member);
+/* Checks the change feeds of @retained_key and of the subjects in @view of @member (feed.c). */
+void model_check_feed(struct member *member, struct sr_view *view, const char *retained_key);
 /* Whether @key is in [@begin, @end) or, if @end is empty, equals @begin. */
 bool model_is_within(const char *key, struct sr_bytes begin, struct sr_bytes end);
 

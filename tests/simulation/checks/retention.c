@@ -65,4 +65,5 @@ void model_check_history(struct member *member)
                       "at revision %lld, the retained history of member %zu differs from the log's",
                       (long long)revision, member->at + 1);
     }
+    model_check_feed(member, view, KEY);
 }

@@ -11,6 +11,7 @@ strongroom_test(subject_resolve erasure/test_resolve.c sr_archive LABELS single-
 strongroom_test(key_copies erasure/test_key_copies.c sr_archive LABELS single-threaded)
 strongroom_test(hidden erasure/test_hidden.c sr_archive LABELS single-threaded)
 strongroom_test(state_history history/test_history.c sr_archive LABELS single-threaded)
+strongroom_test(change_feed history/test_changes.c sr_archive LABELS single-threaded)
 strongroom_test(retained_history history/test_retention.c sr_archive LABELS single-threaded)
 strongroom_test(legal_holds history/test_holds.c sr_archive LABELS bulky)
 strongroom_test(compression kv/test_compression.c sr_archive LABELS single-threaded)

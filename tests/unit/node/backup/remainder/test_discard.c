@@ -153,7 +153,7 @@ static void a_due_purge_waits_for_a_later_discard(void **state)
     pass_grace_period();
     applied(fixture, policy_finish_purge(1));
     expect(SR_REMAINDER_NONE, 0);
-    assert_int_equal(sr_store_revision(fixture->store), revision + 1); /* the purge marker */
+    assert_int_equal(sr_store_revision(fixture->store), revision + 1); /* the marker */
 }
 
 int main(void)

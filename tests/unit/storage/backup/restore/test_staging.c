@@ -275,7 +275,7 @@ static void a_deletion_is_not_lost_to_compaction(void **state)
     (void)apply(source, put_text("one", "more"));
     fixture_finish_compaction(source);
     assert_int_equal(archive_incremental_fail(source, since, &err), SR_REJECTED);
-    assert_non_null(strstr(err.text, "compaction to revision 6 has removed required history"));
+    assert_non_null(strstr(err.text, "a compaction or a purge has removed required history"));
     assert_int_equal(sr_store_failure(source->store, &err), SR_OK);
     struct sr_archive_info info;
     struct sr_buf later = archive_incremental(source, 6, 0, &info);
@@ -294,7 +294,7 @@ static void history_retained_for_backups_is_bounded(void **state)
     (void)apply(source, compact(40));
     fixture_finish_compaction(source);
     assert_true(sr_compaction_is_pending(&source->store->compaction));
-    assert_int_equal(source->store->compaction.cursor_rev, 11);
+    assert_int_equal(source->store->compaction.cursor.revision, 11);
     source->store->keep_ns -= (SR_KEEP_MS_MAX + 1) * 1000000u; /* the retention request expires */
     (void)apply(source, put_text("k", "v"));
     fixture_finish_compaction(source);
@@ -302,7 +302,7 @@ static void history_retained_for_backups_is_bounded(void **state)
     sr_store_keep_after(source->store, 45);
     (void)apply(source, compact(50));
     fixture_finish_compaction(source);
-    assert_int_equal(source->store->compaction.cursor_rev, 46);
+    assert_int_equal(source->store->compaction.cursor.revision, 46);
     atomic_store(&source->store->has_space, false);
     assert_int_equal(sr_pin_limit(source->store, 50), 50);
     atomic_store(&source->store->has_space, true);

@@ -65,11 +65,11 @@ static void test_a_hidden_subject_is_absent_until_it_is_canceled(void **state)
     assert_int_equal(delete_response()->n_prev_kvs, 2);
     applied(fixture, cancel("p/1/"));
     assert_string_equal(events(fixture),
-                        "+p/1/@2 +p/2/@2 +p/10/@3 -p/3/@4 +p/1/@5 -p/10/@6 -p/2/@6 +p/1/@7 ");
+                        "+p/1/@2 +p/2/@2 +p/10/@3 -p/3/@4 -p/1/@5 -p/10/@6 -p/2/@6 +p/1/@7 ");
     applied(fixture, compact(7));
     fixture_flush(fixture);
     applied(fixture, cancel("p/3/"));
-    assert_string_equal(pair_of(fixture, "p/3/"), "p/3/=v 2/8/3");
+    assert_string_equal(pair_of(fixture, "p/3/"), "p/3/=v 2/2/1");
 }
 
 static size_t lease_response_size(struct fixture *fixture, int64_t id)
@@ -168,6 +168,26 @@ static int step(struct fixture *fixture, struct sr_range *range, struct sr_txn_r
     *ret_error = sr_rejection(status, &err);
     sr_view_close(view);
     return status;
+}
+
+static void test_a_sorted_read_survives_a_purge_between_batches(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, policy_init("erasure.subjects[0]=p/*/ erasure.grace_period=0"));
+    put_subjects(fixture, 1, 2);
+    Etcdserverpb__RangeRequest *request = range_request("p", "q");
+    request->sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    struct sr_range *range = sr_range_new(request);
+    enum sr_api_error error = SR_API_NONE;
+    int status = step(fixture, range, NULL, &error);
+    assert_int_equal(status, SR_AGAIN);
+    put_subjects(fixture, 1, 1);
+    applied(fixture, policy_purge("p/1/"));
+    while (status == SR_AGAIN) {
+        status = step(fixture, range, NULL, &error);
+    }
+    assert_int_equal(status, SR_OK);
+    sr_range_free(range);
 }
 
 /* Streams all subjects, and applies @command after the first chunk. Returns the count, or -1 if the
@@ -279,24 +299,39 @@ static void test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values(voi
     assert_int_equal(record->compacted_revision, revision);
 }
 
-#define TOO_LARGE_BYTES (32 << 20)
+static void test_a_large_subject_is_hidden_at_once_and_erased_in_steps(void **state)
+{
+    struct fixture *fixture = *state;
+    put_costly_records(fixture, "p/1/", (size_t)2 * SR_COMMAND_COST_MAX);
+    size_t records = count_at(fixture, 0);
+    Strongroom__Command *conditional = hide("p/1/");
+    conditional->erasure->erase->unchanged_since = sr_store_revision(fixture->store);
+    apply_fails(fixture, conditional, SR_API_SUBJECT_TOO_LARGE);
+    applied(fixture, hide("p/1/"));
+    assert_int_equal(count_at(fixture, 0), 0);
+    applied(fixture, cancel("p/1/"));
+    assert_int_equal(count_at(fixture, 0), records);
+
+    applied(fixture, erase("p/1/")); /* this only hides it, although there is no grace period */
+    for (int i = 0; i < 2; i++) {
+        applied(fixture, destroy("p/1/"));
+        fixture_flush(fixture);
+        fixture_reopen(fixture);
+        apply_fails(fixture, cancel("p/1/"), SR_API_ERASURE_BEGUN);
+        assert_int_equal(count_at(fixture, 0), 0);
+    }
+    applied(fixture, destroy("p/1/"));
+    SR_SHARED const Strongroom__ErasureState *record = sr_store_erasure(fixture->store);
+    assert_int_equal(record->erasures, 1);
+    assert_int_equal(record->pending[0]->records, records);
+    assert_int_equal(count_at(fixture, 0) + count_at(fixture, 2), 0);
+}
 
 static void test_requests_beyond_the_limits_change_nothing(void **state)
 {
-    enum { VALUE_BYTES = 1024 * 1024 };
     struct fixture *fixture = *state;
     char key[SR_KEY_BYTES_MAX + 1];
-    char *value = memset(sr_zalloc(VALUE_BYTES + 1), 'v', VALUE_BYTES);
-    for (size_t i = 0; i < TOO_LARGE_BYTES / VALUE_BYTES; i++) {
-        (void)snprintf(key, sizeof(key), "p/large/%zu", i);
-        applied(fixture, encrypted(fixture, put_text(key, value)));
-        commands_reset();
-    }
-    sr_free(value);
-    apply_fails(fixture, hide("p/large/"), SR_API_SUBJECT_TOO_LARGE);
-    assert_int_equal(count_at(fixture, 0), TOO_LARGE_BYTES / VALUE_BYTES);
-    applied(fixture, del(delete_request("p/large/", "p/large0")));
-    applied(fixture, hide("p/large/"));
+    applied(fixture, hide("p/1/"));
 
     enum sr_api_error error = SR_API_NONE;
     size_t count = 0;
@@ -308,7 +343,7 @@ static void test_requests_beyond_the_limits_change_nothing(void **state)
     apply_fails(fixture, cancel(key), SR_API_SUBJECT_NOT_HIDDEN);
     fixture_flush(fixture); /* the page has almost its maximum of long subjects */
     fixture_reopen(fixture);
-    applied(fixture, cancel("p/large/"));
+    applied(fixture, cancel("p/1/"));
 }
 
 static void test_a_condition_does_not_make_a_subject_too_large(void **state)
@@ -341,7 +376,7 @@ static bool stores_version(struct fixture *fixture, const char *key, int64_t rev
     return sr_view_get_any(view, sr_bytes_of(key), revision, &version, &err) == SR_OK;
 }
 
-/* The two subjects differ only in a part that a purge marker has no space for. */
+/* The two subjects differ only in a part that a marker has no space for. */
 static void test_the_longest_subject_loses_its_retained_history(void **state)
 {
     struct fixture *fixture = *state;
@@ -370,10 +405,12 @@ int main(void)
         subjects_test(test_a_lease_does_not_list_hidden_records_but_deletes_them),
         subjects_test(test_a_key_is_not_destroyed_before_it_is_due),
         subjects_test(test_a_sorted_read_survives_an_erasure_between_batches),
+        subjects_test(test_a_sorted_read_survives_a_purge_between_batches),
         subjects_test(test_a_stream_is_complete_or_reports_the_erasure),
         subjects_test(test_a_transaction_restarts_after_an_erasure),
         subjects_test(test_only_a_subject_with_legacy_values_compacts_the_history),
         subjects_test(test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values),
+        subjects_test(test_a_large_subject_is_hidden_at_once_and_erased_in_steps),
         subjects_test(test_requests_beyond_the_limits_change_nothing),
         subjects_test(test_a_condition_does_not_make_a_subject_too_large),
         subjects_test(test_a_reused_view_does_not_show_hidden_records),

@@ -425,7 +425,9 @@ static void assert_end_users(struct fixture *fixture, const char *expected)
     fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
     sr_events_open(&events, view, 1, 0, NULL);
     while (sr_events_next(&events, &(struct sr_work){SIZE_MAX}, &err) == SR_OK) {
-        struct sr_bytes end_user = sr_version_author_unpack(events.author).on_behalf_of;
+        SR_AUTO(sr_buf_close) struct sr_buf author = {0};
+        fixture_ok(sr_view_author(view, events.key, &events.version, &author, &err), &err);
+        struct sr_bytes end_user = sr_version_author_unpack(sr_buf_bytes(&author)).on_behalf_of;
         sr_buf_append(&found, end_user.data, end_user.size);
         sr_buf_append_text(&found, end_user.size > 0 ? " " : "");
     }

@@ -114,11 +114,11 @@ struct model {
     int64_t rule, holds[2]; /* where their history begins, or SR_NOT_RETAINED */
     struct record {
         char key[700];
-        int64_t events[STEPS];     /* revisions; negative for a delete */
-        size_t first, count;       /* those before the first are removed */
-        bool is_purged[STEPS + 2]; /* by revision */
-        int64_t erased, compacted;
-    } records[KEYS]; /* two for each subject, and one without */
+        int64_t events[STEPS];             /* revisions; negative for a delete */
+        size_t first, count;               /* those before the first are removed */
+        int64_t bounds[STEPS + 2];         /* of the marker at each revision; 0: there is none */
+        int64_t erased, purged, compacted; /* the values before `purged` are removed too */
+    } records[KEYS];                       /* two for each subject, and one without */
 };
 
 static bool apply_both(struct model *model, Strongroom__Command *plain)
@@ -164,13 +164,15 @@ static void random_step(struct model *model)
     } else if (kind < 52) {
         bool is_possible = !is_held && record->first < record->count;
         assert_int_equal(apply_both(model, policy_purge(record->key)), is_possible);
-        record->is_purged[model->revision] |= is_possible;
-        model->compacted = is_possible ? model->revision : model->compacted;
+        if (is_possible) {
+            record->purged = record->bounds[model->revision] =
+                llabs(record->events[record->count - 1]);
+        }
     } else if (kind < 55) {
         assert_int_equal(apply_both(model, erase(subject)), !is_held);
         for (size_t i = key / 2 * 2; !is_held && i <= (key | 1); i++) {
             note_delete(model, &model->records[i]);
-            model->records[i].is_purged[model->revision] = true;
+            model->records[i].bounds[model->revision] = model->revision;
             model->records[i].erased = model->revision;
         }
     } else if (kind < 59) {
@@ -187,9 +189,11 @@ static void random_step(struct model *model)
 static void compact_model(struct model *model, size_t key)
 {
     struct record *record = &model->records[key];
-    record->compacted = model->compacted;
-    while (record->compacted > retained_from(model, key) && !record->is_purged[record->compacted]) {
-        record->compacted--;
+    record->compacted = retained_from(model, key);
+    for (int64_t marker = 1; marker <= model->compacted; marker++) {
+        if (record->bounds[marker] > 0 && record->bounds[marker] > record->compacted) {
+            record->compacted = record->bounds[marker];
+        }
     }
     for (; record->first < record->count; record->first++) {
         const int64_t *event = &record->events[record->first];
@@ -208,11 +212,12 @@ static void compare(struct model *model, struct fixture *fixture, size_t key)
     int64_t at = model->revision - (int64_t)(fixture_random(&model->seed) % 60) % model->revision;
     int64_t then = 0;
     size_t listed = 0;
-    for (size_t i = record->count;
-         i-- > record->first && llabs(record->events[i]) > record->erased;) {
+    for (size_t i = record->count; i-- > record->first &&
+                                   llabs(record->events[i]) > record->erased &&
+                                   llabs(record->events[i]) >= record->purged;) {
         int64_t event = record->events[i];
         then = then == 0 && llabs(event) <= at ? event : then;
-        if (event > 0 || -event > record->compacted) {
+        if (event > 0 || (-event > record->compacted && -event > record->purged)) {
             assert_true(listed < page->n_versions);
             assert_int_equal(page->versions[listed++]->kv->mod_revision, llabs(event));
         }
@@ -220,6 +225,16 @@ static void compare(struct model *model, struct fixture *fixture, size_t key)
     assert_int_equal(page->n_versions, listed);
     assert_int_equal(count_at(fixture, record->key, "", at),
                      at < retained_from(model, key) ? -1 : then > 0);
+}
+
+/* A purge leaves the deletions to compaction. */
+static size_t count_stored(const struct record *record)
+{
+    size_t count = 0;
+    for (size_t i = record->first; i < record->count; i++) {
+        count += record->events[i] < 0 || record->events[i] >= record->purged;
+    }
+    return count;
 }
 
 static void history_equals_a_model_however_far_a_member_has_compacted(void **state)
@@ -247,7 +262,7 @@ static void history_equals_a_model_however_far_a_member_has_compacted(void **sta
             compact_model(&model, key);
             compare(&model, model.eager, key);
             compare(&model, &lazy, key);
-            versions += model.records[key].count - model.records[key].first;
+            versions += count_stored(&model.records[key]);
         }
         if (step % 4 == 0) {
             fixture_finish_compaction(model.eager); /* so its snapshot has all that it stores */
@@ -337,7 +352,7 @@ static void a_hold_stops_what_is_pending_and_its_release_waits(void **state)
     applied(*state, policy_decide("bob", 5, false));
     applied(*state, policy_purge("p/1/a"));
     compact_all(*state);
-    assert_int_equal(history(*state, "p/1/a")->n_versions, 4); /* hiding and showing rewrite it */
+    assert_int_equal(history(*state, "p/1/a")->n_versions, 2);
     applied(*state, policy_elapse(0));
     applied(*state, policy_elapse(1000));
     assert_int_equal(history(*state, "p/1/a")->n_versions, 1);
@@ -406,6 +421,43 @@ static void a_purge_keeps_what_is_written_after_its_request(void **state)
         assert_int_equal(history(*state, "p/1/a")->n_versions, 3);
         compact_all(*state);
     }
+}
+
+static bool stores_value(struct fixture *fixture, const char *key, int64_t revision)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    struct sr_version version;
+    OK(sr_view_open(fixture->store, &view, &failure));
+    return sr_view_get_any(view, sr_bytes_of(key), revision, &version, &failure) == SR_OK &&
+           !version.tombstone;
+}
+
+static void a_purge_removes_only_its_values_once_the_backups_have_them(void **state)
+{
+    struct fixture *fixture = *state;
+    struct sr_incremental_reader *reader = NULL;
+    const struct sr_incremental_bounds all = {.since = applied(fixture, policy_init(AT_ONCE))};
+    write_versions(fixture, "p/1/b", 2);
+    write_versions(fixture, "p/1/a", 2100); /* more than one batch */
+    assert_int_equal(count_at(fixture, "p/", "p0", 4), 2);
+    sr_store_keep_after(fixture->store, all.since);
+    int64_t purged = applied(fixture, policy_purge("p/1/a"));
+    fixture_finish_compaction(fixture);
+    assert_int_equal(count_at(fixture, "p/", "p0", 4), 1);
+    assert_true(stores_value(fixture, "p/1/a", 4));
+    assert_int_equal(snapshot_of(fixture).versions, 3);
+    OK(sr_incremental_reader_open(fixture->store, all, &reader, &failure));
+    sr_incremental_reader_close(reader);
+
+    fixture_reopen(fixture);
+    sr_store_keep_after(fixture->store, purged);
+    fixture_finish_compaction(fixture);
+    assert_false(stores_value(fixture, "p/1/a", purged - 2));
+    assert_int_equal(sr_store_compact_revision(fixture->store), -1);
+    assert_int_equal(history(fixture, "p/1/b")->n_versions, 2);
+    assert_int_equal(sr_incremental_reader_open(fixture->store, all, &reader, &failure),
+                     SR_REJECTED);
+    OK(sr_scrub_all(fixture->store, &failure));
 }
 
 static void holds_are_validated(void **state)
@@ -519,6 +571,7 @@ int main(void)
         TEST(an_erasure_compacts_only_for_retained_values_without_a_subject_key),
         TEST(an_erasure_finds_the_copy_of_such_a_value_after_a_purge),
         TEST(a_purge_keeps_what_is_written_after_its_request),
+        TEST(a_purge_removes_only_its_values_once_the_backups_have_them),
         TEST(holds_are_validated),
         TEST(a_subject_is_due_after_its_last_put_or_delete),
         TEST(a_compacted_delete_makes_no_subject_due),

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that one marker hides a subject of any size, what watchers get for it, and its erasure in steps."""
+
+import json
+
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness import messages
+from harness.audit import cluster as audited
+from harness.cluster import LONG_TIMEOUT_S
+from harness.erasure.cluster import cancel_erasure, erase, put, records, send, start_with_subjects
+
+SUBJECT = "person/1/"
+PUT, DELETE = 0, 1
+
+
+def start(cluster, keys, value):
+    node = cluster.nodes[0]
+    node.grace_period_ms, node.administrators = None, ["root", "app"]
+    audited.configure([node])
+    cluster.pki.client("root")
+    start_with_subjects(cluster)
+    with node.channel() as channel:
+        for first in range(0, len(keys), 40):
+            puts = [{"request_put": {"key": key, "value": value}} for key in keys[first:first + 40]]
+            rpc_pb2_grpc.KVStub(channel).Txn(rpc_pb2.TxnRequest(success=puts), timeout=LONG_TIMEOUT_S)
+    return node
+
+
+def watch(channel, **create):
+    call = channel.stream_stream("/etcdserverpb.Watch/Watch", messages.WatchRequest.SerializeToString, messages.WatchResponse.FromString)
+    stream = call(iter([messages.WatchRequest(create_request=create)]), timeout=LONG_TIMEOUT_S)
+    assert next(stream).created
+    return stream
+
+
+def events_before(stream, revision):
+    events = []
+    for response in stream:
+        assert not response.canceled
+        for event in response.events:
+            if event.kv.mod_revision >= revision:
+                return events
+            events.append((event.type, event.kv.key, event.kv.mod_revision, event.kv.value))
+
+
+def test_watchers_get_an_event_for_each_record(one_node):
+    """The subject takes several batches of each kind of reader, and its values take several fragments."""
+    keys, value = [b"person/1/%05d" % i for i in range(5000)], b"v" * 600
+    node = start(one_node, keys, value)
+    before = put(node, b"other", b"")
+    everything = {"key": b"person/", "range_end": b"person0"}
+    selections = [(everything, keys), ({**everything, "fragment": True}, keys), ({**everything, "filters": ["NODELETE"]}, keys),
+                  ({"key": keys[-1]}, keys[-1:]), ({"key": keys[3500], "range_end": b"q"}, keys[3500:]), ({"key": b"z"}, [])]
+    with node.channel() as channel:
+        live = [watch(channel, **create) for create, _ in selections]
+        erase(one_node, SUBJECT)
+        cancel_erasure(one_node, SUBJECT)
+        assert send(node, messages.RangeRequest(key=keys[0])).kvs[0].version == 1
+        end = put(node, keys[-1], b"end")
+        put(node, b"z", b"end")
+        late = [watch(channel, **create, start_revision=before + 1) for create, _ in selections]
+        for stream, (create, selected) in zip(live + late, selections * 2):
+            deletes = [] if "filters" in create else [(DELETE, key, before + 1, b"") for key in selected]
+            assert events_before(stream, end) == deletes + [(PUT, key, before + 2, value) for key in selected], create
+
+
+def test_a_confirmation_erases_more_than_one_command_can_delete(one_node):
+    """Long keys reach the cost of a command with the fewest records."""
+    keys = [b"person/1/%030000d" % i for i in range(200)]
+    node = start(one_node, keys, b"v")
+    put(node, b"person/2/a", b"kept")
+    request = erase(one_node, SUBJECT)
+    assert request["has_more_records"] and 0 < request["records"] < len(keys)
+    assert records(node) == {b"person/2/a": b"kept"}
+
+    done = one_node.strongroom("pending", "confirm", SUBJECT, "--reason", "checked", "--yes", "--json", client="root")
+    assert json.loads(done.stdout)["complete"]
+    steps = audited.search(one_node, "--operation", "erasure.confirm,erasure.destroy")
+    counts = [int(step["detail"].split("records=")[1].split()[0]) for step in steps]
+    assert len(counts) > 2 and sum(counts) == len(keys)
+    put(node, b"person/1/a", b"returned")
+    assert records(node) == {b"person/1/a": b"returned", b"person/2/a": b"kept"}
