@@ -6,6 +6,10 @@
  * An export can retract a subject that was hidden or erased after its records were written. The
  * first read of a file collects those subjects, and the second skips their records. From a pipe
  * they are already imported, so the command names the subject, and fails.
+ *
+ * An export that was cut at the end of a line is still valid JSON. It lacks records, and also those
+ * retractions, which come last. So lines of an export must be followed by its summary. Lines that
+ * another program has written need none, and are recognized by having no revision.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -35,6 +39,7 @@ struct pass {
     int64_t leased;         /* skipped records */
     json_t *retracted;      /* the subjects that the first read has found (subject_set.h) */
     int64_t retracted_late; /* subjects whose records may have been imported */
+    bool awaits_summary;    /* there are lines of an export since the last summary */
     struct sr_buf key;
     struct sr_buf value;
     /* The last blob. Its lines of data follow it, in order. */
@@ -164,6 +169,8 @@ static int process_omission(struct pass *pass, const json_t *object, const char 
 
 static int process_record(struct pass *pass, const json_t *object, struct sr_err *err)
 {
+    pass->awaits_summary |=
+        json_object_get(object, "mod_revision") != NULL || has_type(object, "omitted");
     if (has_type(object, "omitted") || has_type(object, "unreadable")) {
         return process_omission(pass, object, has_type(object, "omitted") ? "subject" : "key", err);
     }
@@ -171,6 +178,7 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
         return process_blob_data(pass, object, err);
     }
     if (has_type(object, "summary")) {
+        pass->awaits_summary = false;
         return SR_OK;
     }
     if (has_type(object, "deleted") || has_type(object, "erased")) {
@@ -285,9 +293,15 @@ static int run_pass(struct pass *pass, struct sr_err *err)
     sr_buf_wipe(&pass->unhashed);
     sr_buf_wipe(&pass->hashes);
     SR_TRY(status);
-    return pass->blob_offset == pass->blob_size
-               ? SR_OK
-               : sr_err_set(err, SR_INVALID, "the last blob is incomplete");
+    if (pass->blob_offset != pass->blob_size) {
+        return sr_err_set(err, SR_INVALID, "the last blob is incomplete");
+    }
+    if (pass->awaits_summary && !option_is_set(pass->ctx, "--partial")) {
+        return sr_err_set(err, SR_INVALID,
+                          "the export is truncated: it does not end with its summary; to import "
+                          "only these lines, add --partial");
+    }
+    return SR_OK;
 }
 
 static int import_from(struct command_context *ctx, int fd, const char *name, json_t *retracted)
@@ -353,6 +367,7 @@ const struct command import_commands[] = {
             "cluster import-etcd`.\n"
             "    {\"key\": \"person/1\", \"value\": \"Ann\"}",
             OPTIONS(OPTION("--with-leased",
-                           "also import records that had a lease; they will never expire")),
+                           "also import records that had a lease; they will never expire"),
+                    OPTION("--partial", "accept lines of an export without its summary")),
             REMOTE_OPTIONS),
     {0}};

@@ -320,3 +320,16 @@ def test_a_stale_export_needs_no_quorum(cluster):
     for node in cluster.nodes[1:]:
         node.kill()
     assert receive(sr.json("export", "--stale", "--endpoints", cluster.nodes[0].endpoint)) == {"a": "v"}
+
+
+def test_an_import_rejects_a_truncated_export(one_node, tmp_path):
+    sr = start(one_node, records={"a": "1", "b": "2"})
+    lines = sr("export").splitlines(True)
+    sr("txn", "del", "a", "del", "b")
+    for kept in (lines[:1], lines[:2], lines + lines[:1]):
+        (tmp_path / "cut").write_bytes(b"".join(kept))
+        assert "truncated" in sr.fails(2, "import", tmp_path / "cut")
+    assert receive(sr.json("export")) == {}
+    assert "truncated" in sr.fails(1, "import", "-", stdin=lines[0])
+    sr("import", "-", "--partial", stdin=lines[1])
+    assert receive(sr.json("export")) == {"a": "1", "b": "2"}
