@@ -335,6 +335,12 @@ enum sr_retry_class {
       "strongroom: the chunks of the upload do not match its size")                                \
     X(UPLOAD_CONFLICT, FAILED_PRECONDITION, BY_CODE,                                               \
       "strongroom: the upload has other data at this offset")                                      \
+    X(UPLOAD_SIZE, INVALID_ARGUMENT, BY_CODE,                                                      \
+      "strongroom: the chunk does not match the size that the upload has declared")                \
+    X(MEDIA_TYPE, INVALID_ARGUMENT, BY_CODE,                                                       \
+      "strongroom: the media type must be like text/plain; charset=utf-8, in at most 255 bytes")   \
+    X(EXPORT_SUBJECT, INVALID_ARGUMENT, BY_CODE,                                                   \
+      "strongroom: the subject to export must end with a slash, as in person/4711/")               \
     X(DICTIONARY_INVALID, INVALID_ARGUMENT, BY_CODE,                                               \
       "strongroom: content: not a zstd dictionary of at most 128 KiB")                             \
     X(DICTIONARY_NAME, INVALID_ARGUMENT, BY_CODE,                                                  \

@@ -10,7 +10,7 @@
 #include "base/buf.h"
 
 #define SR_BLOB_CHUNK_BYTES  ((size_t)1 << 20)
-#define SR_BLOB_UPLOAD_BYTES 32
+#define SR_BLOB_UPLOAD_BYTES 48
 /* The start of a descriptor, which is the value that reads show for a blob. */
 #define SR_BLOB_DESCRIPTOR "strongroom-blob:1 size="
 

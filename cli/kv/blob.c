@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/kv/records.h"
@@ -44,6 +45,16 @@ static int write_input(struct command_context *ctx, struct strongroom_blob *blob
     return code;
 }
 
+/* Returns the bytes that are left in @fd, or 0 if that is unknown, as for a pipe. */
+static int64_t size_of_input(int fd)
+{
+    struct stat file;
+    off_t at = lseek(fd, 0, SEEK_CUR);
+    return at >= 0 && fstat(fd, &file) == 0 && S_ISREG(file.st_mode) && file.st_size > at
+               ? file.st_size - at
+               : 0;
+}
+
 int blob_upload_file(struct command_context *ctx, struct strongroom_bytes key, const char *path,
                      struct strongroom_txn *txn)
 {
@@ -54,8 +65,12 @@ int blob_upload_file(struct command_context *ctx, struct strongroom_bytes key, c
     }
     struct strongroom *client = command_client(ctx);
     struct strongroom_blob *blob = NULL;
-    int code = strongroom_blob_create(client, key, option_number(ctx, "--ttl", 0), &blob, NULL,
-                                      command_result(ctx)) == STRONGROOM_OK
+    const struct strongroom_upload upload = {.size =
+                                                 option_number(ctx, "--size", size_of_input(fd)),
+                                             .media_type = option_text(ctx, "--media-type", NULL),
+                                             .ttl_seconds = option_number(ctx, "--ttl", 0)};
+    int code = strongroom_blob_create(client, key, &upload, &blob, NULL, command_result(ctx)) ==
+                       STRONGROOM_OK
                    ? write_input(ctx, blob, fd)
                    : command_fail(ctx);
     if (code == EXIT_DONE &&
@@ -151,10 +166,11 @@ static int get_blob(struct command_context *ctx)
                              command_result(ctx)) != STRONGROOM_OK) {
         code = command_fail(ctx);
     } else if (option_is_set(ctx, "--info")) {
+        const char *type = ctx->result->blob->media_type;
         json_t *info = records_blob_json(ctx->result->blob);
-        output_result(json_incref(info), "%lld bytes, digest %s\n",
-                      (long long)ctx->result->blob->size,
-                      json_string_value(json_object_get(info, "digest")));
+        output_result(
+            json_incref(info), "%lld bytes, digest %s%s%s\n", (long long)ctx->result->blob->size,
+            json_string_value(json_object_get(info, "digest")), *type != 0 ? ", type " : "", type);
         json_decref(info);
     } else {
         code = outfile_write(ctx->command, ctx->file, write_range, &download);
@@ -198,6 +214,10 @@ const struct command blob_commands[] = {
     COMMAND("blob put", "KEY", put_blob, "upload a blob",
             "Uploads standard input. KEY changes only when the upload is complete.",
             OPTIONS(OPTION("--file FILE", "read FILE instead"),
+                    OPTION("--media-type TYPE", "store this media type, such as application/pdf"),
+                    OPTION("--size N",
+                           "fail unless the input has N bytes (default: the size of a file)",
+                           .min = 1, .max = INT64_MAX),
                     OPTION("--ttl DURATION",
                            "the upload expires after this long without a new MiB (default 10m)",
                            .is_duration = true, .min = 1, .max = SR_UPLOAD_TTL_MAX)),
@@ -209,7 +229,7 @@ const struct command blob_commands[] = {
                                           "until it is complete"),
                     OPTION("--offset N", "start at this byte", .min = 0, .max = INT64_MAX),
                     OPTION("--length N", "read at most N bytes", .min = 0, .max = INT64_MAX),
-                    OPTION("--info", "print only the size and the digest"),
+                    OPTION("--info", "print only the size, the digest, and the media type"),
                     OPTION("--revision N", "read at this revision", .min = 1, .max = INT64_MAX),
                     OPTION("--at TIME", "read as of this time, such as 2026-11-23T14:00:00+01:00"),
                     OPTION("--stale", "read from one node, even without a quorum")),

@@ -24,6 +24,7 @@
 #include "cli/kv/subject_set.h"
 #include "proto/blob.h"
 #include "storage/encryption/evp.h"
+#include "storage/state/blob/format.h"
 
 #define CHUNK_BYTES    65536
 #define LINE_BYTES_MAX ((size_t)10 * 1024 * 1024) /* the largest value, with each byte escaped */
@@ -122,6 +123,10 @@ static int parse_content(struct pass *pass, const json_t *object, struct sr_err 
         struct sr_bytes digest = sr_json_utf8(json_object_get(object, "digest"));
         sr_buf_clear(&pass->digest);
         sr_buf_append(&pass->digest, digest.data, digest.size);
+        if (!sr_blob_set_media_type(&(struct sr_blob){0},
+                                    sr_json_utf8(json_object_get(object, "media_type")))) {
+            return sr_err_set(err, SR_INVALID, "the blob has an invalid media type");
+        }
         return pass->blob_size >= 0 ? SR_OK : sr_err_set(err, SR_INVALID, "the blob has no size");
     }
     SR_TRY(text_from_json(object, "value", &pass->value, err));
@@ -206,7 +211,10 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
         pass->uploads_blob = false;
     } else if (has_type(object, "blob")) {
         pass->uploads_blob = true;
-        loader_begin_blob(pass->loader, text_of(&pass->key));
+        const struct strongroom_upload upload = {
+            .size = pass->blob_size,
+            .media_type = json_string_value(json_object_get(object, "media_type"))};
+        loader_begin_blob(pass->loader, text_of(&pass->key), &upload);
     } else {
         loader_put(pass->loader, text_of(&pass->key), text_of(&pass->value));
     }

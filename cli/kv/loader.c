@@ -111,11 +111,12 @@ void loader_put(struct loader *loader, struct strongroom_bytes key, struct stron
     strongroom_txn_put(loader->txn, key, value, NULL);
 }
 
-void loader_begin_blob(struct loader *loader, struct strongroom_bytes key)
+void loader_begin_blob(struct loader *loader, struct strongroom_bytes key,
+                       const struct strongroom_upload *upload)
 {
     drain_ring(loader);
     if (loader->exit_code == EXIT_DONE) {
-        (void)strongroom_blob_create(loader->ctx->client, key, 0, &loader->blob, NULL,
+        (void)strongroom_blob_create(loader->ctx->client, key, upload, &loader->blob, NULL,
                                      command_result(loader->ctx));
         handle_result(loader, loader->ctx->result, 0);
     }

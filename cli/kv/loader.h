@@ -34,7 +34,8 @@ void loader_open(struct loader *loader, struct command_context *ctx, int64_t tot
 /* Adds a copy of a record. Blocks while all batches are in flight. */
 void loader_put(struct loader *loader, struct strongroom_bytes key, struct strongroom_bytes value);
 /* Uploads a blob, after all earlier records. It is published by loader_end_blob. */
-void loader_begin_blob(struct loader *loader, struct strongroom_bytes key);
+void loader_begin_blob(struct loader *loader, struct strongroom_bytes key,
+                       const struct strongroom_upload *upload);
 void loader_write_blob(struct loader *loader, struct strongroom_bytes data);
 void loader_end_blob(struct loader *loader);
 /* Discards the blob that is being uploaded, if there is one. */

@@ -52,7 +52,9 @@ json_t *records_blob_json(const struct strongroom_blob_info *info)
 {
     char digest[2 * sizeof(info->digest) + 1];
     sr_hex(info->digest, sizeof(info->digest), digest);
-    return json_pack("{sI ss}", "size", (json_int_t)info->size, "digest", digest);
+    json_t *object = json_pack("{sI ss}", "size", (json_int_t)info->size, "digest", digest);
+    set_text(object, "media_type", info->media_type);
+    return object;
 }
 
 bool records_is_unreadable(const struct strongroom_result *result)

@@ -47,6 +47,7 @@ type Blob struct {
 	*io.SectionReader
 	ModRevision int64
 	Digest      []byte // the SHA-256 of the SHA-256 hashes of its chunks
+	MediaType   string // empty if the upload had none
 }
 
 // OpenBlob opens the blob at key as of a revision (0: the newest). Later changes to the key do not affect it, until
@@ -60,7 +61,8 @@ func (c *Client) OpenBlob(ctx context.Context, key string, revision int64) (*Blo
 		return c.callBlob(ctx, methodBlobRead,
 			message{}.text(1, key).number(2, info.numbers[4]).number(3, uint64(offset)).number(4, chunkSize))
 	}}
-	return &Blob{io.NewSectionReader(reader, 0, int64(info.numbers[2])), int64(info.numbers[4]), []byte(info.text(3))}, nil
+	return &Blob{io.NewSectionReader(reader, 0, int64(info.numbers[2])), int64(info.numbers[4]), []byte(info.text(3)),
+		info.text(6)}, nil
 }
 
 type chunkReader struct {

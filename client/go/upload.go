@@ -9,7 +9,9 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +23,47 @@ const (
 	chunksInFlight = 4
 	sourceMarker   = "strongroom-blob-source:"
 )
+
+// Content is the data of a blob with what its upload declares. Pass it to [Client.PutBlob] or [Client.UploadBlob] as the
+// reader.
+type Content struct {
+	io.Reader
+	// In bytes. With a size, a blob that cannot fit fails before any data is sent, and one with more or less data is
+	// never published. If it is 0, it is taken from a regular file, a bytes.Reader, a bytes.Buffer, or a strings.Reader.
+	Size      int64
+	MediaType string // such as "application/pdf"; may be empty
+}
+
+func contentOf(data io.Reader) Content {
+	content := Content{Reader: data}
+	switch data := data.(type) {
+	case Content:
+		content = data
+	case *Content:
+		content = *data
+	}
+	content.Size = cmp.Or(content.Size, bytesLeft(content.Reader))
+	return content
+}
+
+// bytesLeft returns 0 if the size is unknown. Like net/http, it trusts only known types, because Len can mean anything.
+func bytesLeft(data io.Reader) int64 {
+	switch data := data.(type) {
+	case *bytes.Reader:
+		return int64(data.Len())
+	case *bytes.Buffer:
+		return int64(data.Len())
+	case *strings.Reader:
+		return int64(data.Len())
+	case *os.File:
+		info, statErr := data.Stat()
+		at, seekErr := data.Seek(0, io.SeekCurrent)
+		if statErr == nil && seekErr == nil && info.Mode().IsRegular() {
+			return max(info.Size()-at, 0)
+		}
+	}
+	return 0
+}
 
 // PutBlob uploads data, publishes it, and returns the revision. To use [Repeat], call [Client.UploadBlob] and Do.
 func (c *Client) PutBlob(ctx context.Context, key string, data io.Reader) (int64, error) {
@@ -39,12 +82,17 @@ func (c *Client) PutBlob(ctx context.Context, key string, data io.Reader) (int64
 // for Do or a transaction within ten minutes. The options are WithLease and WithPrevKV.
 func (c *Client) UploadBlob(ctx context.Context, key string, data io.Reader,
 	options ...clientv3.OpOption) (clientv3.Op, error) {
-	created, err := c.callBlob(ctx, methodBlobCreate, message{}.text(1, key))
+	content := contentOf(data)
+	created, err := c.callBlob(ctx, methodBlobCreate,
+		message{}.text(1, key).number(6, uint64(content.Size)).text(7, content.MediaType))
 	if err != nil {
 		return clientv3.Op{}, err
 	}
 	upload := slices.Clip(message{}.text(1, key).text(2, created.text(2)))
 	size, err := c.writeChunks(ctx, upload, data)
+	if err == nil && int64(size) < content.Size {
+		err = io.ErrUnexpectedEOF
+	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 		defer cancel()

@@ -354,15 +354,16 @@ enum strongroom_code strongroom_journal_append(struct strongroom *client,
 
 /* Whether @value, as a get, a watch, or the history returns it, is the descriptor of a blob. */
 bool strongroom_value_is_blob(struct strongroom_bytes value);
-/* Starts an upload to @key, which changes only at the commit. The upload expires after @ttl_seconds
- * (0: 600) without a new chunk. */
+/* Starts an upload to @key, which changes only at the commit. @upload is copied, and may be NULL.
+ * - Errors: INVALID for a malformed media type; REJECTED if the size cannot fit. */
 enum strongroom_code strongroom_blob_create(struct strongroom *client, struct strongroom_bytes key,
-                                            int64_t ttl_seconds, struct strongroom_blob **ret_blob,
+                                            const struct strongroom_upload *upload,
+                                            struct strongroom_blob **ret_blob,
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret);
 /* Appends @data, of any size. It waits only while four chunks are in flight, so a later call may
  * report its failure. After any error, the upload has failed: close it.
- * - Errors: EXPIRED. */
+ * - Errors: EXPIRED; INVALID if the data does not have the declared size. */
 enum strongroom_code strongroom_blob_write(struct strongroom_blob *blob,
                                            struct strongroom_bytes data,
                                            const struct strongroom_options *options,

@@ -183,10 +183,20 @@ struct strongroom_status {
     bool exactly_once; /* false for etcd, which does not support request IDs */
 };
 
+/* What an upload declares. Zero means the default. */
+struct strongroom_upload {
+    /* In bytes; 0: unknown. With a size, a blob that cannot fit fails before any data is sent, and
+     * one with more or less data is never published. */
+    int64_t size;
+    const char *media_type; /* such as "application/pdf"; NULL: none */
+    int64_t ttl_seconds;    /* it expires after this long without a new chunk; 0: 600 */
+};
+
 struct strongroom_blob_info {
-    int64_t size;         /* in bytes */
-    int64_t mod_revision; /* of its commit */
-    uint8_t digest[32];   /* the SHA-256 of the SHA-256 hashes of its chunks */
+    int64_t size;           /* in bytes */
+    int64_t mod_revision;   /* of its commit */
+    uint8_t digest[32];     /* the SHA-256 of the SHA-256 hashes of its chunks */
+    const char *media_type; /* "": none */
 };
 
 /* A lookup in an index. It has values for the first fields, and optionally bounds for the next one.
@@ -258,7 +268,7 @@ struct strongroom_result {
     size_t change_count;
     struct strongroom_bytes page_token;
     const struct strongroom_blob_info *blob;
-    struct strongroom_bytes data; /* a part of a blob */
+    struct strongroom_bytes data; /* a part of a blob, or of a subject's export */
     const struct strongroom_erasure *erasure;
 };
 

@@ -18,22 +18,27 @@
 
 struct sr_call;
 
-/* A plain HTTP transfer of a blob, whose method is SR_METHOD_BLOB_HTTP. An upload ends with
- * sr_call_reply and a PutResponse. A download sends its bytes with sr_call_send, and ends with
- * sr_call_end. */
+/* A plain HTTP transfer of a blob, whose method is SR_METHOD_BLOB_HTTP. An upload or a delete ends
+ * with sr_call_reply and a response that has only a header. A download sends its bytes with
+ * sr_call_send, and ends with sr_call_end. */
 struct sr_http {
-    bool is_upload;
+    enum { SR_HTTP_DOWNLOAD, SR_HTTP_UPLOAD, SR_HTTP_DELETION } kind;
     struct sr_buf key;
     int64_t revision;
-    /* What an upload requires of the record. Set is_unmet before failing because of it. */
+    /* Of an upload, as the client has stated them. */
+    int64_t size; /* in bytes; 0: unknown */
+    struct sr_bytes media_type;
+    /* What an upload or a delete requires of the record. Set is_unmet before failing because of it.
+     */
     enum { SR_HTTP_ALWAYS, SR_HTTP_IF_ABSENT, SR_HTTP_IF_PRESENT, SR_HTTP_IF_EQUAL } condition;
-    char descriptor[128]; /* for IF_EQUAL */
+    char descriptor[128]; /* for IF_EQUAL; it ends with the digest */
     bool is_unmet;
     /* Moves the next chunk of an upload to the empty @out, which stays so after the last. False:
      * retry in on_wake. */
     bool (*receive)(struct sr_call *call, struct sr_buf *out);
     /* Describes the blob before a download, and sets the fields below to the bytes to send. */
-    void (*describe)(struct sr_call *call, int64_t size, const uint8_t digest[32]);
+    void (*describe)(struct sr_call *call, int64_t size, const uint8_t digest[32],
+                     const char *media_type);
     int64_t offset;
     int64_t length;
 };

@@ -25,7 +25,7 @@ enum rpc_call_state {
     RPC_CALL_RESPONDED,  /* the response is complete, but may not be sent yet */
 };
 
-enum rpc_method { RPC_OTHER_METHOD, RPC_GET, RPC_HEAD, RPC_PUT, RPC_POST };
+enum rpc_method { RPC_OTHER_METHOD, RPC_GET, RPC_HEAD, RPC_PUT, RPC_DELETE, RPC_POST };
 
 #define RPC_NO_SLOT SIZE_MAX
 /* The initial window of a stream, as HTTP/2 defines it. */

@@ -81,7 +81,8 @@ static void submit_request(struct rpc_http1 *http1)
         const struct http1_header *header = &http1->headers[i];
         if (is_named(http1, header, "expect")) {
             send_continue(http1);
-        } else if (!is_named(http1, header, "content-type")) { /* HTTP/1.1 is never gRPC */
+        } else if (!is_named(http1, header, "content-type") || http1->parser.method == HTTP_PUT) {
+            /* HTTP/1.1 is never gRPC, so only the PUT of a blob keeps its type. */
             headers[count++] = (nghttp2_nv){.name = http1->text.data + header->name,
                                             .namelen = header->name_size,
                                             .value = http1->text.data + header->value,

@@ -24,8 +24,11 @@ static void copy_text(struct sr_buf *out, struct sr_bytes value)
 static void parse_method(struct rpc_call *call, struct sr_bytes value)
 {
     call->malformed = call->malformed || call->has_method;
-    static const char *const names[] = {
-        [RPC_GET] = "GET", [RPC_HEAD] = "HEAD", [RPC_PUT] = "PUT", [RPC_POST] = "POST"};
+    static const char *const names[] = {[RPC_GET] = "GET",
+                                        [RPC_HEAD] = "HEAD",
+                                        [RPC_PUT] = "PUT",
+                                        [RPC_DELETE] = "DELETE",
+                                        [RPC_POST] = "POST"};
     call->has_method = true;
     for (enum rpc_method method = RPC_GET; method <= RPC_POST; method++) {
         call->method = is(value, names[method]) ? method : call->method;
@@ -294,7 +297,9 @@ int rpc_request_header(nghttp2_session *session, const nghttp2_frame *frame, con
 bool rpc_request_reject_headers(struct rpc_call *call)
 {
     struct sr_bytes content_type = {call->content_type.data, call->content_type.size};
-    call->is_web = !grpc_is_content_type(content_type) || call->has_origin;
+    /* The type of a PUT is that of a blob, and can be any. */
+    call->is_web =
+        !grpc_is_content_type(content_type) || call->has_origin || call->method == RPC_PUT;
     if (call->header_bytes > (size_t)SR_HEADER_BYTES_MAX) {
         rpc_respond_status(call, "431", SR_GRPC_RESOURCE_EXHAUSTED,
                            "the request's headers are too large", false);

@@ -68,7 +68,8 @@ static bool parse_range(const char *text, int64_t size, int64_t *ret_first, int6
     return true;
 }
 
-static void describe(struct sr_call *public_call, int64_t size, const uint8_t digest[32])
+static void describe(struct sr_call *public_call, int64_t size, const uint8_t digest[32],
+                     const char *media_type)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     struct rpc_transfer *transfer = sr_container(public_call->http, struct rpc_transfer, http);
@@ -77,6 +78,8 @@ static void describe(struct sr_call *public_call, int64_t size, const uint8_t di
     int64_t end = size;
     snprintf(transfer->etag, sizeof(transfer->etag), "\"%" PRId64 "-%s\"", size,
              sr_hex(digest, 32, (char[65]){0}));
+    snprintf(transfer->media_type, sizeof(transfer->media_type), "%s",
+             media_type[0] != 0 ? media_type : "application/octet-stream");
     const char *tags = rpc_transfer_header(call, "if-match");
     if (tags != NULL && strcmp(tags, "*") != 0 && strstr(tags, transfer->etag) == NULL) {
         memcpy(transfer->status, "412", 4);
@@ -167,23 +170,14 @@ void rpc_transfer_end_of_request(struct rpc_call *call)
 
 /* ---- The request ---- */
 
-/* Returns why the headers of an upload are invalid, or NULL. Ignoring one could destroy a blob. */
-static const char *parse_upload(const struct rpc_call *call, struct sr_http *http)
+/* Returns why the conditions of a write are invalid, or NULL. Ignoring one could destroy a blob. */
+static const char *parse_condition(const struct rpc_call *call, struct sr_http *http)
 {
     const char *match = rpc_transfer_header(call, "if-match");
     const char *none = rpc_transfer_header(call, "if-none-match");
-    const char *coding = rpc_transfer_header(call, "transfer-encoding");
     char size[20];
     char digest[65];
     int end = 0;
-    if (rpc_transfer_header(call, "content-range") != NULL ||
-        rpc_transfer_header(call, "content-encoding") != NULL ||
-        (coding != NULL && strcasecmp(coding, "chunked") != 0) || call->call.cancels_request) {
-        return "strongroom: a PUT cannot be partial, encoded, or canceled";
-    }
-    if (call->connection->http1 != NULL && coding == NULL && call->content_length == SIZE_MAX) {
-        return "strongroom: a PUT needs Content-Length or chunked encoding";
-    }
     if (match == NULL && none == NULL) {
         http->condition = SR_HTTP_ALWAYS;
     } else if (match == NULL && strcmp(none, "*") == 0) {
@@ -197,9 +191,26 @@ static const char *parse_upload(const struct rpc_call *call, struct sr_http *htt
         snprintf(http->descriptor, sizeof(http->descriptor), SR_BLOB_DESCRIPTOR "%s digest=%s",
                  size, digest);
     } else {
-        return "strongroom: a PUT takes If-Match with * or one ETag, or If-None-Match with *";
+        return "strongroom: a write takes If-Match with * or one ETag, or If-None-Match with *";
     }
     return NULL;
+}
+
+/* The same for all headers of an upload. */
+static const char *parse_upload(const struct rpc_call *call, struct sr_http *http)
+{
+    const char *coding = rpc_transfer_header(call, "transfer-encoding");
+    if (rpc_transfer_header(call, "content-range") != NULL ||
+        rpc_transfer_header(call, "content-encoding") != NULL ||
+        (coding != NULL && strcasecmp(coding, "chunked") != 0) || call->call.cancels_request) {
+        return "strongroom: a PUT cannot be partial, encoded, or canceled";
+    }
+    if (call->connection->http1 != NULL && coding == NULL && call->content_length == SIZE_MAX) {
+        return "strongroom: a PUT needs Content-Length or chunked encoding";
+    }
+    http->size = call->content_length != SIZE_MAX ? (int64_t)call->content_length : 0;
+    http->media_type = sr_buf_bytes(&call->content_type);
+    return parse_condition(call, http);
 }
 
 const char *rpc_transfer_begin(struct rpc_call *call)
@@ -208,8 +219,11 @@ const char *rpc_transfer_begin(struct rpc_call *call)
     struct rpc_transfer *transfer = sr_zalloc(sizeof(*transfer));
     struct sr_http *http = call->call.http = &transfer->http;
     const char *at = call->call.path + strlen(RPC_TRANSFER_PATH);
-    *http = (struct sr_http){
-        .is_upload = call->method == RPC_PUT, .receive = receive, .describe = describe};
+    *http = (struct sr_http){.kind = call->method == RPC_PUT      ? SR_HTTP_UPLOAD
+                                     : call->method == RPC_DELETE ? SR_HTTP_DELETION
+                                                                  : SR_HTTP_DOWNLOAD,
+                             .receive = receive,
+                             .describe = describe};
     /* The HTTP path contains the key, which must not reach metrics or logs. */
     call->call.path = sr_method(SR_METHOD_BLOB_HTTP)->path;
     for (; *at != 0 && *at != '?'; at += *at == '%' ? 3 : 1) {
@@ -219,14 +233,18 @@ const char *rpc_transfer_begin(struct rpc_call *call)
         }
         sr_buf_append_u8(&http->key, byte);
     }
-    if (!http->is_upload && strncmp(at, query, strlen(query)) == 0) {
+    if (http->kind == SR_HTTP_DOWNLOAD && strncmp(at, query, strlen(query)) == 0) {
         at += strlen(query);
         http->revision = take_number(&at);
     }
     if (*at != 0 || http->revision < 0) {
         return "strongroom: the only parameter is the revision of a download";
     }
-    return http->is_upload ? parse_upload(call, http) : NULL;
+    if (http->kind == SR_HTTP_DELETION) {
+        return call->call.cancels_request ? "strongroom: a DELETE cannot be canceled"
+                                          : parse_condition(call, http);
+    }
+    return http->kind == SR_HTTP_UPLOAD ? parse_upload(call, http) : NULL;
 }
 
 /* A page can point its own domain at a local proxy (DNS rebinding), and its GET then has no Origin.

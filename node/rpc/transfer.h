@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the HTTP side of PUT, GET, and HEAD for blobs (struct sr_http).
+ * Implements the HTTP side of PUT, GET, HEAD, and DELETE for blobs (struct sr_http).
  */
 #ifndef SR_NODE_RPC_TRANSFER_H
 #define SR_NODE_RPC_TRANSFER_H
 
 #include "base/list.h"
 #include "node/rpc/internal.h"
+#include "proto/limits.h"
 
 #define RPC_TRANSFER_PATH "/v3/blobs/"
 
@@ -16,6 +17,7 @@ struct rpc_transfer {
     /* The response to a download. */
     char status[4];
     char etag[96];
+    char media_type[SR_MEDIA_TYPE_BYTES_MAX + 1];
     char content_range[72]; /* may be empty */
     size_t content_length;
 };

@@ -53,7 +53,7 @@ static const char *const http_statuses[SR_RPC_CODES] = {
 
 /* ---- Headers ---- */
 
-#define HEADERS_MAX 10
+#define HEADERS_MAX 12
 
 struct head {
     nghttp2_nv headers[HEADERS_MAX];
@@ -89,7 +89,12 @@ static void begin_response(struct rpc_call *call, const char *status, const char
         add_header(&head, "cache-control", "no-store");
     }
     const struct rpc_transfer *transfer = rpc_transfer_of(call);
-    if (transfer != NULL && strcmp(type, JSON) != 0 && transfer->etag[0] != 0) {
+    /* The text of the type cannot distinguish a blob from an error, because both can be JSON. */
+    if (transfer != NULL && type == transfer->media_type) {
+        /* The writer has chosen the type. If a proxy passes the blob to a browser, a script in HTML
+         * or SVG must not run with the reader's credentials. */
+        add_header(&head, "content-security-policy", "sandbox; default-src 'none'");
+        add_header(&head, "content-disposition", "attachment");
         add_header(&head, "accept-ranges", "bytes");
         add_header(&head, "etag", transfer->etag);
         if (transfer->content_range[0] != 0) {
@@ -99,7 +104,7 @@ static void begin_response(struct rpc_call *call, const char *status, const char
     if (strcmp(status, "405") == 0) {
         add_header(&head, "allow",
                    call->json != NULL ? "POST"
-                   : transfer != NULL ? "GET, HEAD, PUT"
+                   : transfer != NULL ? "DELETE, GET, HEAD, PUT"
                                       : "GET, HEAD");
     }
     if (length != SIZE_MAX) {
@@ -258,7 +263,7 @@ void rpc_web_begin_stream(struct rpc_call *call, nghttp2_data_source_read_callba
 {
     const struct rpc_transfer *transfer = rpc_transfer_of(call);
     if (transfer != NULL) {
-        begin_response(call, transfer->status, "application/octet-stream", transfer->content_length,
+        begin_response(call, transfer->status, transfer->media_type, transfer->content_length,
                        read);
     } else {
         begin_response(call, "200", JSON, SIZE_MAX, read);

@@ -10,7 +10,7 @@ strongroom_library(sr_state
         users/reconcile.c users/sessions_command.c users/users_command.c users/users_state.c
         values/command_values.c values/dictionaries.c
         subject/erasure_state.c subject/subject_command.c subject/subject_result.c
-        blob/format.c blob/garbage.c blob/read.c blob/source.c
+        blob/format.c blob/garbage.c blob/read.c blob/source.c blob/upload.c
         cluster/cluster_command.c cluster/cluster_response.c cluster/membership.c cluster/membership_check.c
         backup/backup_command.c backup/backup_secret.c backup/backup_window.c backup/catalog.c backup/catalog_query.c
         backup/remainder.c backup/successor.c backup/summary.c backup/used_targets.c

@@ -103,6 +103,7 @@ static void on_opened(struct call *call)
         memcpy(info->digest, response->digest.data, sizeof(info->digest));
         blob->size = info->size = response->size;
         blob->revision = info->mod_revision = response->mod_revision;
+        info->media_type = response->media_type;
         blob->state = BLOB_READING;
         call->result.blob = info;
         call->result.revision = kv_revision(call, response->header);

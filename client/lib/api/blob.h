@@ -37,7 +37,7 @@ struct strongroom_blob {
 
     /* An upload. */
     uint8_t upload[UPLOAD_BYTES];
-    int64_t ttl;
+    int64_t declared_size;          /* 0: unknown */
     bool commits;                   /* the current call publishes it too */
     struct strongroom_bytes unsent; /* of the current write */
     uint32_t timeout_ms;            /* of the current call, and so of the chunks that it starts */

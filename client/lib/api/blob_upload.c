@@ -39,7 +39,6 @@ static void send_upload(struct call *call, struct strongroom_blob *blob, enum sr
     Strongroom__V1__BlobUploadRequest request = STRONGROOM__V1__BLOB_UPLOAD_REQUEST__INIT;
     request.key = blob->key;
     request.upload = (ProtobufCBinaryData){SR_BLOB_UPLOAD_BYTES, blob->upload};
-    request.ttl = blob->ttl;
     request.offset = data.size > 0 ? blob->size : 0;
     request.data = binary_of(data);
     blob->size += (int64_t)data.size;
@@ -60,15 +59,22 @@ static void on_created(struct call *call)
 }
 
 enum strongroom_code strongroom_blob_create(struct strongroom *client, struct strongroom_bytes key,
-                                            int64_t ttl_seconds, struct strongroom_blob **ret_blob,
+                                            const struct strongroom_upload *upload,
+                                            struct strongroom_blob **ret_blob,
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret)
 {
     struct call *call = call_begin(client, &options);
     struct strongroom_blob *blob = *ret_blob = blob_new(call, key);
     if (blob != NULL) {
-        blob->ttl = ttl_seconds;
-        send_upload(call, blob, SR_METHOD_BLOB_CREATE, strongroom_text(""), on_created);
+        Strongroom__V1__BlobUploadRequest request = STRONGROOM__V1__BLOB_UPLOAD_REQUEST__INIT;
+        request.key = blob->key;
+        if (upload != NULL) {
+            request.ttl = upload->ttl_seconds;
+            request.size = blob->declared_size = upload->size;
+            request.media_type = sr_unconst(upload->media_type != NULL ? upload->media_type : "");
+        }
+        call_send(call, SR_METHOD_BLOB_CREATE, CALL_LEASED_WRITE, &request.base, on_created);
     }
     return call_run(client, call, ret);
 }
@@ -180,6 +186,10 @@ static void continue_finish(struct call *call)
     }
     if (is_healthy(call) && blob->chunks_in_flight > 0) {
         call_park(call, NULL, CALL_NEVER, continue_finish);
+    } else if (call_is_ok(call) && blob->size < blob->declared_size) {
+        /* The server would report missing chunks, which otherwise means that it has lost them. */
+        call_fail(call, STRONGROOM_INVALID, "the blob has less data than its declared size");
+        note_failure(blob, call);
     } else if (call_is_ok(call)) {
         blob->state = BLOB_FINISHED;
         sr_put_u64(blob->upload + SR_BLOB_UPLOAD_BYTES, (uint64_t)blob->size);

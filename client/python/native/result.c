@@ -134,9 +134,10 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
     case OP_JOURNAL_APPEND:
         return PyLong_FromLongLong(result->number);
     case OP_BLOB_OPEN:
-        return Py_BuildValue("LLy#", (long long)result->blob->size,
+        return Py_BuildValue("LLy#N", (long long)result->blob->size,
                              (long long)result->blob->mod_revision, result->blob->digest,
-                             (Py_ssize_t)sizeof(result->blob->digest));
+                             (Py_ssize_t)sizeof(result->blob->digest),
+                             text_of(result->blob->media_type));
     case OP_BLOB_COMMIT:
         return PyLong_FromLongLong(result->revision);
     case OP_BLOB_FINISH:

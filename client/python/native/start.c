@@ -20,6 +20,7 @@ struct arguments {
     const char *values[QUERY_VALUES_MAX]; /* of the query */
     struct strongroom_bounds bounds;      /* likewise, of the history */
     const char *case_name;                /* likewise, of a legal hold */
+    struct strongroom_upload upload;      /* likewise, of a blob */
 };
 
 static void on_done(void *arg, const struct strongroom_result *result)
@@ -151,6 +152,10 @@ static bool convert_items(struct arguments *a)
                                                .max_time_ms = times_ms[1]};
         return is_parsed;
     }
+    if (a->operation == OP_BLOB_CREATE) {
+        a->upload.size = a->number;
+        return count == 0 || PyArg_ParseTuple(a->items, "s", &a->upload.media_type);
+    }
     if (a->operation == OP_HOLD || a->operation == OP_HOLD_RELEASE) {
         return count == 0 || PyArg_ParseTuple(a->items, "s", &a->case_name);
     }
@@ -177,7 +182,7 @@ static int start_on_handle(struct strongroom *client, struct arguments *a,
     case OP_NEXT:
         return strongroom_next(handle->stream, options, ret);
     case OP_BLOB_CREATE:
-        return strongroom_blob_create(client, a->key, a->number, &handle->blob, options, ret);
+        return strongroom_blob_create(client, a->key, &a->upload, &handle->blob, options, ret);
     case OP_BLOB_WRITE:
         return strongroom_blob_write(handle->blob, a->value, options, ret);
     case OP_BLOB_COMMIT:

@@ -5,19 +5,21 @@
  */
 #include "node/api/blob/blob.h"
 
-#include "base/check.h"
+#include <stdio.h>
+
 #include "base/secret.h"
 #include "node/api/auth/auth.h"
+#include "node/api/core/shares.h"
 #include "node/api/core/subject_reads.h"
 #include "node/config/config.h"
 #include "proto/blob.pb-c.h"
 #include "proto/command.h"
 #include "proto/rejection.h"
 #include "proto/validate.h"
-#include "storage/encryption/aead.h"
 #include "storage/mvcc/shares/shares.h"
 #include "storage/state/blob/read.h"
 #include "storage/state/blob/source.h"
+#include "storage/state/blob/upload.h"
 
 /* ---- Uploads ---- */
 
@@ -54,10 +56,12 @@ static enum sr_api_error validate(struct sr_api *api,
     if ((request->data.len > 0) != (kind == STRONGROOM__BLOB_CHANGE__CHANGE_WRITE) ||
         request->data.len > SR_BLOB_CHUNK_BYTES || offset % SR_BLOB_CHUNK_BYTES != 0 ||
         offset / SR_BLOB_CHUNK_BYTES >= SR_BLOB_CHUNKS_MAX ||
-        (uint64_t)request->ttl > SR_UPLOAD_TTL_MAX) {
+        (uint64_t)request->ttl > SR_UPLOAD_TTL_MAX ||
+        (uint64_t)request->size > (uint64_t)SR_BLOB_CHUNKS_MAX * SR_BLOB_CHUNK_BYTES) {
         return SR_API_BLOB_ARGUMENT;
     }
-    return request->upload.len != SR_BLOB_UPLOAD_BYTES
+    return kind != STRONGROOM__BLOB_CHANGE__CHANGE_CREATE &&
+                   request->upload.len != SR_BLOB_UPLOAD_BYTES
                ? SR_API_UPLOAD_NOT_FOUND
                : sr_validate_put(&(Etcdserverpb__PutRequest){.key = request->key});
 }
@@ -81,85 +85,159 @@ static void wipe_creation(struct api_pending *pending)
     sr_secret_wipe(pending->state, sizeof(struct creation));
 }
 
-static Strongroom__BlobChange make_change(Strongroom__BlobChange__ChangeCase kind,
-                                          Strongroom__BlobUpload *upload)
+/* Whether a blob of @size bytes fits now. If not, @call has failed. No space is reserved, because
+ * idle uploads could then block all others, so each chunk is checked too. A blob of one chunk is
+ * treated like a put. */
+static bool admit_size(struct sr_api *api, struct sr_call *call, int64_t size)
 {
-    switch (kind) {
-    case STRONGROOM__BLOB_CHANGE__CHANGE_CREATE:
-        return SR_BLOB_CHANGE(CREATE, create, upload);
-    case STRONGROOM__BLOB_CHANGE__CHANGE_WRITE:
-        return SR_BLOB_CHANGE(WRITE, write, upload);
-    default:
-        sr_check(kind == STRONGROOM__BLOB_CHANGE__CHANGE_ABORT);
-        return SR_BLOB_CHANGE(ABORT, abort, upload);
+    struct sr_share *share = call->identity->share;
+    const struct sr_quota *quota = &share->quotas[SR_RESOURCE_DATABASE];
+    if (size <= (int64_t)SR_BLOB_CHUNK_BYTES) {
+        return true;
     }
-}
-
-static void propose(struct sr_api *api, struct sr_call *call,
-                    const Strongroom__V1__BlobUploadRequest *request,
-                    Strongroom__BlobChange__ChangeCase kind)
-{
-    enum sr_api_error error = validate(api, request, kind);
-    if (error != SR_API_NONE) {
-        sr_call_fail_api(call, error);
-        return;
+    if (sr_store_would_be_nearly_full(api->env->store, size)) {
+        sr_call_fail_api(call, SR_API_NO_SPACE);
+        return false;
     }
-    Strongroom__Caller caller;
-    SR_AUTO(sr_blob_wipe) struct sr_blob blob = {0};
-    (void)api_fill_caller(api, call, &caller);
-    sr_blob_of_upload(sr_bytes_from(request->upload), owner_of(call, &caller),
-                      sr_bytes_from(request->key), &blob);
-    Strongroom__BlobUpload upload = STRONGROOM__BLOB_UPLOAD__INIT;
-    upload.key = request->key;
-    upload.id = (ProtobufCBinaryData){sizeof(blob.id), blob.id};
-    upload.ttl = request->ttl > 0 ? (uint32_t)request->ttl : SR_UPLOAD_TTL_DEFAULT;
-    upload.number = (uint32_t)((uint64_t)request->offset / SR_BLOB_CHUNK_BYTES);
-    SR_AUTO(sr_buf_close) struct sr_buf chunk = {0};
-    uint8_t summary[SR_BLOB_SUMMARY_BYTES];
-    if (request->data.len > 0) {
-        const struct sr_config *config = api->env->config;
-        size_t min_bytes = config != NULL ? config->storage.compression_min_bytes : 0;
-        bool compresses = min_bytes > 0 && request->data.len >= min_bytes;
-        sr_blob_encrypt_chunk(&blob, upload.number, sr_bytes_from(request->data),
-                              compresses ? api_state(api, &api_blob_service) : NULL, &chunk,
-                              summary);
-        upload.chunk = sr_binary_from(sr_buf_bytes(&chunk));
-        upload.summary = (ProtobufCBinaryData){sizeof(summary), summary};
+    if (quota->used + size > quota->limit) {
+        sr_share_report(share, SR_RESOURCE_DATABASE);
+        api_fail_share(call, SR_API_SHARE_EXCEEDED, SR_RESOURCE_DATABASE);
+        return false;
     }
-    Strongroom__BlobChange change = make_change(kind, &upload);
-    Strongroom__Command command = SR_COMMAND(BLOB, blob, &change);
-    call->has_request_id = false; /* a stored result of Create would lack the secret */
-    if (kind != STRONGROOM__BLOB_CHANGE__CHANGE_CREATE) {
-        api_propose(api, call, &command);
-        return;
-    }
-    static const struct api_pending_ops ops = {
-        .source = API_FROM_APPLY, .resume = on_created, .destroy = wipe_creation};
-    struct api_pending *pending = api_propose_with(api, call, &command, &ops);
-    if (pending != NULL) {
-        memcpy(API_PENDING_STATE(pending, struct creation)->upload, request->upload.data,
-               SR_BLOB_UPLOAD_BYTES);
-    }
+    return true;
 }
 
 static void handle_create(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    Strongroom__V1__BlobUploadRequest request = *(Strongroom__V1__BlobUploadRequest *)message;
-    uint8_t upload[SR_BLOB_UPLOAD_BYTES];
-    SR_AUTO_WIPE(upload);
-    sr_random_bytes(upload, sizeof(upload));
-    request.upload = (ProtobufCBinaryData){sizeof(upload), upload};
-    propose(api, call, &request, STRONGROOM__BLOB_CHANGE__CHANGE_CREATE);
+    static const struct api_pending_ops ops = {
+        .source = API_FROM_APPLY, .resume = on_created, .destroy = wipe_creation};
+    const Strongroom__V1__BlobUploadRequest *request = (const void *)message;
+    SR_AUTO(sr_blob_wipe) struct sr_blob blob = {0};
+    enum sr_api_error error = sr_blob_set_media_type(&blob, sr_bytes_of(request->media_type))
+                                  ? validate(api, request, STRONGROOM__BLOB_CHANGE__CHANGE_CREATE)
+                                  : SR_API_MEDIA_TYPE;
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+        return;
+    }
+    if (!admit_size(api, call, request->size)) {
+        return;
+    }
+    Strongroom__Caller caller;
+    (void)api_fill_caller(api, call, &caller);
+    uint8_t token[SR_BLOB_UPLOAD_BYTES];
+    SR_AUTO_WIPE(token);
+    SR_AUTO(sr_buf_wipe) struct sr_buf secret = {0};
+    /* The proposal can refresh the users, which frees the caller's name. */
+    char owner[SR_ACTOR_BYTES_MAX + 1];
+    (void)snprintf(owner, sizeof(owner), "%s", owner_of(call, &caller));
+    sr_upload_begin(&blob, owner_of(call, &caller), sr_bytes_from(request->key), token, &secret);
+
+    Strongroom__BlobUpload upload = STRONGROOM__BLOB_UPLOAD__INIT;
+    upload.key = request->key;
+    upload.id = (ProtobufCBinaryData){sizeof(blob.id), blob.id};
+    upload.ttl = request->ttl > 0 ? (uint32_t)request->ttl : SR_UPLOAD_TTL_DEFAULT;
+    upload.size = (uint64_t)request->size;
+    upload.secret = sr_binary_from(sr_buf_bytes(&secret));
+    upload.owner = owner;
+    Strongroom__BlobChange change = SR_BLOB_CHANGE(CREATE, create, &upload);
+    Strongroom__Command command = SR_COMMAND(BLOB, blob, &change);
+    call->has_request_id = false; /* a stored result would lack the token */
+    struct api_pending *pending = api_propose_with(api, call, &command, &ops);
+    if (pending != NULL) {
+        memcpy(API_PENDING_STATE(pending, struct creation)->upload, token, sizeof(token));
+    }
+}
+
+/* Validates the write or abort @request, and sets the key and the ID of @ret. SR_NOT_FOUND, without
+ * @err: this node has no such open upload of the caller. */
+static int find_upload(struct sr_api *api, const struct sr_call *call,
+                       const Strongroom__V1__BlobUploadRequest *request,
+                       Strongroom__BlobChange__ChangeCase kind, struct sr_blob *ret,
+                       struct sr_err *err)
+{
+    SR_TRY(sr_reject(err, validate(api, request, kind)));
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_upload_wipe) struct sr_upload upload = {0};
+    struct sr_bytes key = sr_bytes_from(request->key);
+    Strongroom__Caller caller;
+    /* If the login has just expired, the client must log in again, and not give up its upload. */
+    if (api_fill_caller(api, call, &caller) == SR_API_INVALID_TOKEN && !caller.administrator) {
+        return sr_reject(err, SR_API_INVALID_TOKEN);
+    }
+    SR_TRY(sr_view_open(api->env->store, &view, err));
+    SR_TRY(sr_upload_get(view, request->upload.data, key, &upload, err));
+    if (!sr_upload_open(view, &upload, request->upload.data, owner_of(call, &caller), key, ret)) {
+        return SR_NOT_FOUND;
+    }
+    if (kind == STRONGROOM__BLOB_CHANGE__CHANGE_WRITE &&
+        !sr_upload_allows_chunk(&upload, (uint64_t)request->offset, request->data.len)) {
+        return sr_reject(err, SR_API_UPLOAD_SIZE);
+    }
+    return SR_OK;
+}
+
+/* Like find_upload. False: @call has finished, or will be retried. */
+static bool open_upload(struct sr_api *api, struct sr_call *call,
+                        const Strongroom__V1__BlobUploadRequest *request,
+                        Strongroom__BlobChange__ChangeCase kind, struct sr_blob *ret)
+{
+    struct sr_err err = {0};
+    call->has_request_id = false; /* both methods can be repeated without one */
+    int status = find_upload(api, call, request, kind, ret, &err);
+    if (status == SR_OK) {
+        return true;
+    }
+    if (status != SR_NOT_FOUND) {
+        api_fail_read(api, call, &err);
+    } else if (kind == STRONGROOM__BLOB_CHANGE__CHANGE_WRITE) {
+        /* Another node may have created the upload, and this one may not have applied that yet. */
+        api_reject_after_catch_up(api, call, SR_API_UPLOAD_NOT_FOUND);
+    } else if (api_is_caught_up(api, call)) { /* the abort has reached its goal */
+        Strongroom__V1__BlobUploadResponse response = STRONGROOM__V1__BLOB_UPLOAD_RESPONSE__INIT;
+        api_reply(api, call, sr_store_revision(api->env->store), &response.base);
+    }
+    return false;
 }
 
 static void handle_write(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    propose(api, call, (const void *)message, STRONGROOM__BLOB_CHANGE__CHANGE_WRITE);
+    const Strongroom__V1__BlobUploadRequest *request = (const void *)message;
+    SR_AUTO(sr_blob_wipe) struct sr_blob blob = {0};
+    if (!open_upload(api, call, request, STRONGROOM__BLOB_CHANGE__CHANGE_WRITE, &blob)) {
+        return;
+    }
+    Strongroom__BlobUpload upload = STRONGROOM__BLOB_UPLOAD__INIT;
+    upload.key = request->key;
+    upload.id = (ProtobufCBinaryData){sizeof(blob.id), blob.id};
+    upload.number = (uint32_t)((uint64_t)request->offset / SR_BLOB_CHUNK_BYTES);
+    const struct sr_config *config = api->env->config;
+    size_t min_bytes = config != NULL ? config->storage.compression_min_bytes : 0;
+    bool compresses = min_bytes > 0 && request->data.len >= min_bytes;
+    SR_AUTO(sr_buf_close) struct sr_buf chunk = {0};
+    uint8_t summary[SR_BLOB_SUMMARY_BYTES];
+    sr_blob_encrypt_chunk(&blob, upload.number, sr_bytes_from(request->data),
+                          compresses ? api_state(api, &api_blob_service) : NULL, &chunk, summary);
+    upload.chunk = sr_binary_from(sr_buf_bytes(&chunk));
+    upload.summary = (ProtobufCBinaryData){sizeof(summary), summary};
+    Strongroom__BlobChange change = SR_BLOB_CHANGE(WRITE, write, &upload);
+    Strongroom__Command command = SR_COMMAND(BLOB, blob, &change);
+    api_propose(api, call, &command);
 }
 
 static void handle_abort(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    propose(api, call, (const void *)message, STRONGROOM__BLOB_CHANGE__CHANGE_ABORT);
+    const Strongroom__V1__BlobUploadRequest *request = (const void *)message;
+    SR_AUTO(sr_blob_wipe) struct sr_blob blob = {0};
+    if (!open_upload(api, call, request, STRONGROOM__BLOB_CHANGE__CHANGE_ABORT, &blob)) {
+        return;
+    }
+    Strongroom__BlobUpload upload = STRONGROOM__BLOB_UPLOAD__INIT;
+    upload.key = request->key;
+    upload.id = (ProtobufCBinaryData){sizeof(blob.id), blob.id};
+    Strongroom__BlobChange change = SR_BLOB_CHANGE(ABORT, abort, &upload);
+    Strongroom__Command command = SR_COMMAND(BLOB, blob, &change);
+    api_propose(api, call, &command);
 }
 
 /* ---- Read ---- */
@@ -184,6 +262,7 @@ static int pack_read(const Strongroom__V1__BlobReadRequest *request, struct sr_v
     SR_TRY(sr_blob_find(view, sr_bytes_from(request->key), &response.mod_revision, &blob,
                         &batch->err));
     response.size = (int64_t)blob.size;
+    response.media_type = blob.media_type;
     response.digest = (ProtobufCBinaryData){sizeof(blob.digest), blob.digest};
     if (request->limit > 0 && request->offset < response.size) {
         uint32_t number = (uint32_t)((uint64_t)request->offset / SR_BLOB_CHUNK_BYTES);

@@ -4,6 +4,7 @@
  *
  * - PUT: Blob.Create, Blob.Write for each chunk, and KV.Txn. Blob.Abort if that publishes nothing.
  * - GET: Blob.Read for the size, and then for each chunk at that version.
+ * - DELETE: KV.Txn.
  */
 #include "base/check.h"
 #include "base/clock.h"
@@ -29,7 +30,7 @@ struct transfer {
     int64_t end;        /* of a download */
     int64_t revision;   /* of a download, or of the upload's creation */
     bool has_begun;     /* the upload exists, or the download is described */
-    bool is_complete;   /* all chunks of the upload are written */
+    bool is_complete;   /* the transaction has been sent */
     uint8_t upload[SR_BLOB_UPLOAD_BYTES];
     uint8_t request_id[SR_REQUEST_ID_BYTES];
     /* A hash chain of the request, if it has an ID. A retry has another upload, but this tag. */
@@ -64,6 +65,18 @@ static void send_upload(struct transfer *transfer, enum sr_method_id method)
     send_request(transfer, method, &request.base);
 }
 
+static void send_create(struct transfer *transfer, const struct sr_http *http)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf media_type = {0};
+    sr_buf_append(&media_type, http->media_type.data, http->media_type.size);
+    sr_buf_append_u8(&media_type, 0);
+    Strongroom__V1__BlobUploadRequest request = STRONGROOM__V1__BLOB_UPLOAD_REQUEST__INIT;
+    request.key = sr_binary_from(sr_buf_bytes(&transfer->key));
+    request.size = http->size;
+    request.media_type = (char *)media_type.data;
+    send_request(transfer, SR_METHOD_BLOB_CREATE, &request.base);
+}
+
 static void abort_upload(struct api_subrequest *subrequest)
 {
     api_subrequest_cancel(subrequest);
@@ -82,18 +95,70 @@ static void add_to_tag(struct transfer *transfer, const struct sr_call *call, st
     }
 }
 
-static Etcdserverpb__Compare compare_of(const struct sr_http *http)
+/* The compares of a transaction, and the memory that they point to. */
+struct conditions {
+    Etcdserverpb__Compare compares[2];
+    size_t count;
+    struct sr_buf bounds[2];
+};
+
+static void conditions_close(struct conditions *conditions)
+{
+    sr_buf_close(&conditions->bounds[0]);
+    sr_buf_close(&conditions->bounds[1]);
+}
+
+/* Requires a value between the two bounds, exclusively. */
+static void require_bounds(struct conditions *conditions)
+{
+    conditions->count = 2;
+    for (size_t i = 0; i < conditions->count; i++) {
+        Etcdserverpb__Compare *compare = &conditions->compares[i];
+        compare->result = i == 0 ? ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER
+                                 : ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
+        compare->target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
+        compare->target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE;
+        compare->value = sr_binary_from(sr_buf_bytes(&conditions->bounds[i]));
+    }
+}
+
+static void set_conditions(struct conditions *conditions, const struct sr_http *http)
 {
     Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT; /* the version equals 0 */
     compare.key = sr_binary_from(sr_buf_bytes(&http->key));
+    conditions->compares[0] = conditions->compares[1] = compare;
+    conditions->count = http->condition != SR_HTTP_ALWAYS;
     if (http->condition == SR_HTTP_IF_PRESENT) {
-        compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
+        conditions->compares[0].result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
     } else if (http->condition == SR_HTTP_IF_EQUAL) {
-        compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE;
-        compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_VALUE;
-        compare.value = sr_binary_from(sr_bytes_of(http->descriptor));
+        /* An ETag lacks the media type, which may follow the digest after a space, and a compare
+         * cannot test for a prefix. But only the descriptors with a digest that ends in "b", for
+         * example, sort between those that end in "a~" and "b!". */
+        struct sr_buf *lower = &conditions->bounds[0];
+        sr_buf_append_text(lower, http->descriptor);
+        lower->data[lower->size - 1]--;
+        sr_buf_append_u8(lower, '~');
+        sr_buf_append_text(&conditions->bounds[1], http->descriptor);
+        sr_buf_append_u8(&conditions->bounds[1], '!');
+        require_bounds(conditions);
     }
-    return compare;
+}
+
+/* Sends a transaction that executes @op if the record meets the condition of @http. */
+static void send_txn(struct transfer *transfer, const struct sr_http *http,
+                     Etcdserverpb__RequestOp *op)
+{
+    SR_AUTO(conditions_close) struct conditions conditions = {0};
+    set_conditions(&conditions, http);
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    txn.compare = (Etcdserverpb__Compare *[]){&conditions.compares[0], &conditions.compares[1]};
+    txn.n_compare = conditions.count;
+    txn.success = &op;
+    txn.n_success = 1;
+    transfer->is_complete = true;
+    transfer->subrequest.request_id = transfer->request_id;
+    transfer->subrequest.request_tag = transfer->tag;
+    send_request(transfer, SR_METHOD_KV_TXN, &txn.base);
 }
 
 static void publish(struct transfer *transfer, const struct sr_http *http)
@@ -104,24 +169,15 @@ static void publish(struct transfer *transfer, const struct sr_http *http)
     source.size = transfer->offset;
     put.key = sr_binary_from(sr_buf_bytes(&transfer->key));
     put.blob = &source;
-    Etcdserverpb__Compare compare = compare_of(http);
     Etcdserverpb__RequestOp op = SR_ONEOF(Etcdserverpb__RequestOp, ETCDSERVERPB__REQUEST_OP,
                                           request, REQUEST_REQUEST_PUT, request_put, &put);
-    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
-    txn.compare = (Etcdserverpb__Compare *[]){&compare};
-    txn.n_compare = http->condition != SR_HTTP_ALWAYS;
-    txn.success = (Etcdserverpb__RequestOp *[]){&op};
-    txn.n_success = 1;
-    transfer->is_complete = true;
-    transfer->subrequest.request_id = transfer->request_id;
-    transfer->subrequest.request_tag = transfer->tag;
-    send_request(transfer, SR_METHOD_KV_TXN, &txn.base);
+    send_txn(transfer, http, &op);
 }
 
 static void continue_upload(struct transfer *transfer, struct sr_call *call)
 {
     if (!transfer->has_begun) {
-        send_upload(transfer, SR_METHOD_BLOB_CREATE);
+        send_create(transfer, call->http);
     } else if (!sr_call_reserve(call, 2 * SR_BLOB_CHUNK_BYTES)) { /* the data and its request */
         return;
     } else if (transfer->data.size == 0 && !call->http->receive(call, &transfer->data)) {
@@ -166,6 +222,42 @@ static void on_uploaded(struct transfer *transfer)
     sr_buf_close(&transfer->data);
 }
 
+/* ---- Deletes ---- */
+
+static void send_delete(struct transfer *transfer, const struct sr_http *http)
+{
+    Etcdserverpb__DeleteRangeRequest request = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    request.key = sr_binary_from(sr_buf_bytes(&transfer->key));
+    Etcdserverpb__RequestOp op =
+        SR_ONEOF(Etcdserverpb__RequestOp, ETCDSERVERPB__REQUEST_OP, request,
+                 REQUEST_REQUEST_DELETE_RANGE, request_delete_range, &request);
+    send_txn(transfer, http, &op);
+}
+
+static void on_deleted(struct transfer *transfer, struct sr_call *call)
+{
+    struct api_subrequest *subrequest = &transfer->subrequest;
+    SR_AUTO_PTR(sr_message_free)
+    Etcdserverpb__TxnResponse *response =
+        api_subrequest_response(subrequest, &etcdserverpb__txn_response__descriptor);
+    if (response == NULL) {
+        return;
+    }
+    const Etcdserverpb__ResponseOp *op = response->n_responses > 0 ? response->responses[0] : NULL;
+    if (!response->succeeded) {
+        call->http->is_unmet = true;
+        api_subrequest_fail_api(subrequest, SR_API_BLOB_CONDITION);
+    } else if (op != NULL &&
+               op->response_case == ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_DELETE_RANGE &&
+               op->response_delete_range->deleted == 0) {
+        api_subrequest_fail_api(subrequest, SR_API_BLOB_NOT_FOUND);
+    } else {
+        /* This is the declared response of all transfers. */
+        const Etcdserverpb__PutResponse empty = ETCDSERVERPB__PUT_RESPONSE__INIT;
+        api_subrequest_reply(subrequest, response->header->revision, &empty.base);
+    }
+}
+
 /* ---- Downloads ---- */
 
 static void continue_download(struct transfer *transfer, struct sr_call *call)
@@ -196,7 +288,7 @@ static void on_read(struct transfer *transfer, struct sr_call *call)
     if (response != NULL && transfer->has_begun) {
         sr_buf_append(&transfer->data, response->data.data, response->data.len);
     } else if (response != NULL) {
-        call->http->describe(call, response->size, response->digest.data);
+        call->http->describe(call, response->size, response->digest.data, response->media_type);
         transfer->has_begun = true;
         transfer->revision = response->mod_revision;
         transfer->offset = call->http->offset;
@@ -217,9 +309,11 @@ static void handle_result(struct transfer *transfer, struct sr_call *call, uint6
         transfer->retry_ms = now_ms + RETRY_PAUSE_MS;
     } else if (subrequest->code != SR_GRPC_OK) {
         api_subrequest_forward_error(subrequest);
+    } else if (call->http->kind == SR_HTTP_DELETION) {
+        on_deleted(transfer, call);
     } else if (transfer->is_complete) {
         on_published(transfer, call);
-    } else if (call->http->is_upload) {
+    } else if (call->http->kind == SR_HTTP_UPLOAD) {
         add_to_tag(transfer, call, sr_buf_bytes(&transfer->data));
         on_uploaded(transfer);
     } else {
@@ -244,8 +338,10 @@ static void step(struct api_subrequest *subrequest)
     if (!subrequest->has_client || now_ms < transfer->retry_ms) {
         return;
     }
-    if (call->http->is_upload) {
+    if (call->http->kind == SR_HTTP_UPLOAD) {
         continue_upload(transfer, call);
+    } else if (call->http->kind == SR_HTTP_DELETION) {
+        send_delete(transfer, call->http);
     } else {
         continue_download(transfer, call);
     }
@@ -274,6 +370,8 @@ void api_blob_http(struct sr_api *api, struct sr_call *call, ProtobufCMessage *m
         sr_random_bytes(transfer->request_id, sizeof(transfer->request_id));
     }
     transfer->tag[0] = (uint8_t)call->http->condition;
+    transfer->tag[1] = (uint8_t)call->http->kind;
+    add_to_tag(transfer, call, call->http->media_type);
     add_to_tag(transfer, call, sr_bytes_of(call->http->descriptor));
     add_to_tag(transfer, call, sr_buf_bytes(&transfer->key));
     transfer->revision = call->http->revision;

@@ -53,7 +53,8 @@ bool api_encrypt_values(struct sr_api *api, struct api_pending *pending,
                                    policy->erasure.subjects, policy->erasure.subjects_count);
 
     if (error == SR_API_SUBJECTS_UNKNOWN &&
-        command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
+        (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
+         command->operation_case == STRONGROOM__COMMAND__OPERATION_BLOB)) {
         api_pending_drop(api, pending);
         api_reject_after_catch_up(api, call, error); /* this node may be lagging */
     } else if (error != SR_API_NONE) {

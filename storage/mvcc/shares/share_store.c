@@ -89,10 +89,16 @@ struct sr_space sr_store_space(struct sr_store *store)
 
 bool sr_store_is_nearly_full(struct sr_store *store)
 {
+    return sr_store_would_be_nearly_full(store, 0);
+}
+
+bool sr_store_would_be_nearly_full(struct sr_store *store, int64_t bytes)
+{
     const struct sr_space space = sr_store_space(store);
     int64_t limit = space.capacities[SR_RESOURCE_DATABASE];
     /* The limit is 0 until the disk has been measured. */
-    return limit > 0 && space.totals[SR_RESOURCE_DATABASE] >= limit / 100 * NEARLY_FULL_PERCENT;
+    return limit > 0 &&
+           space.totals[SR_RESOURCE_DATABASE] + bytes >= limit / 100 * NEARLY_FULL_PERCENT;
 }
 
 static bool is_large(const struct sr_share *share)

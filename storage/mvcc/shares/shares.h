@@ -197,6 +197,8 @@ struct sr_space sr_store_space(struct sr_store *store);
 /* Whether the database has reached 95 % of its limit. Large uploads and index builds stop then,
  * because one that cannot fit would stop all puts and audited reads. */
 bool sr_store_is_nearly_full(struct sr_store *store);
+/* Whether it would reach that with @bytes more. */
+bool sr_store_would_be_nearly_full(struct sr_store *store, int64_t bytes);
 
 /* Returns the apply time that @share is charged for each byte that it writes. Any thread. It stands
  * for the work of replicating, logging, and flushing on other threads, which the measured apply

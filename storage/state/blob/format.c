@@ -20,6 +20,8 @@
 #include "storage/encryption/hkdf.h"
 
 #define OVERHEAD_BYTES (SR_GCM_NONCE_BYTES + SR_GCM_TAG_BYTES)
+/* Precedes the media type, which is the rest of a descriptor. */
+#define TYPE_LABEL " type="
 
 SR_DEFINE_AUTO_PTR(sr_gcm_free, struct sr_gcm *);
 
@@ -30,36 +32,55 @@ void sr_blob_wipe(struct sr_blob *blob)
 
 /* The ID appears in commands and internal keys. As a hash, it does not reveal the blob's key, and
  * need not be stored with it. */
-static void set_id(struct sr_blob *blob)
+void sr_blob_set_id(struct sr_blob *blob)
 {
     uint8_t hash[SR_DIGEST_BYTES];
     sr_check(sr_digest_of((struct sr_bytes){blob->key, sizeof(blob->key)}, hash));
     memcpy(blob->id, hash, sizeof(blob->id));
 }
 
-/* The client sends the secret @upload with each call, so any node derives the same key, and none
- * stores it during the upload. Another user or record gets another blob from the same secret. An
- * upload is found by its ID, so a caller who had learned the secret could otherwise write to
- * another user's upload, or publish it as another record. */
-void sr_blob_of_upload(struct sr_bytes upload, const char *user, struct sr_bytes key,
-                       struct sr_blob *ret)
+/* Advances *@text past a name of RFC 6838, section 4.2. False: there is none. */
+static bool skip_name(const char **text)
 {
-    /* Hashes have a fixed size, so no two pairs of a user and a key give the same bytes. */
-    uint8_t owner[2 * SR_DIGEST_BYTES];
-    sr_check(sr_digest_of(sr_bytes_of(user), owner) && sr_digest_of(key, owner + SR_DIGEST_BYTES));
-    sr_check(sr_hkdf(upload, (struct sr_bytes){owner, sizeof(owner)},
-                     sr_bytes_of("strongroom blob key"), ret->key, NULL) == SR_OK);
-    set_id(ret);
+    size_t size =
+        strspn(*text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789!#$&-^_.+");
+    *text += size;
+    return size > 0;
+}
+
+bool sr_blob_set_media_type(struct sr_blob *blob, struct sr_bytes text)
+{
+    if (text.size > SR_MEDIA_TYPE_BYTES_MAX) {
+        return false;
+    }
+    /* The text becomes an HTTP header. A line break in it would start another one. */
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] < ' ' || text.data[i] > '~') {
+            return false;
+        }
+        blob->media_type[i] = (char)text.data[i];
+    }
+    blob->media_type[text.size] = 0;
+    if (text.size == 0) {
+        return true;
+    }
+    const char *at = blob->media_type;
+    if (!skip_name(&at) || *at++ != '/' || !skip_name(&at)) {
+        return false;
+    }
+    /* HTTP/2 clients reject a header that ends with a space. */
+    return *at == 0 || (at[strspn(at, " ")] == ';' && text.data[text.size - 1] != ' ');
 }
 
 /* The value is a descriptor in text, which ordinary reads return, and a binary trailer, which they
- * omit. The trailer repeats the digest and the size, so unpacking parses no text. */
+ * omit. The trailer repeats the digest and the size, so unpacking parses no numbers. */
 size_t sr_blob_pack(const struct sr_blob *blob, uint8_t out[SR_BLOB_VALUE_BYTES_MAX])
 {
     char digest[2 * SR_DIGEST_BYTES + 1];
     size_t size = (size_t)snprintf((char *)out, SR_BLOB_VALUE_BYTES_MAX - SR_BLOB_TRAILER_BYTES,
-                                   SR_BLOB_DESCRIPTOR "%" PRIu64 " digest=%s", blob->size,
-                                   sr_hex(blob->digest, SR_DIGEST_BYTES, digest));
+                                   SR_BLOB_DESCRIPTOR "%" PRIu64 " digest=%s%s%s", blob->size,
+                                   sr_hex(blob->digest, SR_DIGEST_BYTES, digest),
+                                   blob->media_type[0] != 0 ? TYPE_LABEL : "", blob->media_type);
     uint8_t *at = mempcpy(out + size, blob->key, sizeof(blob->key));
     sr_put_u64(mempcpy(at, blob->digest, sizeof(blob->digest)), blob->size);
     return size + SR_BLOB_TRAILER_BYTES;
@@ -74,7 +95,13 @@ bool sr_blob_unpack(struct sr_bytes value, struct sr_blob *ret)
     memcpy(ret->key, trailer, sizeof(ret->key));
     memcpy(ret->digest, trailer + sizeof(ret->key), sizeof(ret->digest));
     ret->size = sr_get_u64(trailer + sizeof(ret->key) + sizeof(ret->digest));
-    set_id(ret);
+    sr_blob_set_id(ret);
+    const uint8_t *label =
+        memmem(value.data, (size_t)(trailer - value.data), TYPE_LABEL, strlen(TYPE_LABEL));
+    const uint8_t *type = label != NULL ? label + strlen(TYPE_LABEL) : trailer;
+    if (!sr_blob_set_media_type(ret, (struct sr_bytes){type, (size_t)(trailer - type)})) {
+        return false;
+    }
     /* No larger blob can be published. The limit also keeps the numbers of chunks within the 32
      * bits that the functions below use. */
     return sr_blob_chunk_count(ret) <= SR_BLOB_CHUNKS_MAX;

@@ -10,11 +10,12 @@
  * Each is SR_INTERNAL_PREFIX, a letter, the blob's ID, the letter of the part, and two numbers. The
  * ID and the numbers have 32, 16, and 8 hexadecimal digits:
  *
- *    u ID u 0 0          the upload: its TTL, or 0 once it is aborted, and sr_view_erased_epoch,
- *                        as two u32. Each new chunk rewrites it, so its version counts them
+ *    u ID u 0 0          the upload (upload.h). Each new chunk rewrites it, so its version counts
+ *                        them
  *    b ID a REVISION SUB a reference: the key of the record that was put at this position
  *    b ID c NUMBER 0     a chunk: nonce, AES-256-GCM of the data or of a smaller zstd frame, tag
  *    b ID s GROUP 0      the summaries of a group of chunks, with zeros for a missing one
+ *    b ID w 0 0          the owner: the identity whose share has paid for the chunks
  *
  * A summary is a chunk's SHA-256 and size, encrypted likewise. The same data for the same chunk
  * gives the same summary, so apply recognizes a repeated write without the key. Publishing verifies
@@ -22,12 +23,13 @@
  *
  * Because only its records have the blob's key, erasing the person to whom they belong makes the
  * chunks unreadable, and a copy writes only a record and a reference. Chunks are kept while a
- * reference or the upload exists. The epoch in an upload lets an erasure end it.
+ * reference or the upload exists.
  */
 #ifndef SR_STORAGE_STATE_BLOB_FORMAT_H
 #define SR_STORAGE_STATE_BLOB_FORMAT_H
 
 #include "proto/blob.h"
+#include "proto/limits.h"
 #include "storage/encryption/evp.h"
 #include "storage/mvcc/compression.h"
 #include "storage/mvcc/mvcc.h"
@@ -43,9 +45,9 @@
  * more. */
 #define SR_BLOB_GROUP_CHUNKS 128
 /* The sizes of a record's stored value, and of the key, digest, and size after its descriptor. The
- * descriptor has at most 116 bytes, with a size of 20 digits and the NUL that formatting adds, and
- * the trailer has 72. */
-#define SR_BLOB_VALUE_BYTES_MAX 192
+ * descriptor has at most 122 bytes besides the media type, with a size of 20 digits and the NUL
+ * that formatting adds, and the trailer has 72. */
+#define SR_BLOB_VALUE_BYTES_MAX (200 + SR_MEDIA_TYPE_BYTES_MAX)
 #define SR_BLOB_TRAILER_BYTES   (SR_GCM_KEY_BYTES + SR_DIGEST_BYTES + 8)
 
 /* Contains a secret: declare it with SR_AUTO(sr_blob_wipe). */
@@ -57,30 +59,34 @@ struct sr_blob {
     /* The SHA-256 of the chunks' hashes, so that the summaries suffice to compute it. */
     uint8_t digest[SR_DIGEST_BYTES];
     uint64_t size;
+    char media_type[SR_MEDIA_TYPE_BYTES_MAX + 1]; /* "": none */
 };
 void sr_blob_wipe(struct sr_blob *blob);
 
-/* Sets the key and ID for the secret @upload. Another @user or @key gets another blob. The client
- * sends the secret with each call, so any node can continue an upload, and none stores its key. */
-void sr_blob_of_upload(struct sr_bytes upload, const char *user, struct sr_bytes key,
-                       struct sr_blob *ret);
+/* Sets blob->id from blob->key. */
+void sr_blob_set_id(struct sr_blob *blob);
+/* Sets blob->media_type. False: @text is neither empty nor a media type (RFC 9110, 8.3.1) of at
+ * most SR_MEDIA_TYPE_BYTES_MAX printable ASCII characters. Its parameters are not parsed. */
+bool sr_blob_set_media_type(struct sr_blob *blob, struct sr_bytes text);
 /* Writes the stored value of a record of @blob, and returns its size. @out then contains the blob's
  * key, and must be wiped. The trailer repeats the descriptor's digest and size, so that unpacking
- * parses no text. */
+ * parses no numbers. */
 size_t sr_blob_pack(const struct sr_blob *blob, uint8_t out[SR_BLOB_VALUE_BYTES_MAX]);
 /* Reads a value that sr_blob_pack has written. Returns false if it is shorter than the trailer,
- * does not begin like a descriptor, or has too many chunks. The rest is not verified. */
+ * does not begin like a descriptor, or has too many chunks or an invalid media type. The rest is
+ * not verified. */
 bool sr_blob_unpack(struct sr_bytes value, struct sr_blob *ret);
 
 /* ---- Internal keys ---- */
 
 /* The letters are stored in the keys. Garbage collection relies on their order: it must see a
- * blob's references before its data, and skips to the end of the summaries. */
+ * blob's references before its data, and must delete the owner after the data. */
 enum sr_blob_part {
     SR_BLOB_REFERENCE = 'a',
     SR_BLOB_CHUNK = 'c',
     SR_BLOB_SUMMARIES = 's',
-    SR_BLOB_UPLOAD = 'u'
+    SR_BLOB_UPLOAD = 'u',
+    SR_BLOB_OWNER = 'w'
 };
 
 struct sr_blob_name {

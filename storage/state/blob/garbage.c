@@ -16,6 +16,7 @@
 #include "proto/message.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/blob/read.h"
+#include "storage/state/blob/upload.h"
 
 /* About how many keys one step examines, which bounds how long it blocks its thread. */
 #define STEP_WORK 2048
@@ -43,28 +44,28 @@ static int needs_reference(struct sr_view *view, const struct sr_blob_name *name
 }
 
 /* Examines the key at the position. Moves that past a blob whose chunks are needed. A blob's keys
- * sort as references, chunks, and summaries, so `in_use` is known when its first chunk is
+ * sort as references, chunks, summaries, and owner, so `in_use` is known when its first chunk is
  * reached. */
 static int examine(struct sr_blob_scan *scan, struct sr_view *view, uint64_t now_ms,
                    struct sr_work *work, struct sr_err *err)
 {
     const struct sr_blob_name name = scan->position;
-    struct sr_version upload;
-    uint32_t ttl = 0;
+    SR_AUTO(sr_upload_wipe) struct sr_upload upload = {0};
     bool is_needed = false;
     /* The key of the upload's record is not stored, so an erasure is not detected here. An upload
      * that an erasure has closed is collected when its TTL expires. */
-    SR_TRY(sr_blob_get_upload(view, name.id, (struct sr_bytes){0}, &upload, &ttl, err));
+    SR_TRY(sr_upload_get(view, name.id, (struct sr_bytes){0}, &upload, err));
     if (name.part == SR_BLOB_UPLOAD) {
         /* An aborted upload has the TTL 0. Each chunk rewrites the upload, so the TTL counts from
          * the last one. */
-        is_needed = ttl > 0 && now_ms < upload.time_ms + (uint64_t)ttl * 1000;
+        is_needed = upload.ttl > 0 && now_ms < upload.version.time_ms + (uint64_t)upload.ttl * 1000;
     } else if (name.part == SR_BLOB_REFERENCE) {
         SR_TRY(needs_reference(view, &name, work, &is_needed, err));
-    } else if (upload.mod_revision != 0 || memcmp(scan->in_use, name.id, sizeof(name.id)) == 0) {
+    } else if (upload.version.mod_revision != 0 ||
+               memcmp(scan->in_use, name.id, sizeof(name.id)) == 0) {
         /* This is the last name that the blob can have. Even an expired upload keeps its chunks,
          * because it can be published until its key is deleted. */
-        scan->position = sr_blob_name(name.id, SR_BLOB_SUMMARIES, UINT64_MAX, 0);
+        scan->position = sr_blob_name(name.id, SR_BLOB_OWNER, UINT64_MAX, 0);
         return SR_OK;
     }
     if (is_needed) {

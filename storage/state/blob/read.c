@@ -29,22 +29,6 @@ int sr_blob_get_part(struct sr_view *view, struct sr_blob_name name, int64_t rev
     return value != NULL ? sr_view_value(view, key, ret_version, value, err) : SR_OK;
 }
 
-int sr_blob_get_upload(struct sr_view *view, const uint8_t id[SR_BLOB_ID_BYTES],
-                       struct sr_bytes key, struct sr_version *ret_version, uint32_t *ret_ttl,
-                       struct sr_err *err)
-{
-    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    SR_TRY(sr_blob_get_part(view, sr_blob_name(id, SR_BLOB_UPLOAD, 0, 0), INT64_MAX, ret_version,
-                            &value, err));
-    /* The value is the TTL, and the epoch of the subject's last erasure at that time. A missing
-     * upload leaves it empty, and gets the TTL 0 like an aborted one. An erasure in a later epoch
-     * ends the upload, which could otherwise publish the person's data afterward. Expiry is not
-     * checked, because apply calls this and has no clock. The leader deletes expired uploads. */
-    bool is_open = value.size == 8 && sr_view_erased_epoch(view, key) <= sr_get_u32(value.data + 4);
-    *ret_ttl = is_open ? sr_get_u32(value.data) : 0;
-    return SR_OK;
-}
-
 /* SR_INVALID means that @version is no blob. It does not set @err, because that is a normal result
  * for some callers. */
 int sr_blob_of_version(struct sr_view *view, struct sr_bytes key, const struct sr_version *version,

@@ -18,15 +18,6 @@
  * one buffer. The value is as stored, so a chunk is still encrypted. */
 int sr_blob_get_part(struct sr_view *view, struct sr_blob_name name, int64_t revision,
                      struct sr_version *ret_version, struct sr_buf *value, struct sr_err *err);
-/* Gets the newest version of the upload @id, and its TTL in seconds, which is 0 if the upload is
- * missing or closed. Test the TTL, because a closed upload keeps its version until it is
- * deleted. An expired upload keeps its TTL until the leader deletes it. Erasing the person to whom
- * its record @key belongs closes it, so that the data cannot be published afterward. An empty @key
- * skips that check, for garbage collection, which knows only the ID. This reads no clock, so apply
- * can call it. */
-int sr_blob_get_upload(struct sr_view *view, const uint8_t id[SR_BLOB_ID_BYTES],
-                       struct sr_bytes key, struct sr_version *ret_version, uint32_t *ret_ttl,
-                       struct sr_err *err);
 
 /* Gets the blob in @version of @key. Returns SR_INVALID if that is no blob, and SR_NOT_FOUND if it
  * was erased, both without @err. SR_KEY: the record cannot be decrypted. This is for garbage

@@ -16,6 +16,7 @@
 #include "storage/erasure/subject_cipher.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/blob/read.h"
+#include "storage/state/blob/upload.h"
 
 /* Gets the version of @key that was written at exactly @revision, or leaves @ret unchanged. A
  * compacted or purged one counts as missing even if this node still stores it. Other members may
@@ -48,11 +49,11 @@ static int get_source(struct sr_view *view, const Etcdserverpb__PutRequest *put,
         int status = sr_view_get(view, sr_bytes_from(source->copy), INT64_MAX, ret, err);
         return status == SR_NOT_FOUND ? SR_OK : status;
     }
-    uint32_t ttl = 0;
-    SR_TRY(sr_blob_get_upload(view, source->id.data, sr_bytes_from(put->key), ret, &ttl, err));
+    SR_AUTO(sr_upload_wipe) struct sr_upload upload = {0};
+    SR_TRY(sr_upload_get(view, source->id.data, sr_bytes_from(put->key), &upload, err));
     /* An upload that an abort or an erasure has closed keeps its key for a while, but must not be
      * published. */
-    *ret = ttl > 0 ? *ret : (struct sr_version){0};
+    *ret = upload.ttl > 0 ? upload.version : (struct sr_version){0};
     return SR_OK;
 }
 
@@ -66,15 +67,17 @@ struct resolver {
     struct sr_err *err;
 };
 
-/* Sets the digest of @blob. SR_INVALID: its @upload does not have exactly blob->size bytes. */
-static int complete(struct sr_view *view, const struct sr_version *upload, struct sr_blob *blob,
+/* Sets the digest of @blob. SR_INVALID: its @upload does not have exactly blob->size bytes, or has
+ * declared another size. */
+static int complete(struct sr_view *view, const struct sr_upload *upload, struct sr_blob *blob,
                     struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf summaries = {0};
     uint64_t count = sr_blob_chunk_count(blob);
     /* The upload's key is written at its creation, and once for each chunk. The count also detects
      * chunks beyond the stated size, whose summaries are not read below. */
-    if ((uint64_t)upload->version != 1 + count) {
+    if ((uint64_t)upload->version.version != 1 + count ||
+        (upload->size != 0 && upload->size != blob->size)) {
         return SR_INVALID;
     }
     /* A summary is the encrypted hash and size of one chunk, so the chunks themselves need not be
@@ -87,6 +90,36 @@ static int complete(struct sr_view *view, const struct sr_version *upload, struc
     return sr_blob_set_digest(blob, sr_buf_bytes(&summaries)) ? SR_OK : SR_INVALID;
 }
 
+/* Completes @blob from the upload that @put publishes. SR_NOT_FOUND or SR_INVALID: it is unusable.
+ */
+static int resolve_upload(struct resolver *resolver, const Etcdserverpb__PutRequest *put,
+                          struct sr_blob *blob, struct sr_err *err)
+{
+    Etcdserverpb__BlobSource *source = put->blob;
+    const uint8_t *token = source->upload.data;
+    struct sr_bytes key = sr_bytes_from(put->key);
+    SR_AUTO(sr_upload_wipe) struct sr_upload upload = {0};
+    SR_TRY(sr_upload_get(resolver->view, token, key, &upload, err));
+    source->revision = upload.version.mod_revision;
+    bool is_open = sr_upload_open(resolver->view, &upload, token, resolver->user, key, blob);
+    /* Apply finds the upload by this ID. It must find one that this node has not applied yet, so
+     * that the put is resolved again, but not one of another user or record. */
+    if (is_open || source->revision == 0) {
+        memcpy(source->id.data, token, SR_BLOB_ID_BYTES);
+    }
+    return is_open ? complete(resolver->view, &upload, blob, err) : SR_NOT_FOUND;
+}
+
+/* The same for the record that @put copies. */
+static int resolve_copy(struct resolver *resolver, const Etcdserverpb__PutRequest *put,
+                        struct sr_blob *blob, struct sr_err *err)
+{
+    struct sr_version version;
+    SR_TRY(get_source(resolver->view, put, &version, err));
+    put->blob->revision = version.mod_revision;
+    return sr_blob_of_version(resolver->view, sr_bytes_from(put->blob->copy), &version, blob, err);
+}
+
 /* Fills the buffers of @put for the ID and the value. */
 static int resolve_put(struct resolver *resolver, Etcdserverpb__PutRequest *put, struct sr_err *err)
 {
@@ -96,26 +129,13 @@ static int resolve_put(struct resolver *resolver, Etcdserverpb__PutRequest *put,
     if (resolver->view == NULL) {
         SR_TRY(sr_view_open(resolver->store, &resolver->view, err));
     }
-    /* The blob's key and ID are derived from the client's secret, the user, and the record's key.
-     * The same secret thus finds no upload for another user or record. */
-    if (source->copy.len == 0) {
-        sr_blob_of_upload(sr_bytes_from(source->upload), resolver->user, sr_bytes_from(put->key),
-                          &blob);
-    }
-    /* get_source finds an upload by this ID, here and in apply, so it is set even if the value
-     * stays empty. */
-    memcpy(source->id.data, blob.id, sizeof(blob.id));
-    /* The blob's key can be derived from this secret. In the log, it would outlive an erasure.
-     * Apply does not need the size either, which becomes part of the value. */
+    memset(source->id.data, 0, SR_BLOB_ID_BYTES);
+    int status = source->copy.len > 0 ? resolve_copy(resolver, put, &blob, err)
+                                      : resolve_upload(resolver, put, &blob, err);
+    /* The token has half of the blob's key, and must not meet the other half in the log. Apply does
+     * not need the size either, which becomes part of the value. */
     source->upload = (ProtobufCBinaryData){0};
     source->size = 0;
-    struct sr_version version;
-    SR_TRY(get_source(resolver->view, put, &version, err));
-    source->revision = version.mod_revision;
-    int status =
-        source->copy.len > 0
-            ? sr_blob_of_version(resolver->view, sr_bytes_from(source->copy), &version, &blob, err)
-            : complete(resolver->view, &version, &blob, err);
     /* The value stays empty, and apply decides. The put may be in a branch that is not taken, or
      * this node may not have applied the last chunk yet. */
     if (status == SR_INVALID || status == SR_NOT_FOUND) {

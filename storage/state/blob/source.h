@@ -18,16 +18,16 @@
 #include "storage/state/values/command_values.h"
 
 /* A proposing thread: resolves each blob that @command puts for @user, in @arena, and removes the
- * uploads' secrets. A source that is unusable gets no value, and fails only if its branch is taken.
+ * uploads' tokens. A source that is unusable gets no value, and fails only if its branch is taken.
  * Rejects a command whose sources are malformed (BLOB_SOURCE), have too many chunks
  * (BLOB_ARGUMENT), or do not fit in @arena (TOO_MANY_REQUESTS). Fails with the error of a view.
  *
  * This edits the puts in place, so @arena must live until @command is packed. Call it before the
  * values are encrypted, and only once for each unpacked command: a put that has a value, or has
- * lost its secret, counts as malformed. After an error, some puts may be edited, so discard
+ * lost its token, counts as malformed. After an error, some puts may be edited, so discard
  * @command.
  *
- * An upload's secret yields the blob's key, so in the log it would outlive an erasure. The key also
+ * A token has half of the blob's key (upload.h), and so must stay out of the log. The key also
  * depends on @user, so one user cannot publish the upload of another. The limit on chunks is for
  * the entire command, because this thread decrypts a summary of each. An unusable source is left to
  * apply also because this node may not have applied the last chunk yet. */

@@ -15,8 +15,11 @@
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/mvcc/shares/shares.h"
 #include "storage/state/blob/read.h"
+#include "storage/state/blob/upload.h"
 #include "storage/state/kv/revision.h"
 
 #define UPLOAD_COST 9 /* three keys are read and written */
@@ -28,27 +31,70 @@ static int set_part(struct sr_change *change, struct sr_blob_name name, struct s
     return sr_change_set_internal(change, sr_bytes_of(name.text), value, err);
 }
 
-/* Writes the key of @upload, with @ttl in seconds, or 0 to abort it. The value also identifies the
- * last erasure of the record's subject (the person to whom it belongs). A later erasure thus ends
- * the upload, which could otherwise publish that person's data afterward. */
-static int set_ttl(struct sr_change *change, const Strongroom__BlobUpload *upload, uint32_t ttl,
-                   struct sr_err *err)
+static int64_t space_of(struct sr_blob_name name, const struct sr_version *version)
 {
-    uint8_t value[8];
-    sr_put_u32(value, ttl);
-    sr_put_u32(value + 4, sr_view_erased_epoch(change->view, sr_bytes_from(upload->key)));
-    return set_part(change, sr_blob_name(upload->id.data, SR_BLOB_UPLOAD, 0, 0),
-                    (struct sr_bytes){value, sizeof(value)}, err);
+    return version->mod_revision == 0
+               ? 0
+               : (int64_t)sr_share_version_bytes(strlen(name.text), version->value_size);
 }
 
-static int write_chunk(struct sr_change *change, const Strongroom__BlobUpload *write, uint32_t ttl,
-                       struct sr_err *err)
+static int store_upload(struct sr_change *change, const uint8_t *id, const struct sr_upload *upload,
+                        struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
+    struct sr_blob_name name = sr_blob_name(id, SR_BLOB_UPLOAD, 0, 0);
+    sr_upload_pack(upload, &value);
+    change->cost->obsolete_bytes += (size_t)space_of(name, &upload->version);
+    return set_part(change, name, sr_buf_bytes(&value), err);
+}
+
+/* The receiving node derives the ID from a new random key for each such call, so this cannot reopen
+ * an earlier upload, and needs no lookup. */
+static int create_upload(struct sr_change *change, const Strongroom__BlobUpload *create,
+                         struct sr_err *err)
+{
+    struct sr_bytes key = sr_bytes_from(create->key);
+    if (create->secret.len < SR_UPLOAD_HALF_BYTES ||
+        create->secret.len > SR_UPLOAD_SECRET_BYTES_MAX ||
+        strlen(create->owner) > SR_ACTOR_BYTES_MAX) {
+        return sr_reject(err, SR_API_BLOB_ARGUMENT);
+    }
+    SR_AUTO(sr_upload_wipe)
+    struct sr_upload upload = {
+        .ttl = create->ttl, .size = create->size, .secret_size = create->secret.len};
+    memcpy(upload.secret, create->secret.data, create->secret.len);
+    /* A new subject needs its row now. Its key is otherwise lost when another subject is erased. */
+    upload.is_encrypted = sr_subject_register_put(change, key, sr_bytes_from(create->secret));
+    upload.erased_epoch = sr_view_erased_epoch(change->view, key);
+    SR_TRY(store_upload(change, create->id.data, &upload, err));
+    return set_part(change, sr_blob_name(create->id.data, SR_BLOB_OWNER, 0, 0),
+                    sr_bytes_of(create->owner), err);
+}
+
+/* A subject whose first record is still being uploaded has no version, so a sweep would remove its
+ * key as unused (erasure/sweep.c). Each chunk therefore counts as a use. False: it is too late. */
+static bool keep_subject(struct sr_change *change, struct sr_bytes key,
+                         const struct sr_upload *upload)
+{
+    struct sr_bytes secret = {upload->secret, upload->secret_size};
+    struct sr_subject subject = sr_subject_of(sr_view_cipher(change->view), key, secret);
+    return subject.epoch != 0 &&
+           sr_subjects_find(sr_store_subjects(change->store), &subject, NULL) == SR_SUBJECT_KNOWN &&
+           sr_subject_register_put(change, key, secret);
+}
+
+static int write_chunk(struct sr_change *change, const Strongroom__BlobUpload *write,
+                       const struct sr_upload *upload, struct sr_err *err)
 {
     static const uint8_t missing[SR_BLOB_SUMMARY_BYTES];
     /* The summary is copied below with a fixed size, so a shorter one would be read beyond its end.
      * A blob with more chunks than the maximum could never be published. */
     if (write->number >= SR_BLOB_CHUNKS_MAX || write->summary.len != sizeof(missing)) {
         return sr_reject(err, SR_API_BLOB_ARGUMENT);
+    }
+    /* Only the receiving node knows the size of the data, and has checked that too. */
+    if (upload->size != 0 && (uint64_t)write->number * SR_BLOB_CHUNK_BYTES >= upload->size) {
+        return sr_reject(err, SR_API_UPLOAD_SIZE);
     }
     const uint8_t *id = write->id.data;
     /* One key holds the summaries of a group of chunks, so that publishing reads few keys. */
@@ -67,11 +113,15 @@ static int write_chunk(struct sr_change *change, const Strongroom__BlobUpload *w
         bool is_repeated = memcmp(summaries.data + at, write->summary.data, sizeof(missing)) == 0;
         return is_repeated ? SR_OK : sr_reject(err, SR_API_UPLOAD_CONFLICT);
     }
+    if (upload->is_encrypted && !keep_subject(change, sr_bytes_from(write->key), upload)) {
+        return sr_reject(err, SR_API_UPLOAD_NOT_FOUND);
+    }
+    change->cost->obsolete_bytes += (size_t)space_of(group, &version);
     memcpy(summaries.data + at, write->summary.data, sizeof(missing));
     SR_TRY(set_part(change, group, sr_buf_bytes(&summaries), err));
     /* Rewriting the upload restarts its TTL, and makes its version count the chunks. Publishing
      * relies on that count. */
-    SR_TRY(set_ttl(change, write, ttl, err));
+    SR_TRY(store_upload(change, id, upload, err));
     return set_part(change, sr_blob_name(id, SR_BLOB_CHUNK, write->number, 0),
                     sr_bytes_from(write->chunk), err);
 }
@@ -91,24 +141,24 @@ static int change_upload(struct sr_change *change, const Strongroom__BlobChange 
     if (!aborts && sr_view_hides(change->view, sr_bytes_from(upload->key)) != NULL) {
         return sr_reject(err, SR_API_SUBJECT_HIDDEN);
     }
-    /* The receiving node derives the ID from a new random secret for each such call, so this cannot
-     * reopen an earlier upload, and needs no lookup. */
     if (command->change_case == STRONGROOM__BLOB_CHANGE__CHANGE_CREATE) {
-        return set_ttl(change, upload, upload->ttl, err);
+        return create_upload(change, upload, err);
     }
-    struct sr_version version;
-    uint32_t ttl = 0;
-    SR_TRY(sr_blob_get_upload(change->view, upload->id.data, sr_bytes_from(upload->key), &version,
-                              &ttl, err));
+    SR_AUTO(sr_upload_wipe) struct sr_upload stored = {0};
+    SR_TRY(sr_upload_get(change->view, upload->id.data, sr_bytes_from(upload->key), &stored, err));
     /* The upload is missing, or an abort or an erasure has closed it. An abort has then reached its
      * goal, and can be repeated. Expiry is not checked here: it takes effect when the leader
      * collects the upload's key. */
-    if (ttl == 0) {
+    if (stored.ttl == 0) {
         return aborts ? SR_OK : sr_reject(err, SR_API_UPLOAD_NOT_FOUND);
+    }
+    if (!aborts) {
+        return write_chunk(change, upload, &stored, err);
     }
     /* An abort only marks the upload as ended. Its chunks can be too many for one command, so the
      * leader deletes them later as garbage. */
-    return aborts ? set_ttl(change, upload, 0, err) : write_chunk(change, upload, ttl, err);
+    stored.ttl = 0;
+    return store_upload(change, upload->id.data, &stored, err);
 }
 
 /* ---- Garbage ---- */
@@ -134,6 +184,22 @@ static int find_use(struct sr_view *view, const uint8_t *id, struct sr_err *err)
     return sr_scan_next(scan, &(struct sr_bytes){0}, &version, err);
 }
 
+/* Deletes the part @name of an unused blob. The leader proposes that, so the space would return to
+ * no identity. It is noted for the blob's owner instead, who gets it back after a compaction. */
+static int delete_data(struct sr_change *change, struct sr_blob_name name, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf owner = {0};
+    struct sr_version version;
+    SR_TRY(sr_blob_get_part(change->view, sr_blob_name(name.id, SR_BLOB_OWNER, 0, 0), INT64_MAX,
+                            &version, &owner, err));
+    sr_buf_append_u8(&owner, 0);
+    SR_TRY(sr_blob_get_part(change->view, name, INT64_MAX, &version, NULL, err));
+    struct sr_share *share =
+        sr_shares_get(sr_store_shares(change->store), (const char *)owner.data);
+    share->obsolete_bytes += space_of(name, &version);
+    return set_part(change, name, (struct sr_bytes){0}, err);
+}
+
 /* Deletes the keys that the leader has found to be garbage. Its scan spans several views, so it may
  * have missed a new reference. Data is therefore deleted only if its blob is still unused. */
 static int collect(struct sr_change *change, const Strongroom__BlobGarbage *garbage,
@@ -149,9 +215,12 @@ static int collect(struct sr_change *change, const Strongroom__BlobGarbage *garb
          * forever. For those, the leader's decision is final. That is safe, because a version that
          * compaction or an erasure has removed never needs its reference again, and an upload that
          * is deleted just after a late chunk only fails. */
-        bool is_data = name.part == SR_BLOB_CHUNK || name.part == SR_BLOB_SUMMARIES;
-        int status = is_data ? find_use(change->view, name.id, err) : SR_NOT_FOUND;
-        SR_TRY(status == SR_NOT_FOUND ? set_part(change, name, (struct sr_bytes){0}, err) : status);
+        if (name.part == SR_BLOB_REFERENCE || name.part == SR_BLOB_UPLOAD) {
+            SR_TRY(set_part(change, name, (struct sr_bytes){0}, err));
+            continue;
+        }
+        int status = find_use(change->view, name.id, err);
+        SR_TRY(status == SR_NOT_FOUND ? delete_data(change, name, err) : status);
     }
     return SR_OK;
 }

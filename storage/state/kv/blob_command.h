@@ -17,13 +17,14 @@
 
 /* Executes @command as part of @change, which must have a cost budget and which the caller ends.
  * The caller has authorized a step of an upload like a put of its key. There is no response but the
- * header, because the receiving node chooses a new upload's secret itself. These commands have no
+ * header, because the receiving node chooses a new upload's token itself. These commands have no
  * request IDs. Instead, repeating an abort, or a chunk of an open upload, succeeds without a
  * change.
  *
- * Rejects with BLOB_ARGUMENT, UPLOAD_NOT_FOUND, UPLOAD_CONFLICT (the chunk exists with other data),
- * SUBJECT_HIDDEN (the key belongs to a person whose erasure is pending), or the result of
- * sr_cost_error, and has then changed nothing. Any other error means that the store has failed. */
+ * Rejects with BLOB_ARGUMENT, UPLOAD_NOT_FOUND, UPLOAD_SIZE, UPLOAD_CONFLICT (the chunk exists with
+ * other data), SUBJECT_HIDDEN (the key belongs to a person whose erasure is pending), or the result
+ * of sr_cost_error, and has then changed nothing. Any other error means that the store has failed.
+ */
 int sr_blob_apply(struct sr_change *change, const Strongroom__BlobChange *command,
                   struct sr_err *err);
 

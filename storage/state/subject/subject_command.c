@@ -21,6 +21,19 @@
 #include "storage/state/range/range.h"
 #include "storage/state/values/command_values.h"
 
+/* Like sr_command_visit_values, and treats the secret of a new upload as a put of its record. An
+ * erasure must make that unreadable too (blob/upload.h). */
+static enum sr_api_error visit_values(const Strongroom__Command *command, sr_value_visitor *visit,
+                                      void *arg)
+{
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_BLOB &&
+        command->blob->change_case == STRONGROOM__BLOB_CHANGE__CHANGE_CREATE) {
+        Strongroom__BlobUpload *create = command->blob->create;
+        return visit(arg, sr_bytes_from(create->key), &create->secret, true);
+    }
+    return sr_command_visit_values(command, visit, arg);
+}
+
 /* ---- Encrypting ---- */
 
 struct sr_subject_encryptor {
@@ -122,7 +135,7 @@ enum sr_api_error sr_subject_command_encrypt(struct sr_subject_encryptor *encryp
     encryptor->command = command;
     encryptor->configured = configured;
     encryptor->configured_count = count;
-    return sr_command_visit_values(command, encrypt_value, encryptor);
+    return visit_values(command, encrypt_value, encryptor);
 }
 
 /* ---- Applying ---- */
@@ -195,8 +208,7 @@ enum sr_api_error sr_subject_command_admit(struct sr_store *store,
 {
     struct admission admission = {store, patterns, command, store->apply.subjects.rows};
     sr_subject_patterns_update(patterns, store->system_records[SR_SYSTEM_ERASURE]);
-    return patterns->count == 0 ? SR_API_NONE
-                                : sr_command_visit_values(command, admit_value, &admission);
+    return patterns->count == 0 ? SR_API_NONE : visit_values(command, admit_value, &admission);
 }
 
 bool sr_subject_register_put(struct sr_change *change, struct sr_bytes key, struct sr_bytes value)

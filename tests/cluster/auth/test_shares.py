@@ -40,7 +40,7 @@ class User:
         self.channel = node.channel(client=name)
 
     def start(self, method, request, **options):
-        path = f"/strongroom.v1.{method}" if method.startswith("Erasure") else f"/etcdserverpb.{method}"
+        path = f"/strongroom.v1.{method}" if method.startswith(("Erasure", "Blob")) else f"/etcdserverpb.{method}"
         return self.channel.unary_unary(path).future(request.SerializeToString(), WAIT_TIMEOUT_S, wait_for_ready=True, **options)
 
     def call(self, method, request, **options):
@@ -123,6 +123,27 @@ def test_compaction_returns_a_share_of_the_database(one_node):
     one_node.etcdctl("compact", str(one_node.revision()))
     wait_for(lambda: metric(jobs.node, 'share_used_ratio{identity="jobs",resource="database_bytes"}') < 0.5, "the compaction")
     assert jobs.is_served()
+
+
+def test_a_deleted_blob_returns_to_the_share_of_its_owner(one_node, tmp_path):
+    def used_ratio():
+        return metric(care.node, 'share_used_ratio{identity="care",resource="database_bytes"}')
+
+    def is_returned():
+        assert not jobs.put()
+        one_node.etcdctl("compact", str(one_node.revision()))
+        return used_ratio() < 0.2
+
+    care, jobs = start(one_node, {"storage.quota_bytes": 32 * MIB})
+    assert not any(jobs.put(i, MIB) for i in range(14))
+    (tmp_path / "scan").write_bytes(os.urandom(10 * MIB))
+    one_node.strongroom("blob", "put", "care/scan", "--file", tmp_path / "scan", client="care")
+    wait_for(lambda: used_ratio() > 0.7, "the blob to be charged")
+    create = "Blob/Create", messages.BlobUploadRequest(key=b"care/other", size=9 * MIB // 2)
+    wait_for(lambda: "database_bytes" in (care.call(*create) or ""), "the share to reject the size")
+    one_node.strongroom("del", "care/scan", client="care")
+    wait_for(is_returned, "the share")
+    assert not care.call(*create)
 
 
 def test_compaction_returns_space_to_the_identity_that_freed_it(one_node):

@@ -16,7 +16,8 @@ import pytest
 from harness.admin import metric
 from harness.audit.cluster import configure, search
 from harness.auth.users import grant_all_keys, setup_users
-from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
+from harness.clients.web import Web
+from harness.cluster import Cluster, wait_for
 from harness.command import Command, cli_json
 from harness.encryption.rotation import wait_destroyed
 from harness.erasure.cluster import deployment  # noqa: F401
@@ -34,44 +35,6 @@ def digest(data):
 
 def descriptor(data):
     return f"strongroom-blob:1 size={len(data)} digest={digest(data)}".encode()
-
-
-class Web:
-    def __init__(self, node, *login):
-        self.node, self.headers = node, {}
-        if login:
-            self.headers["Authorization"] = self.call("auth/authenticate", name=login[0], password=login[1])["token"]
-
-    def connect(self):
-        return contextlib.closing(http.client.HTTPSConnection(
-            "127.0.0.1", self.node.client_port, timeout=WAIT_TIMEOUT_S, context=self.node.cluster.tls_context(alpn=("http/1.1",))))
-
-    def send(self, method, path, body=None, headers=None):
-        with self.connect() as connection:
-            connection.request(method, "/v3/" + path, body, {**self.headers, **(headers or {})})
-            response = connection.getresponse()
-            return response.status, response.read(), response.headers
-
-    def put(self, key, data):
-        status, body, _ = self.send("PUT", "blobs/" + key, data)
-        assert status == 200, body
-        return int(json.loads(body)["header"]["revision"])
-
-    def get(self, key):
-        """Returns the data, or the status of an error."""
-        status, body, _ = self.send("GET", "blobs/" + key)
-        return body if status == 200 else status
-
-    def call(self, path, error=None, headers=None, **request):
-        status, body, _ = self.send("POST", path, json.dumps(request, default=lambda data: base64.b64encode(data).decode()), headers)
-        assert status == 200 if error is None else error in body.decode(), body
-        return json.loads(body)
-
-    def blob(self, method, error=None, **request):
-        return self.call("strongroom/blob/" + method, error, **request)
-
-    def compact(self):
-        self.call("kv/compaction", revision=self.call("kv/put", key=b"churn")["header"]["revision"])
 
 
 @pytest.fixture
@@ -97,7 +60,7 @@ def test_http(web):
         assert web.send("GET", path, None, {"Range": "bytes=" + text})[0] == status
     assert web.send("GET", path, None, {"Range": "bytes=0-0", "If-Range": '"other"'})[:2] == (200, DATA)
     assert [web.get(key) for key in ("none", "", "a%", "a%0", "a?x=1", "a?revision=")] == [404] + [400] * 5
-    assert web.send("DELETE", path)[0] == 405 and web.send("PUT", "blobs/a", b"", {"Content-Encoding": "gzip"})[0] == 400
+    assert web.send("PATCH", path)[0] == 405 and web.send("PUT", "blobs/a", b"", {"Content-Encoding": "gzip"})[0] == 400
     for name in ("Origin", "Sec-Fetch-Site", "Host"):
         assert web.send("GET", path, None, {name: "pages.example"})[0] == 403
 
@@ -165,12 +128,74 @@ def test_an_upload_that_cannot_fit_leaves_space_for_records(one_node):
     node.write_config()
     one_node.start()
     web = Web(node)
-    status, body, _ = web.send("PUT", "blobs/a", DATA[:MIB] * 110)
-    assert status == 429 and b"space exceeded" in body
+    wait_for(lambda: metric(node, "db_limit_bytes"), "the limit")
+    before = one_node.revision()
+    for data in DATA[:MIB] * 110, iter([DATA[:MIB]] * 110):
+        assert one_node.revision() == before  # with a Content-Length, nothing was written
+        status, body, _ = web.send("PUT", "blobs/a", data)
+        assert status == 429 and b"space exceeded" in body
     web.put("letter", b"x")
     assert metric(node, "db_in_use_bytes") < metric(node, "db_limit_bytes")
     wait_for(lambda: web.compact() or metric(node, "db_in_use_bytes") < 10 * MIB, "the space")
     web.put("a", DATA)
+
+
+def test_an_upload_has_its_declared_size(web):
+    for size in -1, 32768 * MIB + 1:
+        web.blob("create", "invalid offset, size", key=b"a", size=size)
+    upload = web.blob("create", key=b"a", size=MIB + 2)["upload"]
+    for offset, data in (0, b"short"), (MIB, b"x"), (MIB, b"xyz"), (2 * MIB, b"xy"):
+        web.blob("write", "has declared", key=b"a", upload=upload, offset=offset, data=data)
+    web.blob("write", key=b"a", upload=upload, data=DATA[:MIB])
+    web.call("kv/put", "do not match", key=b"a", blob={"upload": upload, "size": MIB})
+    web.blob("write", key=b"a", upload=upload, offset=MIB, data=b"xy")
+    web.call("kv/put", key=b"a", blob={"upload": upload, "size": MIB + 2})
+    for data in b"", b"cut", b"too long":
+        assert "declared" in Command(web.node.cluster).fails(2, "blob", "put", "a", "--size", "5", stdin=data)
+    assert web.get("a") == DATA[:MIB] + b"xy"
+
+
+def test_a_blob_keeps_its_media_type(one_node):
+    start_with_subjects(one_node)
+    web, command = Web(one_node.nodes[0]), Command(one_node)
+    for kind in None, "application/json", "application/grpc", "a/" + "b" * 253, 'text/html; name="a type=b"':
+        assert web.send("PUT", "blobs/person/1/a", b"<script>", kind and {"Content-Type": kind})[0] == 200
+        status, body, headers = web.send("GET", "blobs/person/1/a", None, {"Range": "bytes=1-6"})
+        assert (status, body, headers["content-type"]) == (206, b"script", kind or "application/octet-stream")
+        assert (headers["content-disposition"], headers["x-content-type-options"]) == ("attachment", "nosniff")
+        assert "sandbox" in headers["content-security-policy"] and headers["etag"]
+    for kind in "pdf", "a/", "/b", "a/b c", "a/b; ", "a/b;\r\nSet-Cookie: c", "a/b; é", "a/" + "b" * 254:
+        web.blob("create", "media type", key=b"a", media_type=kind)
+    assert web.send("PUT", "blobs/a", b"", {"Content-Type": "pdf"})[0] == 400
+
+    command("blob", "put", "a", "--media-type", "image/png", stdin=b"x")
+    command("blob", "copy", "a", "b")
+    command("blob", "move", "b", "c")
+    exported = command("export", "c")
+    command("del", "c")
+    assert "media type" in command.fails(1, "import", "-", stdin=exported.replace(b"image/", b""))
+    command("import", "-", stdin=exported)
+    assert command.json("blob", "get", "c", "--info")[0]["media_type"] == web.blob("read", key=b"c")["media_type"] == "image/png"
+    assert command("get", "c") == descriptor(b"x") + b" type=image/png"
+
+
+def test_http_delete(one_node):
+    def delete(headers=None, query=""):
+        return web.send("DELETE", "blobs/person/1/a" + query, None, headers)[0]
+
+    start_with_subjects(one_node)
+    web, number = Web(one_node.nodes[0]), int(digest(b"x"), 16)
+    for headers in {}, {"Content-Type": "text/plain"}:
+        web.send("PUT", "blobs/person/1/a", b"x", headers)
+        for other in f"1-{number - 1:064x}", f"1-{number + 1:064x}", f"1-{number // 16:063x}", f"11-{number:064x}":
+            assert delete({"If-Match": f'"{other}"'}) == 412
+        assert [delete({"If-Match": "x"}), delete(query="?revision=2"), delete({"Origin": "pages.example"})] == [400, 400, 403]
+        assert web.get("person/1/a") == b"x"
+        assert delete({"If-Match": f'"1-{number:064x}"'}) == 200
+        assert [web.get("person/1/a"), delete(), delete({"If-Match": "*"})] == [404, 404, 412]
+    for left in 404, b"new":  # the retry must not delete the newer blob
+        web.put("person/1/a", b"new")
+        assert (delete({"strongroom-request-id": "1" * 32}), web.get("person/1/a")) == (200, left)
 
 
 def test_an_import_rejects_history_and_altered_blobs(web):
@@ -236,7 +261,7 @@ def test_uploads_are_checked_authorized_and_audited(web):
     first, again = (writer.call("kv/put", None, {"strongroom-request-id": "1" * 32}, key=key, blob=source) for _ in range(2))
     writer.blob("write", "is closed", key=key, upload=upload, offset=2 * MIB, data=b"y")
     assert first == again and reader.get("care/a") == DATA[:MIB] + b"z"
-    assert reader.get("secret") == reader.send("PUT", "blobs/care/a", DATA)[0] == 403
+    assert reader.get("secret") == reader.send("PUT", "blobs/care/a", DATA)[0] == reader.send("DELETE", "blobs/care/a")[0] == 403
     writer.call("kv/put", "permission denied", key=key, blob={"copy": b"secret"})
     writer.call("kv/txn", success=[{"request_put": {"key": b"care/b", "blob": {"copy": key}}}],
                 failure=[{"request_put": {"key": b"care/b", "blob": {"copy": b"care/none"}}}])
@@ -342,6 +367,13 @@ def test_an_upload_survives_the_loss_of_the_leader(tmp_path):
         leader.start()
         cluster.wait_ready()
         assert Web(leader).get("a") == 2 * DATA
+
+        # Each call of an upload may go to another node.
+        first, second, third = map(Web, cluster.nodes)
+        upload = first.blob("create", key=b"b")["upload"]
+        second.blob("write", key=b"b", upload=upload, data=b"x")
+        third.call("kv/put", key=b"b", blob={"upload": upload, "size": 1})
+        assert first.get("b") == b"x"
 
 
 def test_an_erasure_covers_each_key_of_a_moved_blob_also_in_backups(deployment):

@@ -102,7 +102,9 @@ static void call(const struct strongroom_options *options, const struct strongro
         strongroom_release(client, &lock, options, ret);
     } else if (is("blob_create")) {
         strongroom_blob_close(blob);
-        strongroom_blob_create(client, key, number("ttl"), &blob, options, ret);
+        strongroom_blob_create(client, key,
+                               &(struct strongroom_upload){.ttl_seconds = number("ttl")}, &blob,
+                               options, ret);
     } else if (is("blob_write")) {
         strongroom_blob_write(blob, bytes("value"), options, ret);
     } else if (is("blob_commit")) {

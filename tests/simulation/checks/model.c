@@ -189,6 +189,7 @@ static void change_blob(struct model *model, const Strongroom__BlobChange *chang
         model->revision += deletes;
     } else if (change->change_case == STRONGROOM__BLOB_CHANGE__CHANGE_CREATE) {
         swap_part(model, change->create->id, SR_BLOB_UPLOAD, ++model->revision);
+        swap_part(model, change->create->id, SR_BLOB_OWNER, model->revision);
     } else if (swap_part(model, change->write->id, SR_BLOB_UPLOAD, -1) != 0) {
         swap_part(model, change->write->id, SR_BLOB_UPLOAD, ++model->revision);
         swap_part(model, change->write->id, SR_BLOB_CHUNK, model->revision);

@@ -9,6 +9,7 @@
 #include "storage/state/blob/garbage.h"
 #include "storage/state/blob/read.h"
 #include "storage/state/blob/source.h"
+#include "storage/state/blob/upload.h"
 #include "tests/simulation/member/threads.h"
 #include "tests/simulation/world.h"
 
@@ -68,30 +69,35 @@ static void propose_put(struct member *leader, struct sr_bytes key, Etcdserverpb
     member_propose_own(leader, &command);
 }
 
-/* An upload's secret is also its data. */
-static void continue_upload(struct member *leader, uint32_t step)
+/* An upload's token is also its data. */
+static void continue_upload(struct member *leader, struct blobs *blobs)
 {
-    uint8_t bytes[SR_BLOB_UPLOAD_BYTES] = {0};
-    struct sr_bytes secret = {bytes, sizeof(bytes)};
+    uint32_t step = blobs->step++;
+    struct sr_bytes token = {blobs->token, sizeof(blobs->token)};
     struct sr_bytes key = sr_bytes_of(keys[step / 3 % KEYS]);
-    sr_put_u32(bytes, step / 3);
     if (step % 3 == 2) {
-        propose_put(
-            leader, key,
-            (Etcdserverpb__BlobSource){.upload = sr_binary_from(secret), .size = sizeof(bytes)});
+        propose_put(leader, key,
+                    (Etcdserverpb__BlobSource){.upload = sr_binary_from(token),
+                                               .size = sizeof(blobs->token)});
         return;
     }
     SR_AUTO(sr_buf_close) struct sr_buf chunk = {0};
-    struct sr_blob blob;
-    uint8_t summary[SR_BLOB_SUMMARY_BYTES];
-    sr_blob_of_upload(secret, "", key, &blob);
-    threads_enter(leader); /* for a seeded nonce */
-    sr_blob_encrypt_chunk(&blob, 0, secret, NULL, &chunk, summary);
+    SR_AUTO(sr_buf_close) struct sr_buf secret = {0};
+    uint8_t summary[SR_BLOB_SUMMARY_BYTES] = {0};
+    threads_enter(leader); /* for a seeded key and nonce */
+    if (step % 3 == 0) {
+        sr_upload_begin(&blobs->blob, "", key, blobs->token, &secret);
+    } else {
+        sr_blob_encrypt_chunk(&blobs->blob, 0, token, NULL, &chunk, summary);
+    }
     threads_enter(NULL);
     Strongroom__BlobUpload upload = STRONGROOM__BLOB_UPLOAD__INIT;
     upload.key = sr_binary_from(key);
-    upload.id = (ProtobufCBinaryData){sizeof(blob.id), blob.id};
+    upload.id = (ProtobufCBinaryData){sizeof(blobs->blob.id), blobs->blob.id};
     upload.ttl = 1;
+    upload.size = token.size;
+    upload.secret = sr_binary_from(sr_buf_bytes(&secret));
+    upload.owner = sr_unconst("scanner");
     upload.chunk = sr_binary_from(sr_buf_bytes(&chunk));
     upload.summary = (ProtobufCBinaryData){sizeof(summary), summary};
     propose_change(leader,
@@ -134,7 +140,7 @@ void blobs_step(struct world *world)
     ProtobufCBinaryData key = sr_binary_from(sr_bytes_of(keys[world_random(world, KEYS)]));
     uint64_t choice = world_random(world, 12);
     if (choice < 6) {
-        continue_upload(leader, world->blobs.step++);
+        continue_upload(leader, &world->blobs);
     } else if (choice < 8) {
         propose_put(leader, sr_bytes_of(keys[world_random(world, KEYS)]),
                     (Etcdserverpb__BlobSource){.copy = key});

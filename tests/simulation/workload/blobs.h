@@ -7,6 +7,8 @@
 
 #include <stdint.h>
 
+#include "storage/state/blob/format.h"
+
 struct sr_store;
 struct world;
 
@@ -14,6 +16,9 @@ struct blobs {
     uint64_t at_ns;
     uint32_t step; /* counts the commands of uploads, three for each */
     uint64_t read; /* versions, by the checks */
+    /* Of the current upload. */
+    struct sr_blob blob;
+    uint8_t token[SR_BLOB_UPLOAD_BYTES];
 };
 
 uint64_t blobs_next(const struct world *world);

@@ -311,11 +311,15 @@ class AsyncClient(AsyncDriver):
     # ---- Blobs ----
 
     @contextlib.asynccontextmanager
-    async def create_blob(self, key: Data, *, fence: Fence | None = None,
+    async def create_blob(self, key: Data, *, size: int = 0, media_type: str = "", fence: Fence | None = None,
                           timeout: float | None = None) -> AsyncIterator[AsyncBlobWriter]:
-        """Provides a file to write. The key changes atomically at the end of the block; an exception aborts it."""
+        """Provides a file to write. The key changes atomically at the end of the block; an exception aborts it.
+
+        Pass the size in bytes if it is known. A blob that cannot fit then raises Rejected at once, and more or less
+        data raises Invalid.
+        """
         with self._handle() as handle:
-            await self._call(_native.BLOB_CREATE, key, timeout=timeout, handle=handle)
+            await self._call(_native.BLOB_CREATE, key, timeout=timeout, number=size, items=(media_type,), handle=handle)
             writer = AsyncBlobWriter(self, handle, fence, timeout)
             yield writer
             if not (writer.revision or writer._upload):

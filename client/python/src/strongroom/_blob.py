@@ -13,7 +13,7 @@ _CHUNK = 1 << 20
 
 
 class _Reader:
-    def __init__(self, client: AsyncDriver | SyncDriver, handle: _native.Handle, info: tuple[int, int, bytes],
+    def __init__(self, client: AsyncDriver | SyncDriver, handle: _native.Handle, info: tuple[int, int, bytes, str],
                  timeout: float | None) -> None:
         self.info = BlobInfo(*info)
         self._client, self._handle, self._timeout = client, handle, timeout
@@ -40,7 +40,7 @@ class _Reader:
 
 
 class BlobReader(_Reader, io.BufferedIOBase):
-    """A binary file. Its attribute info has the size and the digest."""
+    """A binary file. Its attribute info has the size, the digest, and the media type."""
 
     def readable(self) -> bool:
         return True

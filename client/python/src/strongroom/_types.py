@@ -88,6 +88,7 @@ class BlobInfo(NamedTuple):
     size: int
     mod_revision: int
     digest: bytes  #: the SHA-256 of the SHA-256 hashes of its chunks
+    media_type: str  #: empty if the upload had none
 
 
 class ErasureState(enum.IntEnum):

@@ -3,6 +3,7 @@
  * Tests blobs in the store, and compares random operations and garbage collection with a model.
  */
 #include "proto/command.h"
+#include "storage/mvcc/shares/shares.h"
 #include "storage/state/blob/garbage.h"
 #include "storage/state/blob/read.h"
 #include "storage/state/blob/source.h"
@@ -20,28 +21,32 @@ static Strongroom__Command *blob_command(Strongroom__BlobChange__ChangeCase kind
     return command;
 }
 
-/* The secret of the upload @number, and also the content of its chunks. */
-static ProtobufCBinaryData secret_of(uint32_t number)
-{
-    uint8_t *secret = memset(commands_alloc(SR_BLOB_UPLOAD_BYTES), 0, SR_BLOB_UPLOAD_BYTES);
-    sr_put_u32(secret, number);
-    return (ProtobufCBinaryData){SR_BLOB_UPLOAD_BYTES, secret};
-}
+enum { KEYS = 4, STEPS = 600, CONTENT_BYTES = 32, CORRUPT_UPLOAD = 0 };
 
+static uint8_t tokens[STEPS][SR_BLOB_UPLOAD_BYTES]; /* by the number of the upload */
+
+/* Each chunk starts with @number. */
 static void upload(struct fixture *fixture, const char *key, uint32_t number, uint32_t chunks)
 {
-    struct sr_blob blob;
+    struct sr_blob blob = {.media_type = "text/plain"};
     uint8_t summary[SR_BLOB_SUMMARY_BYTES];
-    struct sr_bytes secret = sr_bytes_from(secret_of(number));
+    uint8_t content[CONTENT_BYTES] = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf secret = {0};
     Strongroom__BlobUpload message = STRONGROOM__BLOB_UPLOAD__INIT;
-    sr_blob_of_upload(secret, "ann", sr_bytes_of(key), &blob);
+    sr_put_u32(content, number);
+    sr_upload_begin(&blob, "ann", sr_bytes_of(key), tokens[number], &secret);
     message.key = data_of(key);
     message.id = (ProtobufCBinaryData){sizeof(blob.id), blob.id};
     message.ttl = 60;
-    applied(fixture, blob_command(KIND(CREATE), &message));
+    message.secret = sr_binary_from(sr_buf_bytes(&secret));
+    message.owner = sr_unconst("ann");
+    applied(fixture, encrypted(fixture, blob_command(KIND(CREATE), &message)));
+    message.secret = (ProtobufCBinaryData){0};
     for (; message.number < chunks; message.number++) {
         SR_AUTO(sr_buf_close) struct sr_buf chunk = {0};
-        sr_blob_encrypt_chunk(&blob, message.number, secret, NULL, &chunk, summary);
+        sr_blob_encrypt_chunk(&blob, message.number, (struct sr_bytes){content, sizeof(content)},
+                              NULL, &chunk, summary);
+        chunk.data[0] ^= number == CORRUPT_UPLOAD;
         message.chunk = sr_binary_from(sr_buf_bytes(&chunk));
         message.summary = (ProtobufCBinaryData){sizeof(summary), summary};
         applied(fixture, blob_command(KIND(WRITE), &message));
@@ -58,8 +63,8 @@ static const Strongroom__Command *put_blob(struct fixture *fixture, const char *
     if (from != NULL) {
         source->copy = data_of(from);
     } else {
-        source->upload = secret_of(number);
-        source->size = SR_BLOB_UPLOAD_BYTES;
+        source->upload = (ProtobufCBinaryData){SR_BLOB_UPLOAD_BYTES, tokens[number]};
+        source->size = CONTENT_BYTES;
     }
     assert_int_equal(sr_blob_resolve(fixture->store, command, "ann", &commands_arena, NULL), SR_OK);
     assert_int_equal(source->upload.len, 0);
