@@ -2,7 +2,7 @@
 find_program(PROTOC_C protoc-c REQUIRED)
 set(generated)
 set(protos kv rpc watch lease leasepb authpb auth lock election cluster backup archive audit users command
-    encryption node peer health strongroom blob)
+    encryption node peer health strongroom blob subject_export)
 list(APPEND protos subjects erasure backup_service history promotion policy index datadir control)
 list(TRANSFORM protos APPEND .proto OUTPUT_VARIABLE proto_files)
 foreach(name ${protos})
@@ -25,7 +25,7 @@ strongroom_library(sr_proto
 
 # The public API and what it imports, for other languages: protoc -I PREFIX/include/strongroom.
 include(GNUInstallDirs)
-set(public kv rpc watch authpb auth lock election blob
+set(public kv rpc watch authpb auth lock election blob subject_export
     strongroom history erasure subjects audit archive backup_service backup encryption node cluster promotion policy index users)
 list(TRANSFORM public APPEND .proto)
 install(FILES ${public} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/strongroom/proto)

@@ -108,6 +108,10 @@
 
 /* Chunks of one blob, and of all uploads that one transaction publishes. */
 #define SR_BLOB_CHUNKS_MAX 32768
+/* The media type of a blob, with its parameters. */
+#define SR_MEDIA_TYPE_BYTES_MAX 255
+/* A page of a subject's export ends with the line that reaches this size. */
+#define SR_SUBJECT_EXPORT_PAGE_BYTES ((size_t)1 << 20)
 /* Seconds without a new chunk after which an upload expires. */
 #define SR_UPLOAD_TTL_DEFAULT 600
 #define SR_UPLOAD_TTL_MAX     86400

@@ -24,6 +24,7 @@
 #include "proto/promotion.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/strongroom.pb-c.h"
+#include "proto/subject_export.pb-c.h"
 #include "proto/watch.pb-c.h"
 
 #define OWN_PREFIX "/strongroom.v1."

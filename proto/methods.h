@@ -195,6 +195,10 @@ enum sr_method_audit {
       V1(blob_upload_request), ETCD(put_response),                                                 \
       NULL, "blob.http", IF_REJECTED)                                                              \
                                                                                                    \
+    X(SUBJECT_EXPORT, "/strongroom.v1.Subject/Export",                                             \
+      V1(subject_export_request), V1(subject_export_response),                                     \
+      "/strongroom/subject/export", "subject.export", BY_KEYS)                                     \
+                                                                                                   \
     X(HISTORY_REVISION_AT, "/strongroom.v1.History/RevisionAt",                                    \
       V1(revision_at_request), V1(revision_at_response),                                           \
       "/strongroom/history/revision-at", "history.revision_at", IF_REJECTED)                       \

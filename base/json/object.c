@@ -5,8 +5,10 @@
 #include "base/json/object.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/base64.h"
 #include "base/check.h"
 #include "base/utf8.h"
 
@@ -59,6 +61,35 @@ void sr_json_set_integer(json_t *object, const char *name, int64_t value)
 void sr_json_set_bool(json_t *object, const char *name, bool value)
 {
     json_object_set_new(object, name, json_boolean(value));
+}
+
+static bool has_control_byte(struct sr_bytes bytes)
+{
+    for (size_t i = 0; i < bytes.size; i++) {
+        uint8_t byte = bytes.data[i];
+        if ((byte < ' ' && byte != '\n' && byte != '\r' && byte != '\t') || byte == 0x7f) {
+            return true;
+        }
+    }
+    return false;
+}
+
+json_t *sr_json_set_bytes(json_t *object, const char *name, struct sr_bytes bytes)
+{
+    /* Jansson rejects invalid UTF-8. */
+    json_t *text = has_control_byte(bytes)
+                       ? NULL
+                       : json_stringn(bytes.size > 0 ? (const char *)bytes.data : "", bytes.size);
+    if (text != NULL) {
+        json_object_set_new(object, name, text);
+        return object;
+    }
+    char other[32];
+    SR_AUTO(sr_buf_close) struct sr_buf coded = {0};
+    snprintf(other, sizeof(other), "%s_base64", name);
+    sr_base64_encode(bytes, &coded);
+    json_object_set_new(object, other, json_stringn((const char *)coded.data, coded.size));
+    return object;
 }
 
 json_t *sr_json_set_array(json_t *object, const char *name)

@@ -24,6 +24,9 @@ void sr_json_set_id(json_t *object, const char *name, uint64_t id);
 void sr_json_set_number(json_t *object, const char *name, uint64_t value);
 void sr_json_set_integer(json_t *object, const char *name, int64_t value);
 void sr_json_set_bool(json_t *object, const char *name, bool value);
+/* Sets the field @name if @bytes are UTF-8 without control characters other than white space, and
+ * otherwise NAME_base64. Either form has at most twice their size. Returns @object. */
+json_t *sr_json_set_bytes(json_t *object, const char *name, struct sr_bytes bytes);
 /* Sets the field to an empty array, and returns that. It belongs to @object. */
 json_t *sr_json_set_array(json_t *object, const char *name);
 

@@ -22,7 +22,7 @@ struct audit {
     char **files;
     int file_count;
     struct sr_remote *remote;
-    struct audit_query query;
+    struct sr_audit_query query;
     const char *signed_by;
     bool with_nodes;
     struct audit_log log;
@@ -214,8 +214,8 @@ static int follow_node(struct audit *audit, const struct audit_follow *options)
 {
     SR_TRY(audit_log_add_node(&audit->log, audit->remote, &audit->err));
     SR_TRY(check_signers(audit));
-    struct audit_coverage coverage = {.query = &audit->query};
-    audit_coverage_add_policy(&coverage, audit->log.copies[0]->checkpoint.message->policy);
+    struct sr_audit_coverage coverage = {.query = &audit->query};
+    sr_audit_coverage_add_policy(&coverage, audit->log.copies[0]->checkpoint.message->policy);
     (void)audit_coverage_warn(&coverage, false);
     if (options->cursor_path == NULL && options->after.number == 0) {
         cover_moved(audit, "search");
@@ -256,9 +256,9 @@ static void warn_of_gap(void *arg, const char *text)
 }
 
 /* Explains what the printed entries do not prove, and returns the exit code. */
-static int finish_search(struct audit *audit, const struct audit_coverage *coverage)
+static int finish_search(struct audit *audit, const struct sr_audit_coverage *coverage)
 {
-    const struct audit_query *query = &audit->query;
+    const struct sr_audit_query *query = &audit->query;
     const struct sr_audit_segment_reader *moved = &audit->log.moved;
     bool is_complete = audit_coverage_warn(coverage, audit->matches == 0);
     if (audit->earlier_watchers > 0) {
@@ -267,7 +267,7 @@ static int finish_search(struct audit *audit, const struct audit_coverage *cover
             " watchers from before --since are listed, because they may still have been open",
             audit->earlier_watchers);
     }
-    if (!query->reads && !query->writes && audit_operations_include_reads(query->operation)) {
+    if (!query->reads && !query->writes && sr_audit_operations_include_reads(query->operation)) {
         output_warning("other operations read records too: --reads selects all of them");
     }
     if (moved->missing > 0) {
@@ -286,7 +286,7 @@ static int finish_search(struct audit *audit, const struct audit_coverage *cover
                      "search");
 }
 
-static int search_log(struct audit *audit, struct audit_coverage *coverage)
+static int search_log(struct audit *audit, struct sr_audit_coverage *coverage)
 {
     SR_TRY(audit->file_count > 0 ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
                                  : audit_log_add_node(&audit->log, audit->remote, &audit->err));
@@ -311,7 +311,7 @@ static int audit_search(struct audit *audit)
     if (options.waits || options.cursor_path != NULL || options.after.number > 0) {
         return search_after(audit, &options);
     }
-    struct audit_coverage coverage = {.query = &audit->query};
+    struct sr_audit_coverage coverage = {.query = &audit->query};
     audit->log.skips_gaps = true;
     audit->log.moved.on_gap = warn_of_gap;
     int status = search_log(audit, &coverage);

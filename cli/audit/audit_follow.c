@@ -92,7 +92,7 @@ static void print_entry(void *arg, const struct sr_audit_entry *entry)
     char text[SR_AUDIT_LINK_CHARS];
     position.number = entry->number;
     if (entry->number > follower->at.number &&
-        audit_query_matches(follower->options->query, entry)) {
+        sr_audit_query_matches(follower->options->query, entry)) {
         audit_entry_print(entry, sr_audit_link_text(&position, text));
     }
 }

@@ -9,25 +9,12 @@
 
 #include "cli/core/command.h"
 #include "cli/rpc/remote.h"
+#include "storage/audit/entry_json.h"
 #include "storage/audit/export.h"
+#include "storage/audit/query.h"
 #include "storage/backup/audit_segment.h"
 
 #define AUDIT_COPIES_MAX 32
-
-/* Fields that are NULL or 0 match everything. */
-struct audit_query {
-    const char *user; /* or the name of a certificate */
-    const char *on_behalf_of;
-    const char *purpose;
-    const char *correlation_id; /* or the trace ID of a traceparent */
-    const char *key;
-    bool is_prefix;
-    const char *operation; /* as for audit_operations_match */
-    bool reads, writes;    /* how the key is used; both: either */
-    bool only_denied;
-    uint64_t since_ms;
-    uint64_t until_ms;
-};
 
 /* Initialize with zeros. */
 struct audit_log {
@@ -48,7 +35,7 @@ struct audit_log {
     Strongroom__V1__AuditFilter filters[SR_AUDIT_FILTERS_MAX]; /* from audit_log_select */
     Strongroom__V1__AuditFilter *filter_list[SR_AUDIT_FILTERS_MAX];
     size_t filter_count;
-    struct audit_query queries[SR_AUDIT_FILTERS_MAX]; /* from which the filters were derived */
+    struct sr_audit_query queries[SR_AUDIT_FILTERS_MAX]; /* from which the filters were derived */
     size_t query_count;
     bool checks_indexes; /* of the segments; the caller must then check moved.false_indexes */
     bool has_compared_members;
@@ -93,30 +80,22 @@ void audit_log_close(struct audit_log *log);
 
 /* ---- operations.c: @wanted is a comma-separated list of operations and their groups ---- */
 
-bool audit_operations_match(const char *wanted, struct sr_bytes operation);
 /* Whether each name can match an entry. Some can only match denials, and need @only_denied. */
 bool audit_operations_exist(const char *wanted, bool only_denied);
-/* Whether one of them is recorded only under audit.read_prefixes. */
-bool audit_operations_include_reads(const char *wanted);
 
 /* ---- audit_search.c ---- */
 
 /* Fills @query from the options. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE. */
-int audit_query_parse(const struct command_context *ctx, struct audit_query *query);
-bool audit_query_matches(const struct audit_query *query, const struct sr_audit_entry *entry);
+int audit_query_parse(const struct command_context *ctx, struct sr_audit_query *query);
 /* Lets the index exclude blocks that match neither @query nor the queries of earlier calls. Add the
  * anchors first. The strings of @query are borrowed. */
-void audit_log_select(struct audit_log *log, const struct audit_query *query);
+void audit_log_select(struct audit_log *log, const struct sr_audit_query *query);
 /* Extends the selection to any time, and to all entries from @future_ms on. */
 void audit_log_select_any_time(struct audit_log *log, uint64_t future_ms);
 /* SR_CORRUPT: an entry of @block matches a selected query, although the index has excluded it. */
 int audit_log_check_excluded(const struct audit_log *log, const struct sr_audit_block *block,
                              struct sr_err *err);
-/* Whether watchers from before the period match. The log does not show when a watcher ended. */
-bool audit_query_includes_watchers(const struct audit_query *query);
 
-/* Returns a new object, as `audit search -o json` prints it. */
-json_t *audit_entry_json(const struct sr_audit_entry *entry);
 /* Prints @entry as one line in the selected output format. JSON includes @position, unless it is
  * NULL. */
 void audit_entry_print(const struct sr_audit_entry *entry, const char *position);
@@ -124,7 +103,7 @@ void audit_entry_print(const struct sr_audit_entry *entry, const char *position)
 /* ---- audit_follow.c ---- */
 
 struct audit_follow {
-    const struct audit_query *query;
+    const struct sr_audit_query *query;
     struct sr_audit_link after; /* continue after this position, unless the cursor is later */
     bool has_hash;              /* of @after */
     const char *cursor_path; /* continue after the position in this file, and update it; or NULL */

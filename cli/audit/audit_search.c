@@ -17,24 +17,6 @@
 #include "proto/message.h"
 #include "storage/audit/key_list.h"
 
-static const char *const field_names[SR_AUDIT_KEYS] = {
-    "operation", "user",   "certificate",  "serial",  "address",
-    "outcome",   "detail", "on_behalf_of", "purpose", "correlation_id"};
-
-static bool field_equals(const struct sr_audit_entry *entry, enum sr_audit_field field,
-                         const char *text)
-{
-    return sr_bytes_equal(entry->fields[field], sr_bytes_of(text));
-}
-
-/* A traceparent is "VV-", a trace ID of 32 digits, "-", and a part that differs for each call. */
-static bool is_correlated(struct sr_bytes id, const char *wanted)
-{
-    return sr_bytes_equal(id, sr_bytes_of(wanted)) ||
-           (id.size > 35 && id.data[2] == '-' && id.data[35] == '-' &&
-            sr_bytes_equal((struct sr_bytes){id.data + 3, 32}, sr_bytes_of(wanted)));
-}
-
 /* Parses a time, a date, or a duration before now. Only a NULL @text leaves the bound 0. */
 static bool parse_bound(const char *text, bool is_end, uint64_t *ret_ms)
 {
@@ -53,7 +35,7 @@ static bool parse_bound(const char *text, bool is_end, uint64_t *ret_ms)
 }
 
 /* Rejects filters that can never match. */
-static int check_query(const struct command_context *ctx, const struct audit_query *query)
+static int check_query(const struct command_context *ctx, const struct sr_audit_query *query)
 {
     static const char *const filters[] = {"--actor", "--end-user", "--with-purpose",
                                           "--correlation-id", "--operation"};
@@ -82,11 +64,11 @@ static int check_query(const struct command_context *ctx, const struct audit_que
                                "txn, or auth.login (see docs/operations/audit.md)");
 }
 
-int audit_query_parse(const struct command_context *ctx, struct audit_query *query)
+int audit_query_parse(const struct command_context *ctx, struct sr_audit_query *query)
 {
     const char *since = option_text(ctx, "--since", NULL);
     const char *until = option_text(ctx, "--until", NULL);
-    *query = (struct audit_query){
+    *query = (struct sr_audit_query){
         .user = option_text(ctx, "--actor", NULL),
         .on_behalf_of = option_text(ctx, "--end-user", NULL),
         .purpose = option_text(ctx, "--with-purpose", NULL),
@@ -114,69 +96,12 @@ int audit_query_parse(const struct command_context *ctx, struct audit_query *que
     return check_query(ctx, query);
 }
 
-bool audit_query_includes_watchers(const struct audit_query *query)
-{
-    bool names_key_or_caller = query->key != NULL || query->user != NULL ||
-                               query->on_behalf_of != NULL || query->purpose != NULL ||
-                               query->correlation_id != NULL;
-    return (query->reads || (names_key_or_caller && !query->writes)) && !query->only_denied &&
-           (query->operation == NULL ||
-            audit_operations_match(query->operation, sr_bytes_of("watch")));
-}
-
-static bool use_matches(const struct audit_query *query, const struct sr_audit_entry *entry,
-                        enum sr_audit_use use)
-{
-    if (!query->reads && !query->writes) {
-        return true;
-    }
-    if (use == SR_AUDIT_ABOUT) { /* an erasure hides, restores, or deletes its subject's records */
-        return query->writes && audit_operations_match(
-                                    "erasure.erase,erasure.cancel,erasure.confirm,erasure.destroy",
-                                    entry->fields[SR_AUDIT_OPERATION]);
-    }
-    return use == SR_AUDIT_READ || use == SR_AUDIT_COMPARE ? query->reads : query->writes;
-}
-
-static bool keys_match(const struct audit_query *query, const struct sr_audit_entry *entry)
-{
-    struct sr_bytes keys = entry->fields[SR_AUDIT_KEYS];
-    struct sr_reader reader = sr_reader_of(keys.data, keys.size);
-    struct sr_audit_key key;
-    bool matches = query->key == NULL && !query->reads && !query->writes;
-    for (size_t at = 0; !matches && sr_audit_keys_next(&reader, &key); at = reader.offset) {
-        struct sr_bytes one = {keys.data + at, reader.offset - at};
-        matches = use_matches(query, entry, key.use) &&
-                  (query->key == NULL ||
-                   sr_audit_keys_match(one, sr_bytes_of(query->key), query->is_prefix));
-    }
-    return matches;
-}
-
-bool audit_query_matches(const struct audit_query *query, const struct sr_audit_entry *entry)
-{
-    return (entry->time_ms >= query->since_ms ||
-            (field_equals(entry, SR_AUDIT_OPERATION, "watch") && !sr_audit_entry_is_denial(entry) &&
-             audit_query_includes_watchers(query))) &&
-           (query->until_ms == 0 || entry->time_ms <= query->until_ms) &&
-           (query->user == NULL || field_equals(entry, SR_AUDIT_USER, query->user) ||
-            field_equals(entry, SR_AUDIT_ACTOR, query->user)) &&
-           (query->on_behalf_of == NULL ||
-            field_equals(entry, SR_AUDIT_ON_BEHALF_OF, query->on_behalf_of)) &&
-           (query->purpose == NULL || field_equals(entry, SR_AUDIT_PURPOSE, query->purpose)) &&
-           (query->correlation_id == NULL ||
-            is_correlated(entry->fields[SR_AUDIT_CORRELATION_ID], query->correlation_id)) &&
-           (query->operation == NULL ||
-            audit_operations_match(query->operation, entry->fields[SR_AUDIT_OPERATION])) &&
-           (!query->only_denied || sr_audit_entry_is_denial(entry)) && keys_match(query, entry);
-}
-
 static ProtobufCBinaryData condition_of(const char *text)
 {
     return sr_binary_from(sr_bytes_of(text != NULL ? text : ""));
 }
 
-static void add_filter(struct audit_log *log, const struct audit_query *query,
+static void add_filter(struct audit_log *log, const struct sr_audit_query *query,
                        const char *operations, uint64_t since_ms)
 {
     sr_check(log->filter_count < SR_AUDIT_FILTERS_MAX);
@@ -193,14 +118,14 @@ static void add_filter(struct audit_log *log, const struct audit_query *query,
     filter->until_ms = query->until_ms;
 }
 
-void audit_log_select(struct audit_log *log, const struct audit_query *query)
+void audit_log_select(struct audit_log *log, const struct sr_audit_query *query)
 {
     if (log->scans_all || log->anchors.size > 0) { /* an anchor confirms only an unbroken chain */
         return;
     }
     add_filter(log, query, query->operation, query->since_ms);
     log->queries[log->query_count++] = *query;
-    if (query->since_ms != 0 && audit_query_includes_watchers(query)) {
+    if (query->since_ms != 0 && sr_audit_query_includes_watchers(query)) {
         add_filter(log, query, "watch", 0);
     }
 }
@@ -210,7 +135,7 @@ void audit_log_select_any_time(struct audit_log *log, uint64_t future_ms)
     for (size_t i = 0; i < log->filter_count; i++) {
         log->filters[i].since_ms = log->filters[i].until_ms = 0;
     }
-    add_filter(log, &(struct audit_query){0}, NULL, future_ms);
+    add_filter(log, &(struct sr_audit_query){0}, NULL, future_ms);
 }
 
 struct excluded {
@@ -222,7 +147,7 @@ static void find_match(void *arg, const struct sr_audit_entry *entry)
 {
     struct excluded *excluded = arg;
     for (size_t i = 0; i < excluded->log->query_count; i++) {
-        if (audit_query_matches(&excluded->log->queries[i], entry)) {
+        if (sr_audit_query_matches(&excluded->log->queries[i], entry)) {
             excluded->match = entry->number;
         }
     }
@@ -245,52 +170,6 @@ int audit_log_check_excluded(const struct audit_log *log, const struct sr_audit_
 static struct strongroom_bytes to_client_bytes(struct sr_bytes bytes)
 {
     return (struct strongroom_bytes){bytes.size > 0 ? (const char *)bytes.data : "", bytes.size};
-}
-
-/* Serial numbers are formatted like the output of `openssl x509 -serial`. */
-static struct strongroom_bytes field_text(const struct sr_audit_entry *entry, unsigned field,
-                                          char hex[2 * SR_SERIAL_BYTES_MAX + 1])
-{
-    struct sr_bytes bytes = entry->fields[field];
-    hex[0] = 0;
-    for (size_t i = 0; field == SR_AUDIT_SERIAL && i < bytes.size && i < SR_SERIAL_BYTES_MAX; i++) {
-        (void)snprintf(hex + 2 * i, 3, "%02X", bytes.data[i]);
-    }
-    return to_client_bytes(field == SR_AUDIT_SERIAL ? sr_bytes_of(hex) : bytes);
-}
-
-static const char *use_name(enum sr_audit_use use)
-{
-    return use == SR_AUDIT_READ      ? "read"
-           : use == SR_AUDIT_COMPARE ? "compare"
-           : use == SR_AUDIT_PUT     ? "put"
-           : use == SR_AUDIT_DELETE  ? "delete"
-                                     : "about";
-}
-
-json_t *audit_entry_json(const struct sr_audit_entry *entry)
-{
-    char time[SR_RFC3339_CHARS];
-    char hex[2 * SR_SERIAL_BYTES_MAX + 1];
-    struct sr_reader reader =
-        sr_reader_of(entry->fields[SR_AUDIT_KEYS].data, entry->fields[SR_AUDIT_KEYS].size);
-    struct sr_audit_key key;
-    json_t *keys = json_array();
-    json_t *object =
-        json_pack("{sI ss sI}", "entry", (json_int_t)entry->number, "time",
-                  sr_rfc3339_text(entry->time_ms, time), "revision", (json_int_t)entry->revision);
-    for (unsigned i = 0; i < SR_AUDIT_KEYS; i++) {
-        text_to_json(object, field_names[i], field_text(entry, i, hex));
-    }
-    while (sr_audit_keys_next(&reader, &key)) {
-        json_t *one = text_to_json(json_pack("{ss}", "use", use_name(key.use)), "key",
-                                   to_client_bytes(key.begin));
-        json_array_append_new(keys, key.end.size > 0
-                                        ? text_to_json(one, "range_end", to_client_bytes(key.end))
-                                        : one);
-    }
-    json_object_set_new(object, "keys", keys);
-    return object;
 }
 
 /* What a client has stated is quoted, so that it cannot pass for further fields. */
@@ -326,7 +205,7 @@ void audit_entry_print(const struct sr_audit_entry *entry, const char *position)
         sr_reader_of(entry->fields[SR_AUDIT_KEYS].data, entry->fields[SR_AUDIT_KEYS].size);
     struct sr_audit_key key;
     if (output_is_json()) {
-        json_t *object = audit_entry_json(entry);
+        json_t *object = sr_audit_entry_json(entry);
         if (position != NULL) {
             json_object_set_new(object, "position", json_string(position));
         }
@@ -337,12 +216,13 @@ void audit_entry_print(const struct sr_audit_entry *entry, const char *position)
            entry->revision);
     for (unsigned i = 0; i < SR_AUDIT_KEYS; i++) {
         if (entry->fields[i].size > 0) {
-            printf(i == SR_AUDIT_DETAIL ? " %s: " : " %s=", field_names[i]);
-            print_text(field_text(entry, i, hex), i >= SR_AUDIT_ON_BEHALF_OF);
+            printf(i == SR_AUDIT_DETAIL ? " %s: " : " %s=", sr_audit_field_names[i]);
+            print_text(to_client_bytes(sr_audit_field_text(entry, i, hex)),
+                       i >= SR_AUDIT_ON_BEHALF_OF);
         }
     }
     while (sr_audit_keys_next(&reader, &key)) {
-        printf(" %s ", use_name(key.use));
+        printf(" %s ", sr_audit_use_name(key.use));
         print_key(key.begin);
         fputs(key.end.size > 0 ? " .. " : "", stdout);
         print_key(key.end);

@@ -25,37 +25,11 @@ static const char unrecorded[] =
     "backup.set_prefix,backup.set_secret_time,cluster.check,cluster.restarting,erasure.elapse,"
     "policy.elapse,policy.advance_index";
 
-/* Removes the first name from the comma-separated @list, which is NULL after the last. */
-static struct sr_bytes take_name(const char **list)
-{
-    struct sr_bytes name = {(const uint8_t *)*list, strcspn(*list, ",")};
-    *list = name.data[name.size] == 0 ? NULL : *list + name.size + 1;
-    return name;
-}
-
-/* Whether @wanted is @operation or its group. */
-static bool selects(struct sr_bytes wanted, struct sr_bytes operation)
-{
-    if (operation.size > wanted.size && operation.data[wanted.size] == '.') {
-        operation.size = wanted.size;
-    }
-    return sr_bytes_equal(operation, wanted);
-}
-
-bool audit_operations_match(const char *wanted, struct sr_bytes operation)
-{
-    bool matches = false;
-    while (!matches && wanted != NULL) {
-        matches = selects(take_name(&wanted), operation);
-    }
-    return matches;
-}
-
 static bool selects_any(struct sr_bytes wanted, const char *operations)
 {
     bool matches = false;
     while (!matches && operations != NULL) {
-        matches = selects(wanted, take_name(&operations));
+        matches = sr_audit_operation_selects(wanted, sr_audit_operations_take(&operations));
     }
     return matches;
 }
@@ -67,7 +41,7 @@ static bool selects_method(struct sr_bytes wanted, bool only_denied)
     for (size_t i = 0; i < SR_METHOD_COUNT; i++) {
         const struct sr_method *method = &sr_methods[i];
         if ((only_denied || method->audit != SR_AUDITED_IF_REJECTED) &&
-            selects(wanted, sr_bytes_of(method->audit_name))) {
+            sr_audit_operation_selects(wanted, sr_bytes_of(method->audit_name))) {
             return true;
         }
     }
@@ -81,7 +55,7 @@ static bool is_choice(const ProtobufCMessageDescriptor *message, struct sr_bytes
         const ProtobufCFieldDescriptor *field = &message->fields[i];
         size_t size = strlen(field->name);
         if ((field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 &&
-            selects(sr_bytes_of(field->name), name)) {
+            sr_audit_operation_selects(sr_bytes_of(field->name), name)) {
             return size == name.size ||
                    (message == &strongroom__command__descriptor &&
                     is_choice(field->descriptor,
@@ -95,22 +69,10 @@ bool audit_operations_exist(const char *wanted, bool only_denied)
 {
     bool exist = true;
     while (exist && wanted != NULL) {
-        struct sr_bytes name = take_name(&wanted);
+        struct sr_bytes name = sr_audit_operations_take(&wanted);
         exist = selects_any(name, events) || selects_method(name, only_denied) ||
                 (is_choice(&strongroom__command__descriptor, name) &&
-                 !audit_operations_match(unrecorded, name));
+                 !sr_audit_operations_match(unrecorded, name));
     }
     return exist;
-}
-
-bool audit_operations_include_reads(const char *wanted)
-{
-    for (size_t i = 0; i < SR_METHOD_COUNT; i++) {
-        const struct sr_method *method = &sr_methods[i];
-        if ((method->audit == SR_AUDITED_BY_KEYS || method->audit == SR_AUDITED_BY_HANDLER) &&
-            audit_operations_match(wanted, sr_bytes_of(method->audit_name))) {
-            return true;
-        }
-    }
-    return false;
 }

@@ -117,7 +117,7 @@ static int build_sections(struct report *report, json_t *document)
 /* The stated period begins no earlier than the audit log, unless it also ends before that. */
 static uint64_t period_start_ms(const struct report *report)
 {
-    const struct audit_query *query = &report->query;
+    const struct sr_audit_query *query = &report->query;
     uint64_t first_ms = report->coverage.first_ms;
     bool ends_earlier = query->until_ms != 0 && query->until_ms < first_ms;
     return ends_earlier || query->since_ms > first_ms ? query->since_ms : first_ms;
@@ -126,7 +126,7 @@ static uint64_t period_start_ms(const struct report *report)
 static json_t *begin_document(const struct report *report, const char *author)
 {
     const Members *members = report->members;
-    const struct audit_query *query = &report->query;
+    const struct sr_audit_query *query = &report->query;
     return json_pack("{so so so so so ss}", "cluster",
                      sr_json_id(members->header != NULL ? members->header->cluster_id : 0),
                      "version", report_json_text(members->version), "time",

@@ -98,8 +98,8 @@ struct report_history {
 
 struct report {
     struct sr_remote *remote;
-    struct audit_query query; /* the time and record from the options */
-    const char *key_service;  /* from --key-service, or NULL */
+    struct sr_audit_query query; /* the time and record from the options */
+    const char *key_service;     /* from --key-service, or NULL */
     uint64_t now_ms;
     json_t *temporaries; /* owns the phrases and the sets of names */
 
@@ -108,7 +108,7 @@ struct report {
     struct sr_remote *nodes; /* one for each member */
     struct audit_log log;
     struct sr_err log_err;
-    struct audit_coverage coverage;
+    struct sr_audit_coverage coverage;
     struct report_entries found[REPORT_TOPIC_COUNT];
     struct report_history history;
     const Strongroom__V1__PolicyState *policy_state;
@@ -176,7 +176,7 @@ const char *report_names(struct report *report, json_t *names);
 
 /* ---- report_entry.c ---- */
 
-/* @operations is a list, as for audit_operations_match. */
+/* @operations is a list, as for sr_audit_operations_match. */
 bool report_entry_is(const struct sr_audit_entry *entry, const char *operations);
 /* Whether the detail of @entry has the field @name. */
 bool report_entry_has(const struct sr_audit_entry *entry, const char *name);
@@ -212,7 +212,7 @@ void report_read_audit(struct report *report);
  * whether the log was read, without which the counts of the topics mean nothing. */
 bool report_check_audit_coverage(struct report *report);
 /* Adds a finding with @result if the requested period has @gap, and returns whether it has. */
-bool report_check_gap(struct report *report, enum audit_gap gap, enum report_result result);
+bool report_check_gap(struct report *report, enum sr_audit_gap gap, enum report_result result);
 /* Adds the table of @topic. */
 void report_add_audit_entries(struct report *report, enum report_topic topic);
 /* Concludes with the number of effective entries of @topic, each a @noun, their actors, and the

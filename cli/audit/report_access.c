@@ -62,7 +62,7 @@ void report_permissions(struct report *report)
     if (report_check_request(report, &report->access_err)) {
         list_permissions(report);
     }
-    (void)report_check_gap(report, AUDIT_GAP_UNAUTHENTICATED, REPORT_NOT_MET);
+    (void)report_check_gap(report, SR_AUDIT_GAP_UNAUTHENTICATED, REPORT_NOT_MET);
     (void)report_check_audit_coverage(report);
 }
 

@@ -96,8 +96,8 @@ void report_record_access(struct report *report)
 {
     const char *key = report->query.key;
     (void)report_check_audit_coverage(report);
-    (void)report_check_gap(report, AUDIT_GAP_READS, REPORT_NOT_MET);
-    (void)report_check_gap(report, AUDIT_GAP_WATCHERS, REPORT_NOT_VERIFIABLE);
+    (void)report_check_gap(report, SR_AUDIT_GAP_READS, REPORT_NOT_MET);
+    (void)report_check_gap(report, SR_AUDIT_GAP_WATCHERS, REPORT_NOT_VERIFIABLE);
     if (!report->query.is_prefix && looks_like_prefix(&report->policy, key)) {
         report_not_verifiable(report, "Use --prefix instead of --record.",
                               "The records below %s were not searched.", key);
@@ -108,8 +108,8 @@ void report_record_access(struct report *report)
                      "are listed too, because they may still have been open.",
                      key);
     }
-    (void)report_check_gap(report, AUDIT_GAP_COUNTED, REPORT_NOTE);
-    (void)report_check_gap(report, AUDIT_GAP_TRUNCATED, REPORT_NOTE);
+    (void)report_check_gap(report, SR_AUDIT_GAP_COUNTED, REPORT_NOTE);
+    (void)report_check_gap(report, SR_AUDIT_GAP_TRUNCATED, REPORT_NOTE);
     const struct report_entries *calls = &report->found[REPORT_TOPIC_RECORD];
     if (report->log_err.status == SR_OK) {
         report_conclude(report, "%s %s:", report->query.is_prefix ? "The prefix" : "Only the key",
@@ -128,7 +128,7 @@ void report_logins(struct report *report)
     }
     report_summarize_entries(report, REPORT_TOPIC_LOGINS, "failed login");
     report_add_audit_entries(report, REPORT_TOPIC_LOGINS);
-    if (report_check_gap(report, AUDIT_GAP_COUNTED, REPORT_NOT_MET)) {
+    if (report_check_gap(report, SR_AUDIT_GAP_COUNTED, REPORT_NOT_MET)) {
         report_add_audit_entries(report, REPORT_TOPIC_DROPPED);
     }
 }

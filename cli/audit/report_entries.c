@@ -16,14 +16,14 @@
 /* Whether @entry reads or writes its keys, unlike a grant or a hold, which only names them. */
 static bool uses_records(const struct sr_audit_entry *entry)
 {
-    const struct audit_query any_use = {
+    const struct sr_audit_query any_use = {
         .key = "", .is_prefix = true, .reads = true, .writes = true};
-    return audit_query_matches(&any_use, entry);
+    return sr_audit_query_matches(&any_use, entry);
 }
 
 static const struct {
     const char *title;
-    struct audit_query query;
+    struct sr_audit_query query;
     const char *detail; /* if set, only entries with this field belong to the topic */
     /* Whether a successful entry counts in a conclusion. NULL: each does. */
     bool (*is_effective)(const struct sr_audit_entry *entry);
@@ -65,9 +65,10 @@ static const struct {
          .is_effective = report_entry_removes_records},
 };
 
-static struct audit_query query_of(const struct report *report, enum report_topic topic)
+static struct sr_audit_query query_of(const struct report *report, enum report_topic topic)
 {
-    struct audit_query query = topic == REPORT_TOPIC_RECORD ? report->query : topics[topic].query;
+    struct sr_audit_query query =
+        topic == REPORT_TOPIC_RECORD ? report->query : topics[topic].query;
     query.since_ms = report->query.since_ms;
     query.until_ms = report->query.until_ms;
     return query;
@@ -80,7 +81,7 @@ static void add_entry(struct report *report, enum report_topic topic,
     if (++found->count > REPORT_ENTRIES_MAX) {
         json_array_remove(found->rows, 0);
     }
-    json_array_append_new(found->rows, audit_entry_json(entry));
+    json_array_append_new(found->rows, sr_audit_entry_json(entry));
     struct sr_bytes outcome = entry->fields[SR_AUDIT_OUTCOME];
     bool has_succeeded = sr_bytes_equal(outcome, sr_bytes_of("ok")) ||
                          sr_bytes_equal(outcome, sr_bytes_of("admitted"));
@@ -99,8 +100,9 @@ static void classify_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct report *report = arg;
     for (unsigned topic = 0; topic < REPORT_TOPIC_COUNT; topic++) {
-        struct audit_query query = query_of(report, topic);
-        if ((query.key != NULL || query.operation != NULL) && audit_query_matches(&query, entry) &&
+        struct sr_audit_query query = query_of(report, topic);
+        if ((query.key != NULL || query.operation != NULL) &&
+            sr_audit_query_matches(&query, entry) &&
             (topics[topic].detail == NULL || report_entry_has(entry, topics[topic].detail))) {
             add_entry(report, topic, entry);
         }
@@ -113,21 +115,22 @@ static int read_log(struct report *report)
 {
     audit_log_close(&report->log);
     report->log = (struct audit_log){.scans_all = report->log.scans_all};
-    report->coverage = (struct audit_coverage){.query = &report->query};
+    report->coverage = (struct sr_audit_coverage){.query = &report->query};
     for (unsigned i = 0; i < REPORT_TOPIC_COUNT; i++) {
         json_decref(report->found[i].rows);
         report->found[i] = (struct report_entries){.rows = json_array(),
                                                    .actors = report_new_names(report),
                                                    .subjects = report_new_names(report)};
-        struct audit_query query = query_of(report, i);
+        struct sr_audit_query query = query_of(report, i);
         if (query.key != NULL || query.operation != NULL) {
             audit_log_select(&report->log, &query);
         }
     }
     report_reset_history(report);
-    audit_log_select(&report->log, &(struct audit_query){.operation = REPORT_HISTORY_OPERATIONS});
+    audit_log_select(&report->log,
+                     &(struct sr_audit_query){.operation = REPORT_HISTORY_OPERATIONS});
     SR_TRY(audit_log_add_members(&report->log, report->remote, &report->log_err));
-    return audit_log_search(&report->log, &(struct audit_query){0}, &report->coverage,
+    return audit_log_search(&report->log, &(struct sr_audit_query){0}, &report->coverage,
                             classify_entry, report, &report->log_err);
 }
 
@@ -140,25 +143,25 @@ void report_read_audit(struct report *report)
     report->log_err.status = status;
 }
 
-static const char *remedy_of(enum audit_gap gap)
+static const char *remedy_of(enum sr_audit_gap gap)
 {
     switch (gap) {
-    case AUDIT_GAP_MOVED:
-    case AUDIT_GAP_WATCHERS:
+    case SR_AUDIT_GAP_MOVED:
+    case SR_AUDIT_GAP_WATCHERS:
         return "Search the entries at a backup target with `strongroom audit search --from`.";
-    case AUDIT_GAP_READS:
+    case SR_AUDIT_GAP_READS:
         return "Add these keys to audit.read_prefixes in the policy.";
-    case AUDIT_GAP_COUNTED:
+    case SR_AUDIT_GAP_COUNTED:
         return "Find the client that causes so many denials, and stop or revoke it.";
     default:
         return "Account for that time with other records, and report on the rest with --since.";
     }
 }
 
-bool report_check_gap(struct report *report, enum audit_gap gap, enum report_result result)
+bool report_check_gap(struct report *report, enum sr_audit_gap gap, enum report_result result)
 {
-    char text[AUDIT_GAP_CHARS];
-    if (audit_coverage_text(&report->coverage, gap, text) == NULL) {
+    char text[SR_AUDIT_GAP_CHARS];
+    if (sr_audit_coverage_text(&report->coverage, gap, text) == NULL) {
         return false;
     }
     report_add_finding(report, result, result == REPORT_NOTE ? NULL : remedy_of(gap), "%s", text);
@@ -168,7 +171,7 @@ bool report_check_gap(struct report *report, enum audit_gap gap, enum report_res
 /* The log has no gap before the cluster existed or in the future, but no evidence either. */
 static void check_period(struct report *report)
 {
-    const struct audit_query *query = &report->query;
+    const struct sr_audit_query *query = &report->query;
     uint64_t first_ms = report->coverage.first_ms;
     if (query->since_ms > report->now_ms || query->until_ms > report->now_ms) {
         report_not_verifiable(report,
@@ -195,9 +198,9 @@ bool report_check_audit_coverage(struct report *report)
         report_not_met(report, "Set audit.enabled in the policy.",
                        "The audit log is disabled: nothing is recorded.");
     }
-    for (enum audit_gap gap = 0; gap < AUDIT_GAP_READS; gap++) {
-        (void)report_check_gap(report, gap,
-                               gap == AUDIT_GAP_DISABLED ? REPORT_NOT_MET : REPORT_NOT_VERIFIABLE);
+    for (enum sr_audit_gap gap = 0; gap < SR_AUDIT_GAP_READS; gap++) {
+        (void)report_check_gap(
+            report, gap, gap == SR_AUDIT_GAP_DISABLED ? REPORT_NOT_MET : REPORT_NOT_VERIFIABLE);
     }
     if (err->status == SR_CORRUPT) {
         report_not_met(report,
@@ -234,7 +237,7 @@ static void add_option(struct sr_buf *command, const char *option, const char *v
 
 void report_add_audit_entries(struct report *report, enum report_topic topic)
 {
-    struct audit_query query = query_of(report, topic);
+    struct sr_audit_query query = query_of(report, topic);
     struct sr_buf command = {0};
     char time[SR_RFC3339_CHARS];
     if (report->log_err.status != SR_OK) {

@@ -10,7 +10,7 @@
 
 bool report_entry_is(const struct sr_audit_entry *entry, const char *operations)
 {
-    return audit_operations_match(operations, entry->fields[SR_AUDIT_OPERATION]);
+    return sr_audit_operations_match(operations, entry->fields[SR_AUDIT_OPERATION]);
 }
 
 bool report_entry_has(const struct sr_audit_entry *entry, const char *name)
@@ -22,11 +22,11 @@ bool report_entry_has(const struct sr_audit_entry *entry, const char *name)
 bool report_entry_removes_records(const struct sr_audit_entry *entry)
 {
     struct sr_bytes operation = entry->fields[SR_AUDIT_OPERATION];
-    if (audit_operations_match("erasure.erase", operation)) {
+    if (sr_audit_operations_match("erasure.erase", operation)) {
         return !report_entry_has(entry, "grace_period_ms");
     }
-    if (audit_operations_match("erasure", operation)) {
-        return audit_operations_match("erasure.confirm,erasure.destroy", operation);
+    if (sr_audit_operations_match("erasure", operation)) {
+        return sr_audit_operations_match("erasure.confirm,erasure.destroy", operation);
     }
     struct sr_reader keys =
         sr_reader_of(entry->fields[SR_AUDIT_KEYS].data, entry->fields[SR_AUDIT_KEYS].size);

@@ -44,7 +44,7 @@ void report_reset_history(struct report *report)
 
 static bool is_in_period(const struct report *report, const struct sr_audit_entry *entry)
 {
-    const struct audit_query *query = &report->query;
+    const struct sr_audit_query *query = &report->query;
     return entry->time_ms >= query->since_ms &&
            (query->until_ms == 0 || entry->time_ms <= query->until_ms);
 }

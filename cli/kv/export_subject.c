@@ -1,247 +1,171 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Exports what the cluster stores about one subject, for a subject access request (GDPR articles 15
- * and 20): every retained version, the contents of blobs, and the accesses in the audit log. The
- * result is given to that person, so it must not name the keys of other subjects.
+ * Writes the export of one subject, which the server assembles (proto/subject_export.proto).
+ *
+ * A node cannot list the accesses whose audit entries were moved to the backup targets. With
+ * --from, the command therefore requests the export without accesses, and adds them from its own
+ * search.
  */
 #include "cli/kv/export_subject.h"
 
+#include <string.h>
+
+#include "base/json/object.h"
 #include "cli/audit/coverage.h"
-#include "cli/kv/blob.h"
 #include "cli/kv/records.h"
 #include "cli/util/outfile.h"
-#include "storage/audit/key_list.h"
 
 struct subject_export {
     struct command_context *ctx;
     const char *subject;
     FILE *out;
     struct audit_log log;
-    struct sr_buf last_key;
-    int64_t last_revision; /* of the version that was written last */
-    json_int_t revision, compacted;
+    json_t *summary; /* NULL until the last page */
     json_int_t versions, accesses, unreadable;
-    const char *audit; /* how much of the audit log is included */
 };
 
-static void write_line(const struct subject_export *export, const char *type, json_t *fields)
+static const char *text_in(const json_t *object, const char *name)
 {
-    json_t *line = json_pack("{ss}", "type", type);
-    json_object_update_new(line, fields);
-    output_object_to(export->out, line);
+    const char *text = json_string_value(json_object_get(object, name));
+    return text != NULL ? text : "";
 }
 
-/* ---- Versions ---- */
-
-/* Handles the failure of the last call, which has read @record. Returns an exit code. */
-static int skip_unreadable(struct subject_export *export, const struct strongroom_record *record)
+static json_int_t number_in(const json_t *object, const char *name)
 {
-    const struct strongroom_result *result = export->ctx->result;
-    if (!records_is_unreadable(result) && result->code != STRONGROOM_COMPACTED) {
-        return command_fail(export->ctx);
+    return json_integer_value(json_object_get(object, name));
+}
+
+/* ---- The server's pages ---- */
+
+static void warn_unreadable(const json_t *line)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf key = {0};
+    (void)text_from_json(line, "key", &key, &(struct sr_err){0});
+    records_warn_unreadable(
+        &(struct strongroom_record){.key = text_of(&key),
+                                    .mod_revision = number_in(line, "mod_revision")},
+        &(struct strongroom_result){.message = text_in(line, "error")});
+}
+
+/* Writes @lines, except that it keeps the summary. False: they are malformed. */
+static bool write_lines(struct subject_export *export, struct strongroom_bytes lines)
+{
+    for (size_t at = 0; at < lines.size;) {
+        const char *start = lines.data + at;
+        const char *end = memchr(start, '\n', lines.size - at);
+        json_auto_t *line = end != NULL ? json_loadb(start, (size_t)(end - start), 0, NULL) : NULL;
+        if (line == NULL || export->summary != NULL) {
+            return false;
+        }
+        at += (size_t)(end - start) + 1;
+        if (strcmp(text_in(line, "type"), "summary") == 0) {
+            export->summary = json_incref(line);
+            continue;
+        }
+        if (strcmp(text_in(line, "type"), "unreadable") == 0) {
+            warn_unreadable(line);
+        }
+        output_object_to(export->out, json_incref(line));
     }
-    records_warn_unreadable(record, result);
-    write_line(
-        export, "unreadable",
-        text_to_json(records_json(record, false), "error", strongroom_text(result->message)));
-    export->unreadable++;
+    return true;
+}
+
+static int write_pages(struct subject_export *export, bool with_accesses)
+{
+    struct command_context *ctx = export->ctx;
+    SR_AUTO(sr_buf_close) struct sr_buf token = {0};
+    while (export->summary == NULL && !ferror(export->out)) {
+        enum strongroom_code code =
+            strongroom_export_subject(ctx->client, strongroom_text(export->subject), with_accesses,
+                                      text_of(&token), NULL, command_result(ctx));
+        if (code == STRONGROOM_DENIED && with_accesses) {
+            return output_failed_call(
+                ctx->command, ctx->result,
+                "use a user that may read the subject and the audit log, or add --no-audit");
+        }
+        if (code != STRONGROOM_OK) {
+            return command_fail(ctx);
+        }
+        if (!write_lines(export, ctx->result->data) ||
+            ctx->result->more != (export->summary == NULL)) {
+            return output_failure(ctx->command, EXIT_FAILED, "try another node",
+                                  "the node has sent a malformed page");
+        }
+        sr_buf_clear(&token);
+        sr_buf_append(&token, ctx->result->page_token.data, ctx->result->page_token.size);
+    }
     return EXIT_DONE;
 }
 
-/* Returns the options for reading the version @record, at the last revision that has it. Its own
- * may be compacted. */
-static struct strongroom_options as_of(const struct subject_export *export,
-                                       const struct strongroom_record *record)
-{
-    struct sr_bytes key = {(const uint8_t *)record->key.data, record->key.size};
-    bool is_newest = !sr_bytes_equal(key, sr_buf_bytes(&export->last_key));
-    return (struct strongroom_options){.revision = is_newest ? export->revision
-                                                             : export->last_revision - 1};
-}
-
-static int write_version(struct subject_export *export, const struct strongroom_change *change)
-{
-    struct command_context *ctx = export->ctx;
-    const struct strongroom_record *record = &change->record;
-    struct sr_bytes key = {(const uint8_t *)record->key.data, record->key.size};
-    struct strongroom_blob *blob = NULL;
-    enum strongroom_code opened = STRONGROOM_INVALID; /* it is not a blob */
-    if (strongroom_value_is_blob(record->value)) {
-        const struct strongroom_options then = {.revision = record->mod_revision};
-        opened = strongroom_blob_open(ctx->client, record->key, &blob, &then, command_result(ctx));
-    }
-    int code = EXIT_DONE;
-    if (opened != STRONGROOM_OK && opened != STRONGROOM_INVALID) {
-        code = skip_unreadable(export, record);
-    } else {
-        /* The versions of each key come newest first. */
-        bool is_newest = !sr_bytes_equal(key, sr_buf_bytes(&export->last_key));
-        json_t *fields = records_change_json(change, opened != STRONGROOM_OK);
-        json_object_set_new(fields, "current", json_boolean(is_newest && !change->is_delete));
-        if (opened == STRONGROOM_OK) {
-            json_object_update_new(fields, records_blob_json(ctx->result->blob));
-        }
-        write_line(export, opened == STRONGROOM_OK ? "blob" : "record", fields);
-        export->versions++;
-        if (opened == STRONGROOM_OK && !blob_export_data(ctx, blob, record, export->out)) {
-            code = skip_unreadable(export, record);
-        }
-    }
-    strongroom_blob_close(blob);
-    return code;
-}
-
-/* Like write_version, for a @change that lacks its value. */
-static int read_and_write_version(struct subject_export *export, struct strongroom_change change)
-{
-    struct command_context *ctx = export->ctx;
-    const struct strongroom_options then = as_of(export, &change.record);
-    if (strongroom_get(ctx->client, change.record.key, &then, command_result(ctx)) !=
-        STRONGROOM_OK) {
-        return skip_unreadable(export, &change.record);
-    }
-    const struct strongroom_result *read = ctx->result;
-    ctx->result = NULL;
-    change.record.value = read->records->value;
-    int code = write_version(export, &change);
-    strongroom_result_free(read);
-    return code;
-}
-
-static int write_history(struct subject_export *export)
-{
-    struct command_context *ctx = export->ctx;
-    const struct strongroom_options all = {.flags = STRONGROOM_PREFIX};
-    const struct strongroom_options keys = {.flags = STRONGROOM_PREFIX | STRONGROOM_KEYS_ONLY};
-    const struct strongroom_bytes subject = strongroom_text(export->subject);
-    const struct strongroom_result *page = NULL;
-    int code = EXIT_DONE;
-    do {
-        struct strongroom_bytes token = page != NULL ? page->page_token : strongroom_text("");
-        bool has_values = strongroom_history(ctx->client, subject, NULL, token, &all,
-                                             command_result(ctx)) == STRONGROOM_OK;
-        if (records_is_unreadable(ctx->result)) { /* one such value fails its entire page */
-            (void)strongroom_history(ctx->client, subject, NULL, token, &keys, command_result(ctx));
-        }
-        if (ctx->result->code != STRONGROOM_OK) {
-            code = command_fail(ctx);
-            break;
-        }
-        export->revision = page == NULL ? ctx->result->revision : export->revision;
-        export->compacted = ctx->result->number;
-        strongroom_result_free(page);
-        page = ctx->result;
-        ctx->result = NULL;
-        for (size_t i = 0; code == EXIT_DONE && i < page->change_count; i++) {
-            const struct strongroom_change *change = &page->changes[i];
-            code = has_values || change->is_delete ? write_version(export, change)
-                                                   : read_and_write_version(export, *change);
-            export->last_revision = change->record.mod_revision;
-            sr_buf_clear(&export->last_key);
-            sr_buf_append(&export->last_key, change->record.key.data, change->record.key.size);
-        }
-    } while (code == EXIT_DONE && page->more && !ferror(export->out));
-    strongroom_result_free(page);
-    return code;
-}
-
-/* ---- Accesses ---- */
-
-/* Reduces @item, the JSON form of @key, to what concerns the subject. False: nothing does.  */
-static bool narrow_key(const struct subject_export *export, struct sr_bytes encoded,
-                       const struct sr_audit_key *key, json_t *item)
-{
-    struct sr_bytes subject = sr_bytes_of(export->subject);
-    if (!sr_audit_keys_match(encoded, subject, true)) {
-        return false;
-    }
-    if (key->end.size > 0) {
-        json_object_del(item, "range_end");
-        json_object_del(item, "range_end_base64");
-        json_object_set_new(item, "range", json_true());
-    }
-    struct strongroom_bytes name = {(const char *)key->begin.data, key->begin.size};
-    if (name.size < subject.size || memcmp(name.data, subject.data, subject.size) != 0) {
-        name = strongroom_text(export->subject);
-    }
-    json_object_del(item, "key");
-    json_object_del(item, "key_base64");
-    text_to_json(item, "key", name);
-    return true;
-}
+/* ---- With --from ---- */
 
 static void write_access(void *arg, const struct sr_audit_entry *entry)
 {
     struct subject_export *export = arg;
-    struct sr_bytes keys = entry->fields[SR_AUDIT_KEYS];
-    struct sr_reader reader = sr_reader_of(keys.data, keys.size);
-    struct sr_audit_key key;
-    json_t *fields = audit_entry_json(entry);
-    json_t *kept = json_array();
-    for (size_t i = 0, at = 0; sr_audit_keys_next(&reader, &key); i++, at = reader.offset) {
-        json_t *item = json_array_get(json_object_get(fields, "keys"), i);
-        if (narrow_key(export, (struct sr_bytes){keys.data + at, reader.offset - at}, &key, item)) {
-            json_array_append(kept, item);
-        }
-    }
-    json_object_set_new(fields, "keys", kept);
-    if (json_array_size(kept) > 0) {
-        write_line(export, "access", json_incref(fields));
-        export->accesses++;
-    }
-    json_decref(fields);
+    output_object_to(export->out, sr_audit_access_json(entry, sr_bytes_of(export->subject)));
+    export->accesses++;
 }
 
-static int write_accesses(struct subject_export *export)
+static int search_accesses(struct subject_export *export, struct sr_err *err)
 {
-    struct command_context *ctx = export->ctx;
-    const struct audit_query query = {.key = export->subject, .is_prefix = true};
+    const struct sr_audit_query query = {.key = export->subject, .is_prefix = true};
+    struct sr_audit_coverage coverage = {.query = &query};
     struct audit_log *log = &export->log;
-    int status = audit_log_add_node(log, command_remote(ctx), &ctx->err);
+    int status = audit_log_add_node(log, command_remote(export->ctx), err);
     if (status == SR_NOT_FOUND) {
-        export->audit = "disabled";
-        output_warning("the audit log is not enabled, so the export lists no accesses");
-        status = SR_OK;
-    } else if (status == SR_OK) {
-        struct audit_coverage coverage = {.query = &query};
-        audit_log_add_moved(log);
-        audit_log_select(log, &query);
-        status = audit_log_search(log, &query, &coverage, write_access, export, &ctx->err);
-        export->audit =
-            audit_coverage_warn(&coverage, export->accesses == 0) ? "complete" : "partial";
+        sr_json_set_text(export->summary, "audit", "disabled");
+        return SR_OK;
     }
-    return status == SR_OK
-               ? EXIT_DONE
-               : output_failure(ctx->command, EXIT_FAILED,
-                                log->moved.missing > 0
-                                    ? "add --from for another target, or another --recovery-key"
-                                    : "use a user that may read the audit log, or add --no-audit",
-                                "read the audit log: %s", ctx->err.text);
+    SR_TRY(status);
+    audit_log_add_moved(log);
+    audit_log_select(log, &query);
+    SR_TRY(audit_log_search(log, &query, &coverage, write_access, export, err));
+    sr_audit_coverage_summarize(&coverage, export->accesses, export->summary);
+    return SR_OK;
+}
+
+/* ---- The command ---- */
+
+static void write_summary(struct subject_export *export)
+{
+    const json_t *gaps = json_object_get(export->summary, "audit_gaps");
+    for (size_t i = 0; json_is_string(json_array_get(gaps, i)); i++) {
+        output_warning("%s", json_string_value(json_array_get(gaps, i)));
+    }
+    if (strcmp(text_in(export->summary, "audit"), "disabled") == 0) {
+        output_warning("the audit log is not enabled, so the export lists no accesses");
+    }
+    export->versions = number_in(export->summary, "versions");
+    export->accesses = number_in(export->summary, "accesses");
+    export->unreadable = number_in(export->summary, "unreadable");
+    output_object_to(export->out, json_incref(export->summary));
 }
 
 static int write_export(void *arg, FILE *out)
 {
     struct subject_export *export = arg;
+    struct command_context *ctx = export->ctx;
+    bool with_accesses = !option_is_set(ctx, "--no-audit");
+    bool searches = with_accesses && (option_is_set(ctx, "--from") || export->log.scans_all);
     export->out = out;
-    int code = write_history(export);
-    if (code == EXIT_DONE && !option_is_set(export->ctx, "--no-audit")) {
-        code = write_accesses(export);
+    int code = write_pages(export, with_accesses && !searches);
+    if (code != EXIT_DONE || export->summary == NULL) { /* the caller reports an error of @out */
+        return code;
     }
-    if (code == EXIT_DONE) {
-        json_t *fields =
-            json_pack("{sI sI sI sI sI ss}", "revision", export->revision, "compact_revision",
-                      export->compacted, "versions", export->versions, "unreadable",
-                      export->unreadable, "accesses", export->accesses, "audit", export->audit);
-        write_line(export, "summary",
-                   text_to_json(fields, "subject", strongroom_text(export->subject)));
+    if (searches && search_accesses(export, &ctx->err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED,
+                              export->log.moved.missing > 0
+                                  ? "add --from for another target, or another --recovery-key"
+                                  : "use a user that may read the audit log, or add --no-audit",
+                              "read the audit log: %s", ctx->err.text);
     }
-    return code;
+    write_summary(export);
+    return EXIT_DONE;
 }
 
 int export_subject(struct command_context *ctx)
 {
-    struct subject_export export = {
-        .ctx = ctx, .subject = option_text(ctx, "--subject", ""), .audit = "omitted"};
+    struct subject_export export = {.ctx = ctx, .subject = option_text(ctx, "--subject", "")};
     if (ctx->arg_count > 0 || ctx->options.revision > 0 || option_is_set(ctx, "--stale")) {
         return command_usage(ctx,
                              "--subject cannot be combined with PREFIX, --revision, or --stale");
@@ -255,6 +179,7 @@ int export_subject(struct command_context *ctx)
     if (code == EXIT_DONE) {
         code = outfile_write(ctx->command, ctx->file, write_export, &export);
     }
+    json_decref(export.summary);
     audit_log_close(&export.log);
     if (code == EXIT_DONE && export.unreadable > 0) {
         code = records_fail_incomplete(ctx, export.unreadable);
@@ -263,6 +188,5 @@ int export_subject(struct command_context *ctx)
             json_pack("{sI sI}", "versions", export.versions, "accesses", export.accesses),
             "exported %lld versions and %lld accesses\n", export.versions, export.accesses);
     }
-    sr_buf_close(&export.last_key);
     return code;
 }

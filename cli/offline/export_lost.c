@@ -190,8 +190,8 @@ static void print_audit_entry(void *arg, const struct sr_audit_entry *entry)
      * limits the export if audit_after was reset to 0. An equal revision is included, because an
      * operation such as a read is audited without raising it. */
     if (entry->number > lost->audit_after && entry->revision >= (uint64_t)lost->after) {
-        output_object_to(lost->out,
-                         json_pack("{ss so}", "type", "audit", "entry", audit_entry_json(entry)));
+        output_object_to(
+            lost->out, json_pack("{ss so}", "type", "audit", "entry", sr_audit_entry_json(entry)));
         lost->audit_entries++;
     }
 }

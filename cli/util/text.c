@@ -12,6 +12,7 @@
 #include <wchar.h>
 
 #include "base/base64.h"
+#include "base/json/object.h"
 
 struct strongroom_bytes text_of(const struct sr_buf *buf)
 {
@@ -124,32 +125,10 @@ bool text_to_id(const char *text, int64_t *ret)
     return digits >= 1 && digits <= 16 && text[digits] == 0;
 }
 
-static bool has_control_byte(struct strongroom_bytes bytes)
-{
-    for (size_t i = 0; i < bytes.size; i++) {
-        unsigned char byte = (unsigned char)bytes.data[i];
-        if ((byte < ' ' && byte != '\n' && byte != '\r' && byte != '\t') || byte == 0x7f) {
-            return true;
-        }
-    }
-    return false;
-}
-
 json_t *text_to_json(json_t *object, const char *name, struct strongroom_bytes bytes)
 {
-    /* Jansson rejects invalid UTF-8. */
-    json_t *text =
-        has_control_byte(bytes) ? NULL : json_stringn(bytes.size > 0 ? bytes.data : "", bytes.size);
-    if (text != NULL) {
-        json_object_set_new(object, name, text);
-        return object;
-    }
-    char other[32];
-    SR_AUTO(sr_buf_close) struct sr_buf coded = {0};
-    snprintf(other, sizeof(other), "%s_base64", name);
-    sr_base64_encode((struct sr_bytes){(const uint8_t *)bytes.data, bytes.size}, &coded);
-    json_object_set_new(object, other, json_stringn((const char *)coded.data, coded.size));
-    return object;
+    return sr_json_set_bytes(object, name,
+                             (struct sr_bytes){(const uint8_t *)bytes.data, bytes.size});
 }
 
 int text_from_json(const json_t *object, const char *name, struct sr_buf *out, struct sr_err *err)

@@ -10,6 +10,7 @@ const (
 	methodBlobWrite         = "/strongroom.v1.Blob/Write"
 	methodBlobCreate        = "/strongroom.v1.Blob/Create"
 	methodBlobAbort         = "/strongroom.v1.Blob/Abort"
+	methodSubjectExport     = "/strongroom.v1.Subject/Export"
 	methodHistoryRevisionAt = "/strongroom.v1.History/RevisionAt"
 	methodHistoryList       = "/strongroom.v1.History/List"
 	methodIndexFind         = "/strongroom.v1.Index/Find"

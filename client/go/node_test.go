@@ -180,6 +180,20 @@ func TestBlobs(t *testing.T) {
 	equal(t, err, ErrNotBlob)
 }
 
+func TestADeclaredBlobInTheExportOfItsSubject(t *testing.T) {
+	client, ctx := connect(t)
+	data := bytes.Repeat([]byte("x"), 2*chunkSize)
+	_, err := client.PutBlob(ctx, "person/9/scan", Content{Reader: bytes.NewReader(data), Size: 3 * chunkSize})
+	equal(t, err, io.ErrUnexpectedEOF)
+	must(client.PutBlob(ctx, "person/9/scan", Content{Reader: bytes.NewReader(data), MediaType: "image/png"}))
+	equal(t, must(client.OpenBlob(ctx, "person/9/scan", 0)).MediaType, "image/png")
+	var out strings.Builder
+	summary := must(client.ExportSubject(ctx, "person/9/", false, &out))
+	equal(t, summary.Versions, 1)
+	equal(t, summary.Audit, "omitted")
+	equal(t, strings.Count(out.String(), string(data[:chunkSize])), 2)
+}
+
 func TestErasure(t *testing.T) {
 	client, ctx := connect(t)
 	must(client.PutBlob(ctx, "person/1/letter", strings.NewReader("Dear patient")))

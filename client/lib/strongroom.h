@@ -414,6 +414,22 @@ enum strongroom_code strongroom_blob_read(struct strongroom_blob *blob, int64_t 
  * that waits for its chunks fails with CANCELLED. It may be called after strongroom_close. */
 void strongroom_blob_close(struct strongroom_blob *blob);
 
+/* ---- Subject access requests ---- */
+
+/* Reads one page of what the cluster stores about @subject, such as "person/4711/": every retained
+ * version, the data of blobs, and with @with_accesses the entries of the audit log. Pass an empty
+ * @page_token at first, and then that of the previous result while `more` is set.
+ * - Result: data, more, page_token. The data is whole lines of JSON (docs/command.md), and may be
+ *   empty. The last line is a summary: check its members `unreadable` and `audit`.
+ * - Errors: DENIED without read permission for the subject or, with @with_accesses, for the audit
+ *   log; REJECTED if the subject is hidden; COMPACTED. After an error, discard the earlier pages,
+ *   unless a retry with the same token succeeds. */
+enum strongroom_code strongroom_export_subject(struct strongroom *client,
+                                               struct strongroom_bytes subject, bool with_accesses,
+                                               struct strongroom_bytes page_token,
+                                               const struct strongroom_options *options,
+                                               const struct strongroom_result **ret);
+
 /* ---- Indexes, which `strongroom index create` defines. The cluster updates them with every write.
  * A write that violates a unique index fails with DUPLICATE. ---- */
 

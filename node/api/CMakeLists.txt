@@ -22,6 +22,7 @@ strongroom_library(sr_api
         maintenance/etcd_snapshot.c maintenance/hash.c maintenance/health.c maintenance/maintenance.c
         maintenance/node.c
         policy/describe_access.c policy/policy.c
+        subject/subject.c
         watch/interval_tree.c watch/watch.c watch/watch_group.c watch/watch_history.c watch/watch_index.c
         watch/watch_live.c watch/watcher.c
     LINK sr_archive sr_backup_policy sr_cluster sr_status sr_etcd sr_failover PkgConfig::libargon2 PkgConfig::libcrypt)

@@ -13,6 +13,7 @@
 #include "proto/blob.pb-c.h"
 #include "proto/message.h"
 #include "proto/policy.pb-c.h"
+#include "proto/subject_export.pb-c.h"
 #include "storage/audit/block.h"
 #include "storage/audit/key_list.h"
 
@@ -165,6 +166,10 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
         add_number(description, "revision", (uint64_t)read->revision);
         add_number(description, "offset", (uint64_t)read->offset);
         add_number(description, "no_data", read->limit == 0);
+    }
+    if (request->descriptor == &strongroom__v1__subject_export_request__descriptor) {
+        const Strongroom__V1__SubjectExportRequest *export = (const void *)request;
+        add_number(description, "no_audit", export->no_audit != 0);
     }
     if (request->descriptor == &strongroom__v1__audit_read_request__descriptor) {
         /* The entry also covers the calls that continue this one, with any end and any filters. */

@@ -100,7 +100,7 @@ static bool contains(struct sr_bytes field, const char *text)
 
 static void post_field(struct sr_audit_indexer *indexer, unsigned field, struct sr_bytes value)
 {
-    bool shows_coverage = false; /* as cli/audit/coverage.c reads it */
+    bool shows_coverage = false; /* as coverage.c reads it */
     if (field == SR_AUDIT_KEYS) {
         post_keys(indexer, value);
     } else if (field == SR_AUDIT_USER || field == SR_AUDIT_ACTOR) {

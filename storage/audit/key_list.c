@@ -12,6 +12,7 @@
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "proto/methods.h"
+#include "proto/subject_export.pb-c.h"
 
 static const struct sr_bytes single_key = {0};
 static const struct sr_bytes no_end = {(const uint8_t *)"", 1};
@@ -110,6 +111,9 @@ bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request)
     } else if (request->descriptor == &strongroom__blob_upload__descriptor) {
         const Strongroom__BlobUpload *upload = (const void *)request;
         sr_audit_keys_add(keys, SR_AUDIT_ABOUT, sr_bytes_from(upload->key), single_key);
+    } else if (request->descriptor == &strongroom__v1__subject_export_request__descriptor) {
+        const Strongroom__V1__SubjectExportRequest *export = (const void *)request;
+        sr_audit_keys_add_prefix(keys, SR_AUDIT_READ, sr_bytes_from(export->subject));
     } else if (request->descriptor == &etcdserverpb__range_request__descriptor) {
         const Etcdserverpb__RangeRequest *range = (const void *)request;
         sr_audit_keys_add(keys, SR_AUDIT_READ, sr_bytes_from(range->key),

@@ -36,8 +36,8 @@ void sr_audit_keys_add_prefix(struct sr_buf *keys, enum sr_audit_use use, struct
 void sr_audit_keys_of_txn(struct sr_buf *keys, const Etcdserverpb__TxnRequest *txn,
                           struct sr_reader *path);
 
-/* Appends the keys of a Range, Put, DeleteRange, Txn, or a blob's request. Returns
- * false for other requests. */
+/* Appends the keys of a Range, Put, DeleteRange, Txn, a blob's request, or a subject's export.
+ * Returns false for other requests. */
 bool sr_audit_keys_of(struct sr_buf *keys, const ProtobufCMessage *request);
 /* For those other requests: appends the range in their fields `key` and `range_end`, if they have
  * them. Returns whether @request reads that range, which it does if its method is audited BY_KEYS

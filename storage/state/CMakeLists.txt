@@ -22,6 +22,7 @@ strongroom_library(sr_state
         lease/lease.c lease/lease_access.c lease/lease_read.c lease/renewal.c
         history/export.c history/purge.c history/time_search.c history/versions.c
         history/changes.c history/feed_position.c history/selection.c
+        history/subject_accesses.c history/subject_export.c history/subject_versions.c
         erasure/due.c erasure/erasure_command.c erasure/grace_period.c erasure/key_copies.c erasure/legacy.c
         erasure/resolve.c erasure/sweep.c
         policy_change/access_command.c policy_change/declared.c policy_change/dictionary_command.c

@@ -229,11 +229,22 @@ def test_an_export_continues_after_an_unreadable_record(cluster, strongroom, pro
     with root.create_blob(f"{subject}a-blob") as letter:
         letter.write(b"corrupt")
     proxy.on_response = lambda _, message, context: b"corrupt" in message and context.abort(grpc.StatusCode.DATA_LOSS, "bad")
-    for words in ([subject], ["--subject", subject, "--no-audit"]):
-        out = tmp_path / str(len(words))
-        done = cluster.strongroom("export", *words, "--file", out, "--endpoints", proxy.tls_endpoint, *STATED,
-                                  check=False)
-        assert done.returncode == 1 and f"cannot read {keys[bad]}" in done.stderr, done.stderr
-        lines = list(map(json.loads, out.read_text().splitlines()))
-        assert [line["key"] for line in lines if line.get("value") == "intact"] == keys[:bad] + keys[bad + 1:]
-        assert [line["key"] for line in lines if line.get("type") == "unreadable"] == [f"{subject}a-blob", keys[bad]]
+    done = cluster.strongroom("export", subject, "--file", tmp_path / "out", "--endpoints", proxy.tls_endpoint, *STATED, check=False)
+    assert done.returncode == 1 and f"cannot read {keys[bad]}" in done.stderr, done.stderr
+    lines = list(map(json.loads, (tmp_path / "out").read_text().splitlines()))
+    assert [line["key"] for line in lines if line.get("value") == "intact"] == keys[:bad] + keys[bad + 1:]
+    assert [line["key"] for line in lines if line.get("type") == "unreadable"] == [f"{subject}a-blob", keys[bad]]
+
+
+def test_the_export_of_a_subject_fails_if_its_summary_counts_unreadable_versions(cluster, proxy):
+    """tests/unit/storage/state/blob/test_blobs.c covers how a node finds them."""
+    forward = proxy.forward
+
+    def count_one(request):
+        if request.path.endswith("Subject/Export"):
+            proxy.addresses = b'"unreadable":0', b'"unreadable":1'  # the proxy replaces these bytes in responses
+        return forward(request)
+
+    proxy.forward = count_one
+    done = cluster.strongroom("export", "--subject", "care/none/", "--no-audit", "--endpoints", proxy.tls_endpoint, *STATED, check=False)
+    assert done.returncode == 1 and "1 could not be read" in done.stderr, done.stderr

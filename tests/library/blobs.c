@@ -16,7 +16,7 @@ static struct strongroom_bytes part(size_t offset, size_t size)
 static struct strongroom_blob *begin_upload(struct strongroom_bytes data)
 {
     struct strongroom_blob *blob = NULL;
-    EXPECT(OK, blob_create, db, T("b"), 0, &blob, NULL);
+    EXPECT(OK, blob_create, db, T("b"), NULL, &blob, NULL);
     EXPECT(OK, blob_write, blob, data, NULL);
     return blob;
 }
@@ -60,6 +60,37 @@ static void compact(void)
     }
     EXPECT(OK, call, db, "/etcdserverpb.KV/Compact", ((struct strongroom_bytes){request, size}),
            NULL);
+}
+
+TEST(an_upload_declares_its_size_and_media_type)
+{
+    const struct strongroom_upload declared = {.size = MIB + 1, .media_type = "image/png"};
+    struct strongroom_blob *blob = NULL;
+    EXPECT(OK, blob_create, db, T("s/b"), &declared, &blob, NULL);
+    EXPECT(OK, blob_write, blob, part(0, MIB), NULL);
+    EXPECT(INVALID, blob_commit, blob, NULL);
+    strongroom_blob_close(blob);
+    EXPECT(OK, blob_create, db, T("s/b"), &declared, &blob, NULL);
+    EXPECT(OK, blob_write, blob, part(0, MIB + 1), NULL);
+    EXPECT(OK, blob_commit, blob, NULL);
+    strongroom_blob_close(blob);
+    EXPECT(OK, blob_open, db, T("s/b"), &blob, NULL);
+    assert_string_equal(last->blob->media_type, "image/png");
+    strongroom_blob_close(blob);
+}
+
+TEST(the_export_of_a_subject_has_pages)
+{
+    const struct strongroom_result *first = NULL;
+    EXPECT(OK, put, db, T("e/1"), part(0, MIB), NULL);
+    EXPECT(OK, put, db, T("e/2"), T("second"), NULL);
+    assert_int_equal(strongroom_export_subject(db, T("e/"), false, T(""), NULL, &first),
+                     STRONGROOM_OK);
+    assert_true(first->more && first->data.size > MIB);
+    EXPECT(OK, export_subject, db, T("e/"), false, first->page_token, NULL);
+    assert_true(!last->more && strstr(last->data.data, "\"value\":\"second\"") != NULL);
+    strongroom_result_free(first);
+    EXPECT(INVALID, export_subject, db, T("e"), false, T(""), NULL);
 }
 
 TEST(a_blob_appears_at_its_commit)
@@ -138,7 +169,7 @@ TEST(calls_complete_asynchronously)
     struct outcome outcome = {0};
     struct strongroom_blob *blob = NULL;
     char *copy = memcpy(malloc(SIZE), content, SIZE);
-    EXPECT(OK, blob_create, db, T("b"), 0, &blob, INTO(outcome));
+    EXPECT(OK, blob_create, db, T("b"), NULL, &blob, INTO(outcome));
     WAIT_UNTIL(outcome.count == 1);
     EXPECT(OK, blob_write, blob, ((struct strongroom_bytes){copy, SIZE}), INTO(outcome));
     free(memset(copy, 0, SIZE));
@@ -155,14 +186,14 @@ TEST(a_failed_write_prevents_the_commit)
     struct outcome outcome = {0};
     struct strongroom_blob *blob = NULL;
     struct strongroom *client = open_with((struct strongroom_config){.own_loop = true});
-    EXPECT(OK, blob_create, client, T("b"), 0, &blob, NULL);
+    EXPECT(OK, blob_create, client, T("b"), NULL, &blob, NULL);
     EXPECT(OK, blob_write, blob, part(0, SIZE), INTO(outcome));
     EXPECT(INVALID, blob_write, blob, part(0, 1), NULL); /* the first is still waiting */
     WAIT_UNTIL((strongroom_dispatch(client), outcome.count == 1));
     EXPECT(INVALID, blob_commit, blob, NULL);
     strongroom_blob_close(blob);
 
-    EXPECT(OK, blob_create, client, T("b"), 0, &blob, NULL);
+    EXPECT(OK, blob_create, client, T("b"), NULL, &blob, NULL);
     EXPECT(OK, blob_write, blob, part(0, SIZE), INTO(outcome));
     strongroom_blob_close(blob);
     strongroom_close(client);
@@ -189,6 +220,8 @@ int main(void)
     }
     const struct CMUnitTest tests[] = {
         RUN(a_blob_appears_at_its_commit),
+        RUN(an_upload_declares_its_size_and_media_type),
+        RUN(the_export_of_a_subject_has_pages),
         RUN(a_reader_keeps_its_version_until_it_is_compacted),
         RUN(a_transaction_publishes_copies_and_moves),
         RUN(calls_complete_asynchronously),

@@ -154,7 +154,7 @@ static void use_indexes(struct strongroom *client)
 static bool try_upload(struct strongroom *client)
 {
     struct strongroom_blob *blob = NULL;
-    (void)strongroom_blob_create(client, T("blob"), 0, &blob, NULL, NULL);
+    (void)strongroom_blob_create(client, T("blob"), NULL, &blob, NULL, NULL);
     (void)strongroom_blob_write(blob, large, NULL, NULL);
     enum strongroom_code code = strongroom_blob_commit(blob, NULL, &kept[kept_count++]);
     if (code == STRONGROOM_OUTCOME_UNKNOWN) {

@@ -133,6 +133,9 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
     case OP_COUNTER_ADD:
     case OP_JOURNAL_APPEND:
         return PyLong_FromLongLong(result->number);
+    case OP_EXPORT_SUBJECT:
+        return Py_BuildValue("NN", bytes_of(result->data),
+                             result->more ? bytes_of(result->page_token) : Py_NewRef(Py_None));
     case OP_BLOB_OPEN:
         return Py_BuildValue("LLy#N", (long long)result->blob->size,
                              (long long)result->blob->mod_revision, result->blob->digest,

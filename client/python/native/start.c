@@ -233,6 +233,8 @@ static int start(struct strongroom *client, struct arguments *a,
         return strongroom_counter_add(client, a->key, a->number, options, ret);
     case OP_JOURNAL_APPEND:
         return strongroom_journal_append(client, a->key, a->value, options, ret);
+    case OP_EXPORT_SUBJECT:
+        return strongroom_export_subject(client, a->key, a->number != 0, a->value, options, ret);
     case OP_FIND:
         return strongroom_find(client, &a->query, options, ret);
     case OP_ERASE: /* Python terminates the data of str and bytes with a NUL. */

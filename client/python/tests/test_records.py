@@ -89,6 +89,19 @@ def test_a_callback_that_cannot_be_awaited_is_rejected():
         Client("127.0.0.1:1", on_promoted=asyncio.sleep)
 
 
+def test_a_declared_blob_in_the_export_of_its_subject(strongroom_client):
+    client, data = strongroom_client, "letter \u2028" * 200_000
+    with pytest.raises(errors.Invalid, match="declared"), client.create_blob("exported/a", size=9) as writer:
+        writer.write(b"short")
+    with client.create_blob("exported/a", size=len(data.encode()), media_type="text/plain") as writer:
+        writer.write(data.encode())
+    with client.open_blob("exported/a") as reader:
+        assert reader.info.media_type == "text/plain"
+    blob, *chunks, summary = client.export_subject("exported/", accesses=False)
+    assert (blob["media_type"], summary["versions"], summary["audit"]) == ("text/plain", 1, "omitted")
+    assert len(chunks) == 2 and "".join(chunk["data"] for chunk in chunks) == data
+
+
 def test_blobs_are_files(strongroom_client):
     client, data = strongroom_client, b"first line\n" + os.urandom(5 << 19)
     with client.create_blob("blob") as writer:

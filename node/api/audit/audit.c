@@ -11,6 +11,7 @@
 #include "node/api/core/shares.h"
 #include "proto/command.h"
 #include "proto/message.h"
+#include "proto/subject_export.pb-c.h"
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
 
@@ -173,6 +174,10 @@ static bool reads_keys(const struct sr_api *api, const ProtobufCMessage *message
 static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message,
                             enum sr_method_audit audit)
 {
+    /* An export can read the audit log, which is audited whatever the read prefixes are. */
+    if (message->descriptor == &strongroom__v1__subject_export_request__descriptor) {
+        return true;
+    }
     if (audit != SR_AUDITED_BY_KEYS || !reads_keys(api, message)) {
         return false;
     }

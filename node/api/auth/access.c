@@ -19,11 +19,14 @@
 #include "base/log.h"
 #include "node/api/auth/auth.h"
 #include "node/cluster/join_token.h"
+#include "proto/access_change.h"
 #include "proto/attribution.h"
 #include "proto/blob.pb-c.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/index.pb-c.h"
+#include "proto/message.h"
 #include "proto/methods.h"
+#include "proto/subject_export.pb-c.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
 
@@ -202,6 +205,7 @@ static bool accesses_keys(const ProtobufCMessage *message)
            message->descriptor == &etcdserverpb__txn_request__descriptor ||
            message->descriptor == &strongroom__v1__blob_upload_request__descriptor ||
            message->descriptor == &etcdserverpb__lease_leases_request__descriptor ||
+           message->descriptor == &strongroom__v1__subject_export_request__descriptor ||
            sr_request_keys(message).is_read;
 }
 
@@ -212,6 +216,23 @@ static bool permits_all(struct sr_access *access, const Strongroom__Caller *call
     return sr_access_permits(access, caller, SR_RIGHT_READ, all_keys, all_keys) ||
            (sr_access_is_root(access, caller->user) &&
             !sr_access_needs_attribution(access, caller, all_keys, all_keys));
+}
+
+static bool permits_prefix(struct sr_access *access, const Strongroom__Caller *caller,
+                           ProtobufCBinaryData prefix)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
+    sr_append_prefix_end(sr_bytes_from(prefix), &end);
+    Etcdserverpb__RangeRequest range = {.key = prefix,
+                                        .range_end = sr_binary_from(sr_buf_bytes(&end))};
+    return sr_access_permits_range(access, caller, &range);
+}
+
+/* Whether @message reads the audit log in addition to keys. */
+static bool lists_accesses(const ProtobufCMessage *message)
+{
+    return message->descriptor == &strongroom__v1__subject_export_request__descriptor &&
+           !((const Strongroom__V1__SubjectExportRequest *)message)->no_audit;
 }
 
 static bool permits_keys(struct sr_access *access, const Strongroom__Caller *caller,
@@ -238,6 +259,10 @@ static bool permits_keys(struct sr_access *access, const Strongroom__Caller *cal
     if (message->descriptor == &etcdserverpb__txn_request__descriptor) {
         return sr_access_permits_txn(access, caller, (const Etcdserverpb__TxnRequest *)message);
     }
+    if (message->descriptor == &strongroom__v1__subject_export_request__descriptor) {
+        return permits_prefix(access, caller,
+                              ((const Strongroom__V1__SubjectExportRequest *)message)->subject);
+    }
     /* Other reads follow from their declarations. With a list here, a new method that was missing
      * from it would be open to every user. */
     struct sr_request_keys named = sr_request_keys(message);
@@ -255,6 +280,9 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
     }
     if (error != SR_API_NONE) {
         return error;
+    }
+    if (lists_accesses(message) && !api_may_read_audit(api, call)) {
+        return SR_API_PERMISSION_DENIED;
     }
     if (!api_auth_is_enabled(api) || permits_keys(api_access(api), &caller, message)) {
         return accesses_keys(message) ? permit_if_current(api) : SR_API_NONE;

@@ -21,6 +21,7 @@
 #include "storage/state/blob/read.h"
 #include "storage/state/blob/upload.h"
 #include "storage/state/kv/revision.h"
+#include "storage/state/subject/subject_command.h"
 
 #define UPLOAD_COST 9 /* three keys are read and written */
 

@@ -4,9 +4,10 @@
 import collections
 import contextlib
 import datetime
+import json
 import math
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable
-from typing import Self
+from typing import Any, Self
 
 from . import _native, errors, txn
 from ._blob import AsyncBlobReader, AsyncBlobWriter
@@ -333,6 +334,22 @@ class AsyncClient(AsyncDriver):
         with self._handle() as handle:
             info = await self._call(_native.BLOB_OPEN, key, b"", 0, timeout, revision, handle=handle)
             yield AsyncBlobReader(self, handle, info, timeout)
+
+    # ---- Subject access requests ----
+
+    @captures_caller
+    async def export_subject(self, subject: Data, *, accesses: bool = True,
+                             timeout: float | None = None) -> AsyncIterator[dict[str, Any]]:
+        """Yields everything about a subject, such as "person/4711/", as the lines of `strongroom export --subject`.
+
+        The last one is a summary: check its "unreadable" and "audit". The timeout is for each page. Raises Denied
+        without read permission for the subject or, with accesses, for the audit log, and Rejected if it is hidden.
+        """
+        token = b""
+        while token is not None:
+            lines, token = await self._call(_native.EXPORT_SUBJECT, subject, token, timeout=timeout, number=accesses)
+            for line in lines.splitlines():
+                yield json.loads(line)
 
     # ---- Erasure. The audit log stores the reason, so it must not identify the person. ----
 

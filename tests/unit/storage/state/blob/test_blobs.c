@@ -7,6 +7,8 @@
 #include "storage/state/blob/garbage.h"
 #include "storage/state/blob/read.h"
 #include "storage/state/blob/source.h"
+#include "storage/state/blob/upload.h"
+#include "storage/state/history/subject_export.h"
 #include "tests/unit/storage/state/erasure/subject_commands.h"
 
 #define KIND(name) STRONGROOM__BLOB_CHANGE__CHANGE_##name
@@ -169,7 +171,96 @@ static void test_apply_does_not_trust_stale_proposals(void **state)
     apply_fails(*state, put_blob(*state, "p/1/", "p/1/a", 0), SR_API_NOT_A_BLOB);
 }
 
-enum { KEYS = 4, STEPS = 600 };
+static struct sr_upload stored_upload(struct fixture *fixture, const char *key, uint32_t number)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    struct sr_upload stored;
+    assert_int_equal(sr_view_open(fixture->store, &view, NULL), SR_OK);
+    assert_int_equal(sr_upload_get(view, tokens[number], sr_bytes_of(key), &stored, NULL), SR_OK);
+    return stored;
+}
+
+static bool yields_key(struct fixture *fixture, const struct sr_upload *stored, const char *key,
+                       const uint8_t *token)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    assert_int_equal(sr_view_open(fixture->store, &view, NULL), SR_OK);
+    return sr_upload_open(view, stored, token, "ann", sr_bytes_of(key), &(struct sr_blob){0});
+}
+
+/* `kept` stands for the copy in a backup or the Raft log, where the upload is still open. */
+static void test_a_token_and_an_old_upload_yield_no_key_after_an_erasure(void **state)
+{
+    upload(*state, "p/1/a", 1, 1);
+    struct sr_upload kept = stored_upload(*state, "p/1/a", 1);
+    assert_null(memmem(kept.secret, kept.secret_size, "text/plain", strlen("text/plain")));
+    applied(*state, put_blob(*state, "p/1/a", NULL, 1));
+    assert_true(yields_key(*state, &kept, "p/1/a", tokens[1]));
+    applied(*state, erase("p/1/"));
+    assert_false(yields_key(*state, &kept, "p/1/a", tokens[1]));
+    kept.is_encrypted = false;
+    kept.secret_size = SR_UPLOAD_HALF_BYTES;
+    assert_false(yields_key(*state, &kept, "p/1/a", tokens[1]));
+
+    /* Outside a subject, the stored half is not enough either. */
+    upload(*state, "a", 2, 1);
+    kept = stored_upload(*state, "a", 2);
+    assert_true(yields_key(*state, &kept, "a", tokens[2]));
+    tokens[2][SR_BLOB_UPLOAD_BYTES - 1] ^= 1;
+    assert_false(yields_key(*state, &kept, "a", tokens[2]));
+}
+
+static void test_a_new_pattern_ends_the_uploads_that_it_covers(void **state)
+{
+    upload(*state, "q/1/a", 1, 1);
+    upload(*state, "p/1/a", 2, 1);
+    applied(*state, configure("q/*/"));
+    apply_fails(*state, put_blob(*state, "q/1/a", NULL, 1), SR_API_UPLOAD_NOT_FOUND);
+    applied(*state, put_blob(*state, "p/1/a", NULL, 2));
+}
+
+/* The chunks take several commands, so the owner must be deleted last. */
+static void test_collected_chunks_return_to_their_owner(void **state)
+{
+    struct fixture *fixture = *state;
+    const uint32_t chunks = 2 * SR_BLOB_GARBAGE_KEYS_MAX;
+    upload(fixture, "a", 1, chunks);
+    fixture_flush(fixture);
+    fixture_reopen(fixture);
+    const struct sr_share *share = sr_shares_get(sr_store_shares(fixture->store), "ann");
+    assert_int_equal(share->obsolete_bytes, 0);
+    (void)collect(fixture, UINT64_MAX);
+    size_t name_size = strlen(sr_blob_name(tokens[1], SR_BLOB_CHUNK, 0, 0).text);
+    size_t each =
+        sr_share_version_bytes(name_size, CONTENT_BYTES + SR_GCM_NONCE_BYTES + SR_GCM_TAG_BYTES) +
+        SR_BLOB_SUMMARY_BYTES;
+    assert_in_range(share->obsolete_bytes, chunks * each, (chunks + 10) * each);
+}
+
+static void test_the_export_of_a_subject_continues_after_unreadable_data(void **state)
+{
+    struct fixture *fixture = *state;
+    upload(fixture, "p/1/a", CORRUPT_UPLOAD, 1);
+    applied(fixture, put_blob(fixture, "p/1/a", NULL, CORRUPT_UPLOAD));
+    const Strongroom__Command *corrupt = encrypted(fixture, put_text("p/1/b", "value"));
+    corrupt->put->value.data[0] ^= 1;
+    applied(fixture, corrupt);
+    applied(fixture, encrypted(fixture, put_text("p/1/c", "intact")));
+
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_subject_page_wipe) struct sr_subject_page page = {0};
+    struct sr_err err = {0};
+    const Strongroom__V1__SubjectExportRequest request = {.subject = data_of("p/1/")};
+    fixture_ok(sr_view_open(fixture->store, &view, &err), &err);
+    fixture_ok(sr_subject_export(&request, fixture->store, view, &page, &err), &err);
+    sr_buf_append_u8(&page.lines, 0);
+    const char *lines = (const char *)page.lines.data;
+    assert_non_null(strstr(lines, "\"unreadable\",\"key\":\"p/1/a\""));
+    assert_non_null(strstr(lines, "\"unreadable\",\"key\":\"p/1/b\""));
+    assert_non_null(strstr(lines, "\"value\":\"intact\""));
+    assert_non_null(strstr(lines, "\"unreadable\":2,"));
+}
+
 /* The first two are in one subject, and the others in none. */
 static const char *const keys[KEYS] = {"p/1/", "p/1/b", "a", SR_INTERNAL_END};
 
@@ -241,6 +332,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         subjects_test(test_an_abandoned_upload_is_freed_in_steps),
         subjects_test(test_apply_does_not_trust_stale_proposals),
+        subjects_test(test_a_token_and_an_old_upload_yield_no_key_after_an_erasure),
+        subjects_test(test_a_new_pattern_ends_the_uploads_that_it_covers),
+        subjects_test(test_collected_chunks_return_to_their_owner),
+        subjects_test(test_the_export_of_a_subject_continues_after_unreadable_data),
         subjects_test(test_chunks_last_exactly_as_long_as_a_version),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Serves the export of a subject. Each page is a linearizable read of one batch, so it takes turns
+ * with other reads, and waits for the memory of its response.
+ */
+#include "node/api/subject/subject.h"
+
+#include "node/api/auth/auth.h"
+#include "node/api/core/subject_reads.h"
+#include "proto/message.h"
+#include "proto/rejection.h"
+#include "storage/state/history/subject_export.h"
+
+struct export_read {
+    struct sr_buf body;
+    int64_t header_revision;
+};
+
+static struct export_read *read_of(struct api_pending *pending)
+{
+    return API_PENDING_STATE(pending, struct export_read);
+}
+
+/* The prefix may cover many subjects, and each counts toward the alert for mass reads. */
+static void count_subject(void *call, struct sr_bytes key)
+{
+    api_count_subject_of(call, key);
+}
+
+static int pack_page(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                     struct sr_err *err)
+{
+    const ProtobufCMessage *request = api_unpack_request(api, pending->call);
+    if (request == NULL) {
+        return sr_reject(err, SR_API_TOO_MANY_REQUESTS);
+    }
+    /* The permissions may have been revoked while the call waited. */
+    api_access_refresh(api);
+    SR_TRY(sr_reject(err, api_permits_request(api, pending->call, request)));
+    SR_AUTO(sr_subject_page_wipe)
+    struct sr_subject_page page = {.on_record = count_subject, .arg = pending->call};
+    SR_TRY(sr_subject_export((const void *)request, api->env->store, view, &page, err));
+    Strongroom__V1__SubjectExportResponse response = STRONGROOM__V1__SUBJECT_EXPORT_RESPONSE__INIT;
+    sr_buf_append_u8(&page.lines, 0);
+    response.lines = (char *)page.lines.data;
+    response.next_page_token = sr_binary_from(sr_buf_bytes(&page.next_token));
+    sr_message_append(&read_of(pending)->body, &response.base);
+    return SR_OK;
+}
+
+static int read_page(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
+                     struct api_batch *batch)
+{
+    int status = pack_page(api, pending, view, &batch->err);
+    sr_arena_reset(&api->arena);
+    read_of(pending)->header_revision = sr_view_revision(view);
+    batch->held_bytes = read_of(pending)->body.size;
+    return status;
+}
+
+static void finish_page(struct sr_api *api, struct api_pending *pending, uint64_t term)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf body = SR_TAKE(read_of(pending)->body);
+    int64_t revision = read_of(pending)->header_revision;
+    api_reply_with(api, api_pending_drop(api, pending), revision, term, &body);
+}
+
+static void reset_page(struct api_pending *pending)
+{
+    sr_buf_close(&read_of(pending)->body);
+}
+
+static void handle_export(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    static const struct api_pending_ops ops = {
+        .source = API_FROM_CLUSTER, .read = read_page, .finish = finish_page, .reset = reset_page};
+    (void)message;
+    struct api_pending *pending = api_suspend(api, call, &ops);
+    if (pending != NULL) {
+        *read_of(pending) = (struct export_read){0};
+        api_schedule_read(api, pending);
+    }
+}
+
+static const struct api_method methods[] = {
+    {SR_METHOD_SUBJECT_EXPORT, handle_export, .flags = LINEARIZABLE},
+    {0},
+};
+
+const struct api_service api_subject_service = {.methods = methods};

@@ -1,0 +1,252 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Finds the gaps of the audit log while it is searched. An entry that changes the policy or
+ * authentication states the previous setting, and the checkpoint states the last policy. So the
+ * settings of each period are known, even if the entry that started it has expired.
+ * storage/audit/index.c must select every entry that can show a gap.
+ */
+#include "storage/audit/coverage.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json/object.h"
+#include "base/rfc3339.h"
+
+/* ---- Details ---- */
+
+/* Advances @rest past the next field @name, and returns its value, with quotes if it has any. */
+static bool next_detail(struct sr_bytes *rest, const char *name, struct sr_bytes *ret)
+{
+    size_t length = strlen(name);
+    while (rest->size > 0) {
+        const uint8_t *field = rest->data;
+        size_t size = 0;
+        bool is_quoted = false;
+        for (; size < rest->size && (is_quoted || field[size] != ' '); size++) {
+            is_quoted ^= field[size] == '"';
+        }
+        size_t used = size + (size < rest->size);
+        *rest = (struct sr_bytes){field + used, rest->size - used};
+        if (!is_quoted && size > length && memcmp(field, name, length) == 0 &&
+            field[length] == '=') {
+            *ret = (struct sr_bytes){field + length + 1, size - length - 1};
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint64_t detail_number(const struct sr_audit_entry *entry, const char *name, uint64_t absent)
+{
+    struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
+    struct sr_bytes value = {0};
+    uint64_t number = next_detail(&rest, name, &value) ? 0 : absent;
+    for (size_t i = 0; i < value.size; i++) {
+        number = number * 10 + (uint64_t)(value.data[i] - '0');
+    }
+    return number;
+}
+
+static bool starts_with_quoted(const char *key, struct sr_bytes quoted)
+{
+    for (size_t i = 1; i + 1 < quoted.size; i += quoted.data[i] == '"' ? 2 : 1, key++) {
+        if (*key == 0 || (uint8_t)*key != quoted.data[i]) {
+            return false;
+        }
+    }
+    return quoted.size >= 2;
+}
+
+/* ---- Finding gaps ---- */
+
+void sr_audit_coverage_add_gap(struct sr_audit_coverage *coverage, enum sr_audit_gap gap,
+                               uint64_t from_ms, uint64_t until_ms)
+{
+    const struct sr_audit_query *query = coverage->query;
+    struct sr_audit_period *period = &coverage->gaps[gap];
+    if (until_ms >= query->since_ms && (query->until_ms == 0 || from_ms <= query->until_ms)) {
+        period->from_ms =
+            period->count++ == 0 || from_ms < period->from_ms ? from_ms : period->from_ms;
+        period->until_ms = until_ms;
+    }
+}
+
+static const char *key_of(const struct sr_audit_coverage *coverage)
+{
+    return coverage->query->key != NULL ? coverage->query->key : "";
+}
+
+static void add_unaudited_reads(struct sr_audit_coverage *coverage, uint64_t until_ms)
+{
+    const struct sr_audit_query *query = coverage->query;
+    if (!query->only_denied && (query->reads || !query->writes) &&
+        (query->operation == NULL || sr_audit_operations_include_reads(query->operation))) {
+        sr_audit_coverage_add_gap(
+            coverage, query->key != NULL ? SR_AUDIT_GAP_READS : SR_AUDIT_GAP_OTHER_READS,
+            coverage->policy_ms, until_ms);
+    }
+}
+
+/* A cluster starts at revision 1. Until its first write, there is nothing to read. */
+static bool has_records(const struct sr_audit_entry *entry)
+{
+    return entry->revision > 1;
+}
+
+static void end_policy(struct sr_audit_coverage *coverage, const struct sr_audit_entry *entry)
+{
+    struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
+    struct sr_bytes prefix;
+    bool has_reads = false;
+    while (next_detail(&rest, "was_read_prefix", &prefix)) {
+        has_reads |= starts_with_quoted(key_of(coverage), prefix);
+    }
+    bool is_new_cluster = entry->number == 1 && !has_records(entry) &&
+                          detail_number(entry, "was_authenticated", 0) == 0;
+    if (detail_number(entry, "was_enabled", 0) == 0 && !is_new_cluster) {
+        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_DISABLED, coverage->policy_ms,
+                                  entry->time_ms);
+    }
+    if (!has_reads && has_records(entry)) { /* a node that is cut off has not seen this entry */
+        add_unaudited_reads(coverage, entry->time_ms + detail_number(entry, "max_staleness_ms", 0));
+    }
+    coverage->policy_ms = entry->time_ms;
+}
+
+static void add_change(struct sr_audit_coverage *coverage, const struct sr_audit_entry *entry)
+{
+    struct sr_bytes operation = entry->fields[SR_AUDIT_OPERATION];
+    if (sr_audit_operations_match("audit.replace", operation)) {
+        end_policy(coverage, entry);
+    } else if (sr_bytes_equal(operation, sr_bytes_of("restore")) ||
+               sr_bytes_equal(operation, sr_bytes_of("cluster.promotion"))) {
+        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_RESTORED, coverage->last_ms,
+                                  entry->time_ms);
+    }
+    uint64_t was_authenticated = sr_audit_operations_match("audit,auth,restore", operation)
+                                     ? detail_number(entry, "was_authenticated", UINT64_MAX)
+                                     : UINT64_MAX;
+    if (was_authenticated == 0 && has_records(entry)) {
+        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_UNAUTHENTICATED, coverage->auth_ms,
+                                  entry->time_ms);
+    }
+    if (was_authenticated != UINT64_MAX) {
+        coverage->auth_ms = entry->time_ms;
+    }
+}
+
+static void add_denial(struct sr_audit_coverage *coverage, const struct sr_audit_entry *entry)
+{
+    struct sr_audit_query any_key = *coverage->query;
+    any_key.key = NULL;
+    any_key.reads = any_key.writes = false;
+    if (sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("audit.left_out"))) {
+        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_COUNTED,
+                                  detail_number(entry, "first_ms", 0), entry->time_ms);
+    } else if (detail_number(entry, "more_keys", 0) != 0 &&
+               sr_audit_query_matches(&any_key, entry) &&
+               !sr_audit_query_matches(coverage->query, entry)) {
+        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_TRUNCATED, entry->time_ms, entry->time_ms);
+    }
+}
+
+void sr_audit_coverage_add_policy(struct sr_audit_coverage *coverage,
+                                  const Strongroom__V1__AuditPolicy *policy)
+{
+    if (policy == NULL || !policy->enabled) {
+        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_DISABLED, coverage->policy_ms, UINT64_MAX);
+        return;
+    }
+    for (size_t i = 0; i < policy->n_read_prefixes; i++) {
+        const char *prefix = policy->read_prefixes[i];
+        if (strncmp(key_of(coverage), prefix, strlen(prefix)) == 0) {
+            return;
+        }
+    }
+    add_unaudited_reads(coverage, UINT64_MAX);
+}
+
+void sr_audit_coverage_add_entry(struct sr_audit_coverage *coverage,
+                                 const struct sr_audit_entry *entry)
+{
+    if (coverage->first_ms == 0) {
+        coverage->first_ms = entry->time_ms;
+    }
+    (sr_audit_entry_is_denial(entry) ? add_denial : add_change)(coverage, entry);
+    coverage->last_ms = entry->time_ms;
+}
+
+/* ---- Describing gaps ---- */
+
+#define USE_FROM " Add `--from URL --recovery-key FILE` to `audit search` or `export --subject`."
+
+/* The text before and after the period. */
+static const char *const texts[SR_AUDIT_GAP_COUNT][2] = {
+    [SR_AUDIT_GAP_DISABLED] = {"Auditing was disabled", ": nothing was recorded."},
+    [SR_AUDIT_GAP_MOVED] = {"The entries",
+                            " were moved to the backup targets and are NOT included." USE_FROM},
+    [SR_AUDIT_GAP_EXPIRED] = {"The entries", " have expired."},
+    [SR_AUDIT_GAP_RESTORED] = {"A restore or promotion may have dropped entries",
+                               ". Only the previous cluster and its backups have them."},
+    [SR_AUDIT_GAP_EXPORTED] = {"The export does not cover the time", "."},
+    [SR_AUDIT_GAP_MISDATED] = {"A node's clock was wrong: entries are out of order",
+                               ". Extend the period to include that time."},
+    [SR_AUDIT_GAP_READS] = {"Reads of this key or prefix were not audited",
+                            ": its readers are unknown. See audit.read_prefixes."},
+    [SR_AUDIT_GAP_WATCHERS] = {"Watchers that were created",
+                               " may still have been open, and their entries were moved." USE_FROM},
+    [SR_AUDIT_GAP_OTHER_READS] = {"Reads outside audit.read_prefixes were not audited", "."},
+    [SR_AUDIT_GAP_COUNTED] = {"Some denials were only counted",
+                              ". Their users, operations, and keys are unknown."},
+    [SR_AUDIT_GAP_TRUNCATED] = {"Some denials", " do not list all of their keys."},
+    [SR_AUDIT_GAP_UNAUTHENTICATED] =
+        {"Authentication was disabled",
+         ": every client certificate could read and write everything."},
+};
+
+const char *sr_audit_coverage_text(const struct sr_audit_coverage *coverage, enum sr_audit_gap gap,
+                                   char out[SR_AUDIT_GAP_CHARS])
+{
+    const struct sr_audit_period *period = &coverage->gaps[gap];
+    char from[SR_RFC3339_CHARS];
+    char until[SR_RFC3339_CHARS];
+    bool has_start = period->from_ms != 0;
+    bool has_end = period->until_ms != UINT64_MAX;
+    (void)snprintf(out, SR_AUDIT_GAP_CHARS, "%s%s%s%s%s%s%s", texts[gap][0],
+                   period->count > 1 ? " at times" : "",
+                   !has_start ? ""
+                   : has_end  ? " from "
+                              : " after ",
+                   has_start ? sr_rfc3339_text(period->from_ms, from) : "",
+                   has_end ? " until " : "",
+                   has_end ? sr_rfc3339_text(period->until_ms, until) : "", texts[gap][1]);
+    return period->count > 0 ? out : NULL;
+}
+
+bool sr_audit_coverage_is_complete(const struct sr_audit_coverage *coverage, bool is_empty)
+{
+    bool needs_all = is_empty || coverage->query->only_denied;
+    for (enum sr_audit_gap gap = 0; gap < SR_AUDIT_GAP_UNAUTHENTICATED; gap++) {
+        if (coverage->gaps[gap].count > 0 && (gap < SR_AUDIT_GAP_OTHER_READS || needs_all)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void sr_audit_coverage_summarize(const struct sr_audit_coverage *coverage, int64_t accesses,
+                                 json_t *summary)
+{
+    char text[SR_AUDIT_GAP_CHARS];
+    sr_json_set_integer(summary, "accesses", accesses);
+    sr_json_set_text(summary, "audit",
+                     sr_audit_coverage_is_complete(coverage, accesses == 0) ? "complete"
+                                                                            : "partial");
+    json_t *gaps = sr_json_set_array(summary, "audit_gaps");
+    for (enum sr_audit_gap gap = 0; gap < SR_AUDIT_GAP_UNAUTHENTICATED; gap++) {
+        if (sr_audit_coverage_text(coverage, gap, text) != NULL) {
+            json_array_append_new(gaps, json_string(text));
+        }
+    }
+}

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Converts entries of the audit log to JSON. Their bytes come from clients, and need not be text.
+ */
+#include "storage/audit/entry_json.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/json/object.h"
+#include "base/rfc3339.h"
+
+const char *const sr_audit_field_names[SR_AUDIT_KEYS] = {
+    "operation", "user",   "certificate",  "serial",  "address",
+    "outcome",   "detail", "on_behalf_of", "purpose", "correlation_id"};
+
+/* Serial numbers are formatted like the output of `openssl x509 -serial`. */
+struct sr_bytes sr_audit_field_text(const struct sr_audit_entry *entry, unsigned field,
+                                    char hex[2 * SR_SERIAL_BYTES_MAX + 1])
+{
+    struct sr_bytes bytes = entry->fields[field];
+    hex[0] = 0;
+    for (size_t i = 0; field == SR_AUDIT_SERIAL && i < bytes.size && i < SR_SERIAL_BYTES_MAX; i++) {
+        (void)snprintf(hex + 2 * i, 3, "%02X", bytes.data[i]);
+    }
+    return field == SR_AUDIT_SERIAL ? sr_bytes_of(hex) : bytes;
+}
+
+const char *sr_audit_use_name(enum sr_audit_use use)
+{
+    return use == SR_AUDIT_READ      ? "read"
+           : use == SR_AUDIT_COMPARE ? "compare"
+           : use == SR_AUDIT_PUT     ? "put"
+           : use == SR_AUDIT_DELETE  ? "delete"
+                                     : "about";
+}
+
+/* Returns a new object with the fields of @entry, which takes over the array @keys. */
+static json_t *entry_json(const struct sr_audit_entry *entry, json_t *keys)
+{
+    char time[SR_RFC3339_CHARS];
+    char hex[2 * SR_SERIAL_BYTES_MAX + 1];
+    json_t *object =
+        json_pack("{sI ss sI}", "entry", (json_int_t)entry->number, "time",
+                  sr_rfc3339_text(entry->time_ms, time), "revision", (json_int_t)entry->revision);
+    for (unsigned i = 0; i < SR_AUDIT_KEYS; i++) {
+        sr_json_set_bytes(object, sr_audit_field_names[i], sr_audit_field_text(entry, i, hex));
+    }
+    json_object_set_new(object, "keys", keys);
+    return object;
+}
+
+static json_t *key_json(enum sr_audit_use use, struct sr_bytes key)
+{
+    return sr_json_set_bytes(json_pack("{ss}", "use", sr_audit_use_name(use)), "key", key);
+}
+
+json_t *sr_audit_entry_json(const struct sr_audit_entry *entry)
+{
+    struct sr_bytes encoded = entry->fields[SR_AUDIT_KEYS];
+    struct sr_reader reader = sr_reader_of(encoded.data, encoded.size);
+    struct sr_audit_key key;
+    json_t *keys = json_array();
+    while (sr_audit_keys_next(&reader, &key)) {
+        json_t *one = key_json(key.use, key.begin);
+        json_array_append_new(keys, key.end.size > 0 ? sr_json_set_bytes(one, "range_end", key.end)
+                                                     : one);
+    }
+    return entry_json(entry, keys);
+}
+
+json_t *sr_audit_access_json(const struct sr_audit_entry *entry, struct sr_bytes subject)
+{
+    struct sr_bytes encoded = entry->fields[SR_AUDIT_KEYS];
+    struct sr_reader reader = sr_reader_of(encoded.data, encoded.size);
+    struct sr_audit_key key;
+    bool has_outer_range[UINT8_MAX + 1] = {0}; /* for each use */
+    json_t *keys = json_array();
+    for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
+        bool is_inside = key.begin.size >= subject.size &&
+                         memcmp(key.begin.data, subject.data, subject.size) == 0;
+        /* All ranges that start outside look the same. Repeating them could make the line thousands
+         * of times larger than the entry. */
+        if (!sr_audit_keys_match((struct sr_bytes){encoded.data + at, reader.offset - at}, subject,
+                                 true) ||
+            (!is_inside && has_outer_range[(uint8_t)key.use])) {
+            continue;
+        }
+        has_outer_range[(uint8_t)key.use] |= !is_inside;
+        json_t *one = key_json(key.use, is_inside ? key.begin : subject);
+        if (key.end.size > 0) {
+            sr_json_set_bool(one, "range", true);
+        }
+        json_array_append_new(keys, one);
+    }
+    json_t *line = json_pack("{ss}", "type", "access");
+    json_object_update_new(line, entry_json(entry, keys));
+    return line;
+}
