@@ -183,3 +183,9 @@ bool sr_rfc3339_parse_instant(const char *text, struct sr_instant *ret)
     ret->seconds = ((days * 24 + when.tm_hour) * 60 + when.tm_min) * 60 + when.tm_sec - offset;
     return true;
 }
+
+char *sr_rfc3339_date(uint64_t ms, char out[SR_RFC3339_CHARS])
+{
+    out[ms > 0 ? strcspn(sr_rfc3339_text(ms, out), "T") : 0] = 0;
+    return out;
+}

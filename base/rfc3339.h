@@ -13,6 +13,8 @@
 /* Write "2026-11-23T04:05:06Z", with ".789" if it is not a whole second, or "an unknown time" for
  * 0. Returns @out. */
 const char *sr_rfc3339_text(uint64_t ms, char out[SR_RFC3339_CHARS]);
+/* Writes the day of @ms in UTC, as "2026-11-23", or "" for 0. Returns @out. */
+char *sr_rfc3339_date(uint64_t ms, char out[SR_RFC3339_CHARS]);
 /* Parses a time. A zone (Z or +hh:mm) is required, because the hour is otherwise ambiguous. Returns
  * false if the text is invalid or the time is before 1970. */
 bool sr_rfc3339_parse(const char *text, uint64_t *ret_ms);

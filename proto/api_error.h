@@ -424,6 +424,17 @@ enum sr_retry_class {
     X(TOO_MANY_REVOKED, FAILED_PRECONDITION, BY_CODE,                                              \
       "strongroom: too many identities are revoked: reinstate those whose certificates have "      \
       "expired")                                                                                   \
+    X(RETENTION_DATE, INVALID_ARGUMENT, BY_CODE,                                                   \
+      "strongroom: retain_until: specify either a removal, or a date as YYYY-MM-DD from 1970 to "  \
+      "150 years ahead")                                                                           \
+    X(RETENTION_NO_SUBJECT, FAILED_PRECONDITION, BY_CODE,                                          \
+      "strongroom: no record is encrypted for this subject: check the spelling, or first put one") \
+    X(RETENTION_ERASED, FAILED_PRECONDITION, BY_CODE,                                              \
+      "strongroom: the retain-until date is for a subject that has since been erased")             \
+    X(RETENTION_HIDDEN, FAILED_PRECONDITION, BY_CODE,                                              \
+      "strongroom: the subject is being erased: to retain it, first cancel its erasure")           \
+    X(TOO_MANY_SHORTENINGS, FAILED_PRECONDITION, BY_CODE,                                          \
+      "strongroom: too many shortenings of a retention are pending: confirm or cancel some")       \
     X(HOLD_CASE, INVALID_ARGUMENT, BY_CODE,                                                        \
       "strongroom: case_name: a legal hold needs the name of its case, of at most 128 bytes")      \
     X(HOLD_PREFIX, INVALID_ARGUMENT, BY_CODE,                                                      \

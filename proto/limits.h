@@ -262,6 +262,11 @@
 #define SR_DICTIONARY_VALUE_BYTES_MAX ((size_t)64 * 1024)
 /* Pending actions other than erasures. At most one of them is a policy. */
 #define SR_PENDING_ACTIONS_MAX 16
+/* Of those, the ones that shorten a subject's retention. Applications can request them, and must
+ * not crowd out the actions of administrators. */
+#define SR_PENDING_SHORTENINGS_MAX 8
+/* How far ahead a retain-until date can be. A later one is probably mistyped. */
+#define SR_RETAIN_UNTIL_YEARS_MAX 150
 /* A pending change of a user or a role, packed. */
 #define SR_PENDING_ACCESS_BYTES_MAX 4096
 /* The most entries of SupersededBackups.newest. */
@@ -322,8 +327,8 @@
 /* What a promotion takes from the backups must fit in its first log entry. That is about 10,000
  * control rows. */
 #define SR_PROMOTION_ROWS_BYTES_MAX ((size_t)3 * 1024 * 1024)
-/* One for each target of each policy, one for further policies, and one for too many rows. */
-#define SR_PROMOTION_LOSSES_MAX ((1 + SR_LATER_POLICIES_MAX) * SR_BACKUP_TARGETS_MAX + 2)
+/* One for each target of each policy, one for further policies, and two for too many rows. */
+#define SR_PROMOTION_LOSSES_MAX ((1 + SR_LATER_POLICIES_MAX) * SR_BACKUP_TARGETS_MAX + 3)
 /* The cost of hiding, showing, and erasing subjects in that entry. It bounds the memtable. */
 #define SR_PROMOTION_COST_MAX ((size_t)8 * SR_COMMAND_COST_MAX)
 /* The packed signature of each, with the operator's certificate chain. */
@@ -443,7 +448,7 @@
 #define SR_INDEX_PATH_SEGMENTS_MAX 16
 /* Entries of one record in all indexes. A distinct tuple of values has one, and one more for each
  * star in the index's pattern that a slash follows. */
-#define SR_INDEX_ENTRIES_MAX 256
+#define SR_INDEX_ENTRIES_MAX 4096
 /* The work of finding one record's entries in all indexes. A step visits one JSON value. */
 #define SR_INDEX_STEPS_MAX ((size_t)1 << 20)
 /* Indexed strings are ordered by at most this many bytes. Equality uses all of them. */

@@ -424,6 +424,12 @@ enum sr_method_audit {
     X(POLICY_PURGE, "/strongroom.v1.Policy/Purge",                                                 \
       V1(purge_request), V1(policy_change_response),                                               \
       "/strongroom/policy/purge", "policy.purge", AS_CHANGE)                                       \
+    X(POLICY_SET_RETENTION, "/strongroom.v1.Policy/SetRetention",                                  \
+      V1(set_retention_request), V1(policy_change_response),                                       \
+      "/strongroom/policy/set-retention", "retention.set", AS_CHANGE)                              \
+    X(POLICY_GET_RETENTION, "/strongroom.v1.Policy/GetRetention",                                  \
+      V1(get_retention_request), V1(get_retention_response),                                       \
+      "/strongroom/policy/get-retention", "retention.get", ALWAYS)                                 \
     X(POLICY_ADD_DICTIONARY, "/strongroom.v1.Policy/AddDictionary",                                \
       V1(add_dictionary_request), V1(policy_change_response),                                      \
       "/strongroom/policy/add-dictionary", "policy.add_dictionary", AS_CHANGE)                     \

@@ -29,6 +29,8 @@ struct sr_action_kind sr_action_kind_of(const Strongroom__V1__PendingAction *act
         return (struct sr_action_kind){"release", "release a legal hold"};
     case SR_ACTION_KIND(PURGE):
         return (struct sr_action_kind){"purge", "purge the history of a record"};
+    case SR_ACTION_KIND(SHORTEN_RETENTION):
+        return (struct sr_action_kind){"retention", "shorten the retention of a subject"};
     default:
         break;
     }
@@ -71,6 +73,10 @@ void sr_action_append_object(const Strongroom__V1__PendingAction *action, struct
         break;
     case SR_ACTION_KIND(PURGE):
         sr_buf_append(out, action->purge->key.data, action->purge->key.len);
+        break;
+    case SR_ACTION_KIND(SHORTEN_RETENTION):
+        sr_buf_append(out, action->shorten_retention->subject.data,
+                      action->shorten_retention->subject.len);
         break;
     case SR_ACTION_KIND(POLICY): /* there is only one */
     default:

@@ -176,6 +176,9 @@ static void describe_action(const Strongroom__V1__PendingAction *action, struct 
         append_name(text, ": ", sr_bytes_from(action->release_hold->subject));
         append_name(text, " for case ", sr_bytes_of(action->release_hold->case_name));
         break;
+    case SR_ACTION_KIND(SHORTEN_RETENTION):
+        append_name(text, ": ", sr_bytes_from(action->shorten_retention->subject));
+        break;
     case SR_ACTION_KIND(PURGE):
         append_name(text, ": ", sr_bytes_from(action->purge->key));
         break;
@@ -230,6 +233,9 @@ static void describe(const Strongroom__ControlValue *value, struct sr_buf *text)
         break;
     case SR_CONTROL_KIND(HIDDEN):
         append_name(text, "erasure of ", sr_bytes_from(value->hidden->request->subject));
+        break;
+    case SR_CONTROL_KIND(RETAIN_UNTIL):
+        sr_buf_append_text(text, "retain-until date");
         break;
     case SR_CONTROL_KIND(PURGE):
         append_id(text, "purge of the key whose SHA-256 starts with ",
@@ -668,6 +674,36 @@ void merge_changes_add_erasure(struct merge_changes *changes, struct sr_bytes su
     terminate_texts(changes, before);
 }
 
+/* ---- Retain-until dates ---- */
+
+/* Only the cluster can decrypt the date, and so decides whether the change must wait. */
+void merge_changes_add_date(struct merge_changes *changes, struct sr_bytes subject)
+{
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    Strongroom__ControlValue removed =
+        SR_CONTROL_VALUE(RETAIN_UNTIL, retain_until, (ProtobufCBinaryData){0});
+    struct difference difference = {
+        .changes = changes,
+        .arena = &arena,
+        .row = find_named(&changes->newer, SR_CONTROL_KIND(RETAIN_UNTIL), subject)};
+    if (difference.row == NULL) {
+        return;
+    }
+    difference.other = value_of(&difference, difference.row);
+    difference.named = difference.other != NULL ? difference.other : &removed;
+    Strongroom__V1__SetRetentionRequest request = STRONGROOM__V1__SET_RETENTION_REQUEST__INIT;
+    request.subject = sr_binary_from(subject);
+    request.reason = sr_unconst(REASON);
+    request.remove = difference.other == NULL;
+    request.encrypted_date = difference.named->retain_until;
+    size_t before = changes->list.size;
+    struct sr_buf *text = add(&difference, MERGE_RESTRICT, request.remove ? "remove" : "set",
+                              SR_METHOD_POLICY_SET_RETENTION, &request.base);
+    append_name(text, " of ", subject);
+    terminate_texts(changes, before);
+}
+
 /* ---- All rows ---- */
 
 static void translate(const struct difference *difference)
@@ -709,6 +745,10 @@ static void translate(const struct difference *difference)
         break;
     case SR_CONTROL_KIND(HIDDEN):
         merge_hidden(difference);
+        break;
+    case SR_CONTROL_KIND(RETAIN_UNTIL):
+        sr_buf_append(&difference->changes->dated_ids, difference->row->id + 1,
+                      SR_CONTROL_ID_BYTES - 1);
         break;
     default:
         list_only(difference);
@@ -783,6 +823,7 @@ void merge_changes_close(struct merge_changes *changes)
     sr_hold_set_unref(changes->released);
     sr_buf_close(&changes->list);
     sr_buf_close(&changes->erased_ids);
+    sr_buf_close(&changes->dated_ids);
     sr_buf_close(&changes->revocations);
     sr_buf_wipe(&changes->newer_rows);
 }

@@ -25,7 +25,7 @@
 /* The calls are made in this order. */
 enum merge_phase {
     MERGE_PROTECT, /* holds and cancellations, which must precede anything irreversible */
-    /* Users, roles, and revoked identities. */
+    /* Users, roles, revoked identities, and retain-until dates. */
     MERGE_RESTRICT,
     MERGE_CONFIGURE, /* the policy and authentication, which can end the caller's own permissions */
     MERGE_REVOKE,    /* has no call of its own: the record of the merge carries the revocations */
@@ -51,6 +51,7 @@ struct merge_changes {
     /* The sorted hashes of erased subjects, whose rows have no name. The caller has the cluster
      * resolve them, and passes each result to merge_changes_add_erasure. */
     struct sr_buf erased_ids;
+    struct sr_buf dated_ids; /* likewise, for merge_changes_add_date */
     /* The uint64_t IDs of the certificate revocations in MERGE_REVOKE. The server cannot verify
      * them, so they wait with the pending action that records the merge. */
     struct sr_buf revocations;
@@ -73,6 +74,8 @@ int merge_changes_list(struct merge_changes *changes, struct sr_bytes own, struc
                        const char *caller, struct sr_err *err);
 /* Adds the erasure of @subject, whose ID is in erased_ids. Its row has only that ID. */
 void merge_changes_add_erasure(struct merge_changes *changes, struct sr_bytes subject);
+/* Adds the change of the retain-until date of @subject, whose ID is in dated_ids. */
+void merge_changes_add_date(struct merge_changes *changes, struct sr_bytes subject);
 /* Whether the other cluster has released an own hold on the subject of the erasure @change. If so,
  * a rejection because of a hold only means that the release is still pending, and the merge must be
  * repeated. Otherwise the hold rightly prevails. @change must have a request. */

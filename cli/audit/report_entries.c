@@ -63,6 +63,9 @@ static const struct {
          .query = {.operation = "erasure,policy.purge,pending"},
          .detail = "retained_until",
          .is_effective = report_entry_removes_records},
+    [REPORT_TOPIC_SHORTENINGS] = {.title = "Retain-until dates that shortened a retention",
+                                  .query = {.operation = "retention.set,pending"},
+                                  .detail = "shortened"},
 };
 
 static struct sr_audit_query query_of(const struct report *report, enum report_topic topic)

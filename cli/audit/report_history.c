@@ -244,8 +244,8 @@ static void add_removal(struct report_history *history, const struct sr_audit_en
 {
     SR_AUTO(sr_buf_close) struct sr_buf records = {0};
     history->has_removal = true;
-    if (report_entry_has(entry, "retained_until")) {
-        return; /* it is reported as early, and its subject had versions */
+    if (report_entry_has(entry, "retained_until") || report_entry_has(entry, "own_date")) {
+        return; /* whether it was early is known, and its subject had versions */
     }
     if (!report_entry_is(entry, "erasure")) {
         report_add_name(history->unmarked_purges, report_entry_subject(entry));

@@ -26,6 +26,10 @@ static void list_record_periods(struct report *report, json_t *rows)
         report_conclude(report, "Every version of %s: %s after the last write.", rule->keys,
                         period);
     }
+    for (unsigned i = 0; i < policy->erasure.subjects_count; i++) {
+        add_period(rows, "subjects with a retain-until date", policy->erasure.subjects[i],
+                   json_string("until that date"));
+    }
     const char *history = "until a client compacts";
     if (policy->storage.history_retention_revisions > 0) {
         history = report_count(report, policy->storage.history_retention_revisions, "revision");
@@ -160,6 +164,18 @@ static void check_changed_periods(struct report *report)
     }
 }
 
+/* An erasure after a shortened date does not count as early, so the reader must learn of those. */
+static void check_shortenings(struct report *report)
+{
+    const struct report_entries *shortened = &report->found[REPORT_TOPIC_SHORTENINGS];
+    if (shortened->effective_count > 0) {
+        report_not_verifiable(report, "Compare their reasons with your retention schedule.",
+                              "Retention shortened by a change of the retain-until date: %s.",
+                              report_names(report, shortened->subjects));
+        report_add_audit_entries(report, REPORT_TOPIC_SHORTENINGS);
+    }
+}
+
 void report_retention(struct report *report)
 {
     if (!report_check_request(report, &report->policy_err)) {
@@ -171,7 +187,8 @@ void report_retention(struct report *report)
     if (report->policy.storage.retention_count == 0) {
         report_not_verifiable(report, "Set storage.retention in the policy.",
                               "The policy states no retention period for any record.");
-    } else if (report->policy.erasure.subjects_count > 0) {
+    }
+    if (report->policy.erasure.subjects_count > 0) {
         list_due(report);
     }
     list_unchecked_patterns(report);
@@ -181,6 +198,7 @@ void report_retention(struct report *report)
     const struct report_entries *early = &report->found[REPORT_TOPIC_EARLY_REMOVALS];
     report_summarize_entries(report, REPORT_TOPIC_EARLY_REMOVALS, "early removal");
     check_changed_periods(report);
+    check_shortenings(report);
     list_unchecked_purges(report);
     if (early->effective_count > 0) {
         report_not_met(report, "File the legal basis of each with this report.",

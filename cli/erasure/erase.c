@@ -513,7 +513,8 @@ const struct command erase_commands[] = {
         REMOTE_OPTIONS),
     COMMAND(
         "erase due", "", run_due, "list or erase the subjects whose retention has expired",
-        "Lists the subjects whose last write is older than their storage.retention. With "
+        "Lists the subjects whose retain-until date has passed, and those without one whose last "
+        "write is older than their storage.retention. With "
         "--reason, also erases them, as `strongroom erase` does.",
         OPTIONS(OPTION("--reason TEXT", "erase them, and record this permanently in the audit log"),
                 YES_OPTION, ERASE_WAIT_OPTION),

@@ -82,8 +82,11 @@ static void add_due(struct erase_list *list, const Strongroom__V1__DueSubject *d
     char time[SR_RFC3339_CHARS];
     (void)sr_rfc3339_text(due->last_write_ms, time);
     (void)text_escape(subject, false, &shown);
-    output_result(text_to_json(json_pack("{ss}", "last_write", time), "subject", subject),
-                  "%.*s\t%s\n", (int)shown.size, shown.data, time);
+    bool has_date = due->retain_until[0] != 0;
+    json_t *result = json_pack("{ss ss*}", "last_write", time, "retain_until",
+                               has_date ? due->retain_until : NULL);
+    output_result(text_to_json(result, "subject", subject), "%.*s\t%s%s%s\n", (int)shown.size,
+                  shown.data, time, has_date ? "\tretained until " : "", due->retain_until);
     if (subject.size == 0 || memchr(subject.data, 0, subject.size) != NULL) {
         output_warning("this command cannot erase a subject with a NUL byte: use a library");
         return;
@@ -142,8 +145,12 @@ static void count(struct erase_list *list, const char *subject,
     uint64_t retained_until_ms = entry != NULL              ? entry->retained_until_ms
                                  : response->hidden != NULL ? response->hidden->retained_until_ms
                                                             : 0;
+    Strongroom__RetainUntil own_date = entry != NULL ? entry->own_date
+                                       : response->hidden != NULL
+                                           ? response->hidden->own_date
+                                           : STRONGROOM__RETAIN_UNTIL__NO_DATE;
     list->changed++;
-    list->retained += retained_until_ms > sr_clock_wall_ms();
+    list->retained += retained_until_ms > sr_clock_wall_ms() || own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD;
     if (erase_is_in_steps(response)) {
         sr_buf_append(&list->in_steps, (const void *)&subject, sizeof(subject));
     } else {

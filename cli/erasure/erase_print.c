@@ -63,10 +63,15 @@ static void print_escaped(FILE *out, const char *label, struct strongroom_bytes 
     (void)fwrite(shown.data, 1, shown.size, out);
 }
 
-static void print_retention(FILE *out, uint64_t until_ms)
+/* With a retain-until date, @until_ms is 0 in the response to a change, which omits that date. */
+static void print_retention(FILE *out, uint64_t until_ms, Strongroom__RetainUntil own_date)
 {
     char until[SR_RFC3339_CHARS];
-    if (until_ms == 0) {
+    if (until_ms == 0 && own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD) {
+        fputs("  retention: NOT ENDED, its retain-until date has not passed\n", out);
+    } else if (until_ms == 0 && own_date == STRONGROOM__RETAIN_UNTIL__DATE_PASSED) {
+        fputs("  retention: ended at its retain-until date\n", out);
+    } else if (until_ms == 0) {
         fputs("  retention: none\n", out);
     } else if (until_ms > sr_clock_wall_ms()) {
         fprintf(out, "  retention: NOT ENDED, retained until %s\n",
@@ -76,12 +81,22 @@ static void print_retention(FILE *out, uint64_t until_ms)
     }
 }
 
+static void add_retention(json_t *object, uint64_t until_ms, Strongroom__RetainUntil own_date)
+{
+    json_object_set_new(object, "retained_until_ms", json_integer((json_int_t)until_ms));
+    if (own_date != STRONGROOM__RETAIN_UNTIL__NO_DATE) {
+        json_object_set_new(
+            object, "own_date",
+            json_string(own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD ? "ahead" : "passed"));
+    }
+}
+
 static void print_details(FILE *out, const Strongroom__HiddenSubject *request)
 {
     print_escaped(out, "  reason:    ", strongroom_text(request->reason));
     fprintf(out, "\n  records:   %s%" PRIu64 " current, and all earlier versions\n",
             request->has_more_records ? "at least " : "", request->records);
-    print_retention(out, request->retained_until_ms);
+    print_retention(out, request->retained_until_ms, request->own_date);
     (void)fflush(out);
 }
 
@@ -102,18 +117,17 @@ void erase_print_details(json_t *object, const Strongroom__HiddenSubject *reques
     if (request->has_more_records) {
         json_object_set_new(object, "has_more_records", json_true());
     }
-    json_object_set_new(object, "retained_until_ms",
-                        json_integer((json_int_t)request->retained_until_ms));
+    add_retention(object, request->retained_until_ms, request->own_date);
     if (!output_is_json()) {
         print_details(stdout, request);
     }
 }
 
-void erase_print_retention(json_t *object, uint64_t until_ms)
+void erase_print_retention(json_t *object, uint64_t until_ms, Strongroom__RetainUntil own_date)
 {
-    json_object_set_new(object, "retained_until_ms", json_integer((json_int_t)until_ms));
+    add_retention(object, until_ms, own_date);
     if (!output_is_json()) {
-        print_retention(stdout, until_ms);
+        print_retention(stdout, until_ms, own_date);
     }
 }
 
@@ -135,7 +149,7 @@ json_t *erase_print_entry(const char *word, const Strongroom__ErasureEntry *entr
                                "records", (json_int_t)entry->records, "revision",
                                (json_int_t)entry->revision, "time_ms", (json_int_t)entry->time_ms,
                                "had_key", entry->had_key, "compacted", entry->compacted);
-    erase_print_retention(result, entry->retained_until_ms);
+    erase_print_retention(result, entry->retained_until_ms, entry->own_date);
     return text_to_json(result, "subject", subject);
 }
 

@@ -105,9 +105,8 @@ static int list(struct command_context *ctx)
 
 /* ---- Changes ---- */
 
-/* Sends @request, prints @done or the pending action, and waits for the witnesses. */
-static int change(struct command_context *ctx, enum sr_method_id method,
-                  const ProtobufCMessage *request, const char *done)
+int hold_send_change(struct command_context *ctx, enum sr_method_id method,
+                     const ProtobufCMessage *request, const char *done)
 {
     const Strongroom__V1__PolicyChangeResponse *response =
         command_call(ctx, method, REMOTE_CHANGE, request);
@@ -145,13 +144,13 @@ static int place(struct command_context *ctx)
     Strongroom__V1__HoldRequest request = hold_request_of(ctx);
     request.is_prefix = option_is_set(ctx, "--prefix");
     request.allow_empty = option_is_set(ctx, "--allow-empty");
-    return change(ctx, SR_METHOD_POLICY_HOLD, &request.base, "held");
+    return hold_send_change(ctx, SR_METHOD_POLICY_HOLD, &request.base, "held");
 }
 
 static int release(struct command_context *ctx)
 {
     Strongroom__V1__HoldRequest request = hold_request_of(ctx);
-    return change(ctx, SR_METHOD_POLICY_RELEASE_HOLD, &request.base, "released");
+    return hold_send_change(ctx, SR_METHOD_POLICY_RELEASE_HOLD, &request.base, "released");
 }
 
 static int purge(struct command_context *ctx)
@@ -159,7 +158,7 @@ static int purge(struct command_context *ctx)
     Strongroom__V1__PurgeRequest request = STRONGROOM__V1__PURGE_REQUEST__INIT;
     request.key = name_of(ctx);
     request.reason = sr_unconst(option_text(ctx, "--reason", ""));
-    return change(ctx, SR_METHOD_POLICY_PURGE, &request.base, "purged");
+    return hold_send_change(ctx, SR_METHOD_POLICY_PURGE, &request.base, "purged");
 }
 
 #define REASON_OPTION                                                                              \

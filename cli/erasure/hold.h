@@ -14,4 +14,9 @@ bool hold_each(struct sr_remote *remote,
                void (*visit)(void *arg, const Strongroom__V1__LegalHold *hold), void *arg,
                struct sr_err *err);
 
+/* Sends @request, whose response is a PolicyChangeResponse, prints @done or the pending action, and
+ * waits for the witnesses. Returns the exit code, or exits if the call fails. */
+int hold_send_change(struct command_context *ctx, enum sr_method_id method,
+                     const ProtobufCMessage *request, const char *done);
+
 #endif

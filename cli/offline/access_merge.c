@@ -254,17 +254,19 @@ static int read_disk(struct merge *merge, const char *path)
     return EXIT_DONE;
 }
 
-/* Adds the erasures of those of @count subjects, from @first on, that have records here. The row of
- * a completed erasure has only a hash of the person's key prefix, so the cluster must find the
- * prefix that a request needs. */
-static void resolve_erasures(struct merge *merge, size_t first, size_t count)
+typedef void add_change_fn(struct merge_changes *changes, struct sr_bytes subject);
+
+/* Calls @add for those of the @count subjects in @packed_ids that have records here. The row of a
+ * completed erasure or of a retain-until date has only a hash of the person's key prefix, so the
+ * cluster must find the prefix that a request needs. */
+static void resolve_batch(struct merge *merge, uint8_t *packed_ids, size_t count,
+                          add_change_fn *add)
 {
     SR_AUTO_PTR(sr_free) ProtobufCBinaryData *ids = sr_zalloc(count * sizeof(*ids));
     SR_AUTO(sr_buf_close) struct sr_buf token = {0};
     Strongroom__V1__ResolveRequest request = STRONGROOM__V1__RESOLVE_REQUEST__INIT;
     for (size_t i = 0; i < count; i++) {
-        ids[i] = (ProtobufCBinaryData){SUBJECT_ID_BYTES, merge->changes.erased_ids.data +
-                                                             (first + i) * SUBJECT_ID_BYTES};
+        ids[i] = (ProtobufCBinaryData){SUBJECT_ID_BYTES, packed_ids + i * SUBJECT_ID_BYTES};
     }
     request.ids = ids;
     request.n_ids = count;
@@ -274,11 +276,22 @@ static void resolve_erasures(struct merge *merge, size_t first, size_t count)
         const Strongroom__V1__ResolveResponse *response =
             command_call(merge->ctx, SR_METHOD_ERASURE_RESOLVE, REMOTE_READ, &request.base);
         for (size_t i = 0; i < response->n_subjects; i++) {
-            merge_changes_add_erasure(&merge->changes, sr_bytes_from(response->subjects[i]));
+            add(&merge->changes, sr_bytes_from(response->subjects[i]));
         }
         sr_buf_clear(&token);
         sr_buf_append(&token, response->next_page_token.data, response->next_page_token.len);
     } while (token.size > 0);
+}
+
+static void resolve_all(struct merge *merge, const struct sr_buf *ids, add_change_fn *add)
+{
+    size_t count = ids->size / SUBJECT_ID_BYTES;
+    for (size_t first = 0; first < count; first += SR_RESOLVE_IDS_MAX) {
+        size_t left = count - first;
+        progress_show("finding the subjects");
+        resolve_batch(merge, ids->data + first * SUBJECT_ID_BYTES,
+                      left < SR_RESOLVE_IDS_MAX ? left : SR_RESOLVE_IDS_MAX, add);
+    }
 }
 
 static int list_changes(struct merge *merge)
@@ -294,12 +307,8 @@ static int list_changes(struct merge *merge)
             "use a later version, or give up these backups with `strongroom backup discard`", "%s",
             err.text);
     }
-    size_t count = merge->changes.erased_ids.size / SUBJECT_ID_BYTES;
-    for (size_t first = 0; first < count; first += SR_RESOLVE_IDS_MAX) {
-        size_t left = count - first;
-        progress_show("finding the erased subjects");
-        resolve_erasures(merge, first, left < SR_RESOLVE_IDS_MAX ? left : SR_RESOLVE_IDS_MAX);
-    }
+    resolve_all(merge, &merge->changes.erased_ids, merge_changes_add_erasure);
+    resolve_all(merge, &merge->changes.dated_ids, merge_changes_add_date);
     return EXIT_DONE;
 }
 
@@ -394,13 +403,14 @@ static bool is_error(const struct sr_err *err, enum sr_api_error error)
 
 /* Whether the call has failed only because its result is there already. That happens when an
  * earlier change of this merge has implied it, as the deletion of a role does for its grants. It
- * also happens when a call is retried after its response was lost. */
+ * also happens when a call is retried after its response was lost. And an erased subject needs no
+ * retain-until date. */
 static bool is_done_already(const struct sr_err *err)
 {
     static const enum sr_api_error errors[] = {
         SR_API_USER_NOT_FOUND,         SR_API_ROLE_NOT_FOUND,     SR_API_ROLE_NOT_GRANTED,
         SR_API_PERMISSION_NOT_GRANTED, SR_API_SUBJECT_NOT_HIDDEN, SR_API_SUBJECT_NOT_HELD,
-        SR_API_ACTION_NOT_PENDING};
+        SR_API_ACTION_NOT_PENDING,     SR_API_RETENTION_ERASED};
     for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
         if (is_error(err, errors[i])) {
             return true;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/duration.h"
+#include "base/rfc3339.h"
 #include "cli/access/witness.h"
 #include "cli/erasure/erase.h"
 #include "cli/erasure/erase_print.h"
@@ -47,6 +48,22 @@ static void print_named(json_t *object, const char *field, ProtobufCBinaryData n
         printf("\n");
     }
     json_object_update_new(object, details);
+}
+
+static void print_date(json_t *object, const char *field, char sign, uint64_t date_ms)
+{
+    char date[SR_RFC3339_CHARS];
+    (void)sr_rfc3339_date(date_ms, date);
+    json_object_set_new(object, field, date_ms > 0 ? json_string(date) : json_null());
+    output_result(NULL, "%c retained until %s\n", sign,
+                  date_ms > 0 ? date : "the end of its period");
+}
+
+static void print_shortening(json_t *object, const Strongroom__V1__RetentionChange *change)
+{
+    print_named(object, "subject", change->subject, change->reason);
+    print_date(object, "current", '-', change->current_ms);
+    print_date(object, "requested", '+', change->requested_ms);
 }
 
 static void print_release(json_t *object, const Strongroom__V1__HoldRequest *release)
@@ -156,9 +173,13 @@ static bool print_action(struct sr_remote *remote, const Strongroom__V1__PolicyS
     case SR_ACTION_KIND(RELEASE_HOLD):
         print_release(object, action->release_hold);
         break;
+    case SR_ACTION_KIND(SHORTEN_RETENTION):
+        print_shortening(object, action->shorten_retention);
+        break;
     case SR_ACTION_KIND(PURGE):
         print_named(object, "key", action->purge->key, action->purge->reason);
-        erase_print_retention(object, action->purge->retained_until_ms);
+        erase_print_retention(object, action->purge->retained_until_ms,
+                              STRONGROOM__RETAIN_UNTIL__NO_DATE);
         json_object_set_new(object, "decided", json_boolean(action->purge->is_decided));
         if (action->purge->is_decided) {
             output_result(NULL, "- decided, and carried out once every witness has that\n");

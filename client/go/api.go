@@ -6,19 +6,21 @@ package strongroom
 
 // The paths of methods.
 const (
-	methodBlobRead          = "/strongroom.v1.Blob/Read"
-	methodBlobWrite         = "/strongroom.v1.Blob/Write"
-	methodBlobCreate        = "/strongroom.v1.Blob/Create"
-	methodBlobAbort         = "/strongroom.v1.Blob/Abort"
-	methodSubjectExport     = "/strongroom.v1.Subject/Export"
-	methodHistoryRevisionAt = "/strongroom.v1.History/RevisionAt"
-	methodHistoryList       = "/strongroom.v1.History/List"
-	methodIndexFind         = "/strongroom.v1.Index/Find"
-	methodErasureErase      = "/strongroom.v1.Erasure/Erase"
-	methodErasureCancel     = "/strongroom.v1.Erasure/Cancel"
-	methodErasureQuery      = "/strongroom.v1.Erasure/Query"
-	methodPolicyHold        = "/strongroom.v1.Policy/Hold"
-	methodPolicyReleaseHold = "/strongroom.v1.Policy/ReleaseHold"
+	methodBlobRead           = "/strongroom.v1.Blob/Read"
+	methodBlobWrite          = "/strongroom.v1.Blob/Write"
+	methodBlobCreate         = "/strongroom.v1.Blob/Create"
+	methodBlobAbort          = "/strongroom.v1.Blob/Abort"
+	methodSubjectExport      = "/strongroom.v1.Subject/Export"
+	methodHistoryRevisionAt  = "/strongroom.v1.History/RevisionAt"
+	methodHistoryList        = "/strongroom.v1.History/List"
+	methodIndexFind          = "/strongroom.v1.Index/Find"
+	methodErasureErase       = "/strongroom.v1.Erasure/Erase"
+	methodErasureCancel      = "/strongroom.v1.Erasure/Cancel"
+	methodErasureQuery       = "/strongroom.v1.Erasure/Query"
+	methodPolicyHold         = "/strongroom.v1.Policy/Hold"
+	methodPolicyReleaseHold  = "/strongroom.v1.Policy/ReleaseHold"
+	methodPolicySetRetention = "/strongroom.v1.Policy/SetRetention"
+	methodPolicyGetRetention = "/strongroom.v1.Policy/GetRetention"
 )
 
 // The messages of errors.

@@ -272,7 +272,7 @@ func isWrite(method string, request any) bool {
 		return txnWrites(request)
 	}
 	return method == methodErasureErase || method == methodErasureCancel || method == methodPolicyHold ||
-		method == methodPolicyReleaseHold
+		method == methodPolicyReleaseHold || method == methodPolicySetRetention
 }
 
 func txnWrites(txn *pb.TxnRequest) bool {

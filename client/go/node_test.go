@@ -221,6 +221,19 @@ func TestAHoldRetainsHistoryAndBlocksAnErasure(t *testing.T) {
 	equal(t, must(client.Erasure(ctx, "person/held/")), Erasure{Held: true})
 }
 
+func TestARetainUntilDate(t *testing.T) {
+	client, ctx := connect(t)
+	until := time.Date(2151, 3, 14, 0, 0, 0, 0, time.UTC)
+	must(client.Put(ctx, "person/dated/plan", "rest"))
+	equal(t, must(client.Retention(ctx, "person/dated/")), Retention{})
+	equal(t, must(client.SetRetention(ctx, "person/dated/", until, "a child")), uint64(0))
+	action := must(client.RemoveRetention(ctx, "person/dated/", "an adult"))
+	equal(t, action > 0, true)
+	equal(t, must(client.Retention(ctx, "person/dated/")), Retention{until, action})
+	_, err := client.SetRetention(ctx, "person/dated/", time.Time{}, "no birth date")
+	equal(t, err != nil, true)
+}
+
 func TestNoCallLeavesANamespace(t *testing.T) {
 	client, ctx := connect(t)
 	plain := client.KV

@@ -490,6 +490,30 @@ enum strongroom_code strongroom_hold_release(struct strongroom *client,
                                              const struct strongroom_options *options,
                                              const struct strongroom_result **ret);
 
+/* ---- Retain-until dates (docs/operations/retention.md). A subject that has one is due for erasure
+ * after that day in UTC, whatever its retention period. The caller needs the permission to write,
+ * or to read, all keys of the subject, or must be an administrator or a privacy officer.
+ * STRONGROOM_REJECTED: the subject has no records, or is hidden. ---- */
+
+/* Sets the date of @subject to @retain_until, such as "2051-03-14", or removes it with NULL. A
+ * change that shortens the retention waits for the grace period or a confirmation. Any other
+ * applies at once, and cancels a waiting one. The audit log stores @reason, but not the date.
+ * STRONGROOM_INVALID: the date is malformed, before 1970, or more than 150 years ahead.
+ * - Options: repeat.
+ * - Result: number (the ID of the pending action; 0: the change is in effect), revision. */
+enum strongroom_code strongroom_retention_set(struct strongroom *client,
+                                              struct strongroom_bytes subject,
+                                              const char *retain_until, const char *reason,
+                                              const struct strongroom_options *options,
+                                              const struct strongroom_result **ret);
+/* Reads the date of @subject.
+ * - Result: retain_until, number (the ID of a pending action that would shorten the retention, or
+ *   0), revision. */
+enum strongroom_code strongroom_retention_get(struct strongroom *client,
+                                              struct strongroom_bytes subject,
+                                              const struct strongroom_options *options,
+                                              const struct strongroom_result **ret);
+
 /* ---- The cluster ---- */
 
 /* Lists the members as one node sees them. Does not require quorum. Result: members. */

@@ -270,6 +270,7 @@ struct strongroom_result {
     const struct strongroom_blob_info *blob;
     struct strongroom_bytes data; /* a part of a blob, or of a subject's export */
     const struct strongroom_erasure *erasure;
+    const char *retain_until; /* a date, as "2051-03-14"; empty: there is none */
 };
 
 enum strongroom_flag {

@@ -21,7 +21,7 @@ strongroom_library(sr_api
         lock/lock.c lock/queue.c
         maintenance/etcd_snapshot.c maintenance/hash.c maintenance/health.c maintenance/maintenance.c
         maintenance/node.c
-        policy/describe_access.c policy/policy.c
+        policy/describe_access.c policy/policy.c policy/retention.c
         subject/subject.c
         watch/interval_tree.c watch/watch.c watch/watch_group.c watch/watch_history.c watch/watch_index.c
         watch/watch_live.c watch/watcher.c

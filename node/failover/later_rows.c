@@ -137,22 +137,32 @@ static void list_revoked(struct sr_later_rows *later)
     }
 }
 
-/* Drops all rows if they do not fit in the first log entry of the new cluster. Keeping a part is
- * not safe, because it could have a grant without the revocation that followed it. */
+static bool fits_in_entry(const struct sr_control_changes *changes)
+{
+    return changes->rows.size + changes->replaced.size + changes->erased_subjects.size +
+               changes->purged_keys.size <=
+           SR_PROMOTION_ROWS_BYTES_MAX;
+}
+
+/* Drops rows if they do not fit in the first log entry of the new cluster. The retain-until dates
+ * go first, because applications can set any number. Keeping a part of the rest is not safe,
+ * because it could have a grant without the revocation that followed it. */
 static void limit_size(struct sr_later_rows *later)
 {
-    const struct sr_control_changes *changes = &later->changes;
-    if (changes->rows.size + changes->replaced.size + changes->erased_subjects.size +
-            changes->purged_keys.size >
-        SR_PROMOTION_ROWS_BYTES_MAX) {
-        sr_control_changes_close(&later->changes);
-        /* The backups no longer count as read, so the new cluster keeps them for a later merge. */
-        later->inherited.count = 0;
-        add_loss(later, "",
-                 "the backups have too many later changes of " MISSING
-                 " for a promotion: none is included",
-                 "restore from the backups, which also have later records");
+    if (fits_in_entry(&later->changes)) {
+        return;
     }
+    /* The backups no longer count as read, so the new cluster keeps them for a later merge. */
+    later->inherited.count = 0;
+    sr_control_changes_drop_dates(&later->changes);
+    const char *loss =
+        "the backups have too many later retain-until dates for a promotion: none is included";
+    if (!fits_in_entry(&later->changes)) {
+        sr_control_changes_close(&later->changes);
+        loss = "the backups have too many later changes of " MISSING
+               " for a promotion: none is included";
+    }
+    add_loss(later, "", loss, "restore from the backups, which also have later records");
 }
 
 /* ---- Targets ---- */

@@ -61,8 +61,9 @@ void sr_audit_detail_text(struct sr_audit_description *description, const char *
 {
     char quoted[2 * TEXT_BYTES_MAX + 1];
     size_t size = 0;
-    if (strcasestr(name, "password") != NULL || strstr(name, "token") != NULL ||
-        strstr(name, "secret") != NULL) {
+    /* A retain-until date can reveal a day of birth, and the log outlives an erasure. */
+    if (strcmp(name, "retain_until") == 0 || strcasestr(name, "password") != NULL ||
+        strstr(name, "token") != NULL || strstr(name, "secret") != NULL) {
         return;
     }
     for (size_t i = 0; i < TEXT_BYTES_MAX && text[i] != 0; i++) {

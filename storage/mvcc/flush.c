@@ -287,8 +287,9 @@ static int write_transaction(struct flush *flush, struct sr_err *err)
      * has failed, the next one must store it again. */
     sr_value_txn_end(lmdb, status == SR_OK);
     if (status != SR_OK) {
-        /* The digests were updated in place, and would count the aborted rows again in a retry. */
-        lmdb->digests = committed;
+        /* The digests were updated in place, and would count the aborted rows again in a retry.
+         * Their key must not be written, because views read it. */
+        memcpy(lmdb->digests.sums, committed.sums, sizeof(committed.sums));
     }
     return status;
 }

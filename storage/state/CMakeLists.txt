@@ -24,6 +24,7 @@ strongroom_library(sr_state
         history/changes.c history/feed_position.c history/selection.c
         history/subject_accesses.c history/subject_export.c history/subject_versions.c
         erasure/due.c erasure/erasure_command.c erasure/grace_period.c erasure/key_copies.c erasure/legacy.c
+        erasure/retain_until.c policy_change/retention_command.c
         erasure/resolve.c erasure/sweep.c
         policy_change/access_command.c policy_change/declared.c policy_change/dictionary_command.c
         policy_change/discard.c policy_change/emergency.c policy_change/hold_command.c policy_change/identity_command.c

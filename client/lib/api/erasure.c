@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the calls that request, cancel, and query the erasure of a subject, and legal holds.
+ * Implements the calls that request, cancel, and query the erasure of a subject, and those for
+ * legal holds and retain-until dates.
  */
 #include "client/lib/api/kv.h"
 #include "proto/erasure.pb-c.h"
@@ -39,7 +40,7 @@ static void on_canceled(struct call *call)
     }
 }
 
-static void on_hold_changed(struct call *call)
+static void on_policy_changed(struct call *call)
 {
     const Strongroom__V1__PolicyChangeResponse *response = call->response;
     if (call_is_ok(call)) {
@@ -134,7 +135,7 @@ static enum strongroom_code change_hold(struct strongroom *client, enum sr_metho
         call_fail(call, STRONGROOM_INVALID,
                   "a hold needs a case and a reason, and cannot be fenced");
     } else if (call != NULL) {
-        call_send(call, method, CALL_WRITE, &request.base, on_hold_changed);
+        call_send(call, method, CALL_WRITE, &request.base, on_policy_changed);
     }
     return call_run(client, call, ret);
 }
@@ -155,4 +156,52 @@ enum strongroom_code strongroom_hold_release(struct strongroom *client,
 {
     return change_hold(client, SR_METHOD_POLICY_RELEASE_HOLD, subject, case_name, reason, options,
                        ret);
+}
+
+enum strongroom_code strongroom_retention_set(struct strongroom *client,
+                                              struct strongroom_bytes subject,
+                                              const char *retain_until, const char *reason,
+                                              const struct strongroom_options *options,
+                                              const struct strongroom_result **ret)
+{
+    struct call *call = call_begin(client, &options);
+    Strongroom__V1__SetRetentionRequest request = STRONGROOM__V1__SET_RETENTION_REQUEST__INIT;
+    request.subject = binary_of(subject);
+    request.reason = (char *)(uintptr_t)reason;
+    request.remove = retain_until == NULL;
+    if (retain_until != NULL) {
+        request.retain_until = (char *)(uintptr_t)retain_until;
+    }
+    if (call != NULL && (reason == NULL || options->fence != NULL)) {
+        call_fail(call, STRONGROOM_INVALID,
+                  "a retain-until date needs a reason, and cannot be fenced");
+    } else if (call != NULL) {
+        call_send(call, SR_METHOD_POLICY_SET_RETENTION, CALL_WRITE, &request.base,
+                  on_policy_changed);
+    }
+    return call_run(client, call, ret);
+}
+
+static void on_retention(struct call *call)
+{
+    const Strongroom__V1__GetRetentionResponse *response = call->response;
+    if (call_is_ok(call)) {
+        call->result.revision = kv_revision(call, response->header);
+        call->result.retain_until = response->retain_until;
+        call->result.number = (int64_t)response->pending_id;
+    }
+}
+
+enum strongroom_code strongroom_retention_get(struct strongroom *client,
+                                              struct strongroom_bytes subject,
+                                              const struct strongroom_options *options,
+                                              const struct strongroom_result **ret)
+{
+    Strongroom__V1__GetRetentionRequest request = STRONGROOM__V1__GET_RETENTION_REQUEST__INIT;
+    struct call *call = call_begin(client, &options);
+    request.subject = binary_of(subject);
+    if (call != NULL) {
+        call_send(call, SR_METHOD_POLICY_GET_RETENTION, CALL_READ, &request.base, on_retention);
+    }
+    return call_run(client, call, ret);
 }

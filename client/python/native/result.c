@@ -129,6 +129,9 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
     case OP_CAMPAIGN:
         return Py_BuildValue("LLy#", (long long)result->lock->token, (long long)result->lock->lease,
                              result->lock->key, (Py_ssize_t)result->lock->key_size);
+    case OP_RETENTION_GET:
+        return Py_BuildValue("sL", result->retain_until, (long long)result->number);
+    case OP_RETENTION_SET:
     case OP_HOLD_RELEASE:
     case OP_COUNTER_ADD:
     case OP_JOURNAL_APPEND:

@@ -21,6 +21,7 @@ struct arguments {
     struct strongroom_bounds bounds;      /* likewise, of the history */
     const char *case_name;                /* likewise, of a legal hold */
     struct strongroom_upload upload;      /* likewise, of a blob */
+    const char *retain_until;             /* likewise; NULL: remove the date */
 };
 
 static void on_done(void *arg, const struct strongroom_result *result)
@@ -156,6 +157,9 @@ static bool convert_items(struct arguments *a)
         a->upload.size = a->number;
         return count == 0 || PyArg_ParseTuple(a->items, "s", &a->upload.media_type);
     }
+    if (a->operation == OP_RETENTION_SET) {
+        return count == 0 || PyArg_ParseTuple(a->items, "s", &a->retain_until);
+    }
     if (a->operation == OP_HOLD || a->operation == OP_HOLD_RELEASE) {
         return count == 0 || PyArg_ParseTuple(a->items, "s", &a->case_name);
     }
@@ -245,6 +249,11 @@ static int start(struct strongroom *client, struct arguments *a,
         return strongroom_hold(client, a->key, a->case_name, a->value.data, options, ret);
     case OP_HOLD_RELEASE:
         return strongroom_hold_release(client, a->key, a->case_name, a->value.data, options, ret);
+    case OP_RETENTION_SET:
+        return strongroom_retention_set(client, a->key, a->retain_until, a->value.data, options,
+                                        ret);
+    case OP_RETENTION_GET:
+        return strongroom_retention_get(client, a->key, options, ret);
     case OP_ERASE_STATUS:
         return strongroom_erase_query(client, a->key, options, ret);
     default:

@@ -51,6 +51,17 @@ def test_history_and_erasure(strongroom_client):
         client.erase("care/held/", "requested")
 
 
+def test_a_retain_until_date(strongroom_client):
+    client, until = strongroom_client, datetime.date(2151, 3, 14)
+    client.put("care/dated/note", "{}")
+    assert client.retention("care/dated/") == (None, 0)
+    assert client.set_retention("care/dated/", until, "a child") == 0
+    action = client.remove_retention("care/dated/", "an adult")
+    assert action > 0 and client.retention("care/dated/") == (until, action)
+    with pytest.raises(errors.Rejected, match="spelling"):
+        client.set_retention("care/Dated/", until, "a child")
+
+
 def test_lookups(strongroom_client):
     client, keys = strongroom_client, [b"care/%d/%d" % (i % 2, i) for i in range(1001)]  # more than one batch
     with pytest.raises(errors.NotFound):

@@ -30,7 +30,7 @@
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
 
-#define DELEGATED (COMPACTS | READS_AUDIT | ERASES | PRIVACY)
+#define DELEGATED (COMPACTS | READS_AUDIT | ERASES | PRIVACY | READS_SUBJECT | WRITES_SUBJECT)
 
 const struct api_delegation api_delegations[API_DELEGATIONS] = {
     {SR_ROLE_COMPACT, COMPACTS},
@@ -383,6 +383,12 @@ static ProtobufCBinaryData subject_of(const ProtobufCMessage *message)
     if (message->descriptor == &strongroom__v1__erasure_query_request__descriptor) {
         return ((const Strongroom__V1__ErasureQueryRequest *)message)->subject;
     }
+    if (message->descriptor == &strongroom__v1__set_retention_request__descriptor) {
+        return ((const Strongroom__V1__SetRetentionRequest *)message)->subject;
+    }
+    if (message->descriptor == &strongroom__v1__get_retention_request__descriptor) {
+        return ((const Strongroom__V1__GetRetentionRequest *)message)->subject;
+    }
     return (ProtobufCBinaryData){0};
 }
 
@@ -405,8 +411,11 @@ static bool is_delegated(struct sr_api *api, const Strongroom__Caller *caller,
             return true;
         }
     }
-    return (flags & ERASES) != 0 &&
-           sr_access_permits_erase(api_access(api), caller, subject_of(message));
+    enum sr_right right = (flags & ERASES) != 0           ? SR_RIGHT_ERASE
+                          : (flags & WRITES_SUBJECT) != 0 ? SR_RIGHT_WRITE
+                                                          : SR_RIGHT_READ;
+    return (flags & (ERASES | READS_SUBJECT | WRITES_SUBJECT)) != 0 &&
+           sr_access_permits_subject(api_access(api), caller, right, subject_of(message));
 }
 
 bool api_may_read_audit(struct sr_api *api, const struct sr_call *call)
@@ -430,6 +439,9 @@ static enum sr_api_error authorize_delegated(struct sr_api *api, const struct sr
     }
     if (is_administrator(api, call)) {
         return authorize_admin(api, call);
+    }
+    if (error == SR_API_NONE && (flags & (READS_SUBJECT | WRITES_SUBJECT)) != 0) {
+        return SR_API_PERMISSION_DENIED; /* the remedy is a permission */
     }
     /* A client with an expired token must learn that it has to log in again. */
     return error == SR_API_INVALID_TOKEN ? error : SR_API_NOT_ADMINISTRATOR;

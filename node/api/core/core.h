@@ -80,6 +80,10 @@ enum api_method_flags {
     ERASES = 1 << 16,      /* likewise, the right to erase the subject in the request */
     PRIVACY = 1 << 24,     /* likewise, the role SR_ROLE_PRIVACY_OFFICER */
     DIAGNOSTIC = 1 << 21,  /* reports only status, so the permissions may be of any age */
+    /* With ADMIN_ONLY: the permission to read, or to write, all keys of the subject in the request
+     * is sufficient. */
+    READS_SUBJECT = 1 << 26,
+    WRITES_SUBJECT = 1 << 27,
     /* Also for a revoked administrator, so that a thief does not win by revoking the others first.
      * Apply limits what such a caller can do. */
     FOR_REVOKED = 1 << 29,

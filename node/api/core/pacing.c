@@ -99,11 +99,13 @@ static void destroy_delayed(struct api_pending *pending)
 
 /* A stream's message is not kept, so its service paces it. Logins, probes, and administration must
  * work for an identity that is over its limit. But a large request is expensive to unpack for any
- * method, and an erasure is expensive to apply, so those are paced. */
+ * method, and an erasure is expensive to apply, so those are paced. So are the calls that
+ * applications make for each subject. */
 static bool is_exempt(const struct sr_call *call, unsigned flags)
 {
     return (flags & STREAM) != 0 || ((flags & (OPEN | ROOT | ADMIN_ONLY)) != 0 &&
-                                     (flags & ERASES) == 0 && call->message.size <= CALL_BYTES);
+                                     (flags & (ERASES | READS_SUBJECT | WRITES_SUBJECT)) == 0 &&
+                                     call->message.size <= CALL_BYTES);
 }
 
 bool api_pace(struct sr_api *api, struct sr_call *call, unsigned flags)

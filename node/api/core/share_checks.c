@@ -171,7 +171,8 @@ enum sr_resource api_lacking_resource(struct api_identity *identity,
     if (operation == STRONGROOM__COMMAND__OPERATION_AUTH ||
         operation == STRONGROOM__COMMAND__OPERATION_AUDIT ||
         operation == STRONGROOM__COMMAND__OPERATION_BACKUP ||
-        operation == STRONGROOM__COMMAND__OPERATION_POLICY ||
+        (operation == STRONGROOM__COMMAND__OPERATION_POLICY &&
+         !sr_command_sets_retention(command)) ||
         operation == STRONGROOM__COMMAND__OPERATION_COMPACTION ||
         operation == STRONGROOM__COMMAND__OPERATION_CLUSTER) {
         return SR_RESOURCES;
@@ -179,7 +180,7 @@ enum sr_resource api_lacking_resource(struct api_identity *identity,
     /* Any command can add an audit entry. One that has encrypted values for a subject without a key
      * creates a subject. */
     const bool needs[SR_STORED_RESOURCES] = {
-        [SR_RESOURCE_DATABASE] = puts || grants,
+        [SR_RESOURCE_DATABASE] = puts || grants || sr_command_sets_retention(command),
         [SR_RESOURCE_AUDIT] = true,
         [SR_RESOURCE_SUBJECTS] = command->key_epoch != 0 && !command->subjects_known,
         [SR_RESOURCE_REQUEST_IDS] = command->request_id.len > 0 && !passes_request_id(identity),

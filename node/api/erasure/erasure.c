@@ -14,6 +14,7 @@
 #include "base/secret.h"
 #include "node/api/auth/auth.h"
 #include "node/api/backup/backup.h"
+#include "node/api/policy/retention.h"
 #include "node/backup/erasure/readable.h"
 #include "node/config/config.h"
 #include "proto/author.h"
@@ -237,8 +238,15 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     SR_SHARED const Strongroom__ErasureState *current = sr_store_erasure_with(store, &hidden);
     SR_SHARED Strongroom__ErasureState *state = sr_shared_copy(&current->base);
     response.state = state;
+    SR_AUTO_PTR(sr_free)
     struct hidden_list *listed =
         list_hidden(policy_of(api), hidden, sr_bytes_from(after), &response);
+    enum sr_api_error failure =
+        api_retention_review_erasures(api, listed->items, response.n_hidden);
+    if (failure != SR_API_NONE) {
+        sr_call_fail_api(call, failure);
+        return;
+    }
     response.subjects = sr_subjects_count(sr_store_subjects(store));
     sr_erasure_holders(store, response.state, &holders);
     char kept[SR_ERR_TEXT_MAX] = "";
@@ -268,7 +276,6 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     response.readable_backups = readable->list;
     response.n_readable_backups = readable->count;
     api_reply(api, call, sr_store_revision(store), &response.base);
-    sr_free(listed);
 }
 
 /* Returns NULL if @subject is not a subject. */
@@ -318,6 +325,11 @@ static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
     const struct sr_hidden_subject *found = sr_hidden_set_find(hidden, name);
     if (found != NULL) {
         request = sr_grace_period_describe(state, policy_of(api), found);
+        enum sr_api_error error = api_retention_review_erasures(api, &request, 1);
+        if (error != SR_API_NONE) {
+            sr_call_fail_api(call, error);
+            return;
+        }
         response.state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
         response.due_ms = request.due_ms;
         response.request = &request;

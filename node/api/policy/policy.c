@@ -10,6 +10,7 @@
 
 #include "base/secret.h"
 #include "node/api/policy/describe_access.h"
+#include "node/api/policy/retention.h"
 #include "node/config/backup.h"
 #include "node/config/config.h"
 #include "proto/access_change.h"
@@ -81,8 +82,10 @@ static void handle_get(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     }
     response.dictionaries = list;
     response.n_dictionaries = stored->n_dictionaries;
-    if (response.state->version == 0) {
-        sr_call_fail_api(call, SR_API_POLICY_UNKNOWN);
+    enum sr_api_error error =
+        state->version == 0 ? SR_API_POLICY_UNKNOWN : api_retention_review_actions(api, state);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
     } else {
         api_reply(api, call, sr_store_revision(api->env->store), &response.base);
     }
@@ -192,6 +195,22 @@ static void handle_purge(struct sr_api *api, struct sr_call *call, ProtobufCMess
                        SR_POLICY_CHANGE(PURGE, purge, (Strongroom__V1__PurgeRequest *)message));
 }
 
+/* This is LINEARIZABLE, because a lagging node could lack the key of a subject that was just put.
+ */
+static void handle_set_retention(struct sr_api *api, struct sr_call *call,
+                                 ProtobufCMessage *message)
+{
+    struct api_retention_change change;
+    enum sr_api_error error =
+        api_retention_prepare(api, (const Strongroom__V1__SetRetentionRequest *)message, &change);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+    } else {
+        api_policy_propose(api, call,
+                           SR_POLICY_CHANGE(SET_RETENTION, set_retention, &change.message));
+    }
+}
+
 static void handle_list_holds(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     Strongroom__V1__ListHoldsResponse response = STRONGROOM__V1__LIST_HOLDS_RESPONSE__INIT;
@@ -250,6 +269,10 @@ static const struct api_method methods[] = {
     {SR_METHOD_POLICY_LIST_HOLDS, handle_list_holds,
      .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {SR_METHOD_POLICY_PURGE, handle_purge, .flags = ADMIN_ONLY | PRIVACY},
+    {SR_METHOD_POLICY_SET_RETENTION, handle_set_retention,
+     .flags = ADMIN_ONLY | PRIVACY | WRITES_SUBJECT | LINEARIZABLE},
+    {SR_METHOD_POLICY_GET_RETENTION, api_retention_get,
+     .flags = ADMIN_ONLY | READS_AUDIT | READS_SUBJECT | LINEARIZABLE},
     {SR_METHOD_POLICY_ADD_DICTIONARY, handle_add_dictionary, .flags = ADMIN_ONLY},
     {SR_METHOD_POLICY_REMOVE_DICTIONARY, handle_remove_dictionary, .flags = ADMIN_ONLY},
     {0},

@@ -10,8 +10,10 @@
  */
 #include "storage/mvcc/control/control_table.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/siphash.h"
 
 #define HEAD_NAME      "control"
@@ -32,12 +34,29 @@ void sr_control_note_change(struct sr_store *store)
     store->apply.control.index = store->apply.applied_index + 1;
 }
 
+/* Lets views find the @packed row of a date until it is flushed. */
+static void add_recent_date(struct sr_store *store, struct sr_bytes packed)
+{
+    struct sr_memtable *active = store->active;
+    if (active->date_rows == NULL) {
+        active->date_rows = sr_memtable_new(store->hash_key);
+    }
+    sr_memtable_add(active->date_rows, (struct sr_bytes){packed.data, SR_CONTROL_ID_BYTES}, packed,
+                    &(struct sr_version){.mod_revision = (int64_t)active->control_rows.size,
+                                         .value_size = (uint32_t)packed.size});
+}
+
 /* The row replaces the stored one unconditionally, so that apply need not read the table. A command
  * is always the newest change, and a merge selects the newer rows beforehand. */
 void sr_control_put(struct sr_store *store, const struct sr_control_row *row)
 {
     struct sr_control_head *head = &store->apply.control;
-    sr_control_row_pack(row, &store->active->control_rows);
+    struct sr_buf *rows = &store->active->control_rows;
+    size_t start = rows->size;
+    sr_control_row_pack(row, rows);
+    if (row->id[0] == SR_CONTROL_DATE_KIND) {
+        add_recent_date(store, (struct sr_bytes){rows->data + start, rows->size - start});
+    }
     sr_control_note_change(store);
     /* The rows of a snapshot arrive in the order of their IDs, hence the maximum. An incremental
      * backup skips the table if this is before its start, so a lower value could omit rows. */
@@ -187,9 +206,48 @@ int sr_control_read_holds(struct sr_decryptor *decryptor, MDB_txn *txn, struct s
     return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read the legal holds", err);
 }
 
-int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, struct sr_err *err)
+/* Appends the flushed row with @id to @out, if there is one. */
+static int read_row(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES], struct sr_buf *out,
+                    struct sr_err *err)
+{
+    uint8_t key[KEY_BYTES];
+    MDB_val value = {0};
+    derive_key(&view->store->lmdb, id, key);
+    int code = mdb_get(view->txn, view->store->lmdb.control, &(MDB_val){sizeof(key), key}, &value);
+    if (code != 0) {
+        return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read a control row", err);
+    }
+    return sr_control_decrypt(&view->decryptor, view->txn, (struct sr_bytes){key, sizeof(key)},
+                              (struct sr_bytes){value.mv_data, value.mv_size}, out, err);
+}
+
+int sr_control_get_date(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES],
+                        struct sr_buf *out, struct sr_err *err)
+{
+    sr_check(id[0] == SR_CONTROL_DATE_KIND);
+    struct sr_memtable *tables[SR_TABLES_WITH_VALUES];
+    for (size_t i = 0; i < SR_TABLES_WITH_VALUES; i++) {
+        tables[i] = view->tables[i] != NULL ? atomic_load(&view->tables[i]->date_rows) : NULL;
+    }
+    const struct sr_memtable_entry *recent = sr_memtables_get(
+        tables, SR_TABLES_WITH_VALUES, (struct sr_bytes){id, SR_CONTROL_ID_BYTES}, INT64_MAX);
+    if (recent != NULL) {
+        sr_buf_append(out, recent->value, recent->version.value_size);
+        return SR_OK;
+    }
+    if (view->open_status != SR_OK || read_row(view, id, out, &view->err) != SR_OK) {
+        return sr_view_failed(view, err);
+    }
+    return SR_OK;
+}
+
+/* Appends the IDs of the rows from the revision @since on to @ids, and adds their sizes to @bytes.
+ */
+static int list_ids(struct sr_view *view, int64_t since, struct sr_buf *ids, size_t *bytes,
+                    struct sr_err *err)
 {
     SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
+    SR_AUTO(sr_buf_wipe) struct sr_buf row = {0};
     MDB_val key = {0};
     MDB_val value = {0};
     int code = mdb_cursor_open(view->txn, view->store->lmdb.control, &cursor);
@@ -200,16 +258,45 @@ int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, str
          * backup without a new revision. */
         if (since <= 0 || value.mv_size < REVISION_BYTES ||
             (int64_t)sr_get_u64(value.mv_data) >= since) {
+            sr_buf_clear(&row);
             SR_TRY(sr_control_decrypt(&view->decryptor, view->txn,
                                       (struct sr_bytes){key.mv_data, key.mv_size},
-                                      (struct sr_bytes){value.mv_data, value.mv_size}, out, err));
+                                      (struct sr_bytes){value.mv_data, value.mv_size}, &row, err));
+            sr_check(row.size > SR_CONTROL_ID_BYTES); /* it is authentic */
+            sr_buf_append(ids, row.data, SR_CONTROL_ID_BYTES);
+            *bytes += row.size;
         }
     }
-    if (code != MDB_NOTFOUND) {
-        return sr_lmdb_failed(code, "read the control rows", err);
+    return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read the control rows", err);
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(a, b, SR_CONTROL_ID_BYTES);
+}
+
+/* Each member hashes the keys with its own secret, but their snapshots must be equal, so the rows
+ * are sorted by ID. Each subject can have a row, and sorting a list takes three times its memory.
+ * So only the IDs are sorted, and the rows are then read again in that order. */
+int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf ids = {0};
+    size_t bytes = 0;
+    bool has_other_rows = out->size > 0;
+    SR_TRY(list_ids(view, since, &ids, &bytes, err));
+    if (ids.size > 0) {
+        qsort(ids.data, ids.size / SR_CONTROL_ID_BYTES, SR_CONTROL_ID_BYTES, compare_ids);
     }
-    /* The order of the keys differs between members, and their snapshots must not. Each member
-     * hashes with its own key; the merge sorts by ID. */
-    sr_control_merge(out);
+    size_t end = out->size + bytes;
+    sr_buf_reserve_wiping(out, bytes + SR_ENCRYPTED_OVERHEAD_BYTES);
+    for (size_t at = 0; at < ids.size; at += SR_CONTROL_ID_BYTES) {
+        SR_TRY(read_row(view, ids.data + at, out, err));
+    }
+    if (out->size != end) {
+        return sr_err_set(err, SR_CORRUPT, "control: rows are out of order");
+    }
+    if (has_other_rows) {
+        sr_control_merge(out);
+    }
     return SR_OK;
 }

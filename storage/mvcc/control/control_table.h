@@ -11,9 +11,10 @@
  *    value  the row's revision u64; the packed row, encrypted and bound to the key and that
  *           revision
  *
- * Ordinary commands only write rows, and never read one. So the table needs no copy in memory,
- * however many erasures it has. Its readers are snapshots, backups, and takeovers. The legal holds
- * are also read when the store opens (storage/mvcc/history/hold_rows.h).
+ * Ordinary commands read no row but a subject's retain-until date, which they look up by its ID. So
+ * the table needs no copy in memory, however many erasures and dates it has. Its other readers are
+ * snapshots, backups, and takeovers. The legal holds are also read when the store opens
+ * (storage/mvcc/history/hold_rows.h).
  *
  * Rows are no part of the state hash. They are a function of the log and of state that is hashed.
  */
@@ -43,6 +44,12 @@ int sr_control_put_list(struct sr_store *store, struct sr_reader *reader, struct
  * even after an error, because it has password hashes. An error means that the table is corrupt or
  * unreadable; this function does not fail the store. */
 int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, struct sr_err *err);
+
+/* Any thread: sets the empty @out to the packed row with @id, whose kind is SR_CONTROL_DATE_KIND,
+ * or leaves it empty if there is none. It finds unflushed rows too, and in a reader's view also
+ * those that were applied after the view was opened. An error fails the store. */
+int sr_control_get_date(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES],
+                        struct sr_buf *out, struct sr_err *err);
 
 /* Any thread: returns the index of the last published log entry that has changed a row. A change
  * is witnessed once every witness has reached that index (node/backup/witnesses.h). A witness is

@@ -25,9 +25,10 @@
 /* The row's kind u8, and the first 16 bytes of the SHA-256 of its name. A tombstone thus does
  * not keep the name of what was deleted. */
 #define SR_CONTROL_ID_BYTES 17
-/* The kind of a legal hold. It is the only kind that this layer knows, because its rows have an
- * extra field. */
+/* This layer knows only two kinds. The row of a legal hold has an extra field, and that of a
+ * subject's retain-until date can be looked up. */
 #define SR_CONTROL_HOLD_KIND 9
+#define SR_CONTROL_DATE_KIND 16
 
 /* Where a row was changed. Stamps are ordered by these fields, in this order. Each takeover
  * starts a higher generation, and log indexes are comparable only within one cluster. The start

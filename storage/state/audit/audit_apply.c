@@ -288,7 +288,11 @@ void sr_audit_describe_destruction(struct sr_audit_description *description,
     sr_audit_detail(description, "records", "%" PRIu64, destruction.records);
     /* The compliance report finds removals before the end of the retention by this detail, so it
      * must be absent from all others. */
-    if (destruction.retained_until_ms > now_ms) {
+    if (destruction.own_date_ms > now_ms) {
+        sr_audit_detail(description, "retained_until", "own_date");
+    } else if (destruction.own_date_ms > 0) {
+        sr_audit_detail(description, "own_date", "passed");
+    } else if (destruction.retained_until_ms > now_ms) {
         sr_audit_detail(description, "retained_until", "%s",
                         sr_rfc3339_text(destruction.retained_until_ms, until));
     }

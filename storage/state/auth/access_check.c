@@ -118,11 +118,11 @@ bool sr_access_subject_needs_attribution(struct sr_access *access, const Strongr
                                                       (struct sr_bytes){end, subject.len});
 }
 
-bool sr_access_permits_erase(struct sr_access *access, const Strongroom__Caller *caller,
-                             ProtobufCBinaryData subject)
+bool sr_access_permits_subject(struct sr_access *access, const Strongroom__Caller *caller,
+                               enum sr_right right, ProtobufCBinaryData subject)
 {
     SR_AUTO_PTR(sr_free) uint8_t *end = end_of(subject);
-    return end != NULL && sr_access_permits(access, caller, SR_RIGHT_ERASE, sr_bytes_from(subject),
+    return end != NULL && sr_access_permits(access, caller, right, sr_bytes_from(subject),
                                             (struct sr_bytes){end, subject.len});
 }
 
@@ -178,6 +178,7 @@ bool sr_command_is_for_privacy_officers(const Strongroom__Command *command)
     case STRONGROOM__V1__POLICY_CHANGE__CHANGE_HOLD:
     case STRONGROOM__V1__POLICY_CHANGE__CHANGE_RELEASE_HOLD:
     case STRONGROOM__V1__POLICY_CHANGE__CHANGE_PURGE:
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_SET_RETENTION:
     case STRONGROOM__V1__POLICY_CHANGE__CHANGE_CONFIRM:
     case STRONGROOM__V1__POLICY_CHANGE__CHANGE_CANCEL:
         return true;
@@ -284,8 +285,14 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
         return permitted(
             sr_access_is_root(access, caller->user) ||
             (is_request(command->erasure) &&
-             sr_access_permits_erase(access, caller,
-                                     sr_erasure_change_request(command->erasure)->subject)));
+             sr_access_permits_subject(access, caller, SR_RIGHT_ERASE,
+                                       sr_erasure_change_request(command->erasure)->subject)));
+    case STRONGROOM__COMMAND__OPERATION_POLICY:
+        /* Whoever may write a subject can already extend its retention period, with any put. */
+        return permitted(sr_access_is_root(access, caller->user) ||
+                         (sr_command_sets_retention(command) &&
+                          sr_access_permits_subject(access, caller, SR_RIGHT_WRITE,
+                                                    command->policy->set_retention->subject)));
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         /* Any user passes here. What a lease command may do depends on the keys that are attached
          * to the lease, which are in the store and not in the command. lease_access.h checks

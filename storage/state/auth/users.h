@@ -121,11 +121,11 @@ bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Cal
 /* The same for the keys of @subject, which is a prefix. */
 bool sr_access_subject_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
                                          ProtobufCBinaryData subject);
-/* Whether a rule of its roles lets @caller erase @subject, which is a prefix that ends with a
- * slash. The roles of root and of privacy officers need no such rule, and sr_access_authorize
- * checks them separately. */
-bool sr_access_permits_erase(struct sr_access *access, const Strongroom__Caller *caller,
-                             ProtobufCBinaryData subject);
+/* Whether @caller has @right for all keys of @subject, which is a prefix that ends with a slash.
+ * The roles of root and of privacy officers need no rule to erase, and sr_access_authorize checks
+ * them separately. */
+bool sr_access_permits_subject(struct sr_access *access, const Strongroom__Caller *caller,
+                               enum sr_right right, ProtobufCBinaryData subject);
 /* Whether @caller has all permissions that the request needs. Both branches of a transaction count,
  * because its compares have not run yet. A compare, and a write with prev_kv, need the permission
  * to read, because they reveal facts about their keys. A request with an empty key passes, and is

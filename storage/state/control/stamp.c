@@ -199,6 +199,14 @@ void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJEC
     stamp_subject(store, SR_CONTROL_KIND(ERASURE), id, &value);
 }
 
+void sr_control_stamp_date(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                           struct sr_bytes encrypted)
+{
+    Strongroom__ControlValue value =
+        SR_CONTROL_VALUE(RETAIN_UNTIL, retain_until, sr_binary_from(encrypted));
+    stamp_subject(store, SR_CONTROL_KIND(RETAIN_UNTIL), id, encrypted.size > 0 ? &value : NULL);
+}
+
 /* ---- Purges ---- */
 
 /* A purge removes versions of one record from the history. Its row is kept forever too, so it has

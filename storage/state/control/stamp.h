@@ -48,6 +48,11 @@ void sr_control_stamp_hidden(struct sr_store *store, const uint8_t id[SR_SUBJECT
 void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
                               const char *pattern);
 
+/* Stores the @encrypted retain-until date of the subject @id, or removes it if that is empty. The
+ * row is the only place that has the date (storage/state/erasure/retain_until.h). */
+void sr_control_stamp_date(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                           struct sr_bytes encrypted);
+
 /* Records that the versions of @key in @scope were purged. Call it after the revision of the purge
  * is complete, because the row records the store's revision, and a restore repeats the purges whose
  * rows are later than its own. The scope selects the same versions in any history, which a revision

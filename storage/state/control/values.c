@@ -102,7 +102,7 @@ static bool is_complete(const Strongroom__ControlValue *value)
 }
 
 /* Appends the name of the row that has @value. Returns false for an unknown kind, and for an
- * erasure, whose value must not name the person. */
+ * erasure or a retain-until date, whose value must not name the person. */
 static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *value)
 {
     switch (value->kind_case) {
@@ -215,9 +215,10 @@ int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *a
                           "control row of kind %u: %s", row->id[0], cause.text);
     }
     /* A value under another ID would escape the later rows of its fact, such as a user's deletion.
-     * An erasure has no name in its value, so only its kind can be checked. */
-    bool is_own = value->kind_case == SR_CONTROL_KIND(ERASURE)
-                      ? row->id[0] == SR_CONTROL_KIND(ERASURE)
+     * An erasure and a date have no name in their values, so only their kinds can be checked. */
+    bool is_own = value->kind_case == SR_CONTROL_KIND(ERASURE) ||
+                          value->kind_case == SR_CONTROL_KIND(RETAIN_UNTIL)
+                      ? row->id[0] == value->kind_case
                       : id_of_value(value, id) && memcmp(id, row->id, sizeof(id)) == 0;
     if (!is_own) {
         return sr_err_set(err, SR_CORRUPT, "control row of kind %u: its value has another name",

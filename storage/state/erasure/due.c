@@ -4,6 +4,7 @@
  * key prefix, and its period starts at the last put or delete of any of them. The listing therefore
  * scans the keys, including deleted ones, and skips the rest of a subject at its first recent
  * write. The work of a page is bounded, so a page can end within a subject, or list none.
+ * A subject with a retain-until date (retain_until.h) is due after that day, whatever its writes.
  *
  * Keys name people, so their buffers are wiped.
  *
@@ -12,12 +13,14 @@
 #include "storage/state/erasure/due.h"
 
 #include "base/check.h"
+#include "base/rfc3339.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/internal_key.h"
 #include "proto/message.h"
 #include "proto/shared.h"
 #include "proto/subject.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/state/erasure/retain_until.h"
 
 /* The work of opening a scan. Each step opens one, so it is charged even for a subject of which no
  * key is read. A page would otherwise pass such subjects too cheaply. */
@@ -124,10 +127,16 @@ static struct sr_bytes subject_of(const struct sr_policy *policy, struct sr_byte
 
 /* Returns the time before which the last write of @subject must be for it to be due. The longest
  * period of any of its keys applies. Returns 0, so that it is never due, if it has a legal hold, or
- * if no rule covers the entire subject: its other records would have no period that could pass. */
-static uint64_t deadline_of(const struct page *page, struct sr_bytes subject)
+ * if no rule covers the entire subject: its other records would have no period that could pass.
+ * Its retain-until date @date_ms, unless that is 0, replaces the rules. */
+static uint64_t deadline_of(const struct page *page, struct sr_bytes subject, uint64_t date_ms)
 {
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(page->view);
+    if (date_ms > 0) {
+        return date_ms < page->now_ms && !sr_hold_set_protects(retention.holds, subject)
+                   ? UINT64_MAX
+                   : 0;
+    }
     uint64_t period_ms = sr_subject_period(page->policy, subject);
     bool is_covered = record_period(page->policy, subject) > 0;
     /* A period that reaches back before 1970 would make the subtraction wrap, and every subject
@@ -163,11 +172,13 @@ static int find_subject(struct page *page, struct sr_scan *scan, struct sr_err *
 
 /* Protobuf merges concatenated messages, so each subject is packed as a response of its own while
  * its name is still valid. */
-static void append_subject(const struct page *page, struct sr_bytes subject)
+static void append_subject(const struct page *page, struct sr_bytes subject, uint64_t date_ms)
 {
+    char date[SR_RFC3339_CHARS];
     Strongroom__V1__DueSubject due = STRONGROOM__V1__DUE_SUBJECT__INIT;
     due.subject = sr_binary_from(subject);
     due.last_write_ms = page->last_write_ms;
+    due.retain_until = sr_rfc3339_date(date_ms, date);
     Strongroom__V1__ListDueResponse part = STRONGROOM__V1__LIST_DUE_RESPONSE__INIT;
     part.subjects = (Strongroom__V1__DueSubject *[]){&due};
     part.n_subjects = 1;
@@ -191,7 +202,9 @@ static void append_token(const struct page *page)
 static int check_subject(struct page *page, struct sr_bytes subject, struct sr_scan *scan,
                          struct sr_err *err)
 {
-    uint64_t deadline_ms = deadline_of(page, subject);
+    struct sr_retain_until own = {0};
+    SR_TRY(sr_retain_until_get(page->view, subject, &own, err));
+    uint64_t deadline_ms = deadline_of(page, subject, own.date_ms);
     int64_t erased;
     int status = sr_view_last_purge(page->view, subject, INT64_MAX, &erased, err);
     while (status == SR_OK && page->last_write_ms < deadline_ms) {
@@ -206,7 +219,7 @@ static int check_subject(struct page *page, struct sr_bytes subject, struct sr_s
     /* The scan has reached the end of the subject without finding a recent write. If no write has
      * counted, as for an erased subject, there is nothing to list. */
     if (status == SR_NOT_FOUND && page->last_write_ms > 0) {
-        append_subject(page, subject);
+        append_subject(page, subject, own.date_ms);
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
@@ -259,8 +272,8 @@ int sr_due_list(struct sr_view *view, const struct sr_policy *policy, uint64_t n
     } else {
         return SR_INVALID;
     }
-    /* Without a rule, no subject can be due, so the scan is skipped. */
-    int status = policy->storage.retention_count > 0 ? SR_OK : SR_NOT_FOUND;
+    /* Without a pattern, there is no subject, so the scan is skipped. */
+    int status = policy->erasure.subjects_count > 0 ? SR_OK : SR_NOT_FOUND;
     while (status == SR_OK) {
         status = advance(&page, err);
     }

@@ -25,10 +25,10 @@ struct sr_interval;
  * successor.
  *
  * A hidden subject is not listed, because its erasure is already requested, nor is one with a legal
- * hold, which cannot be erased. A rule must also cover the entire subject, or some records would
- * have no period that could pass. Pass the earliest possible time as @now_ms, so that a jump of the
- * clock lists no subject early. A listed subject can be written again, which an erasure detects
- * with unchanged_since. */
+ * hold, which cannot be erased. Without a retain-until date, a rule must also cover the entire
+ * subject, or some records would have no period that could pass. Pass the earliest possible time as
+ * @now_ms, so that a jump of the clock lists no subject early. A listed subject can be written
+ * again, which an erasure detects with unchanged_since. */
 int sr_due_list(struct sr_view *view, const struct sr_policy *policy, uint64_t now_ms,
                 struct sr_bytes token, struct sr_buf *body, struct sr_err *err);
 

@@ -38,6 +38,7 @@
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/key_copies.h"
 #include "storage/state/erasure/legacy.h"
+#include "storage/state/erasure/retain_until.h"
 #include "storage/state/erasure/sweep.h"
 #include "storage/state/index/build.h"
 #include "storage/state/kv/revision.h"
@@ -109,6 +110,7 @@ struct step {
     struct sr_reply *reply;
     struct sr_subjects *table;
     struct sr_subject subject;
+    struct sr_retain_until own_date;
     /* The request that hid the subject before this step; NULL: it was visible. */
     const struct sr_hidden_subject *hidden;
     /* Set by charge: the live records, or if is_large, as many as one command can examine. */
@@ -159,6 +161,9 @@ static void reply_hidden(const struct step *step, const struct sr_hidden_subject
 {
     Strongroom__HiddenSubject message = sr_grace_period_describe(
         &step->builder->state, sr_policy_current(step->change.store), hidden);
+    /* The response is stored for retries, without the subject's key, so it omits the date. */
+    message.own_date = sr_retain_until_state(step->own_date.date_ms, step->wall_ms);
+    message.retained_until_ms = step->own_date.date_ms > 0 ? 0 : message.retained_until_ms;
     Strongroom__V1__EraseResponse response = STRONGROOM__V1__ERASE_RESPONSE__INIT;
     response.hidden = &message;
     reply_with(step, &response);
@@ -206,7 +211,8 @@ static void audit_erasure(const struct step *step, uint64_t records, uint64_t la
 {
     struct sr_audit_context *audit = step->change.store->apply_context->audit;
     audit->has_erasure = true;
-    audit->erasure = (struct sr_audit_destruction){records, retained_until(step, last_write_ms)};
+    audit->erasure = (struct sr_audit_destruction){records, retained_until(step, last_write_ms),
+                                                   step->own_date.date_ms};
 }
 
 /* ---- Hiding ---- */
@@ -378,7 +384,8 @@ static int destroy(struct step *step, struct sr_err *err)
     SR_TRY(sr_legacy_describe_erasure(&step->change, state, &step->keys, entry, err));
     uint64_t last_write_ms = 0;
     SR_TRY(find_last_write(step, &last_write_ms, err));
-    entry->retained_until_ms = retained_until(step, last_write_ms);
+    entry->own_date = sr_retain_until_state(step->own_date.date_ms, step->wall_ms);
+    entry->retained_until_ms = step->own_date.date_ms > 0 ? 0 : retained_until(step, last_write_ms);
     SR_TRY(delete_records(step, entry, err));
     audit_erasure(step, entry->records, last_write_ms);
     /* The earlier steps have audit entries of their own, but the status shows the total. */
@@ -421,6 +428,9 @@ static int check_unchanged(struct step *step, struct sr_err *err)
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     struct sr_bytes key;
     struct sr_version version;
+    if (step->own_date.revision > step->command->unchanged_since) { /* it may no longer be due */
+        return sr_reject(err, SR_API_SUBJECT_CHANGED);
+    }
     /* The scan below has no limit of its own, so a subject that is too large is rejected first. */
     if (step->is_large) {
         return sr_reject(err, SR_API_SUBJECT_TOO_LARGE);
@@ -526,6 +536,7 @@ static int apply_request(struct erasure_builder *builder, struct sr_change chang
                         .reply = reply};
     step.change.touched = NULL; /* the audit log gets the subject, and no further names */
     SR_TRY(sr_reject(err, prepare(&step)));
+    SR_TRY(sr_retain_until_get(change.view, step.keys.begin, &step.own_date, err));
     /* Reads normally skip a hidden subject, but these steps must find its records. Later commands
      * use the same view, so the flag is reset on every path. */
     change.view->shows_hidden = true;

@@ -28,7 +28,7 @@
 /* The paths are parsed for each record. */
 #define PATH_BYTES_PER_STEP 4
 
-_Static_assert(SR_INDEX_TUPLE_BYTES_MAX <= UINT16_MAX / SR_INDEX_ENTRIES_MAX, "a tuple's offset");
+_Static_assert(SR_INDEX_TUPLE_BYTES_MAX <= UINT32_MAX / SR_INDEX_ENTRIES_MAX, "a tuple's offset");
 
 struct field {
     struct sr_json_path paths[SR_INDEX_PATHS_MAX];
@@ -81,7 +81,7 @@ static bool add_tuple(struct search *search)
         return fail(search, SR_INDEX_CAUSE(TOO_MANY_VALUES));
     }
     sr_check(search->tuple.size <= SR_INDEX_TUPLE_BYTES_MAX);
-    struct sr_index_tuple added = {(uint16_t)tuples->bytes.size, (uint8_t)search->tuple.size, true};
+    struct sr_index_tuple added = {(uint32_t)tuples->bytes.size, (uint8_t)search->tuple.size, true};
     for (size_t i = 0; i < search->index->n_fields; i++) {
         added.is_complete = added.is_complete && search->fields[i].path != NULL;
     }

@@ -19,7 +19,7 @@ struct sr_index_document {
 };
 
 struct sr_index_tuple {
-    uint16_t offset; /* in `bytes` */
+    uint32_t offset; /* in `bytes` */
     uint8_t size;
     bool is_complete; /* no field is missing */
 };

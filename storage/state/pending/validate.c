@@ -49,3 +49,11 @@ bool sr_purge_scope_is_valid(const Strongroom__V1__PurgeScope *scope)
      * copied from a store, which has at most this many. */
     return scope != NULL && scope->n_gaps <= SR_GAPS_MAX;
 }
+
+bool sr_retention_change_is_valid(const Strongroom__V1__RetentionChange *change)
+{
+    /* The encrypted date is checked when it is decrypted, which precedes storing it. */
+    return change->subject.len > 0 && change->subject.len <= SR_HOLD_NAME_BYTES_MAX &&
+           strlen(change->reason) <= SR_ERASURE_TEXT_BYTES_MAX && change->current_ms == 0 &&
+           change->requested_ms == 0;
+}

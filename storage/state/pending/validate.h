@@ -27,4 +27,7 @@ bool sr_merge_action_is_valid(const Strongroom__V1__PendingMerge *merge);
  * backup. The code that carries out a purge does not test for NULL. */
 bool sr_purge_scope_is_valid(const Strongroom__V1__PurgeScope *scope);
 
+/* Whether @change has a subject and a reason of bounded sizes, and no date in plaintext. */
+bool sr_retention_change_is_valid(const Strongroom__V1__RetentionChange *change);
+
 #endif

@@ -10,6 +10,7 @@
  */
 #include "storage/state/policy/admission.h"
 
+#include "proto/command.h"
 #include "storage/state/auth/users.h"
 #include "storage/state/core/context.h"
 #include "storage/state/policy/policy_state.h"
@@ -37,11 +38,13 @@ static bool is_former_administrator(const struct sr_policy *policy,
     Strongroom__Command__OperationCase operation = command->operation_case;
     /* A client needs to be an administrator for these, so the list applies whatever the node has
      * marked. sr_policy_admit makes the exception for privacy officers. */
-    bool needs_one = operation == STRONGROOM__COMMAND__OPERATION_POLICY ||
+    bool needs_one = (operation == STRONGROOM__COMMAND__OPERATION_POLICY &&
+                      !sr_command_sets_retention(command)) ||
                      operation == STRONGROOM__COMMAND__OPERATION_BACKUP;
     /* A role can permit these too. So the list matters only if the node has marked the caller as an
      * administrator, which skips the check of its roles. */
-    bool uses_right = operation == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
+    bool uses_right = sr_command_sets_retention(command) ||
+                      operation == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
                       operation == STRONGROOM__COMMAND__OPERATION_ERASURE ||
                       operation == STRONGROOM__COMMAND__OPERATION_AUTH ||
                       operation == STRONGROOM__COMMAND__OPERATION_COMPACTION;

@@ -68,6 +68,8 @@ static bool is_valid_action(const Strongroom__V1__PendingAction *action)
         return sr_index_definition_check(action->create_index, NULL) == SR_OK;
     case SR_ACTION_KIND(RELEASE_HOLD):
         return true; /* checked again when it is carried out */
+    case SR_ACTION_KIND(SHORTEN_RETENTION):
+        return sr_retention_change_is_valid(action->shorten_retention);
     case SR_ACTION_KIND(PURGE):
         /* Internal keys, such as the chunks of blobs, are no records, and must be out of a purge's
          * reach. */

@@ -32,6 +32,7 @@
 #include "storage/state/policy_change/index_command.h"
 #include "storage/state/policy_change/merge_action.h"
 #include "storage/state/policy_change/purge_command.h"
+#include "storage/state/policy_change/retention_command.h"
 #include "storage/state/policy_change/settings_command.h"
 #include "storage/state/policy_change/step_internal.h"
 #include "storage/state/subject/erasure_state.h"
@@ -58,6 +59,8 @@ static const struct action_handlers kinds[] = {
     [SR_ACTION_KIND(ACCESS)] = {sr_access_describe, sr_access_carry_out, false},
     [SR_ACTION_KIND(RELEASE_HOLD)] = {sr_hold_describe_release, sr_hold_carry_out_release, true},
     [SR_ACTION_KIND(PURGE)] = {sr_purge_describe, sr_purge_decide, true},
+    [SR_ACTION_KIND(SHORTEN_RETENTION)] = {sr_retention_describe_shortening, sr_retention_shorten,
+                                           true},
 };
 
 /* A state with an action of an unknown kind is never installed (sr_policy_state_check). */
@@ -147,8 +150,8 @@ int sr_pending_cancel(struct sr_policy_step *step,
     if (action == NULL) {
         return sr_reject(step->err, SR_API_ACTION_NOT_PENDING);
     }
-    /* Privacy officers handle only holds and purges here. The command has just an ID, so its
-     * authorization could not check the kind of the action. */
+    /* Privacy officers handle only holds, purges, and dates here. The command has just an ID, so
+     * its authorization could not check the kind of the action. */
     if (!handlers_of(action)->is_for_privacy_officers &&
         sr_policy_admits_only_as_officer(step->store, step->command)) {
         return sr_reject(step->err, SR_API_NOT_ADMINISTRATOR);
@@ -175,10 +178,10 @@ static int advance_erasures(struct sr_policy_step *step, uint64_t elapsed_ms)
 }
 
 /* Whether an unread remainder can have a reason not to carry out @action: a legal hold, the renewal
- * of one, or the cancellation of an action that this cluster has inherited. A remainder is what a
- * superseded cluster has left in its backups. A merge is exempt, because it is what marks a
- * remainder as read. An action counts as inherited if it was requested before this cluster
- * began. */
+ * of one, a later retain-until date, or the cancellation of an action that this cluster has
+ * inherited. A remainder is what a superseded cluster has left in its backups. A merge is exempt,
+ * because it is what marks a remainder as read. An action counts as inherited if it was requested
+ * before this cluster began. */
 static bool depends_on_remainders(const struct sr_policy_step *step,
                                   const Strongroom__V1__PendingAction *action)
 {
@@ -188,6 +191,7 @@ static bool depends_on_remainders(const struct sr_policy_step *step,
         sr_generation_of(membership, membership->lineage, step->store->options.cluster_id);
     return action->kind_case == SR_ACTION_KIND(PURGE) ||
            action->kind_case == SR_ACTION_KIND(RELEASE_HOLD) ||
+           action->kind_case == SR_ACTION_KIND(SHORTEN_RETENTION) ||
            (action->kind_case != SR_ACTION_KIND(MERGE) && action->time_ms < generation.start_ms);
 }
 

@@ -29,6 +29,7 @@
 #include "storage/state/policy_change/merge_action.h"
 #include "storage/state/policy_change/pending_command.h"
 #include "storage/state/policy_change/purge_command.h"
+#include "storage/state/policy_change/retention_command.h"
 #include "storage/state/policy_change/revocations.h"
 #include "storage/state/policy_change/settings_command.h"
 #include "storage/state/policy_change/step_internal.h"
@@ -100,6 +101,8 @@ static int dispatch(struct sr_policy_step *step)
         return sr_purge_request(step, change->purge);
     case CHANGE(FINISH_PURGE):
         return sr_purge_finish(step, change->finish_purge);
+    case CHANGE(SET_RETENTION):
+        return sr_retention_request(step, change->set_retention);
     case CHANGE(DISCARD):
         return sr_discard_request(step, change->discard);
     case CHANGE(MERGE):
@@ -219,6 +222,9 @@ static int run_step(struct sr_change *change, const Strongroom__Command *command
     step.indexes = sr_index_editor_new(store, &step.next);
     SR_TRY(run(&step, reply));
     *ret_pending_id = step.pending_id;
+    if (step.keeps_record) {
+        return SR_OK;
+    }
     /* This does not depend on step.is_changed, which serves the response, and which edits such as
      * the passing of time do not set. Installing never rejects the command, so the response can
      * precede it. The legal holds are a separate argument, because the record has only their count

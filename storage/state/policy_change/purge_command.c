@@ -22,6 +22,7 @@
 #include "storage/state/backup/backups.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/erasure/due.h"
+#include "storage/state/erasure/retain_until.h"
 #include "storage/state/history/purge.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy_change/hold_command.h"
@@ -34,16 +35,21 @@ void sr_purge_describe(const struct sr_policy_step *step,
     sr_audit_detail_text(description, "purge", action->purge->reason);
     sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT, sr_bytes_from(action->purge->key),
                       (struct sr_bytes){0});
-    const Strongroom__V1__PendingPurge *purge = action->purge;
-    if (purge->scope != NULL) { /* a rejected request has none */
-        /* The compliance report finds removals before the end of a retention period by these
-         * details. */
-        struct sr_audit_destruction destruction = {
-            .records = 1,
-            .retained_until_ms = sr_record_retained_until(step->current, sr_bytes_from(purge->key),
-                                                          purge->scope->time_ms)};
-        sr_audit_describe_destruction(description, destruction, step->command->wall_ms);
-    }
+}
+
+/* Adds the details by which the compliance report finds removals before the end of a retention. */
+static int audit_destruction(struct sr_policy_step *step, const Strongroom__V1__PendingPurge *purge)
+{
+    struct sr_view *view = step->change->view;
+    struct sr_bytes key = sr_bytes_from(purge->key);
+    struct sr_retain_until own = {0};
+    SR_TRY(sr_retain_until_get(view, sr_view_subject(view, key), &own, step->err));
+    struct sr_audit_destruction destruction = {
+        .records = 1,
+        .retained_until_ms = sr_record_retained_until(step->current, key, purge->scope->time_ms),
+        .own_date_ms = own.date_ms};
+    sr_audit_describe_destruction(sr_step_entry(step), destruction, step->command->wall_ms);
+    return SR_OK;
 }
 
 /* Rejects @purge if it is not possible now, and otherwise sets @ret_newest to its record's newest
@@ -129,7 +135,7 @@ static int decide(struct sr_policy_step *step, Strongroom__V1__PendingAction *ac
     return step->awaits_witnesses ? SR_OK : remove_versions(step, action);
 }
 
-int sr_purge_decide(struct sr_policy_step *step, Strongroom__V1__PendingAction *action)
+static int decide_once(struct sr_policy_step *step, Strongroom__V1__PendingAction *action)
 {
     if (action->purge->is_decided) { /* a repeated confirmation must not skip the witnesses */
         step->awaits_witnesses = true;
@@ -140,6 +146,12 @@ int sr_purge_decide(struct sr_policy_step *step, Strongroom__V1__PendingAction *
         sr_audit_detail(sr_step_entry(step), "awaits", "witnesses");
     }
     return SR_OK;
+}
+
+int sr_purge_decide(struct sr_policy_step *step, Strongroom__V1__PendingAction *action)
+{
+    SR_TRY(audit_destruction(step, action->purge));
+    return decide_once(step, action);
 }
 
 /* Once the record has changed, a new request covers more versions than the earlier one. It then
@@ -175,7 +187,8 @@ int sr_purge_request(struct sr_policy_step *step, const Strongroom__V1__PurgeReq
         sr_purge_describe(step, &wanted);
     }
     SR_TRY(status);
-    return sr_step_request_action(step, wanted, has_same_scope, sr_purge_decide);
+    SR_TRY(audit_destruction(step, &step->purge));
+    return sr_step_request_action(step, wanted, has_same_scope, decide_once);
 }
 
 /* Remembers the IDs of the last finished purges. A client that waits for one sees it leave the
@@ -206,6 +219,7 @@ int sr_purge_finish(struct sr_policy_step *step, uint64_t id)
     sr_pending_remove(&step->pending, action);
     sr_step_name_action(step, "pending.finish", action);
     sr_purge_describe(step, action);
+    SR_TRY(audit_destruction(step, action->purge));
     int status = remove_versions(step, action);
     if (sr_rejection(status, step->err) == SR_API_SUBJECT_HELD) {
         /* If the purge stayed pending, releasing the hold years later would remove the versions as

@@ -56,6 +56,9 @@ struct sr_policy_step {
     struct sr_pending_list pending;
     struct sr_index_editor *indexes;
     struct sr_retention_edit retention; /* the legal holds and the retained patterns */
+    /* The command has edited none of these, so the record is not installed again. Frequent commands
+     * set this, because each new record makes all threads update what they derive from it. */
+    bool keeps_record;
 
     /* The memory of the next state. */
     struct sr_policy policy;            /* the one that is requested or carried out */

@@ -423,6 +423,10 @@ int sr_control_install_rules(struct sr_control_install *install, struct sr_store
         install,
         newer_rows(install, SR_CONTROL_KIND(REVOKED_IDENTITY), SR_CONTROL_KIND(REVOKED_IDENTITY)),
         err));
+    /* A retain-until date is nothing but its row. */
+    SR_TRY(store_rows(
+        install, newer_rows(install, SR_CONTROL_KIND(RETAIN_UNTIL), SR_CONTROL_KIND(RETAIN_UNTIL)),
+        err));
     /* A merge can leave authentication enabled without the user root. Adding it is the new
      * cluster's own change. It follows store_rows, which would overwrite its rows. */
     SR_TRY(sr_control_ensure_root(install, err));

@@ -62,21 +62,47 @@ int sr_control_rows_check(struct sr_bytes rows, struct sr_err *err)
 int sr_control_changes_select(struct sr_store *store, struct sr_bytes rows,
                               struct sr_control_changes *ret, struct sr_err *err)
 {
-    SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
-    /* This install only selects rows and runs no step, so it needs no origin for the audit log. */
-    SR_TRY(sr_control_install_open(store, rows, NULL, &install, err));
-    for (size_t i = 0; i < install->newer.count; i++) {
-        const struct sr_control_row *row = &install->newer.rows[i];
-        const struct sr_control_row *own = sr_control_index_find(&install->own, row->id);
-        sr_control_row_pack(row, &ret->rows);
-        /* Apply reads no rows from the disk, so the command also carries those that are
-         * replaced. */
-        if (own != NULL) {
-            sr_control_row_pack(own, &ret->replaced);
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_buf_wipe) struct sr_buf own = {0};
+    if (rows.size == 0) {
+        return SR_OK;
+    }
+    SR_TRY(sr_view_open(store, &view, err));
+    SR_TRY(sr_control_read(view, 0, &own, err));
+    sr_control_newer(sr_buf_bytes(&own), rows, &ret->rows);
+    /* Only the newer rows get an index, because the store can have a row for each subject. */
+    SR_AUTO(sr_control_index_close)
+    struct sr_control_index newer = sr_control_index_of(sr_buf_bytes(&ret->rows));
+    struct sr_reader reader = sr_reader_of(own.data, own.size);
+    for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
+        /* Apply does not scan the table, so the command also carries the rows that are replaced. */
+        if (sr_control_index_find(&newer, row.id) != NULL) {
+            sr_control_row_pack(&row, &ret->replaced);
         }
     }
-    ret->count = install->newer.count;
+    ret->count = newer.count;
     return SR_OK;
+}
+
+/* Removes the retain-until dates from @list, and returns the number of the other rows. */
+static size_t drop_dates(struct sr_buf *list)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf all = SR_TAKE(*list);
+    struct sr_reader reader = sr_reader_of(all.data, all.size);
+    size_t count = 0;
+    for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
+        if (row.id[0] != SR_CONTROL_KIND(RETAIN_UNTIL)) {
+            sr_control_row_pack(&row, list);
+            count++;
+        }
+    }
+    return count;
+}
+
+void sr_control_changes_drop_dates(struct sr_control_changes *changes)
+{
+    changes->count = drop_dates(&changes->rows);
+    (void)drop_dates(&changes->replaced);
 }
 
 /* Returns an install of @rows, which needs no rows from the disk. The state has all that the steps

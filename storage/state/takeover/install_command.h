@@ -43,6 +43,8 @@ int sr_control_changes_select(struct sr_store *store, struct sr_bytes rows,
 int sr_control_changes_find_erased(struct sr_store *store, struct sr_control_changes *changes,
                                    struct sr_err *err);
 /* The buffers contain password hashes and people's names. */
+/* Removes the retain-until dates from @changes, on which no other row depends. */
+void sr_control_changes_drop_dates(struct sr_control_changes *changes);
 void sr_control_changes_close(struct sr_control_changes *changes); /* wipes and zeroes it */
 
 /* Checks that the list @rows is well-formed, and that this version can unpack each of its values.

@@ -231,6 +231,17 @@ static int install_revoked_identities(struct sr_control_install *install, struct
 
 /* ---- Pending actions ---- */
 
+/* Whether the retain-until date of @subject was changed after @row. Unlike with a parent, the date
+ * need not exist. */
+static bool has_later_date(const struct sr_control_index *rows, const struct sr_control_row *row,
+                           struct sr_bytes subject)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_id(SR_CONTROL_KIND(RETAIN_UNTIL), subject, id);
+    const struct sr_control_row *date = sr_control_index_find(rows, id);
+    return date != NULL && sr_control_stamp_compare(date->stamp, row->stamp) > 0;
+}
+
 /* Whether what @action would change is still as it was when the action was requested. Otherwise, an
  * old request could release a later hold, for example. */
 static bool still_applies(const struct sr_control_install *install,
@@ -245,6 +256,8 @@ static bool still_applies(const struct sr_control_install *install,
     case SR_ACTION_KIND(RELEASE_HOLD):
         sr_hold_append_name(action->release_hold->subject, action->release_hold->case_name, &name);
         return sr_control_has_parent(rows, row, SR_CONTROL_KIND(HOLD), sr_buf_bytes(&name));
+    case SR_ACTION_KIND(SHORTEN_RETENTION):
+        return !has_later_date(rows, row, sr_bytes_from(action->shorten_retention->subject));
     case SR_ACTION_KIND(REINSTATE):
         return sr_control_has_parent(rows, row, SR_CONTROL_KIND(REVOKED_IDENTITY),
                                      sr_bytes_of(action->reinstate->name));

@@ -78,6 +78,7 @@ def test_nothing_of_an_erased_person_can_be_read(deployment, client):
     revision, time = last["mod_revision"], last["time"]
     assert client.run("blob", "get", SCAN, "--at", time) == LETTER
     assert client.found() == [PROFILE, "person/2/profile"]
+    assert client.library("retain", "person/2/") == ["2152-03-14", "0"]
     deployment.wait_backed_up()
 
     assert client.library("erase", "person/1/") == ["hidden", "3"]
@@ -97,6 +98,7 @@ def test_nothing_of_an_erased_person_can_be_read(deployment, client):
     assert restored.returncode == 0, restored.stderr
     node = deployment.start()
     assert not [key for key in records(node) if b"person/1/" in key]
+    assert client.lines("retention", "show", "person/2/")[0]["retain_until"] == "2152-03-14"  # set after that revision
     assert_nothing_remains(client, revision, time)
     put(node, PROFILE.encode(), b"another person")
     assert client.found() == ["person/2/profile"]

@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests holds, erasures, and purges as those run them whose job they are, none of whom is an administrator:
+"""Tests holds, retain-until dates, erasures, and purges as those run them whose job they are, none of whom is an administrator:
 
 - ann and bea have the role privacy-officer;
 - portal has only the rule `erase`;
-- app reads and writes the records.
+- app and ward read and write the records.
 """
 
+import base64
 import contextlib
 import datetime
+import http.client
 import json
 import os
 import pty
@@ -17,6 +19,7 @@ import subprocess
 import pytest
 
 from harness.audit import cluster as audited
+from harness.audit.report import Report
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import start_with_subjects
@@ -25,7 +28,8 @@ PERIOD = datetime.timedelta(days=3000)
 POLICY = {
     "auth.required": True,
     "storage.retention": [{"keys": "person/a-", "period": f"{PERIOD.days}d"}, {"keys": "person/old-", "period": "1s"}],
-    "access": {"users": [{"name": "app", "roles": ["care"]}, {"name": "portal", "roles": ["eraser"]},
+    "access": {"users": [{"name": "app", "roles": ["care"]}, {"name": "ward", "roles": ["care"]},
+                         {"name": "portal", "roles": ["eraser"]},
                          {"name": "ann", "roles": ["privacy-officer"]}, {"name": "bea", "roles": ["privacy-officer"]}],
                "roles": [{"name": "care", "readwrite": [""]}, {"name": "eraser", "erase": ["person/a-"]}]}}
 
@@ -65,7 +69,7 @@ def office(deployment):
     cluster.nodes = [node]
     node.grace_period_ms, node.administrators = None, ["root", "app"]
     audited.configure([node])
-    for name in "root", "ann", "bea", "portal":
+    for name in "root", "ann", "bea", "portal", "ward":
         cluster.pki.client(name)
     start_with_subjects(cluster)
     cluster.apply_policy(POLICY)
@@ -202,3 +206,51 @@ def test_the_rule_erase_suffices_for_the_command(office, tmp_path):
     assert {entry["outcome"] for entry in audited.search(office.cluster, "--user", "portal", client="ann")} == {"ok"}
     for line in "erase person/b-1/ --reason request --yes", "erase status person/b-1/", "erase status", "hold list":
         assert "administrator" in office.error("portal", line)
+
+
+def test_an_application_extends_a_retention_and_an_officer_confirms_a_shortening(office):
+    assert office.text("ward", "retention set person/a-1/ --until 2151-03-14 --reason child") == "set\n"
+    assert "permission denied" in office.error("portal", "retention set person/a-1/ --until 2152-01-01 --reason child")
+    office.text("ward", "retention set person/a-1/ --until 2001-02-03 --reason death")
+    [action] = office.rows("bea", "pending list")
+    assert (action["kind"], action["current"], action["requested"]) == ("retention", "2151-03-14", "2001-02-03")
+    assert office.rows("ward", "retention show person/a-1/") == [{"retain_until": "2151-03-14", "pending_id": action["id"]}]
+    assert office.rows("ann", "erase due") == []
+    office.error("ward", f"pending confirm {action['id']}")
+    office.text("bea", f"pending confirm {action['id']}")
+    assert [(due["subject"], due["retain_until"]) for due in office.rows("ann", "erase due")] == [("person/a-1/", "2001-02-03")]
+
+    office.text("ann", "erase due --reason schedule --yes")
+    extend = "retention set person/a-1/ --until 2151-03-14 --reason inquiry"
+    assert "first cancel its erasure" in office.error("ward", extend)
+    assert "being erased" in office.error("ward", "retention show person/a-1/")
+    office.text("ann", "pending cancel person/a-1/ --reason inquiry")
+    office.text("ann", "purge person/a-1/plan --reason misfiled")
+    office.text("ann", extend)
+    assert "NOT ENDED" in office.text("ann", "erase person/a-1/ --reason order --yes")
+    assert office.text("bea", "pending list").count("NOT ENDED, retained until 2151-03-14") == 2
+    assert "until 2151-03-14" in office.text("bea", "pending confirm person/a-1/ --reason checked --yes")
+
+    report = Report(office.cluster, client="ann")
+    report.expect("retention", "not met", "before the end of the retention period: person/a-1/")
+    assert report.results("retention", "retain-until date: person/a-1/") == ["not verifiable"]
+    assert "effect=extends" in office.details("retention.set")
+    log = json.dumps(audited.search(office.cluster, client="ann"))
+    assert "retention.get" in log and not any(date in log for date in ("2151-03-14", "2152-01-01", "2001-02-03"))
+
+
+def test_a_mistyped_subject_or_date_is_rejected_in_json(office):
+    def call(verb, subject="person/a-1/", **request):
+        with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", office.cluster.nodes[0].client_port, timeout=WAIT_TIMEOUT_S,
+                                                            context=office.cluster.tls_context(alpn=("http/1.1",)))) as connection:
+            connection.request("POST", f"/v3/strongroom/policy/{verb}-retention",
+                               json.dumps({"subject": base64.b64encode(subject.encode()).decode(), **request}))
+            return json.load(connection.getresponse())
+    assert call("set", retain_until="2151-03-14", reason="child")["changed"]
+    for date in "", "2151-02-29", "2151-14-03", "14.03.2151", "2151", "5718038400", "1969-12-31", "9151-03-14", "2151-03-14T00:00:00Z":
+        assert "YYYY-MM-DD" in call("set", retain_until=date, reason="child")["message"], date
+    assert "YYYY-MM-DD" in call("set", retain_until="2151-03-14", remove=True, reason="child")["message"]
+    for subject, error in ("person/A-1/", "spelling"), ("person/*/", "spelling"), ("person/a-1", "pattern"), ("person/", "pattern"):
+        assert error in call("set", subject, retain_until="2151-03-14", reason="child")["message"]
+        assert error in call("get", subject)["message"]
+    assert call("get")["retain_until"] == "2151-03-14"

@@ -24,7 +24,7 @@ _T = TypeVar("_T")
 Late: TypeAlias = Callable[[Any], object] | None
 
 _WRITES = {_native.PUT, _native.DELETE, _native.COMMIT, _native.REVOKE, _native.COUNTER_ADD, _native.JOURNAL_APPEND,
-           _native.BLOB_COMMIT, _native.ERASE, _native.ERASE_CANCEL, _native.HOLD, _native.HOLD_RELEASE}
+           _native.BLOB_COMMIT, _native.ERASE, _native.ERASE_CANCEL, _native.HOLD, _native.HOLD_RELEASE, _native.RETENTION_SET}
 _caller: contextvars.ContextVar[Caller | None] = contextvars.ContextVar("caller", default=None)
 _collectors: contextvars.ContextVar[tuple[list[InterruptedWrite], ...]] = contextvars.ContextVar("collectors", default=())
 

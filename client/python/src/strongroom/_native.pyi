@@ -70,6 +70,8 @@ ERASE: int
 ERASE_CANCEL: int
 HOLD: int
 HOLD_RELEASE: int
+RETENTION_SET: int
+RETENTION_GET: int
 ERASE_STATUS: int
 AWAIT_PROMOTION: int  # raises Replaced; only one may wait
 PREFIX: int

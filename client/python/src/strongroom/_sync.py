@@ -13,7 +13,7 @@ from . import _native, errors, txn
 from ._blob import BlobReader, BlobWriter
 from ._cursor import Span
 from ._driver import SyncDriver, captures_caller
-from ._types import Change, Data, Erasure, Event, Fence, Record, Response, TxnResult, erasure_of, ms_of, time_of
+from ._types import Change, Data, Erasure, Event, Fence, Record, Response, Retention, TxnResult, erasure_of, ms_of, time_of
 
 _BATCH_RECORDS_MAX = 1000
 
@@ -376,3 +376,21 @@ class Client(SyncDriver):
                            timeout: float | None = None) -> int:
         """Requests the release of a case's hold. Returns the ID of the pending action, or 0 if the hold is released."""
         return int(self._call(_native.HOLD_RELEASE, subject, reason, items=(case,), timeout=timeout, repeat=repeat))
+
+    def set_retention(self, subject: Data, until: datetime.date, reason: str, *, repeat: bytes | None = None,
+                            timeout: float | None = None) -> int:
+        """Retains a subject with records through the day `until` in UTC, instead of for its period.
+
+        Returns 0 if the date is in effect. If it shortens the retention, returns the ID of the pending action."""
+        return int(self._call(_native.RETENTION_SET, subject, reason, items=(until.isoformat(),), timeout=timeout,
+                                    repeat=repeat))
+
+    def remove_retention(self, subject: Data, reason: str, *, repeat: bytes | None = None,
+                               timeout: float | None = None) -> int:
+        """Removes a subject's retain-until date, so that its period applies again. Returns as set_retention does."""
+        return int(self._call(_native.RETENTION_SET, subject, reason, timeout=timeout, repeat=repeat))
+
+    def retention(self, subject: Data, *, timeout: float | None = None) -> Retention:
+        """Returns a subject's retain-until date. Raises Rejected if the subject has no records, or is hidden."""
+        until, pending_id = self._call(_native.RETENTION_GET, subject, timeout=timeout)
+        return Retention(datetime.date.fromisoformat(until) if until else None, pending_id)

@@ -91,6 +91,11 @@ class BlobInfo(NamedTuple):
     media_type: str  #: empty if the upload had none
 
 
+class Retention(NamedTuple):
+    until: datetime.date | None  #: the last day of the subject's retention, in UTC; None: its period applies
+    pending_id: int  #: of the action that would shorten the retention; 0: there is none
+
+
 class ErasureState(enum.IntEnum):
     NONE = 0  #: none was requested, or it was canceled
     HIDDEN = 1  #: in its grace period: it can still be canceled

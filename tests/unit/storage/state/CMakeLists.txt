@@ -34,3 +34,4 @@ strongroom_test(state_policy policy/test_policy.c sr_archive LABELS single-threa
 strongroom_test(state_identities policy/test_identities.c sr_archive LABELS single-threaded)
 strongroom_test(control_install control/test_install.c sr_archive)
 strongroom_test(control_purges control/test_install_purges.c sr_archive)
+strongroom_test(retain_until erasure/test_retain_until.c sr_archive)

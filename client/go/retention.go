@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// This file implements the calls of proto/policy.proto for the retain-until dates of subjects.
+
+package strongroom
+
+import (
+	"context"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const dateLayout = "2006-01-02"
+
+// Retention describes a subject's retain-until date.
+type Retention struct {
+	Until     time.Time // the start of the last day of the retention, in UTC; zero if the subject's period applies
+	PendingID uint64    // of the action that would shorten the retention, or 0
+}
+
+// SetRetention retains a subject through the day until.Date() in UTC, instead of for its period. It returns 0 if the
+// date is in effect, or the ID of the pending action if it shortens the retention. It fails if the subject has no
+// records, or is hidden. The audit log stores reason, but not the date.
+func (c *Client) SetRetention(ctx context.Context, subject string, until time.Time, reason string) (uint64, error) {
+	response, err := c.callWithKeys(ctx, methodPolicySetRetention, message{}.text(1, subject).text(2, until.Format(dateLayout)).text(4, reason))
+	return response.numbers[3], clientv3.ContextError(ctx, err)
+}
+
+// RemoveRetention removes a subject's date, so that its period applies again. It returns as SetRetention does.
+func (c *Client) RemoveRetention(ctx context.Context, subject, reason string) (uint64, error) {
+	response, err := c.callWithKeys(ctx, methodPolicySetRetention, message{}.text(1, subject).number(3, 1).text(4, reason))
+	return response.numbers[3], clientv3.ContextError(ctx, err)
+}
+
+// Retention returns a subject's retain-until date. It fails if the subject has no records, or is hidden.
+func (c *Client) Retention(ctx context.Context, subject string) (Retention, error) {
+	response, err := c.callWithKeys(ctx, methodPolicyGetRetention, message{}.text(1, subject))
+	if err != nil {
+		return Retention{}, clientv3.ContextError(ctx, err)
+	}
+	retention := Retention{PendingID: response.numbers[3]}
+	if len(response.bytes[2]) > 0 {
+		retention.Until, err = time.Parse(dateLayout, string(response.bytes[2][0]))
+	}
+	return retention, err
+}

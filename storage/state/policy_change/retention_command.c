@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Sets and removes the retain-until dates of subjects (decision 0260).
+ *
+ * A subject's retention ends at its date. Without one, it ends when its period has passed since the
+ * last write, or now if it has no period either. A change that moves this end to an earlier time
+ * could have the person erased too early, so it waits for a second person or for the grace period.
+ * Any other change applies at once, and cancels a waiting one.
+ *
+ * The audit log outlives an erasure, so its entries have the direction of a change, and no date.
+ */
+#include "storage/state/policy_change/retention_command.h"
+
+#include <inttypes.h>
+
+#include "proto/rejection.h"
+#include "storage/audit/key_list.h"
+#include "storage/mvcc/erasure/hidden.h"
+#include "storage/state/backup/backups.h"
+#include "storage/state/erasure/due.h"
+#include "storage/state/erasure/retain_until.h"
+#include "storage/state/pending/validate.h"
+#include "storage/state/policy_change/step_internal.h"
+
+static bool decrypt(const struct sr_policy_step *step,
+                    const Strongroom__V1__RetentionChange *request, uint64_t *ret_ms)
+{
+    return sr_retain_until_decrypt(step->change->view, sr_bytes_from(request->subject),
+                                   sr_bytes_from(request->encrypted_date), ret_ms);
+}
+
+static int store_date(struct sr_policy_step *step, const Strongroom__V1__RetentionChange *request,
+                      uint64_t date_ms)
+{
+    step->is_changed = true;
+    return sr_retain_until_set(
+        step->change, sr_bytes_from(request->subject),
+        date_ms > 0 ? sr_bytes_from(request->encrypted_date) : (struct sr_bytes){0}, step->err);
+}
+
+static void describe(const struct sr_policy_step *step,
+                     const Strongroom__V1__RetentionChange *request, const char *reason_name)
+{
+    struct sr_audit_description *description = sr_step_entry(step);
+    sr_audit_detail_text(description, reason_name, request->reason);
+    sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT, sr_bytes_from(request->subject));
+}
+
+/* ---- Shortening ---- */
+
+void sr_retention_describe_shortening(const struct sr_policy_step *step,
+                                      const Strongroom__V1__PendingAction *action)
+{
+    describe(step, action->shorten_retention, "shorten_retention");
+}
+
+int sr_retention_shorten(struct sr_policy_step *step, Strongroom__V1__PendingAction *action)
+{
+    uint64_t date_ms = 0;
+    if (!decrypt(step, action->shorten_retention, &date_ms)) {
+        return sr_reject(step->err, SR_API_RETENTION_ERASED);
+    }
+    /* A superseded cluster may have extended the date in backups that this cluster has not read. */
+    if (sr_apply_may_lack_holds(step->store)) {
+        return sr_reject(step->err, SR_API_REMAINDER_UNREAD);
+    }
+    /* The compliance report finds the shortenings that have taken effect by this detail. */
+    sr_audit_detail(sr_step_entry(step), "shortened", "retention");
+    return store_date(step, action->shorten_retention, date_ms);
+}
+
+static bool has_same_date(const Strongroom__V1__PendingAction *a,
+                          const Strongroom__V1__PendingAction *b)
+{
+    return sr_bytes_equal(sr_bytes_from(a->shorten_retention->encrypted_date),
+                          sr_bytes_from(b->shorten_retention->encrypted_date));
+}
+
+static size_t count_shortenings(const Strongroom__V1__PolicyState *state)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < state->n_pending; i++) {
+        count += state->pending[i]->kind_case == SR_ACTION_KIND(SHORTEN_RETENTION);
+    }
+    return count;
+}
+
+static int request_shortening(struct sr_policy_step *step, Strongroom__V1__PendingAction wanted,
+                              uint64_t date_ms)
+{
+    const Strongroom__V1__PendingAction *earlier = sr_pending_like(&step->pending, &wanted);
+    uint64_t earlier_ms = 0;
+    if (earlier == NULL && count_shortenings(&step->next) >= SR_PENDING_SHORTENINGS_MAX) {
+        return sr_reject(step->err, SR_API_TOO_MANY_SHORTENINGS);
+    }
+    /* Each request has its own nonce, so a repeated one would otherwise restart the grace period.
+     */
+    if (earlier != NULL && decrypt(step, earlier->shorten_retention, &earlier_ms) &&
+        earlier_ms == date_ms) {
+        wanted.shorten_retention = earlier->shorten_retention;
+    }
+    return sr_step_request_action(step, wanted, has_same_date, sr_retention_shorten);
+}
+
+/* ---- The direction of a change ---- */
+
+/* Sets @ret_ms to the last write of @subject, or to 0 if it has none, or more records than one
+ * command may examine. */
+static int find_last_write(struct sr_policy_step *step, struct sr_bytes subject, uint64_t *ret_ms)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
+    sr_buf_append(&end, subject.data, subject.size - 1);
+    sr_buf_append_u8(&end, '/' + 1); /* a subject ends with a slash */
+    const struct sr_interval keys = {subject, sr_buf_bytes(&end)};
+    *ret_ms = 0;
+    SR_TRY(sr_cost_delete(step->change->cost, &keys, false, step->err));
+    enum sr_api_error error = sr_cost_error(step->change->cost);
+    if (error == SR_API_TOO_EXPENSIVE) {
+        return SR_OK;
+    }
+    SR_TRY(sr_reject(step->err, error));
+    return sr_due_last_write(step->change->view, &keys, ret_ms, step->err);
+}
+
+/* Sets @ret to whether replacing the date @old_ms by the different @new_ms ends the retention of
+ * @subject earlier. In doubt, it does. */
+static int shortens(struct sr_policy_step *step, struct sr_bytes subject, uint64_t old_ms,
+                    uint64_t new_ms, bool *ret)
+{
+    uint64_t period_ms = sr_subject_period(step->current, subject);
+    /* No period ends later than this, so most first dates need no scan for the last write. */
+    uint64_t period_end_ms = step->command->wall_ms + period_ms;
+    if (period_ms > 0 && (new_ms == 0 || (old_ms == 0 && new_ms < period_end_ms))) {
+        uint64_t last_write_ms = 0;
+        SR_TRY(find_last_write(step, subject, &last_write_ms));
+        if (last_write_ms == 0) {
+            *ret = true;
+            return SR_OK;
+        }
+        period_end_ms = last_write_ms + period_ms;
+    }
+    *ret = (new_ms > 0 ? new_ms : period_end_ms) < (old_ms > 0 ? old_ms : period_end_ms);
+    return SR_OK;
+}
+
+/* ---- Requests ---- */
+
+/* Returns why @request is not possible, or sets @ret_ms to its date. */
+static enum sr_api_error check_request(const struct sr_policy_step *step,
+                                       const Strongroom__V1__RetentionChange *request,
+                                       uint64_t *ret_ms)
+{
+    struct sr_bytes subject = sr_bytes_from(request->subject);
+    /* A date does not stop an erasure, so accepting one would promise a retention that ends within
+     * days. Nor may it cancel the erasure, which takes another permission. */
+    if (sr_view_find_hidden(step->change->view, subject) != NULL) {
+        return SR_API_RETENTION_HIDDEN;
+    }
+    if (!sr_subject_info_of(step->store->subjects, subject).has_key) {
+        return SR_API_RETENTION_NO_SUBJECT;
+    }
+    return decrypt(step, request, ret_ms) ? SR_API_NONE : SR_API_RETENTION_ERASED;
+}
+
+int sr_retention_request(struct sr_policy_step *step, Strongroom__V1__RetentionChange *request)
+{
+    struct sr_audit_description *description = sr_step_name_entry(step, "retention.set");
+    struct sr_bytes subject = sr_bytes_from(request->subject);
+    if (!sr_retention_change_is_valid(request)) {
+        return sr_reject(step->err, SR_API_RETENTION_DATE);
+    }
+    describe(step, request, "reason");
+    /* Opening the step has copied the policy record. */
+    sr_cost_bytes(step->change->cost, step->store->system_records[SR_SYSTEM_POLICY]->size);
+    SR_TRY(sr_reject(step->err, sr_cost_error(step->change->cost)));
+    uint64_t date_ms = 0;
+    SR_TRY(sr_reject(step->err, check_request(step, request, &date_ms)));
+    struct sr_retain_until old = {0};
+    SR_TRY(sr_retain_until_get(step->change->view, subject, &old, step->err));
+    bool is_same = date_ms == old.date_ms;
+    bool is_shorter = false;
+    SR_TRY(is_same ? SR_OK : shortens(step, subject, old.date_ms, date_ms, &is_shorter));
+    sr_audit_detail(description, "date", "%s", date_ms > 0 ? "set" : "removed");
+    sr_audit_detail(description, "effect", "%s",
+                    is_same      ? "none"
+                    : is_shorter ? "shortens"
+                                 : "extends");
+
+    Strongroom__V1__PendingAction wanted = SR_ACTION(SHORTEN_RETENTION, shorten_retention, request);
+    if (is_shorter) {
+        return request_shortening(step, wanted, date_ms);
+    }
+    const Strongroom__V1__PendingAction *waiting = sr_pending_like(&step->pending, &wanted);
+    if (waiting != NULL) {
+        sr_pending_remove(&step->pending, waiting);
+        sr_audit_detail(description, "canceled_action", "%" PRIu64, waiting->id);
+    }
+    step->keeps_record = waiting == NULL;
+    return is_same ? SR_OK : store_date(step, request, date_ms);
+}
