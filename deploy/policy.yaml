@@ -165,7 +165,7 @@ auth:
 #         type: plain # for strings and numbers, or `time`
 #     unique: true # whether a write that gives two records the same values is rejected; false by default
 #     unique_within: person/*/ # compare only records below the same match of this start of `keys`; all by default
-#     allow_empty: false # whether the build succeeds although there are records, and none has all fields
+#     allow_empty: false # whether the build succeeds although the store has records, and the index gets none
 
 # The values below a subject are encrypted with that subject's own key, which `strongroom erase` destroys
 # (docs/operations/erasure.md).

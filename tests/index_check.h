@@ -122,12 +122,12 @@ static inline struct index_pair index_pair_of(long number, long element)
 static inline void index_write_value(char out[INDEX_VALUE_BYTES], long number)
 {
     struct index_pair one = index_pair_of(number, 0);
-    struct index_pair other = index_pair_of(number, 1);
+    struct index_pair second = index_pair_of(number, 1);
     (void)snprintf(out, INDEX_VALUE_BYTES,
                    "{\"n\":%d,\"p\":[{\"c\":%d,\"%s\":\"2026-01-01T%02d:00:00Z\"},"
                    "{\"c\":%d,\"%s\":\"2026-01-01T%02d:00:00+07:00\"}]}",
                    (int)number, (int)one.code, one.hour < 0 ? "x" : "t", (int)one.hour,
-                   (int)other.code, other.hour < 0 ? "x" : "d", (int)other.hour + 7);
+                   (int)second.code, second.hour < 0 ? "x" : "d", (int)second.hour + 7);
 }
 
 struct index_question {

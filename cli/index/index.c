@@ -91,6 +91,8 @@ static json_t *index_json(const Strongroom__V1__IndexStatus *index)
     }
     if (index->failure == FAILURE(EMPTY)) {
         json_object_set_new(object, "failure", json_string("empty"));
+    } else if (index->failure == FAILURE(NO_MATCH)) {
+        json_object_set_new(object, "failure", json_string("no_match"));
     } else if (index->failure == FAILURE(CONFLICTS)) {
         json_object_set_new(object, "failure", json_string("conflicts"));
         json_object_set_new(object, "conflict_count",
@@ -122,10 +124,12 @@ static const char *failure_of(const Strongroom__V1__IndexStatus *index, struct s
         reason = "a user who may read its records sees the cause in `strongroom index list`";
     } else if (index->failure == FAILURE(EMPTY)) {
         reason = "records match its keys, but none has a value in each field";
+    } else if (index->failure == FAILURE(NO_MATCH)) {
+        reason = "the store has records, but none matches its keys";
     } else if (index->conflict_count == 0) {
         reason = "the cause was a record that has changed since";
     } else if (index->n_conflicts == 0) {
-        reason = "the cause was a record that is now erased";
+        reason = "the cause was a record that is now erased or purged";
     }
     (void)sr_err_set(err, SR_INVALID, "the build of %s failed: %s", index->name, reason);
     return err->text;
@@ -216,6 +220,8 @@ static int print_failure(struct command_context *ctx, const Strongroom__V1__Inde
     return output_failure(ctx->command, EXIT_FAILED,
                           index->failure == FAILURE(EMPTY)
                               ? "drop the index, and create it with other paths or --allow-empty"
+                          : index->failure == FAILURE(NO_MATCH)
+                              ? "drop the index, and create it with other --keys or --allow-empty"
                               : "correct the records, drop the index, and create it again",
                           "%s", failure_of(index, &ctx->err));
 }
@@ -333,23 +339,24 @@ const struct command index_commands[] = {
         "    strongroom index create born --keys 'person/*/Patient' --time-field '$.birthDate'\n"
         "    strongroom index create ids --keys 'person/*/Patient' --unique "
         "--field '$.identifier[*].system' --field '$.identifier[*].value'",
-        OPTIONS(
-            OPTION("--keys PATTERN",
-                   "the records to index; a star is one segment, and a final slash "
-                   "includes all keys below",
-                   .is_required = true),
-            OPTION("--field PATH", "add a field of strings or numbers",
-                   .max_count = SR_INDEX_FIELDS_MAX),
-            OPTION("--time-field PATH", "add a field of times or dates",
-                   .max_count = SR_INDEX_FIELDS_MAX),
-            OPTION("--or PATH",
-                   "use this for the preceding field if its earlier paths select no value",
-                   .max_count = (size_t)SR_INDEX_FIELDS_MAX * SR_INDEX_PATHS_MAX),
-            OPTION("--unique", "reject a write that gives two records the same values"),
-            OPTION("--unique-within PATTERN", "like --unique, but only below each match of this "
-                                              "start of --keys, such as 'tenant/*/'"),
-            OPTION("--allow-empty", "succeed even if there are records, and none has all fields"),
-            NO_WAIT_OPTION),
+        OPTIONS(OPTION("--keys PATTERN",
+                       "the records to index; a star is one segment, and a final slash "
+                       "includes all keys below",
+                       .is_required = true),
+                OPTION("--field PATH", "add a field of strings or numbers",
+                       .max_count = SR_INDEX_FIELDS_MAX),
+                OPTION("--time-field PATH", "add a field of times or dates",
+                       .max_count = SR_INDEX_FIELDS_MAX),
+                OPTION("--or PATH",
+                       "use this for the preceding field if its earlier paths select no value",
+                       .max_count = (size_t)SR_INDEX_FIELDS_MAX * SR_INDEX_PATHS_MAX),
+                OPTION("--unique", "reject a write that gives two records the same values"),
+                OPTION("--unique-within PATTERN",
+                       "like --unique, but only below each match of this "
+                       "start of --keys, such as 'tenant/*/'"),
+                OPTION("--allow-empty",
+                       "succeed even if the store has records, and the index gets none"),
+                NO_WAIT_OPTION),
         REMOTE_OPTIONS),
     COMMAND("index list", "", list, "list the indexes",
             "Lists each index with its state and its number of records. A skipped record matches "

@@ -174,7 +174,7 @@ bool sr_index_is_valid(const Strongroom__V1__IndexStatus *index)
     bool is_valid = index->id >= 1 && index->id <= SR_INDEXES_MAX &&
                     sr_index_definition_check(&definition, NULL) == SR_OK &&
                     (unsigned)index->state <= STRONGROOM__V1__INDEX_STATUS__STATE__DROPPING &&
-                    (unsigned)index->failure <= STRONGROOM__V1__INDEX_STATUS__FAILURE__EMPTY &&
+                    (unsigned)index->failure <= STRONGROOM__V1__INDEX_STATUS__FAILURE__NO_MATCH &&
                     index->position.len <= SR_KEY_BYTES_MAX &&
                     index->n_conflicts <= SR_INDEX_CONFLICTS_MAX;
     for (size_t i = 0; is_valid && i < index->n_conflicts; i++) {

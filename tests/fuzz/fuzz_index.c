@@ -29,8 +29,11 @@ static void check_record(const Strongroom__V1__IndexStatus *index, struct sr_byt
     size_t count = 0;
     struct sr_reader reader = sr_reader_of(list.data, list.size);
     for (struct sr_bytes name; sr_entry_list_next(&reader, &name); count++) {
-        struct sr_bytes rest = {list.data + reader.offset, sr_reader_left(&reader)};
-        sr_check(name.data[0] == index->id && !sr_entry_list_has(rest, name));
+        sr_check(name.data[0] == index->id);
+        struct sr_reader rest = reader;
+        for (struct sr_bytes later; sr_entry_list_next(&rest, &later);) {
+            sr_check(!sr_bytes_equal(name, later));
+        }
     }
     sr_check(count >= 1 && count <= SR_INDEX_ENTRIES_MAX + 1);
 

@@ -7,7 +7,7 @@
  *
  *    1. A list has the names of one record's entries, so that they can be removed without its
  *       old value. It also has marks, which show whether an index has indexed or skipped the
- *       record. Marks are only counted.
+ *       record. Marks are only counted. Rows have a list in the form of name_set.h.
  *    2. An entry maps a name (index ID, kind, indexed value) to the key of a record.
  *    3. A tombstone shows that a stored list is replaced, and contains its successor.
  *
@@ -23,6 +23,7 @@
 
 #include "base/check.h"
 #include "storage/encryption/curves.h"
+#include "storage/mvcc/index/name_set.h"
 #include "storage/mvcc/lmdb/index_lookup.h"
 
 #define COUNTS_NAME "entries"
@@ -56,22 +57,17 @@ bool sr_entry_list_next(struct sr_reader *list, struct sr_bytes *ret_name)
     return true;
 }
 
-bool sr_entry_list_has(struct sr_bytes list, struct sr_bytes name)
+static struct sr_reader names_in(struct sr_bytes set)
 {
-    struct sr_reader reader = sr_reader_of(list.data, list.size);
-    for (struct sr_bytes other; sr_entry_list_next(&reader, &other);) {
-        if (sr_bytes_equal(name, other)) {
-            return true;
-        }
-    }
-    return false;
+    struct sr_bytes list = sr_name_set_list(set);
+    return sr_reader_of(list.data, list.size);
 }
 
-/* Reads the next name of @list that @other lacks. */
+/* Reads the next name of @list that the set @other lacks. */
 static bool next_missing(struct sr_reader *list, struct sr_bytes other, struct sr_bytes *ret_name)
 {
     while (sr_entry_list_next(list, ret_name)) {
-        if (!sr_entry_list_has(other, *ret_name)) {
+        if (!sr_name_set_has(other, *ret_name)) {
             return true;
         }
     }
@@ -127,9 +123,11 @@ int sr_entries_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_b
                        struct sr_bytes encrypted, struct sr_buf *ret, struct sr_err *err)
 {
     /* The size is not authenticated yet, and decides an allocation. The bound allows for a list
-     * with all entries and a mark for each index, each of up to 255 bytes after its size. */
+     * with all entries and a mark for each index, each of up to 255 bytes, with its size and its
+     * offset. */
     if (encrypted.size <= SR_ENCRYPTED_OVERHEAD_BYTES ||
-        encrypted.size > (size_t)(SR_INDEX_ENTRIES_MAX + SR_INDEXES_MAX) * (UINT8_MAX + 1)) {
+        encrypted.size > (size_t)(SR_INDEX_ENTRIES_MAX + SR_INDEXES_MAX) *
+                             (UINT8_MAX + 1 + SR_NAME_SET_OFFSET_BYTES)) {
         return sr_err_set(err, SR_CORRUPT, "entries: invalid size of a row");
     }
     sr_buf_wipe(ret);
@@ -272,14 +270,14 @@ int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
         /* Without a tombstone, the flush has deleted all stale entries of this record, so the
          * stored list need not be read. */
         ret->is_stale = tombstone.size > 0 &&
-                        !sr_entry_list_has(successor_in(&tombstone), sr_buf_bytes(&ret->name));
+                        !sr_name_set_has(successor_in(&tombstone), sr_buf_bytes(&ret->name));
         return SR_OK;
     }
-    ret->is_stale = !sr_entry_list_has(sr_memtable_value(list), sr_buf_bytes(&ret->name));
+    ret->is_stale = !sr_name_set_has(sr_memtable_value(list), sr_buf_bytes(&ret->name));
     return SR_OK;
 }
 
-int sr_entries_list(struct sr_view *view, struct sr_bytes key, struct sr_buf *ret,
+static int read_set(struct sr_view *view, struct sr_bytes key, struct sr_buf *ret,
                     struct sr_err *err)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
@@ -298,6 +296,16 @@ int sr_entries_list(struct sr_view *view, struct sr_bytes key, struct sr_buf *re
     }
     int status = get_stored(&view->decryptor, view->txn, sr_buf_bytes(&name), ret, &view->err);
     return status == SR_OK ? SR_OK : sr_view_failed(view, err);
+}
+
+int sr_entries_list(struct sr_view *view, struct sr_bytes key, struct sr_buf *ret,
+                    struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf set = {0};
+    SR_TRY(read_set(view, key, &set, err));
+    struct sr_bytes list = sr_name_set_list(sr_buf_bytes(&set));
+    sr_buf_append(ret, list.data, list.size);
+    return SR_OK;
 }
 
 uint64_t sr_entries_count(const struct sr_store *store, unsigned id, enum sr_entry_kind kind)
@@ -362,14 +370,16 @@ int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes 
         old = tombstone.size > 0 ? successor_in(&tombstone) : sr_buf_bytes(&stored.key);
     }
     /* A put that changes no indexed value thus adds no rows to the flush. */
-    if (sr_bytes_equal(old, list)) {
+    if (sr_bytes_equal(sr_name_set_list(old), list)) {
         return SR_OK;
     }
-    add_row(store, name, list);
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+    struct sr_bytes set = sr_name_set_pack(list, &packed);
+    add_row(store, name, set);
     /* The caller's share of the database is charged for added rows, and is later refunded these
      * bytes. */
     *freed_bytes += row_bytes(name, old);
-    for (struct sr_reader at = sr_reader_of(old.data, old.size); next_missing(&at, list, &name);) {
+    for (struct sr_reader at = names_in(old); next_missing(&at, set, &name);) {
         if (is_mark(name)) {
             --*count_of(store, name);
         } else {
@@ -472,9 +482,9 @@ static int delete_entry(struct flush *flush, struct sr_bytes list_name, struct s
 static int delete_entries(struct flush *flush, struct sr_bytes list_name, struct sr_bytes from,
                           struct sr_bytes list, struct sr_bytes kept, struct sr_err *err)
 {
-    struct sr_reader reader = sr_reader_of(from.data, from.size);
+    struct sr_reader reader = names_in(from);
     for (struct sr_bytes entry; next_missing(&reader, list, &entry);) {
-        if (!is_mark(entry) && !sr_entry_list_has(kept, entry)) {
+        if (!is_mark(entry) && !sr_name_set_has(kept, entry)) {
             SR_TRY(delete_entry(flush, list_name, entry, err));
         }
     }
@@ -558,7 +568,7 @@ static bool is_listed(const struct sr_memtable *rows, const struct sr_memtable_e
     SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
     const struct sr_memtable_entry *list =
         sr_memtable_get(rows, name_list(sr_memtable_value(entry), &name), INT64_MAX);
-    return sr_entry_list_has(sr_memtable_value(list), sr_memtable_key(entry));
+    return sr_name_set_has(sr_memtable_value(list), sr_memtable_key(entry));
 }
 
 int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memtable *memtable,

@@ -50,7 +50,6 @@ void sr_entry_close(struct sr_entry *entry); /* wipes it */
  * malformed list aborts the node, because lists are built locally and are authenticated when they
  * are read. */
 bool sr_entry_list_next(struct sr_reader *list, struct sr_bytes *ret_name);
-bool sr_entry_list_has(struct sr_bytes list, struct sr_bytes name);
 /* Appends the first SR_ENTRY_HASH_BYTES of the SHA-256 of @data. A hash stands in for a key or a
  * long value, because the size of a name must fit into one byte. */
 void sr_entry_append_hash(struct sr_buf *out, struct sr_bytes data);

@@ -392,7 +392,7 @@ static int destroy(struct step *step, struct sr_err *err)
     entry->records += step->hidden != NULL ? step->hidden->deleted : 0;
     SR_TRY(remove_legacy(step, entry, err));
     /* The failure message of an index can name one of the subject's keys. */
-    SR_TRY(sr_indexes_forget(builder->store, step->keys.begin, err));
+    SR_TRY(sr_indexes_forget(builder->store, sr_conflicts_of_subject(&step->keys.begin), err));
     /* The request of a hidden subject was counted when it was hidden. */
     sr_count(&builder->store->metrics.erasure_requests, step->hidden == NULL);
     /* The row of the request names the person, so a tombstone replaces it. */

@@ -49,6 +49,7 @@ struct sr_index_editor {
     struct sr_index_fields fields[SR_INDEXES_MAX + 1];
     struct sr_conflict_list *conflicts;
     struct sr_buf position;
+    size_t created;   /* the indexes at the end of `list` whose expects_records is not set yet */
     bool has_failure; /* an index has met its first conflict */
 };
 
@@ -145,6 +146,7 @@ static enum sr_api_error define_index(struct sr_index_editor *editor,
     }
     index->fields = fields->list;
     editor->list[editor->state->n_indexes++] = index;
+    editor->created++;
     return SR_API_NONE;
 }
 
@@ -211,23 +213,61 @@ static void remove_index(Strongroom__V1__PolicyState *state,
     state->n_indexes = kept;
 }
 
-int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr_err *err)
+void sr_index_editor_forget(struct sr_index_editor *editor, struct sr_conflict_filter filter)
+{
+    for (size_t i = 0; i < editor->state->n_indexes; i++) {
+        sr_conflicts_forget(editor->list[i], filter);
+    }
+}
+
+int sr_indexes_forget(struct sr_store *store, struct sr_conflict_filter filter, struct sr_err *err)
 {
     SR_SHARED const Strongroom__V1__PolicyState *old =
         sr_system_record_current(store, SR_SYSTEM_POLICY);
-    SR_SHARED Strongroom__V1__PolicyState *next = NULL;
+    bool is_named = false;
     for (size_t i = 0; i < old->n_indexes; i++) {
-        if (sr_conflicts_name(old->indexes[i], store, subject)) {
-            next = next != NULL ? next : sr_shared_copy(&old->base);
-            sr_conflicts_forget(next->indexes[i], store, subject);
-        }
+        is_named = is_named || sr_conflicts_name(old->indexes[i], filter);
     }
-    return next != NULL ? sr_policy_state_install(store, *next, err) : SR_OK;
+    if (!is_named) {
+        return SR_OK;
+    }
+    SR_SHARED Strongroom__V1__PolicyState *copy = sr_shared_copy(&old->base);
+    Strongroom__V1__PolicyState next = *copy;
+    SR_AUTO_PTR(sr_index_editor_free)
+    struct sr_index_editor *editor = sr_index_editor_new(store, &next);
+    sr_index_editor_forget(editor, filter);
+    return sr_policy_state_install(store, next, err);
 }
 
-int sr_indexes_forget_erased(struct sr_store *store, struct sr_err *err)
+/* Sets @ret to whether the store has a record. Keys with leases do not count, so that an
+ * application can hold a lock while it creates its first indexes. A store with too many of those,
+ * or of deleted keys, for one short scan is in use too. */
+static int has_records(struct sr_store *store, bool *ret, struct sr_err *err)
 {
-    return sr_indexes_forget(store, (struct sr_bytes){0}, err);
+    const struct sr_interval all = {SR_SMALLEST_KEY, SR_NO_END};
+    struct sr_work work = {.left = SR_READ_BATCH_KEYS};
+    struct sr_bytes key;
+    struct sr_version version = {0};
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    SR_TRY(sr_scan_open(sr_writer_view(store), &all, INT64_MAX, NULL, &scan, err));
+    int status = SR_OK;
+    do {
+        status = sr_scan_step(scan, &work, &key, &version, err);
+    } while (status == SR_OK && version.lease != 0);
+    *ret = status != SR_NOT_FOUND;
+    return status == SR_NOT_FOUND || status == SR_AGAIN ? SR_OK : status;
+}
+
+/* This is decided at the creation. At the end of the build, an index that was declared for an empty
+ * store would fail if other records had arrived before its turn. */
+int sr_index_editor_note_records(struct sr_index_editor *editor, struct sr_err *err)
+{
+    bool expects_records = false;
+    SR_TRY(editor->created > 0 ? has_records(editor->store, &expects_records, err) : SR_OK);
+    for (; editor->created > 0; editor->created--) {
+        editor->list[editor->state->n_indexes - editor->created]->expects_records = expects_records;
+    }
+    return SR_OK;
 }
 
 /* ---- Scanning the records ---- */
@@ -317,15 +357,18 @@ static int run_step(struct sr_index_editor *editor, Strongroom__V1__IndexStatus 
     return status;
 }
 
-/* A misspelled path is valid, and would give a unique index that enforces nothing. The counts
- * reveal that. They are the same on all members, because the index now covers all of its keys, and
- * they include the records that were written behind the scan. */
+/* A misspelled path or pattern is valid, and would give a unique index that enforces nothing. The
+ * counts reveal that. They are the same on all members, because the index now covers all of its
+ * keys, and they include the records that were written behind the scan. */
 static void finish_build(const struct sr_store *store, Strongroom__V1__IndexStatus *index)
 {
     if (index->failure == FAILURE(NONE) && !index->allow_empty &&
-        sr_entries_count(store, index->id, SR_ENTRY_INDEXED) == 0 &&
-        sr_entries_count(store, index->id, SR_ENTRY_SKIPPED) > 0) {
-        index->failure = FAILURE(EMPTY);
+        sr_entries_count(store, index->id, SR_ENTRY_INDEXED) == 0) {
+        if (sr_entries_count(store, index->id, SR_ENTRY_SKIPPED) > 0) {
+            index->failure = FAILURE(EMPTY);
+        } else if (index->expects_records) {
+            index->failure = FAILURE(NO_MATCH);
+        }
     }
     if (index->failure == FAILURE(NONE)) {
         enter_state(index, STRONGROOM__V1__INDEX_STATUS__STATE__READY);
@@ -341,6 +384,7 @@ static void finish_build(const struct sr_store *store, Strongroom__V1__IndexStat
 int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err *err)
 {
     const struct sr_system_record *cluster = editor->store->system_records[SR_SYSTEM_MEMBERSHIP];
+    SR_TRY(sr_index_editor_note_records(editor, err)); /* this step may end a new build */
     /* This uses the replicated alarm, and not this node's disk, so that all members take the same
      * step. */
     Strongroom__V1__IndexStatus *index = sr_index_unfinished(

@@ -14,7 +14,8 @@
  *
  * A build fails if a record has a duplicate in a unique index, or a value that cannot be indexed.
  * It then scans the records a second time to list all such conflicts, and stays BUILDING until that
- * ends. Without allow_empty, it also fails if there are records, and none has all fields.
+ * ends. Without allow_empty, it also fails if there are records, and none matches its pattern and
+ * has all fields.
  */
 #ifndef SR_STORAGE_STATE_INDEX_BUILD_H
 #define SR_STORAGE_STATE_INDEX_BUILD_H
@@ -22,6 +23,7 @@
 #include "proto/limits.h"
 #include "proto/policy.pb-c.h"
 #include "storage/mvcc/store.h"
+#include "storage/state/index/conflicts.h"
 
 /* Any thread. These return NULL if there is no such index. */
 Strongroom__V1__IndexStatus *sr_index_named(const Strongroom__V1__PolicyState *state,
@@ -77,12 +79,14 @@ int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err 
  * that changed a definition on its own would diverge from the others. */
 int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
                        bool (*proceed)(void *arg, size_t bytes), void *arg, struct sr_err *err);
-/* Removes each conflict that names a record of the erased @subject (a person's key prefix). Its
- * other record would otherwise reveal the erased value. The apply thread calls this too. Fails only
- * if the store fails. */
-int sr_indexes_forget(struct sr_store *store, struct sr_bytes subject, struct sr_err *err);
-/* The same for all subjects that may have been erased. A takeover needs this, because it can learn
- * of an erasure from a subject's key or ID alone, without its prefix. */
-int sr_indexes_forget_erased(struct sr_store *store, struct sr_err *err);
+/* Removes each conflict that names a record which @filter selects. Its other record would otherwise
+ * reveal an erased or purged value. The apply thread calls this too. Fails only if the store fails.
+ */
+int sr_indexes_forget(struct sr_store *store, struct sr_conflict_filter filter, struct sr_err *err);
+/* The same for a command that installs the state of @editor itself. That must be a deep copy. */
+void sr_index_editor_forget(struct sr_index_editor *editor, struct sr_conflict_filter filter);
+/* Apply thread: records in the indexes that @editor has created whether the store has records. Call
+ * it before the state is installed. Fails only if the store fails. */
+int sr_index_editor_note_records(struct sr_index_editor *editor, struct sr_err *err);
 
 #endif

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Adds conflicts to a failed index, and removes those of an erased subject.
+ * Adds conflicts to a failed index, and removes those of an erased subject or a purged record.
  *
  * A conflict can state that two records have the same value. After one person's erasure, the other
  * record would still reveal that value, so the entire conflict is removed if either key is theirs.
- * The count stays, because it names no one.
+ * A purge removes values too, and is treated alike. The count stays, because it names no one.
  */
 #include "storage/state/index/conflicts.h"
 
@@ -81,60 +81,79 @@ void sr_conflict_list_free(struct sr_conflict_list *list)
     }
 }
 
-/* Whether the key @reported, which may be truncated, can have the prefix @subject. A false match
- * only loses the details of a failure, whereas a missed one would keep an erased person's key. */
-static bool is_below(ProtobufCBinaryData reported, struct sr_bytes subject)
+/* ---- Removing ---- */
+
+static bool is_below(void *arg, struct sr_bytes listed)
 {
-    size_t size = truncated_size(subject);
-    return reported.len > 0 && reported.len >= size &&
-           memcmp(reported.data, subject.data, size) == 0;
+    const struct sr_bytes *subject = arg;
+    size_t size = truncated_size(*subject);
+    return listed.size >= size && memcmp(listed.data, subject->data, size) == 0;
 }
 
-/* Whether the key @reported can be of a subject that was erased at any time. A subject without a
+static bool is_key(void *arg, struct sr_bytes listed)
+{
+    const struct sr_bytes *key = arg;
+    return sr_bytes_equal(listed, (struct sr_bytes){key->data, truncated_size(*key)});
+}
+
+/* Whether the key @listed can be of a subject that was erased at any time. A subject without a
  * key counts, because its erasure in another cluster leaves no trace here. So does a key that may
  * have been truncated within its subject. */
-static bool may_be_erased(struct sr_store *store, ProtobufCBinaryData reported)
+static bool may_be_erased(void *arg, struct sr_bytes listed)
 {
-    if (reported.len == 0 || store->system_records[SR_SYSTEM_ERASURE] == NULL) {
+    struct sr_store *store = arg;
+    if (store->system_records[SR_SYSTEM_ERASURE] == NULL) {
         return false;
     }
-    struct sr_bytes subject = sr_view_subject(sr_writer_view(store), sr_bytes_from(reported));
+    struct sr_bytes subject = sr_view_subject(sr_writer_view(store), listed);
     if (subject.size == 0) {
-        return reported.len == SR_INDEX_CONFLICT_KEY_BYTES_MAX;
+        return listed.size == SR_INDEX_CONFLICT_KEY_BYTES_MAX;
     }
     struct sr_subject_info info = sr_subject_info_of(store->subjects, subject);
     return info.erased != 0 || !info.has_key;
 }
 
-static bool names_subject(const Strongroom__V1__IndexConflict *conflict, struct sr_store *store,
-                          struct sr_bytes subject)
+struct sr_conflict_filter sr_conflicts_of_subject(struct sr_bytes *subject)
 {
-    if (subject.size == 0) {
-        return may_be_erased(store, conflict->key) || may_be_erased(store, conflict->duplicate_key);
-    }
-    return is_below(conflict->key, subject) || is_below(conflict->duplicate_key, subject);
+    return (struct sr_conflict_filter){is_below, subject};
 }
 
-bool sr_conflicts_name(const Strongroom__V1__IndexStatus *index, struct sr_store *store,
-                       struct sr_bytes subject)
+struct sr_conflict_filter sr_conflicts_of_key(struct sr_bytes *key)
+{
+    return (struct sr_conflict_filter){is_key, key};
+}
+
+struct sr_conflict_filter sr_conflicts_of_erased(struct sr_store *store)
+{
+    return (struct sr_conflict_filter){may_be_erased, store};
+}
+
+static bool is_selected(const Strongroom__V1__IndexConflict *conflict,
+                        struct sr_conflict_filter filter)
+{
+    return (conflict->key.len > 0 && filter.selects(filter.arg, sr_bytes_from(conflict->key))) ||
+           (conflict->duplicate_key.len > 0 &&
+            filter.selects(filter.arg, sr_bytes_from(conflict->duplicate_key)));
+}
+
+bool sr_conflicts_name(const Strongroom__V1__IndexStatus *index, struct sr_conflict_filter filter)
 {
     for (size_t i = 0; i < index->n_conflicts; i++) {
-        if (names_subject(index->conflicts[i], store, subject)) {
+        if (is_selected(index->conflicts[i], filter)) {
             return true;
         }
     }
     return false;
 }
 
-void sr_conflicts_forget(Strongroom__V1__IndexStatus *index, struct sr_store *store,
-                         struct sr_bytes subject)
+void sr_conflicts_forget(Strongroom__V1__IndexStatus *index, struct sr_conflict_filter filter)
 {
     size_t kept = 0;
     for (size_t i = 0; i < index->n_conflicts; i++) {
-        if (names_subject(index->conflicts[i], store, subject)) {
-            sr_message_free(index->conflicts[i]);
-        } else {
-            index->conflicts[kept++] = index->conflicts[i];
+        Strongroom__V1__IndexConflict *conflict = index->conflicts[i];
+        if (!is_selected(conflict, filter)) {
+            index->conflicts[i] = index->conflicts[kept];
+            index->conflicts[kept++] = conflict;
         }
     }
     index->n_conflicts = kept;

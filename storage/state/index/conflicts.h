@@ -22,12 +22,24 @@ void sr_conflicts_add(struct sr_conflict_list **list, const Strongroom__V1__Poli
                       Strongroom__V1__IndexConflict__Cause cause, struct sr_bytes duplicate);
 void sr_conflict_list_free(struct sr_conflict_list *list); /* wipes it; accepts NULL */
 
-/* Whether a conflict of @index may name an erased record. That is one with the prefix @subject, or
- * if that is empty, one of any subject that @store has erased, or has no key for. */
-bool sr_conflicts_name(const Strongroom__V1__IndexStatus *index, struct sr_store *store,
-                       struct sr_bytes subject);
-/* Removes and frees those conflicts. @index must own its members, as an unpacked message does. */
-void sr_conflicts_forget(Strongroom__V1__IndexStatus *index, struct sr_store *store,
-                         struct sr_bytes subject);
+/* Selects the records whose conflicts must go. @listed is a key in a conflict, and is never empty.
+ * If it has SR_INDEX_CONFLICT_KEY_BYTES_MAX, it may be truncated, and should be selected in doubt:
+ * that only loses the details of a failure. */
+struct sr_conflict_filter {
+    bool (*selects)(void *arg, struct sr_bytes listed);
+    void *arg;
+};
+
+/* These borrow their arguments. They select the records below @subject, the record @key, and the
+ * records of any subject that @store has erased, or has no key for. */
+struct sr_conflict_filter sr_conflicts_of_subject(struct sr_bytes *subject);
+struct sr_conflict_filter sr_conflicts_of_key(struct sr_bytes *key);
+struct sr_conflict_filter sr_conflicts_of_erased(struct sr_store *store);
+
+/* Whether a conflict of @index names a record that @filter selects. */
+bool sr_conflicts_name(const Strongroom__V1__IndexStatus *index, struct sr_conflict_filter filter);
+/* Removes those conflicts from @index, which is a shallow copy. That reorders the array of the
+ * original, which still owns all of them, and which no other thread may read. */
+void sr_conflicts_forget(Strongroom__V1__IndexStatus *index, struct sr_conflict_filter filter);
 
 #endif

@@ -34,8 +34,10 @@
 /* The API promises this for a request without a limit (proto/index.proto). */
 #define DEFAULT_LIMIT 100
 /* Bounds how long one step reads events. A longer backlog takes further steps. */
-#define EVENT_WORK      ((size_t)4 * SR_READ_BATCH_KEYS)
-#define TOKEN_ENCRYPTED 0xff /* the first byte, which is otherwise an sr_index_type */
+#define EVENT_WORK ((size_t)4 * SR_READ_BATCH_KEYS)
+/* Reading this much of a record's list of entries is one unit of work. */
+#define LIST_BYTES_PER_UNIT 2048
+#define TOKEN_ENCRYPTED     0xff /* the first byte, which is otherwise an sr_index_type */
 /* The longest position: a tuple and a key's hash. */
 #define TOKEN_BYTES_MAX (SR_INDEX_TUPLE_BYTES_MAX + SR_ENTRY_HASH_BYTES)
 
@@ -208,12 +210,15 @@ static bool follows(const struct walk *walk, struct sr_bytes one, struct sr_byte
     return other.size == 0 || (walk->options->request->descending ? order < 0 : order > 0);
 }
 
-/* Fills the empty @ret with the first name of the record @key that the request selects, if any. */
+/* Fills the empty @ret with the first name of the record @key that the request selects, if any.
+ * Sets @ret_bytes to the size of the record's list, which the caller must count as work, because it
+ * can have thousands of names. */
 static int first_name(const struct walk *walk, struct sr_bytes key, struct sr_buf *ret,
-                      struct sr_err *err)
+                      size_t *ret_bytes, struct sr_err *err)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf list = {0};
     SR_TRY(sr_entries_list(walk->view, key, &list, err));
+    *ret_bytes = list.size;
     struct sr_reader reader = sr_reader_of(list.data, list.size);
     for (struct sr_bytes name; sr_entry_list_next(&reader, &name);) {
         if (is_selected(walk, name) && (ret->size == 0 || follows(walk, sr_buf_bytes(ret), name))) {
@@ -306,17 +311,20 @@ static int visit(struct walk *walk, const struct sr_entry *entry, struct sr_err 
 {
     struct sr_bytes key = sr_buf_bytes(&entry->key);
     SR_AUTO(sr_buf_wipe) struct sr_buf first = {0};
+    size_t list_bytes = 0;
     /* A stale entry is one that its record no longer has, but that this node has yet to delete. */
     bool is_shown = !entry->is_stale && is_wanted(walk, key);
     if (is_shown && can_repeat(walk->options->index)) {
-        SR_TRY(first_name(walk, key, &first, err));
+        SR_TRY(first_name(walk, key, &first, &list_bytes, err));
     }
     if (is_shown &&
         (first.size == 0 || sr_bytes_equal(sr_buf_bytes(&first), sr_buf_bytes(&entry->name)))) {
-        return add_record(walk, entry, err);
+        SR_TRY(add_record(walk, entry, err));
+        walk->find->bytes += list_bytes; /* one step must be able to read the page again */
+        return SR_OK;
     }
     /* The page's limits bound the returned entries. This bounds the skipped ones in one step. */
-    sr_work_spend(&walk->work, sr_key_weight(key));
+    sr_work_spend(&walk->work, sr_key_weight(key) + list_bytes / LIST_BYTES_PER_UNIT);
     return SR_OK;
 }
 
@@ -369,7 +377,9 @@ static int add_changes(struct walk *walk, struct sr_err *err)
             return SR_AGAIN;
         }
         SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
-        SR_TRY(first_name(walk, events.key, &name, err));
+        size_t list_bytes = 0;
+        SR_TRY(first_name(walk, events.key, &name, &list_bytes, err));
+        sr_work_spend(&work, list_bytes / LIST_BYTES_PER_UNIT);
         /* Names up to the start belong to earlier pages, and the walk itself will reach those after
          * the position. */
         if (name.size > 0 && follows(walk, tail_of(walk, &name), sr_buf_bytes(&find->start)) &&

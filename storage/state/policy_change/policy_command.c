@@ -225,6 +225,7 @@ static int run_step(struct sr_change *change, const Strongroom__Command *command
     if (step.keeps_record) {
         return SR_OK;
     }
+    SR_TRY(sr_index_editor_note_records(step.indexes, err));
     /* This does not depend on step.is_changed, which serves the response, and which edits such as
      * the passing of time do not set. Installing never rejects the command, so the response can
      * precede it. The legal holds are a separate argument, because the record has only their count

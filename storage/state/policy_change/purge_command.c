@@ -93,6 +93,7 @@ static int remove_versions(struct sr_policy_step *step, const Strongroom__V1__Pe
     struct sr_purge_plan plan;
     SR_TRY(sr_purge_plan(change.view, key, action->purge->scope, &plan, step->err));
     SR_TRY(sr_purge_run(&change, key, plan, step->err));
+    sr_index_editor_forget(step->indexes, sr_conflicts_of_key(&key));
     /* Every takeover repeats the purge from this row. */
     sr_control_stamp_purge(change.store, key, action->purge->scope);
     return SR_OK;

@@ -471,8 +471,9 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
     SR_TRY(sr_control_install_purges(install, err));
     SR_TRY(sr_control_delete_decided(install, err));
     SR_TRY(sr_control_install_subjects(install, keys, err));
-    /* The conflicts of a failed index can be older than the erasures that the store now has. */
-    SR_TRY(sr_indexes_forget_erased(store, err));
+    /* The conflicts of a failed index can be older than the erasures that the store now has. A
+     * takeover can learn of those from a subject's key or ID alone, without its prefix. */
+    SR_TRY(sr_indexes_forget(store, sr_conflicts_of_erased(store), err));
     SR_TRY(sr_control_install_indexes(install, err));
     SR_TRY(store_rows(install, newer_rows(install, SR_CONTROL_KIND(INDEX), SR_CONTROL_KIND(PURGE)),
                       err));

@@ -20,6 +20,7 @@
 #include "proto/pending_action.h"
 #include "storage/audit/key_list.h"
 #include "storage/state/history/purge.h"
+#include "storage/state/index/build.h"
 #include "storage/state/kv/revision.h"
 #include "storage/state/takeover/install_internal.h"
 
@@ -28,7 +29,7 @@ struct purge {
     const struct sr_control_row *row;
 };
 
-/* The newer purges, sorted by the IDs of their keys. The scan looks up every key of the store, so
+/* Purges, sorted by the IDs of their keys. The scan looks up every key of the store, so
  * it needs a binary search. */
 struct purges {
     struct purge *list;
@@ -49,12 +50,13 @@ static int compare_purges(const void *a, const void *b)
     return order != 0 ? order : memcmp(first->row->id, second->row->id, SR_CONTROL_ID_BYTES);
 }
 
-/* Lists the purges whose effect this store may lack. The caller closes @ret, also after an
+/* Lists the purges in @index. The caller closes @ret, also after an
  * error. */
-static int list_purges(struct sr_control_install *install, struct purges *ret, struct sr_err *err)
+static int list_purges(struct sr_control_install *install, const struct sr_control_index *index,
+                       struct purges *ret, struct sr_err *err)
 {
     struct sr_control_rows rows =
-        sr_control_rows_of(&install->newer, SR_CONTROL_KIND(PURGE), SR_CONTROL_KIND(PURGE));
+        sr_control_rows_of(index, SR_CONTROL_KIND(PURGE), SR_CONTROL_KIND(PURGE));
     ret->list = sr_calloc(rows.count + 1, sizeof(*ret->list));
     for (size_t i = 0; i < rows.count; i++) {
         Strongroom__ControlValue *value = NULL;
@@ -132,7 +134,7 @@ int sr_control_find_purged(struct sr_control_install *install, struct sr_buf *ou
                            struct sr_err *err)
 {
     SR_AUTO(purges_close) struct purges purges = {0};
-    SR_TRY(list_purges(install, &purges, err));
+    SR_TRY(list_purges(install, &install->newer, &purges, err));
     return find_keys(install->store, &purges, out, err);
 }
 
@@ -173,12 +175,29 @@ static int repeat(struct sr_control_install *install, const struct sr_control_ro
     return sr_audit_record_deletion(store, install->origin, "purged", sr_buf_bytes(&keys), err);
 }
 
+static bool may_be_purged(void *arg, struct sr_bytes listed)
+{
+    const struct purges *purges = arg;
+    bool may_be_truncated = listed.size == SR_INDEX_CONFLICT_KEY_BYTES_MAX;
+    return (may_be_truncated ? purges->count : purges_of(purges, listed).count) > 0;
+}
+
+/* The conflicts of a failed index can be older than any purge that a restore has, and can name a
+ * record that has no version left. So this uses all rows, and not the keys that the scan finds. */
+static int forget_conflicts(struct sr_control_install *install, struct sr_err *err)
+{
+    SR_AUTO(purges_close) struct purges purges = {0};
+    SR_TRY(list_purges(install, &install->merged, &purges, err));
+    return sr_indexes_forget(install->store, (struct sr_conflict_filter){may_be_purged, &purges},
+                             err);
+}
+
 /* In a promotion, the limit on the size of the rows also bounds this work. */
 int sr_control_install_purges(struct sr_control_install *install, struct sr_err *err)
 {
     SR_AUTO(purges_close) struct purges purges = {0};
     SR_AUTO(sr_buf_wipe) struct sr_buf found = {0};
-    SR_TRY(list_purges(install, &purges, err));
+    SR_TRY(list_purges(install, &install->newer, &purges, err));
     /* install->command is set in a promotion, which runs in apply, where a scan of all keys would
      * take too long. Its command has the keys instead. */
     SR_TRY(install->command == NULL ? find_keys(install->store, &purges, &found, err) : SR_OK);
@@ -200,7 +219,7 @@ int sr_control_install_purges(struct sr_control_install *install, struct sr_err 
             SR_TRY(sr_control_install_flush_if_full(install, err));
         }
     }
-    return SR_OK;
+    return forget_conflicts(install, err);
 }
 
 /* ---- Decided purges ---- */

@@ -6,6 +6,7 @@
 #include "proto/pending_action.h"
 #include "storage/state/history/purge.h"
 #include "tests/unit/storage/state/control/two_stores.h"
+#include "tests/unit/storage/state/index/index_commands.h"
 #include "tests/unit/storage/user_commands.h"
 
 #define PURGED "r/1/letter"
@@ -213,6 +214,23 @@ static void requests_do_not_displace_decided_purges(void **state)
     assert_int_equal(membership->merge->omitted, SR_PENDING_ACTIONS_MAX);
 }
 
+static void a_repeated_purge_removes_the_conflicts_of_its_record(void **state)
+{
+    (void)state;
+    both(put(record(PURGED, "1")));
+    both(put(record("r/2/letter", "1")));
+    both(create("x", "r/", "$.n", true));
+    both(advance(SR_INDEX_STEP_COST));
+    assert_int_equal(state_of(&own, "x"), STATE(FAILED));
+    write_both(PURGED);
+    purge_when_due(&other, PURGED);
+    (void)merge_other();
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
+    assert_int_equal(policy->indexes[0]->conflict_count, 1);
+    assert_int_equal(policy->indexes[0]->n_conflicts, 0);
+}
+
+#undef TEST /* that of index_commands.h opens one store */
 #define TEST(function) cmocka_unit_test_setup_teardown(function, open_retaining, close_both)
 
 int main(void)
@@ -227,6 +245,7 @@ int main(void)
         TEST(with_a_witness_only_the_leader_finishes_a_decided_purge),
         TEST(a_hold_or_a_cancellation_stops_a_decided_purge),
         TEST(a_promotion_repeats_the_purge_of_a_deleted_record),
+        TEST(a_repeated_purge_removes_the_conflicts_of_its_record),
         TEST(requests_do_not_displace_decided_purges),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);

@@ -224,10 +224,10 @@ static void limits_count_distinct_tuples_and_bound_the_work(void **state)
     applied(*state, create("x", "s/*/*", "$.n[*]", false));
     applied(*state, create("product", "q/", "$.n[*];$.*[*]", false));
     assert_int_equal(store_numbers(*state, "s/1/k", 50000, SR_INDEX_ENTRIES_MAX / 2), SR_API_NONE);
-    assert_int_equal(store_numbers(*state, "s/1/k", 200, SR_INDEX_ENTRIES_MAX / 2 + 1),
+    assert_int_equal(store_numbers(*state, "s/1/k", 5000, SR_INDEX_ENTRIES_MAX / 2 + 1),
                      SR_API_INDEX_LIMIT);
-    assert_int_equal(store_numbers(*state, "q/k", 100, 16), SR_API_NONE);
-    assert_int_equal(store_numbers(*state, "q/k", 17, 17), SR_API_INDEX_LIMIT);
+    assert_int_equal(store_numbers(*state, "q/k", 100, 64), SR_API_NONE);
+    assert_int_equal(store_numbers(*state, "q/k", 65, 65), SR_API_INDEX_LIMIT);
     assert_int_equal(store_numbers(*state, "q/k", 50000, 1), SR_API_INDEX_LIMIT);
 }
 
@@ -284,7 +284,7 @@ static void a_build_lists_each_kind_of_conflict(void **state)
     stored(fixture, "p/1/a", "[1],'t':'2026'");
     stored(fixture, "p/1/b", "[1],'t':'soon'");
     stored(fixture, "p/2/a", "[1,]");
-    assert_int_equal(store_numbers(fixture, "q", 300, 300), SR_API_NONE);
+    assert_int_equal(store_numbers(fixture, "q", 5000, 5000), SR_API_NONE);
     stored(fixture, "p/3/a", "['1',1],'t':'2026-01'");
     stored(fixture, "p/4/a", "['2',2],'t':'2026-01'");
     applied(fixture, create("x", "p/*/", "$.n[*];T$.t", true));
@@ -307,6 +307,57 @@ static void a_build_lists_each_kind_of_conflict(void **state)
     SR_SHARED const Strongroom__V1__PolicyState *after = sr_store_policy(fixture->store);
     assert_int_equal(after->indexes[0]->n_conflicts, 1);
     assert_int_equal(after->indexes[0]->conflicts[0]->cause, SR_INDEX_CAUSE(INVALID_JSON));
+}
+
+static void a_pattern_that_matches_none_of_the_records_needs_consent(void **state)
+{
+    applied(*state, grant(7, 60));
+    applied(*state, under_lease(put_text("lock", ""), 7));
+    applied(*state, create("early", "p/*/Note", "$.n", true));
+    stored(*state, "p/1/Patient", "1");
+    applied(*state, create("misspelled", "p/*/patient", "$.n", true));
+    applied(*state, create("elsewhere", "q/*/Patient", "$.n", true));
+    Strongroom__Command *allowed = create("allowed", "p/*/Group", "$.n", true);
+    allowed->policy->create_index->allow_empty = true;
+    applied(*state, allowed);
+    finish(*state);
+    assert_int_equal(state_of(*state, "early"), STATE(READY));
+    assert_int_equal(state_of(*state, "misspelled"), STATE(FAILED));
+    assert_int_equal(state_of(*state, "elsewhere"), STATE(FAILED));
+    assert_int_equal(state_of(*state, "allowed"), STATE(READY));
+}
+
+static void a_purge_removes_the_conflicts_of_its_record(void **state)
+{
+    const char *records[][2] = {{"a", "1"}, {"b", "1"}, {"ab", "2"}, {"c", "2"}};
+    for (size_t i = 0; i < 4; i++) {
+        stored(*state, records[i][0], records[i][1]);
+    }
+    applied(*state, create("x", "*", "$.n", true));
+    finish(*state);
+    stored(*state, "a", "3");
+    applied(*state, policy_purge("a"));
+    applied(*state, policy_elapse(0));
+    applied(*state, policy_elapse(1000));
+    SR_SHARED const Strongroom__V1__PolicyState *policy =
+        sr_store_policy(((struct fixture *)*state)->store);
+    assert_int_equal(policy->indexes[0]->n_conflicts, 1);
+    assert_true(
+        sr_bytes_equal(sr_bytes_from(policy->indexes[0]->conflicts[0]->key), sr_bytes_of("c")));
+}
+
+static void a_group_of_a_thousand_members_is_indexed(void **state)
+{
+    applied(*state, create("x", "s/*/*", "$.n[*]", true));
+    assert_int_equal(store_numbers(*state, "s/1/Group", 1000, 1000), SR_API_NONE);
+    fixture_flush(*state);
+    assert_string_equal(found(*state, "999"), "s/1/Group");
+    assert_int_equal(store_numbers(*state, "s/1/Group", 999, 999), SR_API_NONE);
+    for (int flushes = 0; flushes < 2; flushes++) {
+        assert_string_equal(found(*state, "998"), "s/1/Group");
+        assert_string_equal(found(*state, "999"), "");
+        fixture_flush(*state);
+    }
 }
 
 static void the_lists_of_all_indexes_are_bounded(void **state)
@@ -385,6 +436,9 @@ int main(void)
         TEST(hashes_count_toward_the_work),
         TEST(an_index_without_values_needs_consent),
         TEST(a_build_lists_each_kind_of_conflict),
+        TEST(a_pattern_that_matches_none_of_the_records_needs_consent),
+        TEST(a_purge_removes_the_conflicts_of_its_record),
+        TEST(a_group_of_a_thousand_members_is_indexed),
         TEST(the_lists_of_all_indexes_are_bounded),
         TEST(conflicts_do_not_depend_on_how_a_member_got_its_entries),
     };
