@@ -243,8 +243,8 @@ int sr_control_get_date(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYT
 
 /* Appends the IDs of the rows from the revision @since on to @ids, and adds their sizes to @bytes.
  */
-static int list_ids(struct sr_view *view, int64_t since, struct sr_buf *ids, size_t *bytes,
-                    struct sr_err *err)
+static int list_ids(struct sr_view *view, int64_t since, bool has_dates, struct sr_buf *ids,
+                    size_t *bytes, struct sr_err *err)
 {
     SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
     SR_AUTO(sr_buf_wipe) struct sr_buf row = {0};
@@ -263,8 +263,10 @@ static int list_ids(struct sr_view *view, int64_t since, struct sr_buf *ids, siz
                                       (struct sr_bytes){key.mv_data, key.mv_size},
                                       (struct sr_bytes){value.mv_data, value.mv_size}, &row, err));
             sr_check(row.size > SR_CONTROL_ID_BYTES); /* it is authentic */
-            sr_buf_append(ids, row.data, SR_CONTROL_ID_BYTES);
-            *bytes += row.size;
+            if (has_dates || row.data[0] != SR_CONTROL_DATE_KIND) {
+                sr_buf_append(ids, row.data, SR_CONTROL_ID_BYTES);
+                *bytes += row.size;
+            }
         }
     }
     return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read the control rows", err);
@@ -278,12 +280,13 @@ static int compare_ids(const void *a, const void *b)
 /* Each member hashes the keys with its own secret, but their snapshots must be equal, so the rows
  * are sorted by ID. Each subject can have a row, and sorting a list takes three times its memory.
  * So only the IDs are sorted, and the rows are then read again in that order. */
-int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, struct sr_err *err)
+static int read_sorted(struct sr_view *view, int64_t since, bool has_dates, struct sr_buf *out,
+                       struct sr_err *err)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf ids = {0};
     size_t bytes = 0;
     bool has_other_rows = out->size > 0;
-    SR_TRY(list_ids(view, since, &ids, &bytes, err));
+    SR_TRY(list_ids(view, since, has_dates, &ids, &bytes, err));
     if (ids.size > 0) {
         qsort(ids.data, ids.size / SR_CONTROL_ID_BYTES, SR_CONTROL_ID_BYTES, compare_ids);
     }
@@ -299,4 +302,14 @@ int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, str
         sr_control_merge(out);
     }
     return SR_OK;
+}
+
+int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, struct sr_err *err)
+{
+    return read_sorted(view, since, true, out, err);
+}
+
+int sr_control_read_without_dates(struct sr_view *view, struct sr_buf *out, struct sr_err *err)
+{
+    return read_sorted(view, 0, false, out, err);
 }

@@ -44,6 +44,8 @@ int sr_control_put_list(struct sr_store *store, struct sr_reader *reader, struct
  * even after an error, because it has password hashes. An error means that the table is corrupt or
  * unreadable; this function does not fail the store. */
 int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, struct sr_err *err);
+/* The same for all rows but the retain-until dates, of which each subject can have one. */
+int sr_control_read_without_dates(struct sr_view *view, struct sr_buf *out, struct sr_err *err);
 
 /* Any thread: sets the empty @out to the packed row with @id, whose kind is SR_CONTROL_DATE_KIND,
  * or leaves it empty if there is none. It finds unflushed rows too, and in a reader's view also

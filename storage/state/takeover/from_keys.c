@@ -144,7 +144,7 @@ static int read_rows(struct sr_store *store, struct sr_buf *out, struct sr_err *
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_TRY(sr_view_open(store, &view, err));
-    return sr_control_read(view, 0, out, err);
+    return sr_control_read_without_dates(view, out, err);
 }
 
 int sr_control_add_from_keys(struct sr_store *store, struct sr_err *err)
