@@ -20,8 +20,8 @@ client = strongroom.Client()
 data = (bytes(range(251)) * 10000)[:(2 << 20) + 1000]
 with client.create_blob("from-c/blob") as writer:
     writer.write(data)
-subprocess.run([sys.argv[2], *"index create n --keys person/*/ --field $.n --unique".split()], check=True)
-subprocess.run([sys.argv[2], *"index create coded --keys coded/ --field $.code --time-field $.at".split()], check=True)
+subprocess.run([sys.argv[2], *"index create n --keys person/*/ --field $.n --unique --allow-empty".split()], check=True)
+subprocess.run([sys.argv[2], *"index create coded --keys coded/ --field $.code --time-field $.at --allow-empty".split()], check=True)
 
 subprocess.run([sys.argv[1], "-test.v"], check=True)
 

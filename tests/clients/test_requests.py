@@ -26,7 +26,7 @@ def cluster(tmp_path_factory):
     with contextlib.closing(Cluster(tmp_path_factory.mktemp("requests"), 1)) as made:
         made.top_level["memory_limit_bytes"] = 256 << 20
         audited.start_requiring_attribution(made, "care")
-        made.strongroom(*"index create n --keys care/*/i --field $.n".split(), client="root")
+        made.strongroom(*"index create n --keys care/*/i --field $.n --allow-empty".split(), client="root")
         yield made
 
 

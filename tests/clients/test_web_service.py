@@ -31,7 +31,7 @@ USERS = {"p0": "Zoë", "p1": "李雷", "p2": "dr-jones", "p3": "Ольга"}  # 
 def service(request, tmp_path_factory):
     with contextlib.closing(Cluster(tmp_path_factory.mktemp("web"), 3)) as cluster:
         audited.start_requiring_attribution(cluster, "care")
-        cluster.strongroom(*"index create care-number --keys care/*/number --field $.number --unique".split(), client="root")
+        cluster.strongroom(*"index create care-number --keys care/*/number --field $.number --unique --allow-empty".split(), client="root")
         port = free_port()
         env = {**cluster.environment(), "PYTHONPATH": f"{python.package()}:{python.SOURCE / 'examples'}"}
         with running(sys.executable, "-m", *SERVERS[request.param].format(port).split(), "care:app", env=env,

@@ -66,7 +66,7 @@ def test_lookups(strongroom_client):
     client, keys = strongroom_client, [b"care/%d/%d" % (i % 2, i) for i in range(1001)]  # more than one batch
     with pytest.raises(errors.NotFound):
         list(client.find("n", "1"))
-    subprocess.run([os.environ.get("STRONGROOM_COMMAND", "strongroom"), *"index create n --keys care/ --field $.n --unique".split()],
+    subprocess.run([os.environ.get("STRONGROOM_COMMAND", "strongroom"), *"index create n --keys care/ --field $.n --unique --allow-empty".split()],
                    check=True)
     client.transaction([], [txn.put(key, f'{{"n":{i}}}') for i, key in enumerate(keys)])
     assert [record[:2] for record in client.find("n", keys_only=True)] == [(key, b"") for key in keys]
@@ -86,7 +86,7 @@ def test_lookups(strongroom_client):
 def test_compound_lookups(strongroom_client):
     client = strongroom_client
     subprocess.run([os.environ.get("STRONGROOM_COMMAND", "strongroom"),
-                    *"index create coded --keys coded/ --field $.code --time-field $.at".split()], check=True)
+                    *"index create coded --keys coded/ --field $.code --time-field $.at --allow-empty".split()], check=True)
     for i, (code, at) in enumerate([("a", "2026-03"), ("a", "2025"), ("b", "2026"), ("a", "2026")]):
         client.put(f"coded/{i}", f'{{"code":"{code}","at":"{at}"}}')
     assert [record.key for record in client.find("coded", "a", start="2026-01-01", descending=True)] == [b"coded/0", b"coded/3"]

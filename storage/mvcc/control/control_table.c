@@ -42,6 +42,7 @@ static void add_recent_date(struct sr_store *store, struct sr_bytes packed)
         active->date_rows = sr_memtable_new(store->hash_key);
     }
     sr_memtable_add(active->date_rows, (struct sr_bytes){packed.data, SR_CONTROL_ID_BYTES}, packed,
+                    (struct sr_bytes){0},
                     &(struct sr_version){.mod_revision = (int64_t)active->control_rows.size,
                                          .value_size = (uint32_t)packed.size});
 }

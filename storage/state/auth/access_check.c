@@ -288,7 +288,7 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
              sr_access_permits_subject(access, caller, SR_RIGHT_ERASE,
                                        sr_erasure_change_request(command->erasure)->subject)));
     case STRONGROOM__COMMAND__OPERATION_POLICY:
-        /* Whoever may write a subject can already extend its retention period, with any put. */
+        /* A user who may write a subject can already extend its retention period, with any put. */
         return permitted(sr_access_is_root(access, caller->user) ||
                          (sr_command_sets_retention(command) &&
                           sr_access_permits_subject(access, caller, SR_RIGHT_WRITE,

@@ -23,8 +23,8 @@ void sr_conflicts_add(struct sr_conflict_list **list, const Strongroom__V1__Poli
 void sr_conflict_list_free(struct sr_conflict_list *list); /* wipes it; accepts NULL */
 
 /* Selects the records whose conflicts must go. @listed is a key in a conflict, and is never empty.
- * If it has SR_INDEX_CONFLICT_KEY_BYTES_MAX, it may be truncated, and should be selected in doubt:
- * that only loses the details of a failure. */
+ * If it has SR_INDEX_CONFLICT_KEY_BYTES_MAX, it may be truncated, and should be selected if it can
+ * match: that only loses the details of a failure. */
 struct sr_conflict_filter {
     bool (*selects)(void *arg, struct sr_bytes listed);
     void *arg;

@@ -123,7 +123,7 @@ static int find_last_write(struct sr_policy_step *step, struct sr_bytes subject,
 }
 
 /* Sets @ret to whether replacing the date @old_ms by the different @new_ms ends the retention of
- * @subject earlier. In doubt, it does. */
+ * @subject earlier. If the end of its period is unknown, it does. */
 static int shortens(struct sr_policy_step *step, struct sr_bytes subject, uint64_t old_ms,
                     uint64_t new_ms, bool *ret)
 {

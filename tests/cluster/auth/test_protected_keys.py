@@ -255,7 +255,7 @@ def test_each_kind_of_read_counts_its_subjects(cluster):
         return 100 * float(found[1]) if found else 0
 
     cluster.apply_policy({"audit.max_subjects_per_hour": 100})
-    cluster.agree("index create group --keys person/*/a --field $.group")
+    cluster.agree("index create group --keys person/*/a --field $.group --allow-empty")
     wait_for(lambda: cluster.run("app", "index list")[0]["state"] == "ready", "the build")
     with node.channel(client="app") as channel:
         def call(method, request):

@@ -270,7 +270,7 @@ def test_uploads_are_checked_authorized_and_audited(web):
 
 
 def test_a_blob_has_no_index_entry(web):
-    web.node.cluster.strongroom("index", "create", "n", "--keys", "p/*", "--field", "$.n", "--unique")
+    web.node.cluster.strongroom("index", "create", "n", "--keys", "p/*", "--field", "$.n", "--unique", "--allow-empty")
     for key in ("p/1", "p/2"):
         web.call("kv/put", key=key.encode(), value=b'{"n": 1}')
         web.put(key, b'{"n": 1}')

@@ -52,6 +52,7 @@ def assert_records(cluster):
     assert run(cluster, "blob", "get", "letter").stdout.split() == list(map(str, range(1, 20001)))
     assert run(cluster, "find", "nhs", "9434765919", "--keys-only").stdout.split() == ["person/4711/Patient"]
     assert "person/4711/" in run(cluster, "hold", "list").stdout
+    assert "2151-03-14" in run(cluster, "retention", "show", "person/4711/").stdout
     assert cluster.etcdctl_json("get", "leased")["kvs"][0]["lease"]
 
     password = {"STRONGROOM_USER": "nurse", "STRONGROOM_PASSWORD": "Fixture-password-1"}

@@ -67,7 +67,7 @@ class Victim:
         run("user", "grant-role", "root", "root")
         with self.node.channel() as channel:
             call(channel, "Lease/LeaseGrant", m.LeaseGrantRequest(ID=LEASE, TTL=86400))
-        run("index", "create", "n", "--keys", "indexed/", "--field", "$.n")
+        run("index", "create", "n", "--keys", "indexed/", "--field", "$.n", "--allow-empty")
         self.write(1)
         assert self.node.stop() == 0
         shutil.copytree(self.data, self.earlier)

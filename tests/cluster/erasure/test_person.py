@@ -51,7 +51,7 @@ def client(deployment):
     put(node, PLAN.encode(), b"rest")
     put(node, PLAN.encode(), b"walk")
     made.run("blob", "put", SCAN, input=LETTER)
-    made.run(*"index create nhs --keys person/*/profile --field $.nhs".split())
+    made.run(*"index create nhs --keys person/*/profile --field $.nhs --allow-empty".split())
     for key in (PROFILE, "person/2/profile"):
         made.run("put", key, '{"nhs":943}')
     return made

@@ -127,7 +127,7 @@ def test_erase_validates_its_input_and_removes_only_the_subject(one_node, tmp_pa
 def test_an_empty_id_escapes_neither_an_index_nor_an_erasure(one_node):
     start_with_subjects(one_node)
     [node], command = one_node.nodes, Command(one_node)
-    command("index", "create", "n", "--keys", "person/*/visit/*", "--field", "$.n", "--unique")
+    command("index", "create", "n", "--keys", "person/*/visit/*", "--field", "$.n", "--unique", "--allow-empty")
     value = b'{"n":1}'
     revision = put(node, b"person//visit/1", value)
     for key in (b"person/1/visit/1", b"person/1/visit/"):

@@ -74,7 +74,7 @@ class Charts:
         self.writes = self.round = self.revision = 0
         self.erasing = None
         cluster.apply_policy({"storage.retention": [{"keys": CHARTS, "period": "8y"}]})
-        cluster.strongroom("index", "create", "number", "--keys", CHARTS + "patient", "--field", "$.number", "--unique")
+        cluster.strongroom("index", "create", "number", "--keys", CHARTS + "patient", "--field", "$.number", "--unique", "--allow-empty")
         self.write(HELD + "scan", blob=b"evidence")
         cluster.strongroom("hold", "place", HELD, "--case", "claim", "--reason", "chaos")
         self.write(HELD + "scan")
@@ -161,7 +161,7 @@ class Charts:
             states = {one.name: one.state for one in call(channel, "Index/List", m.IndexListRequest(), m.IndexListResponse).indexes}
             assert m.IndexStatus.FAILED not in states.values()
             if "rebuilt" not in states:
-                call(channel, "Index/Create", m.IndexCreateRequest(name="rebuilt", keys=CHARTS + "patient", fields=[m.IndexField(paths=["$.number"])]), m.IndexChangeResponse)
+                call(channel, "Index/Create", m.IndexCreateRequest(name="rebuilt", keys=CHARTS + "patient", fields=[m.IndexField(paths=["$.number"])], allow_empty=True), m.IndexChangeResponse)
             elif states["rebuilt"] == m.IndexStatus.READY:
                 assert [one for one in find(channel, "rebuilt", all=True) if not one[0].startswith(self.erasing)] == self.patients()
                 self.counts["builds"] += 1

@@ -246,12 +246,12 @@ static enum sr_api_error store_product(struct fixture *fixture, const char *key,
 static void hashes_count_toward_the_work(void **state)
 {
     applied(*state, create("values", "v", "$.a[*];$.b[*]", false));
-    assert_int_equal(store_product(*state, "v", text("\"%092d\"", 0)), SR_API_NONE);
-    assert_int_equal(store_product(*state, "v", text("\"%093d\"", 0)), SR_API_INDEX_LIMIT);
-
     applied(*state, create("short", "s", "$.a[*];$.b[*].n|$.b[?@.n==1]", false));
     applied(*state,
             create("long", "l", text("$.a[*];$.b[*].n%0230d|$.b[?@.n%0230d==1]", 0, 0), false));
+    assert_int_equal(store_product(*state, "v", text("\"%092d\"", 0)), SR_API_NONE);
+    assert_int_equal(store_product(*state, "v", text("\"%093d\"", 0)), SR_API_INDEX_LIMIT);
+
     assert_int_equal(store_product(*state, "s", "1"), SR_API_NONE);
     assert_int_equal(store_product(*state, "l", "1"), SR_API_INDEX_LIMIT);
 }

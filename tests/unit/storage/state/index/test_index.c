@@ -143,7 +143,7 @@ static void a_value_beyond_a_limit_is_rejected(void **state)
     apply_fails(fixture, put_repeated("{\"o\":[", "1,", SR_JSON_RECORD_TOKENS_MAX, "1]}"),
                 SR_API_INDEX_VALUE);
     applied(fixture, put_repeated("{not JSON", "[", 1000, ""));
-    applied(fixture, put_repeated("{\"n\":[", "1,", (size_t)100 * SR_INDEX_ENTRIES_MAX, "2]}"));
+    applied(fixture, put_repeated("{\"n\":[", "1,", (size_t)10 * SR_INDEX_ENTRIES_MAX, "2]}"));
     for (size_t i = 0; i < sizeof(skipped) / sizeof(skipped[0]); i++) {
         applied(fixture, put_text(text("s%zu", i), skipped[i]));
         assert_int_equal(sr_entries_count(fixture->store, 1, SR_ENTRY_SKIPPED), i + 1);
