@@ -150,7 +150,8 @@ static void count(struct erase_list *list, const char *subject,
                                            ? response->hidden->own_date
                                            : STRONGROOM__RETAIN_UNTIL__NO_DATE;
     list->changed++;
-    list->retained += retained_until_ms > sr_clock_wall_ms() || own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD;
+    list->retained +=
+        retained_until_ms > sr_clock_wall_ms() || own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD;
     if (erase_is_in_steps(response)) {
         sr_buf_append(&list->in_steps, (const void *)&subject, sizeof(subject));
     } else {

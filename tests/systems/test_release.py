@@ -78,7 +78,7 @@ def test_a_node_re_executes_itself_when_it_is_sealed(debian_11):
         read -r pid _ </tmp/sealed/n1/pid
         kill -USR2 $pid
         until strongroom node unseal --config /tmp/sealed/n1/strongroom.yaml; do kill -0 $pid; sleep 0.1; done
-        strongroom get quickstart/hello --timeout 60; echo; cat /proc/$pid/comm""")
+        strongroom get quickstart/hello --revision 2 --timeout 60; echo; cat /proc/$pid/comm""")
     assert re.search(r"^written \S+\nstrongroomd$", output, re.M), output
 
 
