@@ -156,8 +156,9 @@ struct sr_store {
      * transaction commits. A view with an older compact revision may have lost versions, and is
      * reopened. */
     _Atomic int64_t compacting_to;
-    _Atomic int64_t
-        purging_to; /* likewise, for the markers of purges and a view's purge_revision */
+    /* Likewise, for the markers of purges and a view's purge_revision. */
+    _Atomic int64_t purging_to;
+    _Atomic int64_t purge_bound;  /* the highest of the purges that were applied since the open */
     _Atomic int64_t compacted_to; /* LMDB has no version that a compaction up to here removes */
     _Atomic uint64_t compaction_batches; /* as of the last flush */
     _Atomic uint64_t quota_bytes;        /* see sr_store_set_quota */

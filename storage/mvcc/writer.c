@@ -56,6 +56,9 @@ void sr_writer_add(struct sr_store *store, struct sr_bytes key, struct sr_bytes 
     } else if (sr_marker_kind_of(key) == SR_MARKER_PURGE) {
         /* The writer's view has a copy of the state, which the current command may still use. */
         store->apply.purge_revision = store->writer->state.purge_revision = version->mod_revision;
+        if (version->create_revision > atomic_load(&store->purge_bound)) {
+            atomic_store(&store->purge_bound, version->create_revision);
+        }
     }
     /* This estimate lets the client's share of the database be charged before the flush. */
     store->active->version_bytes += sr_share_version_bytes(key.size, value.size + author.size);

@@ -82,13 +82,15 @@ void sr_view_guard(struct sr_view *view, struct sr_read_guard *guard)
          * subject_value.c detect an encryption key that is destroyed during the read. */
         guard->erasure = view->erasure == NULL ? NULL : sr_system_record_ref(view->erasure);
         guard->key_epoch = view->state.subjects.epoch;
+        guard->purge_revision = view->state.purge_revision;
         guard->is_started = true;
     }
 }
 
 bool sr_view_disturb_if_purged(struct sr_view *view, int64_t revision)
 {
-    if (view->guard == NULL || view->state.purge_revision <= revision) {
+    if (view->guard == NULL || view->guard->purge_revision == view->state.purge_revision ||
+        atomic_load(&view->store->purge_bound) <= revision) {
         return false;
     }
     view->guard->is_disturbed = true;

@@ -54,7 +54,8 @@ const struct sr_hidden_subject *sr_view_find_hidden(const struct sr_view *view,
 struct sr_read_guard {
     struct sr_system_record *erasure; /* a reference to the version at the start; may be NULL */
     uint32_t key_epoch;               /* of the subjects' keys at the start */
-    int64_t first_page; /* optional: the revision at which an earlier request began this read */
+    int64_t first_page;     /* optional: the revision at which an earlier request began this read */
+    int64_t purge_revision; /* that of the state at the start */
     bool is_started;
     bool is_disturbed;
 };
@@ -64,8 +65,10 @@ struct sr_read_guard {
  * too. The view only borrows @guard, so pass NULL before the view serves another read. Reads return
  * no error for a disturbance, so test is_disturbed before using their results. */
 void sr_view_guard(struct sr_view *view, struct sr_read_guard *guard);
-/* For a read at @revision that misses a version which an earlier view had. If a purge can explain
- * that, this disturbs the guard of @view, and returns true. */
+/* Disturbs the guard of @view, and returns true, if a purge since its start may have removed a
+ * version that was live at @revision. The read would then lack a record that has existed all the
+ * time. Most purges remove only versions that were replaced long ago, and so disturb no read of the
+ * present. */
 bool sr_view_disturb_if_purged(struct sr_view *view, int64_t revision);
 /* Releases and zeroes @guard. A read that restarts must call this too, or it would stay
  * disturbed. */

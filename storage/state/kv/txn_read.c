@@ -174,6 +174,9 @@ static int read_ranges(struct sr_txn_read *read, struct sr_view *view, struct sr
 static int decide_and_read(struct sr_txn_read *read, struct sr_view *view, struct sr_work *work,
                            struct sr_err *err)
 {
+    if (sr_view_disturb_if_purged(view, read->revision)) {
+        return SR_AGAIN;
+    }
     if (!read->decided) {
         SR_TRY(decide(read, view, work, err));
     }

@@ -421,11 +421,6 @@ static int fill(struct sr_range *range, struct sr_view *view, struct sr_work *wo
         struct sr_version version;
         /* The scan may have used another view, so look the version up again. */
         int status = sr_view_get(view, key, range->revision, &version, err);
-        if (status == SR_NOT_FOUND && sr_view_disturb_if_purged(view, range->revision)) {
-            /* A purge has removed the version since the scan. The sorter has dropped the candidates
-             * that could take its place, so this is handled like an erasure. */
-            return SR_AGAIN;
-        }
         if (status == SR_NOT_FOUND) {
             return sr_err_set(err, SR_CORRUPT, "range: a scanned key is missing");
         }
@@ -449,6 +444,9 @@ int sr_range_continue(struct sr_range *range, struct sr_view *view, struct sr_wo
     sr_check(work->left > 0 && range->phase != PHASE_DONE && range->chunk.size == 0);
     if (range->phase == PHASE_START) {
         SR_TRY(start(range, view, err));
+    }
+    if (sr_view_disturb_if_purged(view, range->revision)) {
+        return SR_AGAIN;
     }
     if (range->phase == PHASE_SCAN) {
         SR_TRY(scan(range, view, work, err));

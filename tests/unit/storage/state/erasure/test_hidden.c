@@ -170,24 +170,33 @@ static int step(struct fixture *fixture, struct sr_range *range, struct sr_txn_r
     return status;
 }
 
-static void test_a_sorted_read_survives_a_purge_between_batches(void **state)
+static void test_a_read_has_a_record_that_is_corrected_and_purged_between_batches(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, policy_init("erasure.subjects[0]=p/*/ erasure.grace_period=0"));
     put_subjects(fixture, 1, 2);
-    Etcdserverpb__RangeRequest *request = range_request("p", "q");
-    request->sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
-    struct sr_range *range = sr_range_new(request);
-    enum sr_api_error error = SR_API_NONE;
-    int status = step(fixture, range, NULL, &error);
-    assert_int_equal(status, SR_AGAIN);
-    put_subjects(fixture, 1, 1);
-    applied(fixture, policy_purge("p/1/"));
-    while (status == SR_AGAIN) {
-        status = step(fixture, range, NULL, &error);
+    /* A sorted read has already passed the record, and an unsorted one has not reached it. */
+    for (int is_sorted = 0; is_sorted < 2; is_sorted++) {
+        Etcdserverpb__RangeRequest *request = range_request("p", "q");
+        request->sort_order = is_sorted ? ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND
+                                        : ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__NONE;
+        struct sr_range *range = sr_range_new(request);
+        SR_AUTO(sr_buf_close) struct sr_buf body = {0};
+        enum sr_api_error error = SR_API_NONE;
+        int status = step(fixture, range, NULL, &error);
+        assert_int_equal(status, SR_AGAIN);
+        put_subjects(fixture, 1, 2);
+        applied(fixture, policy_purge(is_sorted ? "p/1/" : "p/2/"));
+        while (status == SR_AGAIN) {
+            status = step(fixture, range, NULL, &error);
+        }
+        assert_int_equal(status, SR_OK);
+        sr_range_pack(range, &body);
+        const Etcdserverpb__RangeResponse *got =
+            unpack_response(&body, &etcdserverpb__range_response__descriptor);
+        assert_int_equal(got->n_kvs, 2);
+        sr_range_free(range);
     }
-    assert_int_equal(status, SR_OK);
-    sr_range_free(range);
 }
 
 /* Streams all subjects, and applies @command after the first chunk. Returns the count, or -1 if the
@@ -405,7 +414,7 @@ int main(void)
         subjects_test(test_a_lease_does_not_list_hidden_records_but_deletes_them),
         subjects_test(test_a_key_is_not_destroyed_before_it_is_due),
         subjects_test(test_a_sorted_read_survives_an_erasure_between_batches),
-        subjects_test(test_a_sorted_read_survives_a_purge_between_batches),
+        subjects_test(test_a_read_has_a_record_that_is_corrected_and_purged_between_batches),
         subjects_test(test_a_stream_is_complete_or_reports_the_erasure),
         subjects_test(test_a_transaction_restarts_after_an_erasure),
         subjects_test(test_only_a_subject_with_legacy_values_compacts_the_history),
