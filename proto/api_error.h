@@ -299,7 +299,7 @@ enum sr_retry_class {
     X(EXPORT_PATTERN, INVALID_ARGUMENT, BY_CODE, "strongroom: pattern: it is not a key pattern")   \
     X(EXPORT_AFTER, INVALID_ARGUMENT, BY_CODE, "strongroom: after: it is outside the range")       \
     X(SINCE_COMPACTED, OUT_OF_RANGE, BY_CODE,                                                      \
-      "strongroom: since_revision: it was compacted, or lost in a takeover")                       \
+      "strongroom: since_revision: it was compacted, or precedes a takeover")                      \
     X(POSITION_INVALID, INVALID_ARGUMENT, BY_CODE,                                                 \
       "strongroom: position: it is not from a feed with this range and pattern")                   \
     X(POSITION_COMPACTED, OUT_OF_RANGE, BY_CODE,                                                   \

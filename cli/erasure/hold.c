@@ -192,8 +192,7 @@ const struct command hold_commands[] = {
     COMMAND("purge", "KEY", purge, "remove the history of a misfiled record",
             "After erasure.grace_period, or when a second administrator confirms, removes the "
             "versions of the record before the one that is current now, once every witness has "
-            "that decision. This also compacts all "
-            "history that has no retention or hold. Backups keep the versions until they expire, "
+            "that decision. Backups keep the versions until they expire, "
             "but a restore repeats the purge.",
             OPTIONS(REASON_OPTION), REMOTE_OPTIONS),
     {0}};

@@ -200,7 +200,7 @@ def test_a_takeover_ends_an_export_and_its_changes(deployment):
     assert restore_new_cluster(deployment, "--at", str(restored)).returncode == 0
     cluster.start()
     assert "another history" in sr.fails(1, "export", *words, "--resume")
-    assert "lost in a takeover" in sr.fails(1, "export", "--since", str(lost))
+    assert all("precedes a takeover" in sr.fails(1, "export", "--since", str(since)) for since in (restored, lost))
 
 
 def test_changes_bring_a_receiver_up_to_date(one_node):
