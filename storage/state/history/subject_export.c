@@ -13,10 +13,12 @@
 
 #include <string.h>
 
+#include "base/rfc3339.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/state/erasure/retain_until.h"
 #include "storage/state/history/subject_export_parts.h"
 
 #define POSITION_NUMBERS 13
@@ -144,6 +146,13 @@ static int add_lines(struct sr_subject_export *export, bool no_audit, struct sr_
     SR_TRY(sr_subject_export_versions(export, err));
     json_auto_t *summary = json_pack("{ss}", "type", "summary");
     sr_json_set_bytes(summary, "subject", export->subject);
+    /* The date is personal data too, although it is in no record. */
+    struct sr_retain_until own = {0};
+    SR_TRY(sr_retain_until_get(export->view, export->subject, &own, err));
+    if (own.date_ms > 0) {
+        char date[SR_RFC3339_CHARS];
+        sr_json_set_text(summary, "retain_until", sr_rfc3339_date(own.date_ms, date));
+    }
     sr_json_set_number(summary, "revision", export->revision);
     sr_json_set_number(summary, "compact_revision", export->compact_revision);
     sr_json_set_number(summary, "versions", export->versions);

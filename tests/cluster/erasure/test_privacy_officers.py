@@ -210,6 +210,7 @@ def test_the_rule_erase_suffices_for_the_command(office, tmp_path):
 
 def test_an_application_extends_a_retention_and_an_officer_confirms_a_shortening(office):
     assert office.text("ward", "retention set person/a-1/ --until 2151-03-14 --reason child") == "set\n"
+    assert json.loads(office.text("ward", "export --subject person/a-1/ --no-audit").splitlines()[-1])["retain_until"] == "2151-03-14"
     assert "permission denied" in office.error("portal", "retention set person/a-1/ --until 2152-01-01 --reason child")
     office.text("ward", "retention set person/a-1/ --until 2001-02-03 --reason death")
     [action] = office.rows("bea", "pending list")
