@@ -19,7 +19,7 @@ add_executable(strongroom
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
     encryption/issued.c encryption/public_key.c encryption/renew.c
     erasure/erase.c erasure/erase_list.c erasure/erase_print.c erasure/hold.c erasure/retention.c
-    history/history.c history/revert.c history/revert_plan.c history/revert_writer.c
+    history/changes.c history/history.c history/revert.c history/revert_plan.c history/revert_writer.c
     index/find.c index/index.c
     kv/blob.c kv/export.c kv/export_file.c kv/export_lines.c kv/export_passes.c kv/export_subject.c
     kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/subject_set.c kv/txn.c

@@ -27,8 +27,8 @@ static const struct {
 } sections[] = {
     {"Records",
      {kv_commands, find_commands, index_commands, history_commands, revert_commands, txn_commands,
-      blob_commands, watch_commands, lease_commands, export_commands, import_commands,
-      erase_commands, hold_commands, retention_commands}},
+      blob_commands, watch_commands, changes_commands, lease_commands, export_commands,
+      import_commands, erase_commands, hold_commands, retention_commands}},
     {"Security",
      {policy_commands, default_policy_commands, pending_commands, dictionary_commands,
       user_commands, role_commands, auth_commands, emergency_commands, access_commands,

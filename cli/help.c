@@ -18,7 +18,7 @@ static const char exit_codes[] =
     "4\ta condition was not met, or a unique index has the value\n"
     "5\toutcome unknown: the change may have been applied, or may still be; or an audit search is "
     "incomplete\n"
-    "6\tthe lease was lost\n"
+    "6\tthe lease, or the position in the change feed, was lost\n"
     "7\tthe request was executed, but its response was lost or could not be printed\n"
     "8\tthe cluster is not healthy";
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// This file implements the calls of proto/history.proto.
+// This file implements the calls of proto/history.proto, except for the change feed.
 
 package strongroom
 

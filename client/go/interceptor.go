@@ -100,7 +100,7 @@ func (i *Interceptor) Unary(ctx context.Context, method string, request, reply a
 		return i.cluster.check(reply, invoke(i.cluster.context(ctx), method, request, reply, conn, options...))
 	}
 	if method == methodHistoryRevisionAt || method == methodHistoryList || method == methodErasureQuery ||
-		method == methodIndexFind || ctx.Value(idempotentKey{}) != nil {
+		method == methodHistoryChanges || method == methodIndexFind || ctx.Value(idempotentKey{}) != nil {
 		return i.retry(ctx, send, isTransient)
 	}
 	if !isWrite(method, request) {

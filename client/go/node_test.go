@@ -11,6 +11,7 @@ package strongroom
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -234,6 +235,60 @@ func TestARetainUntilDate(t *testing.T) {
 	equal(t, err != nil, true)
 }
 
+func TestTheChangeFeed(t *testing.T) {
+	client, ctx := connect(t)
+	query := FeedQuery{Keys: "person/*/fed", PageSize: 1}
+	read := func() (changes []FeedChange) {
+		for more := true; more; {
+			page := must(client.Changes(ctx, query))
+			equal(t, len(page.Changes) <= 1 && page.Retained, true)
+			changes, query.Position, more = append(changes, page.Changes...), page.Position, page.More
+		}
+		return changes
+	}
+	revision := must(client.Put(ctx, "person/feed/fed", "rest")).Header.Revision
+	must(client.Put(ctx, "person/feed/other", "not selected"))
+	listed := read()
+	equal(t, len(listed), 1)
+	equal(t, string(listed[0].Version.Record.Value), "rest")
+	equal(t, listed[0].Revision, revision+1)
+	equal(t, listed[0].Time, listed[0].Version.Time)
+	early := must(client.Changes(ctx, FeedQuery{Keys: "person/"}))
+	equal(t, early.Retained, false)
+
+	must(client.Erase(ctx, "person/feed/", "requested"))
+	equal(t, client.CancelErasure(ctx, "person/feed/", "a mistake"), nil)
+	revision = must(client.Delete(ctx, "person/feed/fed")).Header.Revision
+	changes := read()
+	equal(t, len(changes), 4)
+	for i, kind := range []FeedType{FeedHide, FeedRestore, FeedPut, FeedDelete} {
+		equal(t, changes[i].Type, kind)
+	}
+	equal(t, changes[0].Subject, "person/feed/")
+	equal(t, changes[3].Key, "person/feed/fed")
+
+	page := must(client.Changes(ctx, FeedQuery{Keys: "person/feed/", AfterRevision: revision - 1}))
+	equal(t, len(page.Changes) == 1 && page.Changes[0].Version.Deleted && page.Retained, true)
+	equal(t, page.CompleteRevision >= revision, true)
+
+	must(client.Compact(ctx, revision))
+	_, err := client.Changes(ctx, FeedQuery{Keys: "person/", Position: early.Position})
+	equal(t, errors.Is(err, rpctypes.ErrCompacted) && !errors.Is(err, ErrReplaced), true)
+	_, err = client.Changes(ctx, FeedQuery{Keys: "person/", Position: query.Position})
+	equal(t, status.Code(err), codes.InvalidArgument)
+}
+
+// The position comes from libstrongroom. It would be invalid if Go derived another range or pattern from the keys.
+func TestAPositionOfAnotherCluster(t *testing.T) {
+	client, ctx := connect(t)
+	position := must(hex.DecodeString(os.Getenv("STRONGROOM_OTHER_POSITION")))
+	if len(position) == 0 {
+		t.Skip("not running under tests/clients/test_go.py")
+	}
+	_, err := client.Changes(ctx, FeedQuery{Keys: "person/*/", Position: position})
+	equal(t, errors.Is(err, ErrReplaced) && !errors.Is(err, rpctypes.ErrCompacted), true)
+}
+
 func TestNoCallLeavesANamespace(t *testing.T) {
 	client, ctx := connect(t)
 	plain := client.KV
@@ -247,6 +302,7 @@ func TestNoCallLeavesANamespace(t *testing.T) {
 	errorOf := func(_ any, err error) error { return err }
 	for _, err := range []error{errorOf(client.Erase(ctx, "person/2/", "r")), errorOf(client.Erasure(ctx, "person/2/")),
 		client.CancelErasure(ctx, "person/2/", "r"), errorOf(first(client.History(ctx, "person/2/plan"))),
+		errorOf(client.Changes(ctx, FeedQuery{Keys: "person/"})),
 		errorOf(first(client.Find(ctx, Query{Index: "n", Values: []string{"1"}})))} {
 		equal(t, err, ErrWrapped)
 	}

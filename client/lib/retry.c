@@ -151,11 +151,14 @@ static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)
     if (error == SR_API_INDEX_DUPLICATE) {
         return STRONGROOM_DUPLICATE;
     }
+    if (error == SR_API_POSITION_REPLACED) {
+        return STRONGROOM_REPLACED;
+    }
     switch (grpc_code) {
     case SR_GRPC_INVALID_ARGUMENT:
     case SR_GRPC_OUT_OF_RANGE:
         return error == SR_API_COMPACTED || error == SR_API_TIME_COMPACTED ||
-                       error == SR_API_SINCE_COMPACTED
+                       error == SR_API_SINCE_COMPACTED || error == SR_API_POSITION_COMPACTED
                    ? STRONGROOM_COMPACTED
                    : STRONGROOM_INVALID;
     case SR_GRPC_NOT_FOUND:
@@ -199,6 +202,8 @@ void retry_rejected(struct call *call)
             call->result.hint = RESULT_HINT_TOO_LARGE;
         } else if (error == SR_API_TOO_MANY_OPS) {
             call->result.hint = "split the transaction, or raise client.max_txn_ops in the policy";
+        } else if (error == SR_API_POSITION_COMPACTED || error == SR_API_POSITION_REPLACED) {
+            call->result.hint = "discard your copy, and read the feed without a position";
         }
         call_fail(call, code_of(call->attempt.grpc_code, error), "%s", call->message);
     }

@@ -171,6 +171,22 @@ enum strongroom_code strongroom_history(struct strongroom *client, struct strong
                                         struct strongroom_bytes page_token,
                                         const struct strongroom_options *options,
                                         const struct strongroom_result **ret);
+/* Reads one page of the change feed (docs/change-feed.md), and does not wait for changes. @keys is
+ * a prefix or, if it has a star, a key pattern in which each star is one segment. You need the
+ * permission to read all keys with the prefix before the first star.
+ *
+ * With an empty @position, the feed starts with a PUT for each current record, or else after
+ * options->revision if that is set. Then pass the position of the previous page, and the same
+ * @keys. Any page may be empty. If `more` is not set, the feed has reached the current revision.
+ * - Options: revision, limit (default: as many changes as fit in about 1 MiB).
+ * - Result: feed, more, revision.
+ * - Errors: COMPACTED if the changes since the position are no longer retained, and REPLACED after
+ *   a takeover. After both, discard your copy and start again; after REPLACED, with a new client.
+ *   INVALID if the pattern is, or if @position is corrupt or belongs to other keys. */
+enum strongroom_code strongroom_changes(struct strongroom *client, struct strongroom_bytes keys,
+                                        struct strongroom_bytes position,
+                                        const struct strongroom_options *options,
+                                        const struct strongroom_result **ret);
 
 /* ---- Transactions. A builder is not thread-safe, and copies its arguments. strongroom_commit
  * reports invalid arguments and allocation failures, so all these functions accept a NULL @txn.

@@ -153,6 +153,39 @@ struct strongroom_bounds {
     uint64_t reserved[2];
 };
 
+/* What a consumer of the change feed must do to keep its copy of the records correct. */
+enum strongroom_feed_type {
+    STRONGROOM_FEED_PUT = 1,     /* store the record */
+    STRONGROOM_FEED_DELETE = 2,  /* delete the record */
+    STRONGROOM_FEED_HIDE = 3,    /* delete the subject's records, or stop using them */
+    STRONGROOM_FEED_RESTORE = 4, /* delete them; a PUT of each of its records follows */
+    STRONGROOM_FEED_ERASE = 5,   /* delete them, and everything that was derived from them */
+    STRONGROOM_FEED_PURGE = 6    /* delete the record's versions before `before_revision` */
+};
+
+/* One change in the change feed. A field that does not apply to its type is empty, 0, or NULL. */
+struct strongroom_feed_change {
+    enum strongroom_feed_type type;
+    int64_t revision;            /* its place in the feed; a PUT may have an earlier mod_revision */
+    uint64_t time_ms;            /* when it was committed, since 1970 UTC */
+    struct strongroom_bytes key; /* PUT, DELETE, and PURGE */
+    struct strongroom_bytes subject;         /* HIDE, RESTORE, and ERASE: a prefix of keys */
+    const struct strongroom_change *version; /* PUT and DELETE */
+    int64_t before_revision;                 /* PURGE */
+};
+
+struct strongroom_feed_page {
+    const struct strongroom_feed_change *changes;
+    size_t change_count;
+    /* Store it atomically with the effect of the changes, also if there are none. */
+    struct strongroom_bytes position;
+    /* All changes up to this revision have been returned, so a later one in the page may be a part
+     * of a transaction. 0: the records at the start are not complete yet. */
+    int64_t complete_revision;
+    /* One retention or hold covers the keys. If not, a compaction can invalidate the position. */
+    bool is_retained;
+};
+
 /* The result of one operation of a transaction. The fields are as in struct strongroom_result. */
 struct strongroom_response {
     const struct strongroom_record *records;
@@ -271,6 +304,7 @@ struct strongroom_result {
     struct strongroom_bytes data; /* a part of a blob, or of a subject's export */
     const struct strongroom_erasure *erasure;
     const char *retain_until; /* a date, as "2051-03-14"; empty: there is none */
+    const struct strongroom_feed_page *feed;
 };
 
 enum strongroom_flag {

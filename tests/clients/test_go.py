@@ -30,10 +30,12 @@ with client.open_blob("from-go/blob") as reader:
 """
 
 
-def test_go_module():
+def test_go_module(tmp_path):
+    run(STRONGROOM, "dev", "--", STRONGROOM, "changes", "person/*/", "--cursor", tmp_path / "cursor")
     output = run(STRONGROOM, "dev", "--audit", "--subjects", "person/*/", "--", sys.executable, "-c", PROGRAM,
                  go.program("go-tests"), STRONGROOM, cwd=ROOT / "client" / "go",
-                 env={"PYTHONPATH": python.package(), "STRONGROOM_ACROSS_LANGUAGES": "yes"}).stdout
+                 env={"PYTHONPATH": python.package(), "STRONGROOM_ACROSS_LANGUAGES": "yes",
+                      "STRONGROOM_OTHER_POSITION": (tmp_path / "cursor").read_text()}).stdout
     assert "--- SKIP" not in output
 
 

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements strongroom_revision_at and strongroom_history.
+ * Implements strongroom_revision_at, strongroom_history, and strongroom_changes.
  */
+#include <string.h>
+
 #include "client/lib/api/kv.h"
 #include "proto/history.pb-c.h"
 
@@ -26,6 +28,24 @@ enum strongroom_code strongroom_revision_at(struct strongroom *client, uint64_t 
     return call_run(client, call, ret);
 }
 
+/* @version may be NULL. False: it is invalid, and @call has failed. */
+static bool convert_version(struct call *call, const Strongroom__V1__Version *version,
+                            struct strongroom_change *ret)
+{
+    if (version == NULL || version->kv == NULL) {
+        call_fail(call, STRONGROOM_PROTOCOL, "a version has no key");
+        return false;
+    }
+    *ret = (struct strongroom_change){.record = kv_record(version->kv),
+                                      .is_delete = version->deleted,
+                                      .time_ms = version->time_ms,
+                                      .size = version->size,
+                                      .author = version->author,
+                                      .on_behalf_of = version->on_behalf_of,
+                                      .purpose = version->purpose};
+    return true;
+}
+
 static void on_history(struct call *call)
 {
     const Strongroom__V1__HistoryResponse *page = call->response;
@@ -36,18 +56,9 @@ static void on_history(struct call *call)
         return;
     }
     for (size_t i = 0; i < page->n_versions; i++) {
-        const Strongroom__V1__Version *one = page->versions[i];
-        if (one->kv == NULL) {
-            call_fail(call, STRONGROOM_PROTOCOL, "a version has no key");
+        if (!convert_version(call, page->versions[i], &changes[i])) {
             return;
         }
-        changes[i] = (struct strongroom_change){.record = kv_record(one->kv),
-                                                .is_delete = one->deleted,
-                                                .time_ms = one->time_ms,
-                                                .size = one->size,
-                                                .author = one->author,
-                                                .on_behalf_of = one->on_behalf_of,
-                                                .purpose = one->purpose};
     }
     call->result.changes = changes;
     call->result.change_count = page->n_versions;
@@ -80,6 +91,107 @@ enum strongroom_code strongroom_history(struct strongroom *client, struct strong
             request.max_time_ms = bounds->max_time_ms;
         }
         call_send(call, SR_METHOD_HISTORY_LIST, CALL_READ, &request.base, on_history);
+    }
+    return call_run(client, call, ret);
+}
+
+/* ---- The change feed ---- */
+
+#define SAME_TYPE(name) ((int)STRONGROOM_FEED_##name == (int)STRONGROOM__V1__CHANGE__TYPE__##name)
+_Static_assert(SAME_TYPE(PUT) && SAME_TYPE(DELETE) && SAME_TYPE(HIDE) && SAME_TYPE(RESTORE) &&
+                   SAME_TYPE(ERASE) && SAME_TYPE(PURGE),
+               "the types of changes have the numbers of the protocol");
+
+/* False: @call has failed. */
+static bool convert_change(struct call *call, const Strongroom__V1__Change *change,
+                           struct strongroom_feed_change *ret)
+{
+    *ret = (struct strongroom_feed_change){.type = (enum strongroom_feed_type)change->type,
+                                           .revision = change->revision,
+                                           .time_ms = change->time_ms,
+                                           .key = bytes_of(change->key),
+                                           .subject = bytes_of(change->subject),
+                                           .before_revision = change->before_revision};
+    /* A consumer that skipped such a change might keep records that it must delete. */
+    if (ret->type < STRONGROOM_FEED_PUT || ret->type > STRONGROOM_FEED_PURGE) {
+        call_fail(call, STRONGROOM_PROTOCOL, "a change has an unknown type");
+        return false;
+    }
+    if (ret->type != STRONGROOM_FEED_PUT && ret->type != STRONGROOM_FEED_DELETE) {
+        return true;
+    }
+    struct strongroom_change *version = call_alloc(call, &call->arena, sizeof(*version));
+    ret->version = version;
+    return version != NULL && convert_version(call, change->version, version);
+}
+
+static void on_changes(struct call *call)
+{
+    const Strongroom__V1__ChangesResponse *response = call->response;
+    struct strongroom_feed_page *page =
+        call_is_ok(call) ? call_alloc(call, &call->arena, sizeof(*page)) : NULL;
+    struct strongroom_feed_change *changes =
+        page != NULL ? call_alloc(call, &call->arena, response->n_changes * sizeof(*changes))
+                     : NULL;
+    if (changes == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < response->n_changes; i++) {
+        if (!convert_change(call, response->changes[i], &changes[i])) {
+            return;
+        }
+    }
+    *page = (struct strongroom_feed_page){.changes = changes,
+                                          .change_count = response->n_changes,
+                                          .position = bytes_of(response->position),
+                                          .complete_revision = response->complete_revision,
+                                          .is_retained = response->retained};
+    call->result.feed = page;
+    call->result.more = response->more;
+    call->result.revision = response->header != NULL ? response->header->revision : 0;
+}
+
+/* Derives the range and the pattern of @request from @keys. A position is valid only for the same
+ * two, so all clients derive them alike (decision 0268). False: @call has failed. */
+static bool select_keys(struct call *call, struct strongroom_bytes keys,
+                        const struct strongroom_options *options,
+                        Strongroom__V1__ChangesRequest *request)
+{
+    const char *star = keys.data != NULL ? memchr(keys.data, '*', keys.size) : NULL;
+    struct strongroom_bytes prefix = {keys.data,
+                                      star != NULL ? (size_t)(star - keys.data) : keys.size};
+    struct strongroom_options as_prefix = *options;
+    struct key_range range;
+    as_prefix.flags |= STRONGROOM_PREFIX;
+    if (!kv_keys(call, &call->scratch, prefix, &as_prefix, &range)) {
+        return false;
+    }
+    request->key = range.key;
+    request->range_end = range.end;
+    if (star == NULL) {
+        return true;
+    }
+    /* The server validates the pattern, but would receive only the part before a NUL. */
+    if (memchr(keys.data, 0, keys.size) != NULL) {
+        call_fail(call, STRONGROOM_INVALID, "a key pattern must not contain a NUL");
+        return false;
+    }
+    request->pattern = call_copy(call, &call->scratch, keys);
+    return request->pattern != NULL;
+}
+
+enum strongroom_code strongroom_changes(struct strongroom *client, struct strongroom_bytes keys,
+                                        struct strongroom_bytes position,
+                                        const struct strongroom_options *options,
+                                        const struct strongroom_result **ret)
+{
+    Strongroom__V1__ChangesRequest request = STRONGROOM__V1__CHANGES_REQUEST__INIT;
+    struct call *call = call_begin(client, &options);
+    if (call != NULL && select_keys(call, keys, options, &request)) {
+        request.position = binary_of(position);
+        request.after_revision = position.size == 0 ? options->revision : 0;
+        request.limit = options->limit;
+        call_send(call, SR_METHOD_HISTORY_CHANGES, CALL_READ, &request.base, on_changes);
     }
     return call_run(client, call, ret);
 }

@@ -26,7 +26,7 @@
 /* clang-format off */
 #define OPERATIONS(X)                                                                              \
     X(GET) X(GET_RANGE) X(PUT) X(DELETE) X(COMMIT) X(REVISION_AT) X(HISTORY) X(RANGE) X(WATCH)     \
-    X(NEXT) X(GRANT) X(RENEW) X(REVOKE) X(CAMPAIGN) X(LEADER) X(COUNTER_ADD)                       \
+    X(NEXT) X(GRANT) X(RENEW) X(REVOKE) X(CAMPAIGN) X(LEADER) X(COUNTER_ADD) X(CHANGES)            \
     X(JOURNAL_APPEND) X(BLOB_CREATE) X(BLOB_WRITE) X(BLOB_COMMIT) X(BLOB_OPEN) X(BLOB_READ)        \
     X(BLOB_FINISH) X(FIND) X(ERASE) X(ERASE_CANCEL) X(EXPORT_SUBJECT)                              \
     X(ERASE_STATUS) X(AWAIT_PROMOTION) X(HOLD) X(HOLD_RELEASE) X(RETENTION_SET) X(RETENTION_GET)

@@ -94,6 +94,24 @@ static PyObject *change_of(const void *item)
                          text_of(change->purpose));
 }
 
+static PyObject *feed_change_of(const void *item)
+{
+    const struct strongroom_feed_change *change = item;
+    return Py_BuildValue("iLKNNNL", (int)change->type, (long long)change->revision,
+                         (unsigned long long)change->time_ms, bytes_of(change->key),
+                         bytes_of(change->subject),
+                         change->version != NULL ? change_of(change->version) : Py_NewRef(Py_None),
+                         (long long)change->before_revision);
+}
+
+static PyObject *feed_page_of(const struct strongroom_feed_page *page, bool more)
+{
+    return Py_BuildValue(
+        "NNNLN", list_of(feed_change_of, page->changes, sizeof(*page->changes), page->change_count),
+        bytes_of(page->position), PyBool_FromLong(more), (long long)page->complete_revision,
+        PyBool_FromLong(page->is_retained));
+}
+
 static PyObject *response_of(const void *item)
 {
     const struct strongroom_response *response = item;
@@ -119,6 +137,8 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
     case OP_HISTORY:
         return Py_BuildValue("NN", LIST_OF(change, result),
                              result->more ? bytes_of(result->page_token) : Py_NewRef(Py_None));
+    case OP_CHANGES:
+        return feed_page_of(result->feed, result->more);
     case OP_FIND:
         return Py_BuildValue("NN", LIST_OF(record, result), bytes_of(result->page_token));
     case OP_NEXT:

@@ -223,6 +223,8 @@ static int start(struct strongroom *client, struct arguments *a,
         return strongroom_revision_at(client, (uint64_t)a->number, options, ret);
     case OP_HISTORY:
         return strongroom_history(client, a->key, &a->bounds, a->value, options, ret);
+    case OP_CHANGES:
+        return strongroom_changes(client, a->key, a->value, options, ret);
     case OP_GRANT:
         return strongroom_lease_grant(client, a->number, options, ret);
     case OP_RENEW:

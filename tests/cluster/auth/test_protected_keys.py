@@ -267,6 +267,7 @@ def test_each_kind_of_read_counts_its_subjects(cluster):
                  lambda keys: call("/etcdserverpb.KV/DeleteRange", m.DeleteRangeRequest(prev_kv=True, **keys)),
                  lambda keys: call("/strongroom.v1.History/List", m.HistoryRequest(**keys)),
                  lambda keys: call("/strongroom.v1.History/Export", m.ExportRequest(**keys)),
+                 lambda keys: call("/strongroom.v1.History/Changes", m.ChangesRequest(**keys)),
                  lambda keys: next(watch(channel, start_revision=1, **keys)),
                  lambda keys: cluster.run("app", f"find group {keys['key'].decode()}")]
         for number, read in enumerate(reads):

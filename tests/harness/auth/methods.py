@@ -120,6 +120,8 @@ METHODS = [
     ("strongroom.v1.History/List", field(1, "care/") + field(2, "care1"), ROOT),
     ("strongroom.v1.History/Export", KEY, READERS),
     ("strongroom.v1.History/Export", field(1, "care/") + field(2, "care1"), ROOT),
+    ("strongroom.v1.History/Changes", KEY, READERS),
+    ("strongroom.v1.History/Changes", field(1, "care/") + field(2, "care1"), ROOT),
     ("strongroom.v1.Index/Find", field(1, "absent") + field(2, "x"), USERS),
     ("strongroom.v1.Index/Create", b"", ROOT),
     ("strongroom.v1.Index/Drop", field(1, "absent"), ROOT),

@@ -13,7 +13,8 @@ from . import _native, errors, txn
 from ._blob import AsyncBlobReader, AsyncBlobWriter
 from ._cursor import Span
 from ._driver import AsyncDriver, captures_caller
-from ._types import Change, Data, Erasure, Event, Fence, Record, Response, Retention, TxnResult, erasure_of, ms_of, time_of
+from ._types import (Change, Data, Erasure, Event, FeedPage, Fence, Record, Response, Retention, TxnResult, change_of, erasure_of,
+                     feed_change_of, ms_of)
 
 _BATCH_RECORDS_MAX = 1000
 
@@ -275,8 +276,21 @@ class AsyncClient(AsyncDriver):
         token = b""
         while token is not None:
             changes, token = await self._call(_native.HISTORY, key, token, flags, timeout, limit=page_size, items=bounds)
-            for record, deleted, time_ms, *rest in changes:
-                yield Change(record, deleted, time_of(time_ms), *rest)
+            for change in changes:
+                yield change_of(*change)
+
+    async def changes(self, keys: Data, position: bytes = b"", *, after_revision: int = 0, page_size: int = 0,
+                      timeout: float | None = None) -> FeedPage:
+        """Returns one page of the change feed of a prefix, or of a key pattern such as "person/*/". It does not wait.
+
+        Without a position, the feed starts with a PUT for each current record, or else after after_revision if that is
+        set. Then pass the position of the previous page, and the same keys. By default, a page has up to about 1 MiB.
+
+        Raises Compacted if the changes since the position are no longer retained, and Replaced after a takeover. After
+        both, discard your copy and start again; after Replaced, with a new client.
+        """
+        changes, *rest = await self._call(_native.CHANGES, keys, position, 0, timeout, revision=after_revision, limit=page_size)
+        return FeedPage([feed_change_of(*change) for change in changes], *rest)
 
     # ---- Indexes ----
 

@@ -48,6 +48,7 @@ DELETE: int
 COMMIT: int
 REVISION_AT: int
 HISTORY: int
+CHANGES: int
 RANGE: int
 WATCH: int
 NEXT: int

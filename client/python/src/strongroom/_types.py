@@ -4,7 +4,7 @@
 import dataclasses
 import datetime
 import enum
-from typing import NamedTuple, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 Data: TypeAlias = str | bytes  #: a str is encoded as UTF-8
 
@@ -51,6 +51,45 @@ class Change(NamedTuple):
     author: str
     on_behalf_of: str
     purpose: str
+
+
+def change_of(record: Record, deleted: bool, time_ms: int, size: int, author: str, on_behalf_of: str, purpose: str) -> Change:
+    return Change(record, deleted, time_of(time_ms), size, author, on_behalf_of, purpose)
+
+
+class FeedType(enum.IntEnum):
+    """What a consumer of the change feed must do to keep its copy of the records correct."""
+    PUT = 1  #: store the record
+    DELETE = 2  #: delete the record
+    HIDE = 3  #: delete the subject's records, or stop using them
+    RESTORE = 4  #: delete them; a PUT of each of its records follows
+    ERASE = 5  #: delete them, and everything that was derived from them
+    PURGE = 6  #: delete the record's versions before before_revision
+
+
+class FeedChange(NamedTuple):
+    """One change in the change feed. A field that does not apply to its type is empty, 0, or None."""
+    type: FeedType
+    revision: int  #: its place in the feed; a PUT may have an earlier mod_revision
+    time: datetime.datetime  #: when it was committed
+    key: bytes  #: PUT, DELETE, and PURGE
+    subject: bytes  #: HIDE, RESTORE, and ERASE: a prefix, such as b"person/4711/"
+    version: Change | None  #: PUT and DELETE
+    before_revision: int  #: PURGE
+
+
+def feed_change_of(kind: int, revision: int, time_ms: int, key: bytes, subject: bytes, version: tuple[Any, ...] | None,
+                   before_revision: int) -> FeedChange:
+    return FeedChange(FeedType(kind), revision, time_of(time_ms), key, subject,
+                      None if version is None else change_of(*version), before_revision)
+
+
+class FeedPage(NamedTuple):
+    changes: list[FeedChange]  #: any page can have none
+    position: bytes  #: store it atomically with the effect of the changes, also if there are none
+    more: bool  #: False: the feed has reached the current revision
+    complete_revision: int  #: all changes up to it have been returned; 0: the records at the start are not complete yet
+    retained: bool  #: one retention or hold covers the keys. If not, a compaction can invalidate the position
 
 
 class Response(NamedTuple):

@@ -57,7 +57,7 @@ class Denied(Error):
 
 
 class Compacted(Error):
-    """The revision or time is no longer in the history."""
+    """The revision, the time, or the position of a change feed is no longer in the history."""
     code = "COMPACTED"
 
 
