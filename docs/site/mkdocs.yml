@@ -28,6 +28,7 @@ nav:
   - Developers:
       - docs/modeling-records.md
       - docs/blobs.md
+      - docs/change-feed.md
       - docs/command.md
       - docs/api.md
       - Python: client/python/README.md

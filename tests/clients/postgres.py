@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""PostgreSQL servers whose leader Patroni finds through Strongroom."""
+"""PostgreSQL servers: a single one, and those whose leader Patroni finds through Strongroom."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -8,6 +9,7 @@ import pwd
 import shutil
 import signal
 import subprocess
+import tempfile
 import urllib.request
 
 from harness.cluster import ATTEMPT_TIMEOUT_S, WAIT_TIMEOUT_S, free_port, to_yaml, wait_for
@@ -25,6 +27,35 @@ def why_not():
     if os.geteuid() == 0 and shutil.which("setpriv") is None:
         return "PostgreSQL does not run as root, and setpriv is missing"
     return None
+
+
+def as_server_user():
+    """Returns the prefix for a command of the server, which does not run as root."""
+    if os.geteuid() != 0:
+        return []
+    account = pwd.getpwnam("postgres")
+    return ["setpriv", f"--reuid={account.pw_uid}", f"--regid={account.pw_gid}", "--clear-groups"]
+
+
+@contextlib.contextmanager
+def single_server():
+    """Runs an empty server on a Unix socket, and yields its connection string."""
+    programs = BINARIES[-1].parent
+    # The server's user cannot enter pytest's directory.
+    with tempfile.TemporaryDirectory(prefix="sr-postgres-") as directory:
+        if os.geteuid() == 0:
+            shutil.chown(directory, "postgres", "postgres")
+        subprocess.run([*as_server_user(), programs / "initdb", "--no-sync", "--no-locale", "--auth=trust",
+                        "--username=postgres", directory], cwd="/", check=True, stdout=subprocess.DEVNULL)
+        address = f"host={directory} port=5432 user=postgres"
+        with subprocess.Popen([*as_server_user(), programs / "postgres", "-D", directory, "-k", directory, "--port=5432",
+                               "--listen_addresses=", "--fsync=off", "--shared_buffers=16MB", "--log_min_messages=fatal"],
+                              cwd="/") as server:
+            try:
+                wait_for(lambda: subprocess.call([programs / "pg_isready", "-qd", address]) == 0, "PostgreSQL to start")
+                yield address
+            finally:
+                server.send_signal(signal.SIGQUIT)  # it stops its child processes too
 
 
 class Postgres:
@@ -77,14 +108,9 @@ class Postgres:
                     "replication": {"username": "replicator", "password": PASSWORD}}}}
 
     def start(self):
-        user = []
-        if os.geteuid() == 0:
-            account = pwd.getpwnam("postgres")
-            user = ["setpriv", f"--reuid={account.pw_uid}", f"--regid={account.pw_gid}",
-                    "--clear-groups"]
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
-                [*user, "patroni", self.dir / "patroni.yml"], cwd=self.dir, stdin=subprocess.DEVNULL,
+                [*as_server_user(), "patroni", self.dir / "patroni.yml"], cwd=self.dir, stdin=subprocess.DEVNULL,
                 stdout=log, stderr=log, start_new_session=True)
 
     def kill(self):
