@@ -351,7 +351,6 @@ class AsyncClient(AsyncDriver):
 
     # ---- Subject access requests ----
 
-    @captures_caller
     async def export_subject(self, subject: Data, *, accesses: bool = True,
                              timeout: float | None = None) -> AsyncIterator[dict[str, Any]]:
         """Yields everything about a subject, such as "person/4711/", as the lines of `strongroom export --subject`.
