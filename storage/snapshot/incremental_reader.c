@@ -11,6 +11,7 @@
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/lmdb/event_reader.h"
+#include "storage/snapshot/control_chunks.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/incremental_format.h"
 #include "storage/snapshot/leases.h"
@@ -40,11 +41,11 @@ struct sr_incremental_reader {
     struct sr_buf policy_record;
     uint64_t audit_after; /* the last entry that was read */
     enum step step;
-    struct sr_buf leases;       /* array of struct sr_lease, read at open */
-    size_t lease;               /* the next one */
-    struct sr_buf control_rows; /* read at open */
-    size_t control_offset;      /* of the next one */
-    bool exhausted;             /* no more versions */
+    struct sr_buf leases;             /* array of struct sr_lease, read at open */
+    size_t lease;                     /* the next one */
+    struct sr_control_chunks control; /* read at open */
+    size_t control_chunk;             /* the next one */
+    bool exhausted;                   /* no more versions */
 };
 
 /* A compaction removes only versions that are older than its target revision and not newer than the
@@ -111,7 +112,8 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
     }
     /* Most backups follow no change of a row, and then need no scan of the table. */
     return state.control.revision >= info->since
-               ? sr_control_read(view, info->since, &reader->control_rows, err)
+               ? sr_control_chunks_load(&reader->control, view, info->since,
+                                        reader->stream.store->dir, NULL, err)
                : SR_OK;
 }
 
@@ -158,7 +160,7 @@ void sr_incremental_reader_close(struct sr_incremental_reader *reader)
     }
     sr_stream_reader_close(&reader->stream);
     sr_buf_close(&reader->leases);
-    sr_buf_wipe(&reader->control_rows);
+    sr_control_chunks_close(&reader->control);
     sr_buf_wipe(&reader->audit_record);
     sr_buf_wipe(&reader->users_record);
     sr_buf_wipe(&reader->policy_record);
@@ -282,16 +284,6 @@ static void fill_header(struct sr_incremental_reader *reader)
     sr_incremental_header_pack(&header, &reader->stream.chunk);
 }
 
-static void fill_control_rows(struct sr_incremental_reader *reader)
-{
-    struct sr_bytes left = {reader->control_rows.data + reader->control_offset,
-                            reader->control_rows.size - reader->control_offset};
-    size_t size = sr_control_fill(left, SR_SNAPSHOT_CHUNK_FILL);
-    sr_buf_append_u8(&reader->stream.chunk, SR_SNAPSHOT_CONTROL);
-    sr_buf_append(&reader->stream.chunk, left.data, size);
-    reader->control_offset += size;
-}
-
 static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_position *after,
                      struct sr_err *err)
 {
@@ -306,8 +298,8 @@ static int fill_step(struct sr_incremental_reader *reader, struct sr_snapshot_po
         reader->lease += SR_SNAPSHOT_LEASES_PER_CHUNK;
         return SR_OK;
     case STEP_CONTROL:
-        fill_control_rows(reader);
-        return SR_OK;
+        return sr_control_chunks_get(&reader->control, reader->control_chunk++,
+                                     &reader->stream.chunk, err);
     case STEP_AUDIT:
     case STEP_VERSIONS:
     case STEP_REQUESTS:
@@ -337,7 +329,7 @@ static void advance_step(struct sr_incremental_reader *reader,
     default:
         break;
     }
-    if (reader->step == STEP_CONTROL && reader->control_offset == reader->control_rows.size) {
+    if (reader->step == STEP_CONTROL && reader->control_chunk == reader->control.count) {
         reader->step = STEP_AUDIT;
     }
     if (reader->step == STEP_AUDIT && reader->audit_after == reader->info.audit.head.number) {

@@ -19,6 +19,7 @@
 #include "storage/mvcc/history/hold_rows.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/lmdb/event_reader.h"
+#include "storage/snapshot/control_chunks.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/requests.h"
@@ -38,9 +39,8 @@ struct sr_snapshot_reader {
     struct sr_state state;
     uint64_t request_first;
     uint64_t request_count;
-    struct sr_buf leases;       /* all at the point, since later flushes delete revoked ones */
-    struct sr_buf control_rows; /* likewise, since later flushes replace them */
-    struct sr_buf control_ends; /* for each chunk of those: the offset u64 of its end */
+    struct sr_buf leases; /* all at the point, since later flushes delete revoked ones */
+    struct sr_control_chunks control; /* likewise, since later flushes replace rows */
     struct sr_snapshot_info info;
     int64_t last; /* revision of the last version in it, without those left out */
 };
@@ -72,19 +72,6 @@ static void close_system_records(struct system_records *system_records)
     }
 }
 
-static int read_control_rows(struct sr_snapshot_reader *reader, struct sr_view *view,
-                             struct sr_err *err)
-{
-    const struct sr_buf *rows = &reader->control_rows;
-    SR_TRY(sr_control_read(view, 0, &reader->control_rows, err));
-    for (size_t end = 0; end < rows->size;) {
-        end += sr_control_fill((struct sr_bytes){rows->data + end, rows->size - end},
-                               SR_SNAPSHOT_CHUNK_FILL);
-        sr_buf_append_u64(&reader->control_ends, end);
-    }
-    return SR_OK;
-}
-
 static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, struct sr_err *err)
 {
     SR_AUTO(close_system_records) struct system_records system_records = {0};
@@ -92,7 +79,9 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
     SR_TRY(sr_snapshot_requests_retained(reader->stream.store, view, &reader->state.requests,
                                          &reader->request_first, &reader->request_count, err));
     SR_TRY(sr_snapshot_leases_read(view, reader->state.leases_granted, &reader->leases, err));
-    SR_TRY(read_control_rows(reader, view, err));
+    SR_AUTO(sr_buf_wipe) struct sr_buf holds = {0};
+    SR_TRY(sr_control_chunks_load(&reader->control, view, 0, reader->stream.store->dir,
+                                  reader->compacted ? NULL : &holds, err));
     struct sr_snapshot_header header = {.cluster_id = reader->cluster_id,
                                         .state = reader->state,
                                         .request_first = reader->request_first,
@@ -107,8 +96,7 @@ static int make_header(struct sr_snapshot_reader *reader, struct sr_view *view, 
     reader->retention.policy = sr_shared_unpack(&strongroom__v1__policy_state__descriptor,
                                                 header.system_records[SR_SYSTEM_POLICY].packed);
     if (!reader->compacted) {
-        SR_TRY(sr_hold_set_of_rows(sr_buf_bytes(&reader->control_rows), &reader->retention.holds,
-                                   err));
+        SR_TRY(sr_hold_set_of_rows(sr_buf_bytes(&holds), &reader->retention.holds, err));
     }
     sr_snapshot_header_pack(&header, &reader->header);
     return sr_snapshot_id(sr_buf_bytes(&reader->header), reader->info.id, err);
@@ -191,8 +179,7 @@ void sr_snapshot_reader_close(struct sr_snapshot_reader *reader)
     sr_subjects_unpin(&reader->subjects_pin);
     sr_buf_wipe(&reader->header);
     sr_buf_close(&reader->leases);
-    sr_buf_wipe(&reader->control_rows);
-    sr_buf_close(&reader->control_ends);
+    sr_control_chunks_close(&reader->control);
     sr_retention_close(&reader->retention);
     sr_free(reader);
 }
@@ -330,16 +317,6 @@ static int fill_batch(struct sr_stream_reader *stream, struct sr_view *view,
     return fill_versions(reader, view, after, err);
 }
 
-/* @number counts from the first chunk of control rows. */
-static void fill_control_rows(struct sr_snapshot_reader *reader, uint64_t number)
-{
-    const uint8_t *ends = reader->control_ends.data;
-    size_t start = number == 0 ? 0 : sr_get_u64(ends + 8 * (number - 1));
-    sr_buf_append_u8(&reader->stream.chunk, SR_SNAPSHOT_CONTROL);
-    sr_buf_append(&reader->stream.chunk, reader->control_rows.data + start,
-                  sr_get_u64(ends + 8 * number) - start);
-}
-
 static int fill_chunk(struct sr_stream_reader *stream, struct sr_snapshot_position *after,
                       struct sr_err *err)
 {
@@ -359,9 +336,10 @@ static int fill_chunk(struct sr_stream_reader *stream, struct sr_snapshot_positi
                                 &stream->chunk);
         return sr_stream_check_pin(stream, err);
     }
-    uint64_t control_chunks = reader->control_ends.size / 8;
+    uint64_t control_chunks = reader->control.count;
     if (after->chunk <= lease_chunks + control_chunks) {
-        fill_control_rows(reader, after->chunk - 1 - lease_chunks);
+        SR_TRY(sr_control_chunks_get(&reader->control, after->chunk - 1 - lease_chunks,
+                                     &stream->chunk, err));
         return sr_stream_check_pin(stream, err);
     }
     struct sr_subjects_point point = reader->state.subjects;

@@ -281,6 +281,37 @@ static int compare_ids(const void *a, const void *b)
 /* Each member hashes the keys with its own secret, but their snapshots must be equal, so the rows
  * are sorted by ID. Each subject can have a row, and sorting a list takes three times its memory.
  * So only the IDs are sorted, and the rows are then read again in that order. */
+static void sort_ids(struct sr_buf *ids)
+{
+    if (ids->size > 0) {
+        qsort(ids->data, ids->size / SR_CONTROL_ID_BYTES, SR_CONTROL_ID_BYTES, compare_ids);
+    }
+}
+
+/* Like read_row, for an ID that list_ids has found. */
+static int read_listed(struct sr_view *view, const uint8_t *id, struct sr_buf *out,
+                       struct sr_err *err)
+{
+    size_t before = out->size;
+    SR_TRY(read_row(view, id, out, err));
+    return out->size > before ? SR_OK
+                              : sr_err_set(err, SR_CORRUPT, "control: rows are out of order");
+}
+
+int sr_control_each(struct sr_view *view, int64_t since,
+                    void (*visit)(void *arg, struct sr_bytes row), void *arg, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf ids = {0};
+    SR_TRY(list_ids(view, since, true, &ids, &(size_t){0}, err));
+    sort_ids(&ids);
+    for (size_t at = 0; at < ids.size; at += SR_CONTROL_ID_BYTES) {
+        SR_AUTO(sr_buf_wipe) struct sr_buf row = {0};
+        SR_TRY(read_listed(view, ids.data + at, &row, err));
+        visit(arg, sr_buf_bytes(&row));
+    }
+    return SR_OK;
+}
+
 static int read_sorted(struct sr_view *view, int64_t since, bool has_dates, struct sr_buf *out,
                        struct sr_err *err)
 {
@@ -288,16 +319,10 @@ static int read_sorted(struct sr_view *view, int64_t since, bool has_dates, stru
     size_t bytes = 0;
     bool has_other_rows = out->size > 0;
     SR_TRY(list_ids(view, since, has_dates, &ids, &bytes, err));
-    if (ids.size > 0) {
-        qsort(ids.data, ids.size / SR_CONTROL_ID_BYTES, SR_CONTROL_ID_BYTES, compare_ids);
-    }
-    size_t end = out->size + bytes;
+    sort_ids(&ids);
     sr_buf_reserve_wiping(out, bytes + SR_ENCRYPTED_OVERHEAD_BYTES);
     for (size_t at = 0; at < ids.size; at += SR_CONTROL_ID_BYTES) {
-        SR_TRY(read_row(view, ids.data + at, out, err));
-    }
-    if (out->size != end) {
-        return sr_err_set(err, SR_CORRUPT, "control: rows are out of order");
+        SR_TRY(read_listed(view, ids.data + at, out, err));
     }
     if (has_other_rows) {
         sr_control_merge(out);

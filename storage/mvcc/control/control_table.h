@@ -46,6 +46,10 @@ int sr_control_put_list(struct sr_store *store, struct sr_reader *reader, struct
 int sr_control_read(struct sr_view *view, int64_t since, struct sr_buf *out, struct sr_err *err);
 /* The same for all rows but the retain-until dates, of which each subject can have one. */
 int sr_control_read_without_dates(struct sr_view *view, struct sr_buf *out, struct sr_err *err);
+/* Like sr_control_read, but passes each packed row to @visit, and keeps only their IDs in memory.
+ */
+int sr_control_each(struct sr_view *view, int64_t since,
+                    void (*visit)(void *arg, struct sr_bytes row), void *arg, struct sr_err *err);
 
 /* Any thread: sets the empty @out to the packed row with @id, whose kind is SR_CONTROL_DATE_KIND,
  * or leaves it empty if there is none. It finds unflushed rows too, and in a reader's view also

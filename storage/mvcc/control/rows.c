@@ -120,19 +120,6 @@ bool sr_control_row_read(struct sr_reader *reader, struct sr_control_row *ret)
     return !reader->failed;
 }
 
-size_t sr_control_fill(struct sr_bytes list, size_t bytes_max)
-{
-    struct sr_reader reader = sr_reader_of(list.data, list.size);
-    struct sr_control_row row;
-    size_t size = 0;
-    /* The first row is taken whatever its size, or a caller that splits a list would never
-     * advance. */
-    while (sr_control_row_read(&reader, &row) && (size == 0 || reader.offset <= bytes_max)) {
-        size = reader.offset;
-    }
-    return size;
-}
-
 /* Packed rows vary in size, so sorting and binary search need this array. It keeps the list's
  * order, and borrows the authors and values from it. */
 struct sr_control_index sr_control_index_of(struct sr_bytes list)

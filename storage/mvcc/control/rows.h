@@ -79,10 +79,6 @@ void sr_control_merge(struct sr_buf *list);
  * lists, and so is the result. A merge into a store needs these rows, to show the operator what
  * will change and to carry out only that. */
 void sr_control_newer(struct sr_bytes own, struct sr_bytes other, struct sr_buf *out);
-/* Returns the size of the longest start of @list that has whole rows and at most @bytes_max
- * bytes, or of its first row if that is larger. A caller that splits a list into chunks thus
- * always advances. */
-size_t sr_control_fill(struct sr_bytes list, size_t bytes_max);
 
 /* Finds the rows of a merged list by their IDs. It borrows from the list. Packed rows vary in size,
  * so the list itself does not allow a binary search. */

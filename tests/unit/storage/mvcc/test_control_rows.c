@@ -114,17 +114,13 @@ static void a_generation_precedes_its_log_index(void **state)
     }
 }
 
-static void a_list_is_split_between_rows_and_rejected_if_truncated(void **state)
+static void a_truncated_row_is_rejected(void **state)
 {
     (void)state;
     struct sr_control_row row = {.author = sr_bytes_of("ada"), .value = sr_bytes_of("value")};
     LIST list = {0};
     sr_control_row_pack(&row, &list);
     size_t size = list.size;
-    sr_control_row_pack(&row, &list);
-    assert_int_equal(sr_control_fill(sr_buf_bytes(&list), 1), size);
-    assert_int_equal(sr_control_fill(sr_buf_bytes(&list), 2 * size - 1), size);
-    assert_int_equal(sr_control_fill(sr_buf_bytes(&list), 2 * size), 2 * size);
     for (size_t cut = 1; cut < size; cut++) {
         struct sr_reader reader = sr_reader_of(list.data, cut);
         assert_false(sr_control_row_read(&reader, &row));
@@ -139,7 +135,7 @@ int main(void)
         cmocka_unit_test(no_row_has_a_higher_stamp_than_the_merged_one),
         cmocka_unit_test(the_newer_rows_are_all_that_a_merge_needs),
         cmocka_unit_test(a_generation_precedes_its_log_index),
-        cmocka_unit_test(a_list_is_split_between_rows_and_rejected_if_truncated),
+        cmocka_unit_test(a_truncated_row_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
