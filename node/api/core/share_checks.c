@@ -178,9 +178,10 @@ enum sr_resource api_lacking_resource(struct api_identity *identity,
         return SR_RESOURCES;
     }
     /* Any command can add an audit entry. One that has encrypted values for a subject without a key
-     * creates a subject. */
+     * creates a subject. Hiding a subject and canceling that each add a marker, which may be
+     * retained. */
     const bool needs[SR_STORED_RESOURCES] = {
-        [SR_RESOURCE_DATABASE] = puts || grants || sr_command_sets_retention(command),
+        [SR_RESOURCE_DATABASE] = puts || grants || hides || sr_command_sets_retention(command),
         [SR_RESOURCE_AUDIT] = true,
         [SR_RESOURCE_SUBJECTS] = command->key_epoch != 0 && !command->subjects_known,
         [SR_RESOURCE_REQUEST_IDS] = command->request_id.len > 0 && !passes_request_id(identity),

@@ -169,7 +169,7 @@ def test_erasures_fill_neither_the_database_nor_the_list_of_hidden_subjects(one_
     for i in range(2):
         one_node.strongroom("pending", "cancel", f"jobs/{i}{'x' * 30000}/", "--reason", "junk", client="root")
     wait_for(lambda: not jobs.erasure("Erase", 2), "the cancellations")
-    assert not jobs.put("1/k", MIB)
+    jobs.exhaust("database_bytes", lambda i: jobs.put(f"1/{i}", MIB), 40)
     jobs.exhaust("database_bytes", lambda _: jobs.erasure("Erase", 1) or jobs.erasure("Cancel", 1), 20)
     assert care.is_served()
 

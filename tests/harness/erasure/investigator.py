@@ -21,7 +21,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from harness import search
 from harness.cluster import BUILD
 
-ENCRYPTED = 1 << 30
+ENCRYPTED, COMPRESSED, HAS_AUTHOR = 1 << 30, 1 << 29, 1 << 28  # the flags of a value's size
 HEAD_BYTES = 68
 
 
@@ -97,10 +97,13 @@ class Investigator:
                 self.entries.append(chunk)
             while chunk[:1] == b"V" and at < size:
                 name_size, word = struct.unpack_from(">8xH28xI", chunk, at)
-                name, value = at + 50, at + 50 + name_size
-                at = value + word % ENCRYPTED
+                name = at + 50 + (4 if word & COMPRESSED else 0) + (2 if word & HAS_AUTHOR else 0)
+                value = name + name_size
+                end = value + word % HAS_AUTHOR
+                at = end + (struct.unpack_from(">H", chunk, name - 2)[0] if word & HAS_AUTHOR else 0)
+                assert at <= size, "the format of a version has changed, so a search would miss values"
                 if word & ENCRYPTED:
-                    self.encrypted.add((chunk[name:value], chunk[value:at]))
+                    self.encrypted.add((chunk[name:value], chunk[value:end]))
 
     def read_archive(self, file):
         """Reads an archive that has a single piece and is encrypted for the cluster and one recovery key."""
