@@ -57,6 +57,7 @@ enum sr_wire_type {
     X(HISTORY_VERSIONS, strongroom__v1__history_response, versions, 2, LEN)                        \
     X(HISTORY_NEXT_PAGE_TOKEN, strongroom__v1__history_response, next_page_token, 3, LEN)          \
     X(HISTORY_COMPACT_REVISION, strongroom__v1__history_response, compact_revision, 4, VARINT)     \
+    X(HISTORY_HIDDEN_SUBJECTS, strongroom__v1__history_response, hidden_subjects, 5, LEN)          \
     X(EXPORT_ITEMS, strongroom__v1__export_response, items, 2, LEN)                                \
     X(EXPORT_NEXT_AFTER, strongroom__v1__export_response, next_after, 3, LEN)                      \
     X(EXPORT_COMPACT_REVISION, strongroom__v1__export_response, compact_revision, 4, VARINT)       \
@@ -73,6 +74,7 @@ enum sr_wire_type {
     X(VERSION_DELETED, strongroom__v1__version, deleted, 2, VARINT)                                \
     X(VERSION_TIME_MS, strongroom__v1__version, time_ms, 3, VARINT)                                \
     X(VERSION_COMPACT_REVISION, strongroom__v1__version, compact_revision, 8, VARINT)              \
+    X(VERSION_PURGE_PENDING, strongroom__v1__version, purge_pending, 9, VARINT)                    \
     X(VERSION_SIZE, strongroom__v1__version, size, 4, VARINT)                                      \
     X(VERSION_AUTHOR, strongroom__v1__version, author, 5, LEN)                                     \
     X(VERSION_ON_BEHALF_OF, strongroom__v1__version, on_behalf_of, 6, LEN)                         \

@@ -87,6 +87,7 @@ static int parse_selection(struct command_context *ctx, struct revert_selection 
 struct listing {
     const struct revert_selection *selection;
     struct sr_buf begin, end, token;
+    struct sr_buf hidden;        /* the last hidden subject that was listed */
     struct revert_record record; /* the next page may have more of its versions */
     int64_t compact_revision;
     bool is_done;
@@ -97,6 +98,7 @@ static void listing_close(struct listing *listing)
     sr_buf_close(&listing->begin);
     sr_buf_close(&listing->end);
     sr_buf_close(&listing->token);
+    sr_buf_close(&listing->hidden);
     revert_record_close(&listing->record);
 }
 
@@ -109,6 +111,20 @@ static void restart(struct listing *listing)
     }
     revert_record_close(&listing->record);
     sr_buf_clear(&listing->token);
+}
+
+static void skip_hidden(struct listing *listing, struct revert_writer *writer,
+                        const Strongroom__V1__HistoryResponse *page)
+{
+    for (size_t i = 0; i < page->n_hidden_subjects; i++) {
+        struct sr_bytes subject = sr_bytes_from(page->hidden_subjects[i]);
+        /* A subject can span pages. */
+        if (!sr_bytes_equal(subject, sr_buf_bytes(&listing->hidden))) {
+            sr_buf_clear(&listing->hidden);
+            sr_buf_append(&listing->hidden, subject.data, subject.size);
+            revert_writer_skip_hidden(writer, subject);
+        }
+    }
 }
 
 static int add_page(struct listing *listing, struct revert_writer *writer,
@@ -124,6 +140,7 @@ static int add_page(struct listing *listing, struct revert_writer *writer,
         }
         revert_record_add(&listing->record, listing->selection, version);
     }
+    skip_hidden(listing, writer, page);
     listing->compact_revision = page->compact_revision;
     listing->is_done = page->next_page_token.len == 0;
     sr_buf_clear(&listing->token);
@@ -211,6 +228,31 @@ static void print_summary(const struct revert_selection *selection,
                   writer->unchanged, writer->skipped);
 }
 
+/* Returns the exit code, which is EXIT_DONE only if no faulty write is known to remain. */
+static int report_outcome(const struct revert_writer *writer)
+{
+    const char *command = writer->ctx->command;
+    /* A misspelled name or a wrong time zone must not look like a repair. */
+    if (!writer->has_selected) {
+        int code = output_failure(
+            command, EXIT_NOT_FOUND,
+            "compare PREFIX, the period, --author, and --end-user with `strongroom history KEY`",
+            "no write in the readable history is selected");
+        return writer->skipped > 0 ? EXIT_CONFLICT : code;
+    }
+    if (writer->skipped == 0) {
+        return EXIT_DONE;
+    }
+    char hint[256];
+    (void)snprintf(
+        hint, sizeof(hint), "examine each with `strongroom history KEY`, and correct it by hand%s",
+        writer->has_changed
+            ? ". If the later writes are faulty too, revert one period that covers all of them"
+            : "");
+    return output_failure(command, EXIT_CONFLICT, hint, "%" PRId64 " records cannot be reverted",
+                          writer->skipped);
+}
+
 static int revert(struct command_context *ctx)
 {
     struct revert_selection selection = {0};
@@ -223,22 +265,18 @@ static int revert(struct command_context *ctx)
     (void)snprintf(id, sizeof(id), "revert-%" PRId64 "-%" PRId64, selection.min_revision,
                    selection.max_revision);
     SR_AUTO(revert_writer_close)
-    struct revert_writer writer = {.ctx = ctx,
-                                   .caller = {.on_behalf_of = ctx->remote.caller.on_behalf_of,
-                                              .purpose = option_text(ctx, "--purpose", "revert"),
-                                              .correlation_id = id},
-                                   .is_dry_run = option_is_set(ctx, "--dry-run")};
+    struct revert_writer writer = {
+        .ctx = ctx,
+        .caller = {.on_behalf_of = ctx->remote.caller.on_behalf_of,
+                   .purpose = option_text(ctx, "--purpose", REVERT_PURPOSE),
+                   .correlation_id = id},
+        .is_dry_run = option_is_set(ctx, "--dry-run")};
     code = revert_prefix(&selection, &writer);
     if (code != EXIT_DONE) {
         return code;
     }
     print_summary(&selection, &writer);
-    return writer.skipped == 0
-               ? EXIT_DONE
-               : output_failure(
-                     ctx->command, EXIT_CONFLICT,
-                     "examine each with `strongroom history KEY`, and correct it by hand",
-                     "%" PRId64 " records cannot be reverted", writer.skipped);
+    return report_outcome(&writer);
 }
 
 const struct command revert_commands[] = {
@@ -248,9 +286,9 @@ const struct command revert_commands[] = {
             "created in the period is deleted, and a deleted one comes back. The period needs a "
             "start and an end.\n"
             "A record is skipped and listed if it has changed since, or if its earlier version is "
-            "unavailable or "
-            "rejected. The command then exits with 4. It is not atomic: after an interruption, run "
-            "it again.",
+            "unavailable, about to be purged, or rejected. So is a hidden subject. The command "
+            "then exits with 4, and otherwise with 3 if it selects no write. It is not atomic: "
+            "after an interruption, run it again.",
             OPTIONS(OPTION("--since TIME", "undo the writes from this time or date (in UTC) on"),
                     OPTION("--until TIME", "undo the writes up to this time or date, inclusive"),
                     OPTION("--min-revision N", "undo the writes from this revision on", .min = 1,

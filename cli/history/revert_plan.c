@@ -8,6 +8,14 @@
  *    o S o      skip: the last write would be lost
  *    o S o S    skip: the first o lacks an edit, and the second may have the faulty data
  *
+ * The write of an earlier revert, r, is no edit: it has returned the record to the nearest version
+ * with the same state, and has already discarded those in between. That version is the *origin* of
+ * the current state, and counts as the end of the history:
+ *
+ *    o S o r    write the first o again, if r has the state of S, and the second o has not
+ *
+ * An equal state alone would not do, because a person may have entered the same value on purpose.
+ *
  * The versions arrive newest first. Only two values are kept, however long the history is.
  */
 #include "cli/history/revert_plan.h"
@@ -29,10 +37,19 @@ static bool is_selected(const struct revert_selection *selection,
 static struct revert_state state_of(const Strongroom__V1__Version *version)
 {
     struct revert_state state = {.exists = !version->deleted,
+                                 .is_purge_pending = version->purge_pending,
                                  .revision = version->kv->mod_revision,
                                  .lease = version->kv->lease};
     sr_buf_append(&state.value, version->kv->value.data, version->kv->value.len);
     return state;
+}
+
+/* Whether @version has replaced a value, and one that it derives from may be from the period. */
+static bool may_follow_selected(const struct revert_selection *selection,
+                                const Strongroom__V1__Version *version)
+{
+    return version->kv->version > 1 && version->kv->mod_revision > selection->min_revision &&
+           version->kv->create_revision <= selection->max_revision;
 }
 
 void revert_record_add(struct revert_record *record, const struct revert_selection *selection,
@@ -42,8 +59,13 @@ void revert_record_add(struct revert_record *record, const struct revert_selecti
     if (record->key.size == 0) {
         sr_buf_append(&record->key, version->kv->key.data, version->kv->key.len);
         record->current = state_of(version);
+    }
+    if (!record->has_origin &&
+        revert_state_matches(&record->current, version->deleted ? NULL : version->kv)) {
+        record->has_origin = selected || strcmp(version->purpose, REVERT_PURPOSE) != 0;
         record->is_changed_since = !selected;
     }
+    record->may_lack_selected = may_follow_selected(selection, version);
     record->is_compacted |= version->compact_revision >= selection->min_revision;
     if (selected) {
         record->is_edited_between |= record->earlier.revision != 0;
@@ -72,7 +94,9 @@ static bool states_equal(const struct revert_state *a, const struct revert_state
 enum revert_plan revert_record_plan(const struct revert_record *record)
 {
     if (!record->has_selected) {
-        return REVERT_NOT_SELECTED;
+        /* The selected write itself may be gone, while a later version still has its data. */
+        return record->is_compacted && record->may_lack_selected ? REVERT_UNAVAILABLE
+                                                                 : REVERT_NOT_SELECTED;
     }
     /* In a compacted period, even a creation proves nothing. The record may have existed before,
      * and its deletion may be gone. */
@@ -82,6 +106,10 @@ enum revert_plan revert_record_plan(const struct revert_record *record)
     /* This precedes the conflicts, so that a second run does not list the writes of the first. */
     if (states_equal(&record->current, &record->earlier)) {
         return REVERT_UNCHANGED;
+    }
+    /* So does this, or the operator might merge that value by hand. */
+    if (record->earlier.exists && record->earlier.is_purge_pending) {
+        return REVERT_PURGE_PENDING;
     }
     if (record->is_changed_since) {
         return REVERT_CHANGED_SINCE;

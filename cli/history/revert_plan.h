@@ -11,6 +11,9 @@
 #include "base/buf.h"
 #include "proto/history.pb-c.h"
 
+/* The default purpose of the writes, by which a later revert recognizes them. */
+#define REVERT_PURPOSE "revert"
+
 /* Selects the writes to undo. */
 struct revert_selection {
     int64_t min_revision; /* both are inclusive, and positive */
@@ -22,6 +25,7 @@ struct revert_selection {
 /* A record at one revision. */
 struct revert_state {
     bool exists;
+    bool is_purge_pending;
     int64_t revision; /* of the put or the deletion; 0: there is no such version */
     int64_t lease;
     struct sr_buf value;
@@ -34,7 +38,9 @@ struct revert_record {
     struct revert_state earlier; /* before the oldest selected write */
     bool has_selected;
     bool is_created;        /* by the oldest selected write */
-    bool is_changed_since;  /* its newest version is not selected */
+    bool is_changed_since;  /* the origin of its current state (revert_plan.c) is not selected */
+    bool has_origin;        /* that version was added */
+    bool may_lack_selected; /* a version before the oldest one so far may be in the period */
     bool is_edited_between; /* a version between two selected ones is not selected */
     bool is_compacted;      /* a part of the period is compacted or purged for this key */
 };
@@ -46,6 +52,7 @@ enum revert_plan {
     REVERT_CHANGED_SINCE,
     REVERT_EDITED_BETWEEN,
     REVERT_UNAVAILABLE,
+    REVERT_PURGE_PENDING,
 };
 
 /* Adds the next older @version, which has a kv, and copies what it needs. Add all that History.List

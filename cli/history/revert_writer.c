@@ -2,7 +2,8 @@
  *
  * Applications keep writing during a revert, so a plan can be stale when it is carried out. Each
  * batch is therefore one transaction, which compares the revision of each of its records. That also
- * makes it safe to send twice.
+ * makes it safe to send twice. Each compare also requires that the earlier version is still
+ * retained, or the write could bring back a value whose purge was requested after it was read.
  *
  * One record can fail its batch, so a failed batch is halved until that record is alone. If a
  * unique index rejects it, a record that is not reverted yet may have its value. So it is deferred,
@@ -99,7 +100,16 @@ static void skip(struct revert_writer *writer, const struct revert_record *recor
 
 static void skip_changed(struct revert_writer *writer, const struct revert_record *record)
 {
+    writer->has_changed = true;
     skip(writer, record, "changed", "it has changed since");
+}
+
+void revert_writer_skip_hidden(struct revert_writer *writer, struct sr_bytes subject)
+{
+    SR_AUTO(revert_record_close) struct revert_record record = {0};
+    sr_buf_append(&record.key, subject.data, subject.size);
+    skip(writer, &record, "hidden",
+         "the subject is hidden; if its erasure is canceled, run this again");
 }
 
 static void count_written(struct revert_writer *writer, const struct revert_record *record)
@@ -165,6 +175,7 @@ static void build_messages(const struct revert_record *record, struct messages *
                               REQUEST_REQUEST_DELETE_RANGE, request_delete_range, &out->deletion);
         return;
     }
+    out->compare.retained_revision = record->earlier.revision;
     etcdserverpb__put_request__init(&out->put);
     out->put.key = key;
     /* If the lease has ended, the put is rejected. Without it, a lock would be held forever. */
@@ -234,17 +245,29 @@ static bool concerns_records(enum sr_api_error error)
     }
 }
 
-/* Whether the failure branch has found @record in its earlier state. A compare also fails if the
- * transaction was repeated after its response was lost, which is no conflict. */
-static bool is_reverted(const struct revert_record *record,
-                        const Etcdserverpb__TxnResponse *response)
+/* Reports @record, whose compare has failed, according to what the failure branch has read. */
+static void report_conflict(struct revert_writer *writer, const struct revert_record *record,
+                            const Etcdserverpb__TxnResponse *response)
 {
     if (response->n_responses != 1 || response->responses[0]->response_case !=
                                           ETCDSERVERPB__RESPONSE_OP__RESPONSE_RESPONSE_RANGE) {
-        return false;
+        skip_changed(writer, record);
+        return;
     }
     const Etcdserverpb__RangeResponse *range = response->responses[0]->response_range;
-    return revert_state_matches(&record->earlier, range->n_kvs > 0 ? range->kvs[0] : NULL);
+    const Mvccpb__KeyValue *kv = range->n_kvs > 0 ? range->kvs[0] : NULL;
+    if (revert_state_matches(&record->earlier, kv)) {
+        /* For example, the transaction was repeated after its response was lost. */
+        writer->unchanged++;
+    } else if (kv != NULL && kv->mod_revision == record->current.revision) {
+        skip(writer, record, "unavailable",
+             "its earlier version is compacted, purged, or about to be purged");
+    } else if (kv == NULL && !record->current.exists) {
+        /* A read does not show which deletion it has found. */
+        skip(writer, record, "changed", "it or its history has changed since");
+    } else {
+        skip_changed(writer, record);
+    }
 }
 
 /* Writes, skips, or defers each of @count @records. The recursion is at most eight calls deep. */
@@ -265,10 +288,8 @@ static int write_records(struct revert_writer *writer, struct revert_record *rec
         int code = write_records(writer, records, count / 2);
         return code != EXIT_DONE ? code
                                  : write_records(writer, records + count / 2, count - count / 2);
-    } else if (response != NULL && is_reverted(records, response)) {
-        writer->unchanged++;
     } else if (response != NULL) {
-        skip_changed(writer, records);
+        report_conflict(writer, records, response);
     } else if (error == SR_API_INDEX_DUPLICATE && !writer->is_last_round &&
                writer->deferred.bytes < DEFERRED_BYTES_MAX) {
         list_add(&writer->deferred, records);
@@ -297,6 +318,7 @@ static int add_to_batch(struct revert_writer *writer, struct revert_record *reco
 
 int revert_writer_add(struct revert_writer *writer, struct revert_record *record)
 {
+    writer->has_selected |= record->has_selected;
     switch (revert_record_plan(record)) {
     case REVERT_NOT_SELECTED:
         break;
@@ -318,6 +340,9 @@ int revert_writer_add(struct revert_writer *writer, struct revert_record *record
         break;
     case REVERT_UNAVAILABLE:
         skip(writer, record, "unavailable", "its earlier version is compacted or purged");
+        break;
+    case REVERT_PURGE_PENDING:
+        skip(writer, record, "purge_pending", "a pending purge covers its earlier version");
         break;
     }
     revert_record_close(record);

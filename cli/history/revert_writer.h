@@ -22,7 +22,9 @@ struct revert_writer {
     struct revert_list batch;
     struct revert_list deferred; /* rejected by a unique index, and to be tried again */
     bool is_last_round;          /* such a rejection is final */
-    int64_t rewritten, deleted, unchanged, skipped; /* records */
+    int64_t rewritten, deleted, unchanged, skipped; /* records; a hidden subject counts as one */
+    bool has_selected;                              /* any write */
+    bool has_changed; /* a record was skipped because of a write that is not selected */
 };
 
 /* Makes a call that is safe to repeat. Returns the response, in @arena, which this initializes and
@@ -34,6 +36,8 @@ int revert_fail(const struct revert_writer *writer);
 
 /* Consumes @record, which has all of its versions or none, and zeroes it. Returns an exit code. */
 int revert_writer_add(struct revert_writer *writer, struct revert_record *record);
+/* Lists the hidden @subject as skipped. */
+void revert_writer_skip_hidden(struct revert_writer *writer, struct sr_bytes subject);
 /* Writes the remaining records. Returns an exit code. */
 int revert_writer_finish(struct revert_writer *writer);
 void revert_writer_close(struct revert_writer *writer);

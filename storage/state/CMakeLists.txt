@@ -4,7 +4,7 @@ strongroom_library(sr_state
         range/range.c range/range_sort.c range/response.c
         core/change.c core/cost.c
         auth/access.c auth/access_check.c auth/key_ranges.c auth/protected_keys.c auth/users_lists.c auth/widening.c
-        pending/pending_list.c pending/validate.c
+        pending/pending_list.c pending/pending_purge.c pending/validate.c
         control/stamp.c control/values.c
         policy/admission.c policy/identities.c policy/policy_state.c policy/retention_edit.c policy/safeguards.c
         users/reconcile.c users/sessions_command.c users/users_command.c users/users_state.c

@@ -35,25 +35,6 @@ void sr_purge_scope_init(struct sr_purge_scope *ret, const struct sr_store *stor
     }
 }
 
-/* The gaps exclude what other clusters have written. The time excludes what the same cluster has
- * written with reused revisions, after its disks were rolled back. */
-bool sr_purge_scope_covers(const Strongroom__V1__PurgeScope *scope,
-                           const struct sr_version *version)
-{
-    int64_t revision = version->mod_revision;
-    for (size_t i = 0; i < scope->n_gaps; i++) {
-        /* Both ends belong to the purging cluster's history: it had reached `after`, and continued
-         * at `until`. */
-        if (revision > scope->gaps[i]->after && revision < scope->gaps[i]->until) {
-            return false;
-        }
-    }
-    /* The revision 0 stands for a version that was not found. The scope's own revision is that of
-     * the kept version, and is excluded. Its time is included, because earlier versions can have
-     * the same commit time. */
-    return revision > 0 && revision < scope->revision && version->time_ms <= scope->time_ms;
-}
-
 /* Whether a takeover has skipped the revision of the first kept version, which is why this reads
  * the gaps of @store, and not those of @scope. The write that replaced the purged versions is then
  * lost, so a purge that is not yet decided is rejected as outdated. */

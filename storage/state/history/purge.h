@@ -17,6 +17,7 @@
 
 #include "proto/policy.pb-c.h"
 #include "storage/state/kv/revision.h"
+#include "storage/state/pending/pending_purge.h"
 
 /* A scope with the storage of its gaps. protobuf-c needs those as the pointers in `list`, so the
  * struct points into itself, and must not be copied. A gap is a run of revisions that a takeover
@@ -32,10 +33,6 @@ struct sr_purge_scope {
  * reuses revisions. */
 void sr_purge_scope_init(struct sr_purge_scope *ret, const struct sr_store *store,
                          const struct sr_version *kept);
-/* Whether the purge removes @version, which is one of its record. A zeroed version is not covered,
- * so any result of sr_purge_find_version can be passed. Pure. */
-bool sr_purge_scope_covers(const Strongroom__V1__PurgeScope *scope,
-                           const struct sr_version *version);
 
 /* Whether the first kept version is among the revisions that a takeover has skipped in @store. The
  * write that replaced the purged versions is then lost, so a purge that still waits for its

@@ -33,6 +33,7 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/mvcc/version_author.h"
+#include "storage/state/pending/pending_purge.h"
 #include "storage/state/range/range.h"
 #include "storage/state/range/response.h"
 
@@ -53,6 +54,7 @@ struct page {
     int64_t compacted;    /* the compact revision of the current key */
     int64_t min_revision; /* of the current key, which with_previous can lower */
     struct sr_read_guard guard;
+    struct sr_bytes hidden; /* the subject that was named last, borrowed from the view */
     uint8_t selection[SELECTION_BYTES];
     /* The inclusive upper bounds, also if the request has none. */
     int64_t max_revision;
@@ -136,6 +138,10 @@ static int pack_version(struct page *page, struct sr_bytes key, const struct sr_
     SR_TRY(sr_versions_append_fields(body, page->view, key, version, with_value, err));
     if (page->request->with_previous && page->compacted > 0) {
         sr_response_number(body, SR_TAG_VERSION_COMPACT_REVISION, page->compacted);
+    }
+    if (page->request->with_previous &&
+        sr_pending_purge_covers(page->retention.policy, key, version)) {
+        sr_response_number(body, SR_TAG_VERSION_PURGE_PENDING, 1);
     }
     sr_response_end(body, content);
     return SR_OK;
@@ -337,6 +343,16 @@ static int list_key(struct page *page, struct sr_bytes key, int64_t revision, st
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
+/* Shows a client that undoes changes that the page omits those of @subject. A separate call could
+ * not, because the erasure may be canceled in between. The keys of a subject are adjacent. */
+static void name_hidden(struct page *page, struct sr_bytes subject)
+{
+    if (page->request->with_previous && !sr_bytes_equal(subject, page->hidden)) {
+        page->hidden = subject;
+        append_text(page->body, SR_TAG_HISTORY_HIDDEN_SUBJECTS, subject);
+    }
+}
+
 /* Lists the keys of @interval, or those after @after if it is not NULL. */
 static int list_keys(struct page *page, const struct sr_interval *interval,
                      const struct sr_bytes *after, struct sr_err *err)
@@ -346,6 +362,7 @@ static int list_keys(struct page *page, const struct sr_interval *interval,
     SR_TRY(sr_scan_open(page->view, interval, page->revision, after, &scan, err));
 
     sr_scan_include_deleted(scan);
+    sr_scan_include_hidden(scan);
     for (;;) {
         struct sr_bytes key;
         struct sr_version version;
@@ -359,8 +376,13 @@ static int list_keys(struct page *page, const struct sr_interval *interval,
             return SR_OK;
         }
         SR_TRY(status);
+        const struct sr_hidden_subject *hidden = sr_view_hides(page->view, key);
         /* The scan has found the key's newest version, so an unchanged key needs no lookup. */
         if (version.mod_revision < page->request->min_revision) {
+            continue;
+        }
+        if (hidden != NULL) {
+            name_hidden(page, hidden->prefix);
             continue;
         }
         SR_TRY(list_key(page, key, FROM_START, err));

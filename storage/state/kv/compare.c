@@ -18,6 +18,7 @@
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/state/pending/pending_purge.h"
 #include "storage/state/range/range.h"
 
 static int order_of(int64_t a, int64_t b)
@@ -161,9 +162,9 @@ static int holds_in_interval(const Etcdserverpb__Compare *compare,
 }
 
 /* Finds the tombstone of @key, which is not live at @revision. A client that writes a deleted
- * record again compares with it, or it could revive one that was erased or purged since it was
- * read. SR_NOT_FOUND: the history does not show one. That includes a compacted tombstone, which
- * only some members still store. */
+ * record again compares with it, or it could revive one that was created and deleted again since
+ * it was read. SR_NOT_FOUND: the history does not show one. That includes a compacted tombstone,
+ * which only some members still store. */
 static int find_deletion(struct sr_view *view, struct sr_bytes key, int64_t revision,
                          struct sr_work *work, struct sr_version *ret, struct sr_err *err)
 {
@@ -181,6 +182,30 @@ static int find_deletion(struct sr_view *view, struct sr_bytes key, int64_t revi
     struct sr_version deleted = {0};
     SR_TRY(sr_view_get_any(view, key, ret->mod_revision - 1, &deleted, err));
     return sr_view_check_erased(view, key, &deleted, deleted.mod_revision, work, err);
+}
+
+/* Checks the retained_revision of @compare. SR_NOT_FOUND: it does not hold. A purge leaves the
+ * current version as it is, so no other compare keeps a client from writing a purged value again. A
+ * compacted version fails too, because compaction also removes the evidence of its purge. */
+static int check_retained_revision(const Etcdserverpb__Compare *compare, struct sr_view *view,
+                                   int64_t revision, struct sr_work *work, struct sr_err *err)
+{
+    struct sr_bytes key = sr_bytes_from(compare->key);
+    int64_t wanted = compare->retained_revision;
+    if (compare->range_end.len > 0 || wanted < 0 || wanted > revision) {
+        return SR_NOT_FOUND;
+    }
+    /* The charge must not depend on whether this member still stores the version. */
+    sr_work_spend(work, 1);
+    struct sr_version version = {0};
+    SR_TRY(sr_view_get(view, key, wanted, &version, err));
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    if (version.mod_revision != wanted ||
+        sr_pending_purge_covers(retention.policy, key, &version)) {
+        return SR_NOT_FOUND;
+    }
+    SR_TRY(sr_view_check_retained(view, key, &version, err));
+    return sr_view_check_erased(view, key, &version, wanted, work, err);
 }
 
 static int compare_holds(const Etcdserverpb__Compare *compare, struct sr_compares *at,
@@ -227,7 +252,13 @@ int sr_compares_step(struct sr_compares *at, const Etcdserverpb__TxnRequest *txn
 {
     bool hold = true;
     while (at->done < txn->n_compare && hold) {
-        SR_TRY(compare_holds(txn->compare[at->done], at, view, revision, work, &hold, err));
+        const Etcdserverpb__Compare *compare = txn->compare[at->done];
+        SR_TRY(compare_holds(compare, at, view, revision, work, &hold, err));
+        if (hold && compare->retained_revision != 0) {
+            int status = check_retained_revision(compare, view, revision, work, err);
+            SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+            hold = status == SR_OK;
+        }
         at->done++;
         at->any = false;
         sr_buf_clear(&at->last);

@@ -9,9 +9,10 @@ import pytest
 
 from harness import messages
 from harness.audit import cluster as audited
+from harness.backup.purges import RETENTION, confirm, request_purge, values
 from harness.backup.restore import time_between_writes
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
-from harness.erasure.cluster import erase, put, records, rejection, send, start_with_subjects
+from harness.erasure.cluster import cancel_erasure, erase, put, records, rejection, send, start_with_subjects
 
 
 @pytest.fixture
@@ -19,6 +20,16 @@ def site(one_node):
     audited.configure(one_node.nodes)
     one_node.pki.client("root")
     start_with_subjects(one_node)
+    return one_node
+
+
+@pytest.fixture
+def guarded_site(one_node):
+    """Retains history, and keeps purges and erasures pending until root confirms them."""
+    one_node.nodes[0].grace_period_ms, one_node.nodes[0].administrators = None, ["root", "app"]
+    one_node.pki.client("root")
+    start_with_subjects(one_node)
+    one_node.apply_policy(RETENTION)
     return one_node
 
 
@@ -66,7 +77,9 @@ def test_only_the_selected_writes_are_undone(site):
     skipped = {"a/later": "changed", "a/between": "edited_between"}
     planned = {**dict.fromkeys(["a/twice", "a/deleted", "a/recreated", "a/first"], "rewrite"), "a/new": "delete"}
     assert revert(site, *words, "--dry-run") == ({**skipped, **planned}, (4, 1, 1))
-    assert revert(site, *words, "--end-user", "dr-jones") == ({}, (0, 0, 0))
+    for nothing in (*words, "--end-user", "dr-jones"), (*words[:-1], "ap"), ("c/", *words[1:]):
+        done = site.strongroom("revert", *nothing, check=False)
+        assert done.returncode == 3 and "no write" in done.stderr
     for wrong in (("a/", "--since", since), ("a/", "--since", since, "--until", "2999-01-01"), ("", *period(before, last)),
                   ("a/", *period(before, revision + 1)), (*words, "--author", "")):
         assert site.strongroom("revert", *wrong, check=False).returncode == 2
@@ -180,3 +193,77 @@ def test_a_second_run_completes_a_killed_one(site):
         write(site, {keys[0]: "edit"})
     assert revert(site, "person/", *period(before, last)) == (dict.fromkeys([keys[0], *EDITED], "changed"), (22, 0, 127))
     assert [stored(site)[key] for key in (keys[0], keys[1], keys[99])] == ["edit", "good", "good"]
+
+
+def test_a_purged_value_never_comes_back(guarded_site):
+    site = guarded_site
+    early, late, done, deleted, older = keys = [f"person/1/{name}" for name in ("early", "late", "done", "deleted", "older")]
+    write(site, dict.fromkeys(keys, "misfiled"))
+    before = write(site, {older: "good"})
+    purges = [request_purge(site, older)]  # this one does not cover the earlier version
+    last = write(site, {**dict.fromkeys(keys + EDITED, "new"), deleted: None})
+    write(site, dict.fromkeys(EDITED, "edit"))
+    purges.append(request_purge(site, early))
+    assert revert(site, early, *period(before, last), "--dry-run") == ({early: "purge_pending"}, (0, 0, 0))
+    with paused_revert(site, "person/", *period(before, last)) as process:
+        purges += [request_purge(site, late), request_purge(site, deleted)]
+        confirm(site, request_purge(site, done))
+        listed, counts = parse(b"{" + process.communicate(timeout=WAIT_TIMEOUT_S)[0])
+    assert listed == {early: "purge_pending", late: "unavailable", done: "unavailable", **dict.fromkeys([deleted, *EDITED], "changed")}
+    assert counts == (1, 0, 0)
+    for purge in purges:
+        confirm(site, purge)
+    assert [values(site, key) for key in keys] == [["new"], ["new"], ["new"], [], ["good", "new", "good"]]
+
+
+def test_a_compare_requires_exactly_the_retained_version(site):
+    def holds(key, revision, **more):
+        compare = {"key": key, "target": "VERSION", "result": "GREATER", "version": -1, "retained_revision": revision, **more}
+        read, applied = (send(site.nodes[0], messages.TxnRequest(compare=[compare], success=ops)).succeeded
+                         for ops in ([], [{"request_put": {"key": b"other"}}]))
+        assert read == applied
+        return applied
+
+    first = write(site, {"a": "1", "person/1/a": "1"})
+    between = write(site, {"b": "1"})
+    deletion = write(site, {"a": None})
+    assert holds(b"a", first) and holds(b"person/1/a", first) and not holds(b"a", first, range_end=b"b")
+    assert not any(holds(b"a", revision) for revision in (between, deletion, -1, 2 ** 62))
+    erase(site, "person/1/")
+    assert not holds(b"person/1/a", first)
+    send(site.nodes[0], messages.CompactionRequest(revision=site.revision()))
+    assert not holds(b"a", first) and holds(b"b", between)
+
+
+def test_writes_that_cannot_be_examined_are_listed(guarded_site):
+    site = guarded_site
+    purged, newer = "person/1/purged", "person/1/newer"
+    before = write(site, dict.fromkeys([purged, "person/2/a", "person/2/b", "person/3/deleted", "person/4/untouched"], "good"))
+    last = write(site, {**dict.fromkeys([purged, "person/2/a", "person/2/b"], "bad"), "person/3/deleted": None})
+    write(site, {newer: "created after the period"})
+    write(site, {purged: "bad, and edited", newer: "edit"})
+    for key in purged, newer:
+        confirm(site, request_purge(site, key))
+    subjects = ["person/2/", "person/3/", "person/4/"]
+    for subject in subjects:
+        erase(site, subject)
+    assert revert(site, "person/", *period(before, last)) == ({purged: "unavailable", **dict.fromkeys(subjects[:2], "hidden")}, (0, 0, 0))
+    for subject in subjects:
+        cancel_erasure(site, subject)
+    assert revert(site, "person/", *period(before, last)) == ({purged: "unavailable"}, (3, 0, 0))
+
+
+def test_deployments_are_undone_newest_first(site):
+    edited = ["a/confirmed", "a/edited", "a/retyped", "a/claimed"]
+    keys = ["a/plain", "a/deleted", "a/new", *edited]
+    write(site, {**dict.fromkeys(keys, "good"), "a/new": None})
+    first = write(site, {**dict.fromkeys(keys, "bad"), "a/deleted": None})
+    write(site, {"a/confirmed": "bad", "a/edited": "edit"})
+    second, third = (write(site, dict.fromkeys(keys, value)) for value in ("worse", "worst"))
+    for revision in third, second:
+        assert revert(site, "a/", *period(revision - 1, revision))[0] == {}
+    write(site, {"a/retyped": "bad"})
+    site.strongroom("put", "a/claimed", "edit", "--purpose", "revert")
+    for counts in (2, 1, 0), (0, 0, 3):
+        assert revert(site, "a/", *period(first - 1, first)) == (dict.fromkeys(edited, "changed"), counts)
+    assert stored(site) == {"a/plain": "good", "a/deleted": "good", **dict(zip(edited, ["bad", "edit", "bad", "edit"]))}
