@@ -102,8 +102,10 @@ static void save_partial(struct batch *batch, struct sr_event_position next,
     struct api_watches *watches = batch->watches;
     struct watcher *watcher = batch->watcher;
     if (batch->body.size > sr_budget(SR_BUDGET_RESPONSES) / 2) {
+        /* No client has caused the events of a subject, whose size has no limit. Reporting them as
+         * compacted makes every client list the keys again, and continue after this revision. */
         watcher_abort(
-            watches, watcher, 0,
+            watches, watcher, next_key.size > 0 ? next.revision + 1 : 0,
             "strongroom: one revision has more events than a message can hold: request fragments");
         return;
     }

@@ -14,15 +14,15 @@ SUBJECT = "person/1/"
 PUT, DELETE = 0, 1
 
 
-def start(cluster, keys, value):
+def start(cluster, keys, value, batch=40):
     node = cluster.nodes[0]
     node.grace_period_ms, node.administrators = None, ["root", "app"]
     audited.configure([node])
     cluster.pki.client("root")
     start_with_subjects(cluster)
     with node.channel() as channel:
-        for first in range(0, len(keys), 40):
-            puts = [{"request_put": {"key": key, "value": value}} for key in keys[first:first + 40]]
+        for first in range(0, len(keys), batch):
+            puts = [{"request_put": {"key": key, "value": value}} for key in keys[first:first + batch]]
             rpc_pb2_grpc.KVStub(channel).Txn(rpc_pb2.TxnRequest(success=puts), timeout=LONG_TIMEOUT_S)
     return node
 
@@ -63,6 +63,16 @@ def test_watchers_get_an_event_for_each_record(one_node):
         for stream, (create, selected) in zip(live + late, selections * 2):
             deletes = [] if "filters" in create else [(DELETE, key, before + 1, b"") for key in selected]
             assert events_before(stream, end) == deletes + [(PUT, key, before + 2, value) for key in selected], create
+
+
+def test_a_watcher_must_list_again_if_the_records_exceed_a_message(one_node):
+    one_node.top_level["memory_limit_bytes"] = 256 << 20
+    node = start(one_node, [b"person/1/%d" % i for i in range(40)], bytes(1 << 20), batch=1)
+    erase(one_node, SUBJECT)
+    restored = cancel_erasure(one_node, SUBJECT)["revision"]
+    with node.channel() as channel:
+        response = next(watch(channel, key=b"person/", range_end=b"person0", start_revision=restored))
+    assert response.canceled and response.compact_revision == restored + 1
 
 
 def test_a_confirmation_erases_more_than_one_command_can_delete(one_node):

@@ -19,7 +19,7 @@ from harness.admin import admin, metric
 from harness.audit import cluster as audited
 from harness.cluster import WAIT_TIMEOUT_S, ROOT, wait_for
 from harness.consistency import wait_equal
-from harness.erasure.cluster import erase, rejection, send
+from harness.erasure.cluster import erase, send
 from harness.faults import disk
 from harness.faults.clock import wait_rounds
 from harness.faults.disk import MIB, Disk
