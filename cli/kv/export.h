@@ -16,7 +16,7 @@
 #include "cli/util/progress.h"
 
 /* The passes through the range, in their order (export_passes.c). */
-enum export_pass { PASS_ERASED, PASS_RECORDS, PASS_RECHECK, PASS_DONE };
+enum export_pass { PASS_ERASED, PASS_RECORDS, PASS_RECHECK, PASS_LATER_ERASURES, PASS_DONE };
 
 /* What a resumed export must know. The numbers have Jansson's type, since they are stored. */
 struct export_state {

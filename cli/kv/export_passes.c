@@ -4,15 +4,17 @@
  * the library repeats it on another node if one fails, and only one page is in memory.
  *
  * A receiver that applies the lines in order must end up without any hidden or erased subject. That
- * takes up to three passes through the range:
+ * takes up to four passes through the range:
  *
  * 1. With --since, name the subjects that were erased before the export began. They come first,
  *    because such a subject may have new records, which the receiver must keep.
  * 2. Write the records and the deletions. Name each subject that a page omits, and skip its other
  *    keys even if its erasure is canceled, so that the receiver never keeps a part of a person.
  * 3. Name the subjects that were hidden or erased after the second pass had written them.
+ * 4. Name the remaining subjects that were erased after the revision. The third pass finds subjects
+ *    by their versions, which a purge may have removed.
  *
- * The first and the last read no values.
+ * Only the second reads values.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -29,7 +31,7 @@
 
 /* Far more than the largest page needs when it is unpacked. */
 #define PAGE_MEMORY_MAX ((size_t)64 * 1024 * 1024)
-/* Omitted subjects are remembered up to this size, so that the last pass does not name them again.
+/* Omitted subjects are remembered up to this size, so that the last passes do not name them again.
  * Beyond it they are named twice, which is harmless. */
 #define NAMED_BYTES_MAX  ((json_int_t)1024 * 1024)
 #define REPORT_PERIOD_MS 1000
@@ -38,8 +40,12 @@
 #define KEYS             STRONGROOM__V1__EXPORT_REQUEST__CONTENT__KEYS
 #define SUBJECTS         STRONGROOM__V1__EXPORT_REQUEST__CONTENT__SUBJECTS
 #define ERASURES         STRONGROOM__V1__EXPORT_REQUEST__CONTENT__ERASURES
+#define LATER_ERASURES   STRONGROOM__V1__EXPORT_REQUEST__CONTENT__LATER_ERASURES
 
-#define RESTART_HINT     "this export cannot be completed: discard its output, and start a new one"
+#define FULL_EXPORT_HINT                                                                           \
+    "the deletions since then are unknown: replace the receiver's records with an export without " \
+    "--since"
+#define RESTART_HINT "this export cannot be completed: discard its output, and start a new one"
 
 struct page {
     struct sr_arena arena;
@@ -95,9 +101,7 @@ static int fail(const struct range_export *export)
     const struct strongroom_result *result = ctx->result;
     bool has_begun = export->out != NULL;
     if (sr_api_error_of_text(result->message) == SR_API_SINCE_COMPACTED) {
-        return output_failed_call(ctx->command, result,
-                                  "the deletions since then are unknown: replace the receiver's "
-                                  "records with an export without --since");
+        return output_failed_call(ctx->command, result, FULL_EXPORT_HINT);
     }
     if (has_begun &&
         (result->code == STRONGROOM_COMPACTED || result->code == STRONGROOM_REPLACED)) {
@@ -183,9 +187,9 @@ static bool handle_subject(struct range_export *export, const Strongroom__V1__Ex
     }
     struct strongroom_bytes subject =
         text_from(is_erased ? item->erased->subject : item->hidden->subject);
-    bool is_for_first_pass =
-        state->pass == PASS_ERASED ||
-        (state->since_revision > 0 && is_erased && item->erased->epoch <= state->epoch);
+    bool is_for_first_pass = state->pass == PASS_ERASED ||
+                             (state->pass != PASS_LATER_ERASURES && state->since_revision > 0 &&
+                              is_erased && item->erased->epoch <= state->epoch);
     if (is_for_first_pass != (state->pass == PASS_ERASED) ||
         starts_with(subject, text_of(&state->last_subject))) {
         return true;
@@ -195,7 +199,7 @@ static bool handle_subject(struct range_export *export, const Strongroom__V1__Ex
         export_write_erased(export, subject);
     } else if (!subject_set_covers(state->named, subject)) {
         export_write_omitted(export, subject, is_erased ? "erased" : "hidden",
-                             state->pass == PASS_RECHECK ||
+                             state->pass >= PASS_RECHECK ||
                                  starts_with(text_of(&state->last_key), subject));
         if (state->named_bytes < NAMED_BYTES_MAX) {
             subject_set_add(state->named, subject);
@@ -306,8 +310,11 @@ static int export_page(struct range_export *export, int64_t *limit)
     struct command_context *ctx = export->ctx;
     SR_AUTO(page_close) struct page page = {0};
     bool has_values = export->state.pass == PASS_RECORDS;
-    static const Strongroom__V1__ExportRequest__Content contents[] = {
-        [PASS_ERASED] = ERASURES, [PASS_RECORDS] = VALUES, [PASS_RECHECK] = SUBJECTS};
+    static const Strongroom__V1__ExportRequest__Content contents[] = {[PASS_ERASED] = ERASURES,
+                                                                      [PASS_RECORDS] = VALUES,
+                                                                      [PASS_RECHECK] = SUBJECTS,
+                                                                      [PASS_LATER_ERASURES] =
+                                                                          LATER_ERASURES};
     if (call(export, next_request(export, contents[export->state.pass], *limit))) {
         int code = unpack(export, &page);
         return code == EXIT_DONE ? handle_page(export, page.response, NULL) : code;
@@ -378,11 +385,11 @@ int export_run(struct range_export *export)
     int code = EXIT_DONE;
     count_records(export);
     while (code == EXIT_DONE && state->pass != PASS_DONE && !has_write_error(export)) {
-        bool is_recheck = state->pass == PASS_RECHECK;
+        bool is_recheck = state->pass >= PASS_RECHECK;
         show_progress(export);
         code = export_page(export, &limit);
-        /* The last pass has no resume points, so that a resumed export repeats all of it. It would
-         * otherwise miss the erasures during the interruption. */
+        /* The last two passes have no resume points, so that a resumed export repeats them. It
+         * would otherwise miss the erasures during the interruption. */
         code = code == EXIT_DONE && !is_recheck ? save_resume_point(export) : code;
     }
     progress_clear();
@@ -405,11 +412,16 @@ static int resolve_since(struct range_export *export)
             return command_usage(ctx, "--since: must be a revision, a date, or a time with a zone, "
                                       "such as 2026-11-23T14:00:00Z");
         }
-        struct strongroom *client = command_client(ctx);
-        if (strongroom_revision_at(client, time_ms, NULL, command_result(ctx)) != STRONGROOM_OK) {
-            return command_fail(ctx);
+        Strongroom__V1__RevisionAtRequest request = STRONGROOM__V1__REVISION_AT_REQUEST__INIT;
+        request.time_ms = time_ms;
+        const Strongroom__V1__RevisionAtResponse *found =
+            command_call(ctx, SR_METHOD_HISTORY_REVISION_AT, REMOTE_READ, &request.base);
+        if (found->may_precede_takeover) {
+            return output_failure(
+                ctx->command, EXIT_FAILED, FULL_EXPORT_HINT,
+                "--since: that time precedes a takeover, or the first write after it");
         }
-        revision = ctx->result->revision;
+        revision = found->revision;
     }
     export->state.since_revision = revision;
     return EXIT_DONE;

@@ -34,6 +34,7 @@ static void start_read(struct sr_api *api, struct api_pending *pending, bool is_
 struct time_read {
     struct sr_time_search search;
     bool is_compacted;
+    bool may_precede_takeover;
     int64_t header_revision;
 };
 
@@ -52,6 +53,7 @@ static int read_time(struct sr_api *api, struct api_pending *pending, struct sr_
     int status = sr_time_search_step(&read->search, view, SR_READ_BATCH_KEYS, &batch->err);
 
     read->header_revision = sr_view_revision(view);
+    read->may_precede_takeover = sr_time_may_precede_takeover(view, read->search.revision);
     read->is_compacted = status == SR_NOT_FOUND;
     return read->is_compacted ? SR_OK : status;
 }
@@ -75,6 +77,7 @@ static void finish_time(struct sr_api *api, struct api_pending *pending, uint64_
         return;
     }
     response.revision = read.search.revision;
+    response.may_precede_takeover = read.may_precede_takeover;
     api_reply(api, call, read.header_revision, &response.base);
 }
 

@@ -15,7 +15,7 @@
  *
  * The records of a subject that was restored after since_revision count as changed, because the
  * receiver has dropped them. An erased subject may have no version left that would show it, so the
- * content ERASURES scans the markers of erasures instead of the records.
+ * contents ERASURES and LATER_ERASURES scan the markers of erasures instead of the records.
  *
  * An erased version stays stored until a compaction passes the erasure, which is later than any
  * revision at which it was live. So while the revisions of the request are not compacted, no erased
@@ -236,6 +236,11 @@ static int export_interval(struct page *page, const struct sr_interval *interval
     return SR_OK;
 }
 
+static bool wants_later_erasures(const struct page *page)
+{
+    return page->request->content == STRONGROOM__V1__EXPORT_REQUEST__CONTENT__LATER_ERASURES;
+}
+
 /* Names the subject of the erasure @marker if that concerns the export. Sets @subject in any case.
  */
 static int export_erasure(struct page *page, const struct sr_interval *interval,
@@ -243,8 +248,10 @@ static int export_erasure(struct page *page, const struct sr_interval *interval,
                           struct sr_buf *subject, struct sr_err *err)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
-    bool is_in_period = marker->mod_revision > page->request->since_revision &&
-                        marker->mod_revision <= page->revision;
+    bool is_later = marker->mod_revision > page->revision;
+    bool is_in_period = wants_later_erasures(page)
+                            ? is_later
+                            : !is_later && marker->mod_revision > page->request->since_revision;
     SR_TRY(is_in_period ? sr_view_value(page->view, key, marker, &value, err) : SR_OK);
     sr_marker_name(key, sr_buf_bytes(&value), subject);
     if (is_in_period &&
@@ -271,7 +278,8 @@ static int export_erasures(struct page *page, const struct sr_interval *interval
     sr_marker_key(SR_MARKER_ERASE, start, &first);
     sr_append_prefix_end((struct sr_bytes){first.data, SR_MARKER_HEAD_BYTES}, &end);
     const struct sr_interval markers = {sr_buf_bytes(&first), sr_buf_bytes(&end)};
-    SR_TRY(sr_scan_open(page->view, &markers, page->revision,
+    SR_TRY(sr_scan_open(page->view, &markers,
+                        wants_later_erasures(page) ? INT64_MAX : page->revision,
                         after.size > 0 ? &markers.begin : NULL, &scan, err));
     sr_scan_include_deleted(scan);
     sr_scan_include_internal(scan);
@@ -299,7 +307,8 @@ static int export_erasures(struct page *page, const struct sr_interval *interval
 
 static int export_content(struct page *page, const struct sr_interval *interval, struct sr_err *err)
 {
-    if (page->request->content == STRONGROOM__V1__EXPORT_REQUEST__CONTENT__ERASURES) {
+    if (page->request->content == STRONGROOM__V1__EXPORT_REQUEST__CONTENT__ERASURES ||
+        wants_later_erasures(page)) {
         return export_erasures(page, interval, err);
     }
     if (sr_interval_is_single(interval)) {

@@ -184,3 +184,8 @@ int64_t sr_revision_before(const struct sr_view *view, int64_t count)
     }
     return revision;
 }
+
+bool sr_time_may_precede_takeover(const struct sr_view *view, int64_t revision)
+{
+    return revision <= sr_timeline_restored_at(&view->state.timeline);
+}

@@ -61,4 +61,8 @@ bool sr_history_has(struct sr_store *store, int64_t revision, uint64_t commit_ms
  * keeping the last @count revisions would compact all history after a restore. */
 int64_t sr_revision_before(const struct sr_view *view, int64_t count);
 
+/* Whether a time that maps to @revision may be before the last takeover, whose own time is not
+ * stored. */
+bool sr_time_may_precede_takeover(const struct sr_view *view, int64_t revision);
+
 #endif

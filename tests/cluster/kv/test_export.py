@@ -196,11 +196,12 @@ def test_a_takeover_ends_an_export_and_its_changes(deployment):
     words = "--file", deployment.path / "out"
     interrupt(sr, 6 * MIB, *words)
     lost = put(cluster.nodes[0], b"person/1/lost", b"v")
+    exported = time_between_writes()
     deployment.wait_backed_up()
     assert restore_new_cluster(deployment, "--at", str(restored)).returncode == 0
     cluster.start()
     assert "another history" in sr.fails(1, "export", *words, "--resume")
-    assert all("precedes a takeover" in sr.fails(1, "export", "--since", str(since)) for since in (restored, lost))
+    assert all("precedes a takeover" in sr.fails(1, "export", "--since", str(since)) for since in (restored, lost, exported))
 
 
 def test_changes_bring_a_receiver_up_to_date(one_node):
@@ -251,6 +252,18 @@ def test_changes_name_a_subject_without_records_and_outlast_a_purge(one_node):
     sr("purge", "person/2/a", "--reason", "misfiled")
     lines = parse(one_node.strongroom("export", "person/", "--since", str(since)).stdout)[:-1]
     assert [(line["type"], line.get("subject", line.get("key"))) for line in lines] == [("erased", "person/1/"), ("deleted", "person/2/a")]
+
+
+def test_a_later_erasure_is_named_even_if_no_version_is_left(one_node):
+    sr = start(one_node, records={"person/1/a": "misfiled"})
+    since, revision = one_node.revision(), put(one_node.nodes[0], b"person/2/a", b"v")
+    sr("del", "person/1/a")
+    sr("purge", "person/1/a", "--reason", "misfiled")
+    for subject in "person/1/", "person/2/":
+        erase(one_node, subject)
+    for options in [], ["--since", str(since)]:
+        lines = parse(one_node.strongroom("export", "person/", "--revision", str(revision), *options).stdout)
+        assert [line[:2] for line in omitted(lines)] == [("person/1/", "erased"), ("person/2/", "erased")]
 
 
 def test_changes_bring_back_a_subject_whose_erasure_was_canceled(one_node):
