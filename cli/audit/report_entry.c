@@ -22,6 +22,10 @@ bool report_entry_has(const struct sr_audit_entry *entry, const char *name)
 bool report_entry_removes_records(const struct sr_audit_entry *entry)
 {
     struct sr_bytes operation = entry->fields[SR_AUDIT_OPERATION];
+    /* A large subject is erased in several steps. The first one stands for all of them. */
+    if (report_entry_has(entry, "continued")) {
+        return false;
+    }
     if (sr_audit_operations_match("erasure.erase", operation)) {
         return !report_entry_has(entry, "grace_period_ms");
     }

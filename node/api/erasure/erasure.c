@@ -330,6 +330,11 @@ static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
             sr_call_fail_api(call, error);
             return;
         }
+        /* The date can reveal a birthday, and the permission to erase includes none to read. */
+        if (request.own_date != STRONGROOM__RETAIN_UNTIL__NO_DATE &&
+            !api_may_read_audit(api, call)) {
+            request.retained_until_ms = 0;
+        }
         response.state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
         response.due_ms = request.due_ms;
         response.request = &request;

@@ -286,6 +286,9 @@ void sr_audit_describe_destruction(struct sr_audit_description *description,
 {
     char until[SR_RFC3339_CHARS];
     sr_audit_detail(description, "records", "%" PRIu64, destruction.records);
+    if (destruction.is_continued) {
+        sr_audit_detail(description, "continued", "1");
+    }
     /* The compliance report finds removals before the end of the retention by this detail, so it
      * must be absent from all others. */
     if (destruction.own_date_ms > now_ms) {

@@ -211,8 +211,11 @@ static void audit_erasure(const struct step *step, uint64_t records, uint64_t la
 {
     struct sr_audit_context *audit = step->change.store->apply_context->audit;
     audit->has_erasure = true;
-    audit->erasure = (struct sr_audit_destruction){records, retained_until(step, last_write_ms),
-                                                   step->own_date.date_ms};
+    audit->erasure = (struct sr_audit_destruction){
+        .records = records,
+        .retained_until_ms = retained_until(step, last_write_ms),
+        .own_date_ms = step->own_date.date_ms,
+        .is_continued = step->hidden != NULL && step->hidden->deleted > 0};
 }
 
 /* ---- Hiding ---- */

@@ -126,8 +126,12 @@ static int begin_page(struct sr_subject_export *export,
         return sr_reject(err, SR_API_EXPORT_SUBJECT);
     }
     /* An empty export would state that the cluster holds nothing about the person, although the
-     * erasure can still be canceled. */
-    if (sr_view_hides(export->view, subject) != NULL) {
+     * erasure can still be canceled. The export of a wider prefix would omit the person silently.
+     */
+    const struct sr_hidden_subject *next = sr_view_next_hidden(export->view, subject);
+    if (sr_view_hides(export->view, subject) != NULL ||
+        (next != NULL && next->prefix.size > subject.size &&
+         memcmp(next->prefix.data, subject.data, subject.size) == 0)) {
         return sr_reject(err, SR_API_SUBJECT_HIDDEN);
     }
     uint32_t erased_epoch = sr_view_erased_epoch(export->view, subject);

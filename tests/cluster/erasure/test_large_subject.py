@@ -7,6 +7,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import messages
 from harness.audit import cluster as audited
+from harness.audit.report import Report
 from harness.cluster import LONG_TIMEOUT_S
 from harness.erasure.cluster import cancel_erasure, erase, put, records, send, start_with_subjects
 
@@ -89,5 +90,6 @@ def test_a_confirmation_erases_more_than_one_command_can_delete(one_node):
     steps = audited.search(one_node, "--operation", "erasure.confirm,erasure.destroy")
     counts = [int(step["detail"].split("records=")[1].split()[0]) for step in steps]
     assert len(counts) > 2 and sum(counts) == len(keys)
+    assert Report(one_node).conclusion("erasure").startswith("1 erasure ")
     put(node, b"person/1/a", b"returned")
     assert records(node) == {b"person/1/a": b"returned", b"person/2/a": b"kept"}
