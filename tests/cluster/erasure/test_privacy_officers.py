@@ -255,3 +255,15 @@ def test_a_mistyped_subject_or_date_is_rejected_in_json(office):
         assert error in call("set", subject, retain_until="2151-03-14", reason="child")["message"]
         assert error in call("get", subject)["message"]
     assert call("get")["retain_until"] == "2151-03-14"
+
+
+def test_the_rule_erase_does_not_reveal_a_date(office):
+    office.text("ward", "retention set person/a-1/ --until 2151-03-14 --reason child")
+    assert "2151-03" not in office.text("portal", "erase person/a-1/ --reason request --yes")
+    assert "2151-03" not in office.text("portal", "erase status person/a-1/")
+    assert "2151-03-14" in office.text("ann", "erase status person/a-1/")
+
+
+def test_the_export_of_a_wider_prefix_does_not_omit_a_hidden_subject(office):
+    office.text("ann", "erase person/a-1/ --reason request --yes")
+    assert "being erased" in office.error("ward", "export --subject person/ --no-audit")
