@@ -77,7 +77,7 @@ def test_a_discard_and_the_changes_of_indexes_wait_for_the_witnesses(site):
     wait_remainder(cluster, old)
     with unreachable(site.target):
         unwitnessed(cluster, f"backup discard {old}", "index create nhs --keys staff/* --field $.nhs --unique --allow-empty", "index drop nhs",
-                    "index create ward --keys staff/* --field $.ward --no-wait", "index drop ward")
+                    "index create ward --keys staff/* --field $.ward --allow-empty --no-wait", "index drop ward")
     assert len(cli_json(cluster, "pending", "list")) == 2
 
 
