@@ -130,12 +130,19 @@ def test_a_time_or_a_key_range_without_evidence_is_not_proved(deployment, report
         Report(deployment.cluster, "--record", key).expect("record", "not verifiable", "were not searched")
 
 
-def test_the_tested_backup_is_at_the_target(deployment, report):
+def test_the_tested_backup_is_at_the_target(deployment):
+    def restore_tests():
+        return [(one["tested_ms"], one["test_duration_ms"]) for one in cli_json(deployment.cluster, "backup", "list")[0]]
+
+    def undisturbed():
+        """The cluster keeps testing its backups, and a later result can replace the reported one."""
+        before, made = restore_tests(), Report(deployment.cluster)
+        return made.sections["restores"]["result"] == "proved" and before == restore_tests() and (made, before)
+    report, tests = wait_for(undisturbed, "a report during which no backup was tested")
     [row] = report["Restore tests"]
-    assert report.sections["restores"]["result"] == "proved" and row["locked_until"] is None
+    assert row["locked_until"] is None
     assert row["bytes"] in [path.stat().st_size for path in deployment.target.glob(f"*/full/*-{row['revision']}.*")]
-    assert (round(seconds(row["tested"]) * 1000), row["duration_ms"]) in [
-        (one["tested_ms"], one["test_duration_ms"]) for one in cli_json(deployment.cluster, "backup", "list")[0]]
+    assert (round(seconds(row["tested"]) * 1000), row["duration_ms"]) in tests
     assert deployment.middle < seconds(row["uploaded_until"]) < time.time()
     assert "incremental backups since a test are not verified" in report.conclusion("restores")
 
