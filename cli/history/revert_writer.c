@@ -178,7 +178,7 @@ static void build_messages(const struct revert_record *record, struct messages *
     out->compare.retained_revision = record->earlier.revision;
     etcdserverpb__put_request__init(&out->put);
     out->put.key = key;
-    /* If the lease has ended, the put is rejected. Without it, a lock would be held forever. */
+    /* If the lease is gone, the put is rejected. Without it, a lock would be held forever. */
     out->put.lease = record->earlier.lease;
     if (sr_value_is_descriptor(value)) {
         etcdserverpb__blob_source__init(&out->blob);

@@ -144,7 +144,7 @@ static int begin_page(struct sr_subject_export *export,
     return erased_epoch > export->erased_epoch ? sr_reject(err, SR_API_READ_ERASED) : SR_OK;
 }
 
-/* SR_AGAIN: the page has ended before the summary. */
+/* SR_AGAIN: the page is complete before the summary. */
 static int add_lines(struct sr_subject_export *export, bool no_audit, struct sr_err *err)
 {
     SR_TRY(sr_subject_export_versions(export, err));

@@ -183,7 +183,7 @@ static int check_visible(struct sr_event_iter *iter, struct sr_err *err)
 }
 
 /* Turns the next record of the expansion into the current event. SR_NOT_FOUND: it is omitted, or
- * the expansion has ended. SR_AGAIN: @work is exhausted. */
+ * the expansion is complete. SR_AGAIN: @work is exhausted. */
 static int expand(struct sr_event_iter *iter, struct sr_work *work, struct sr_err *err)
 {
     struct expansion *expansion = &iter->expansion;
