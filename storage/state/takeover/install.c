@@ -183,6 +183,7 @@ int sr_control_install_override_keys(struct sr_control_install *install, struct 
      * stay: the rules are installed by now, so the new one lacks the names of what they removed,
      * which the audit entries need. */
     if (install->own_list.size == 0) {
+        sr_buf_wipe(&install->own_list); /* an empty list can have memory too */
         install->own_list = SR_TAKE(list);
     }
     sr_control_merge(&install->newer_list);
