@@ -32,7 +32,8 @@ def regions(tmp_path):
             put(nodes[0], key, value)
         erase(made.cluster, "person/1/")
         made.before = made.wait_backed_up()
-        put(nodes[0], b"later", b"")
+        for value in b"misfiled", b"":
+            put(nodes[0], b"later", value)
         replicate(made.cluster)
         yield made
     finally:
@@ -68,9 +69,10 @@ def test_a_promotion_and_its_undoing_restart_the_grace_periods_and_list_the_othe
     purge = "purge", "later", "--reason", "misfiled", "--json"
     inherited = json.loads(cluster.strongroom(*purge).stdout)["pending_id"]
     undo_promotion(regions, primary, standby)
-    assert status(primary).state.clock_id > clock
+    wait_for(lambda: status(primary).state.clock_id > clock, "the new leader to adopt the erasure state")
     assert json.loads(cluster.strongroom(*purge).stdout)["pending_id"] == inherited
-    put(primary, b"other", b"")
+    for value in b"misfiled", b"":
+        put(primary, b"other", value)
     assert json.loads(cluster.strongroom("purge", "other", *purge[2:]).stdout)["pending_id"] > inherited
     assert holders == [("cluster", ""), ("member", primary.name)]
     assert record_wipes(cluster) == [("cluster", ""), ("cluster", ""), ("member", primary.name), ("member", standby.name)]
