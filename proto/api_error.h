@@ -399,6 +399,9 @@ enum sr_retry_class {
       "strongroom: cluster_id: no target has a remainder of this cluster")                         \
     X(HOLDS_CHANGED, FAILED_PRECONDITION, BY_CODE,                                                 \
       "strongroom: hold_digest: the legal holds have changed: review them again")                  \
+    X(NOTHING_TO_PURGE, FAILED_PRECONDITION, BY_CODE,                                              \
+      "strongroom: the record has no earlier version, and a purge keeps the current one: correct " \
+      "or delete the record first")                                                                \
     X(PURGE_OUTDATED, FAILED_PRECONDITION, BY_CODE,                                                \
       "strongroom: a takeover has undone the correction of this record: correct it, and request "  \
       "the purge again")                                                                           \

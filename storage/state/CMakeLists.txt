@@ -21,7 +21,7 @@ strongroom_library(sr_state
         watch/events.c
         lease/lease.c lease/lease_access.c lease/lease_read.c lease/renewal.c
         history/export.c history/purge.c history/time_search.c history/versions.c
-        history/changes.c history/feed_position.c history/selection.c
+        history/changes.c history/feed_position.c history/purged_result.c history/selection.c
         history/subject_accesses.c history/subject_export.c history/subject_versions.c
         erasure/due.c erasure/erasure_command.c erasure/grace_period.c erasure/key_copies.c erasure/legacy.c
         erasure/retain_until.c policy_change/retention_command.c

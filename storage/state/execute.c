@@ -30,6 +30,7 @@
 #include "storage/state/cluster/membership.h"
 #include "storage/state/core/context.h"
 #include "storage/state/erasure/erasure_command.h"
+#include "storage/state/history/purged_result.h"
 #include "storage/state/index/update.h"
 #include "storage/state/kv/blob_command.h"
 #include "storage/state/kv/revision.h"
@@ -340,7 +341,8 @@ static int repeat_result(struct sr_store *store, const Strongroom__Command *comm
     sr_audit_duplicate(store, command, outcome);
     /* A stored result with a subject's values is encrypted, so that it does not outlive the erasure
      * of that subject. */
-    return sr_subject_result_decrypt(store, outcome, err);
+    SR_TRY(sr_subject_result_decrypt(store, outcome, err));
+    return sr_purged_result_withhold(store, command, outcome, err);
 }
 
 /* Rejects @command if an alarm, a full table of request IDs, or the state of its subjects keeps it

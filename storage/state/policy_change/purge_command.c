@@ -70,6 +70,24 @@ static int check_purge(struct sr_policy_step *step, const Strongroom__V1__Pendin
     return SR_OK;
 }
 
+/* Like check_purge, but also rejects the purge of a record that has only its current value. That
+ * would remove nothing, but the audit log would show a removal, and the misfiled value would stay.
+ * A record that was overwritten passes even if it is compacted, because backups can have its
+ * earlier versions. */
+static int check_request(struct sr_policy_step *step, const Strongroom__V1__PendingPurge *purge,
+                         struct sr_version *ret_newest)
+{
+    SR_TRY(check_purge(step, purge, ret_newest));
+    if (ret_newest->tombstone || ret_newest->version > 1) {
+        return SR_OK;
+    }
+    /* The record may have been deleted and created again. */
+    struct sr_version earlier = {0};
+    SR_TRY(sr_purge_find_version(step->change->view, sr_bytes_from(purge->key),
+                                 ret_newest->mod_revision - 1, &earlier, step->err));
+    return earlier.mod_revision == 0 ? sr_reject(step->err, SR_API_NOTHING_TO_PURGE) : SR_OK;
+}
+
 /* Carries out the decided @action, and stamps its control row. Rejects it if its subject has a
  * legal hold, or may have one in a remainder.
  *
@@ -171,7 +189,7 @@ int sr_purge_request(struct sr_policy_step *step, const Strongroom__V1__PurgeReq
     Strongroom__V1__PendingAction wanted = SR_ACTION(PURGE, purge, &step->purge);
     (void)sr_step_name_entry(step, "policy.purge");
     struct sr_version newest = {0};
-    int status = check_purge(step, &step->purge, &newest);
+    int status = check_request(step, &step->purge, &newest);
     if (status == SR_OK) {
         /* The scope fixes the versions now, so that later writes do not extend what was
          * reviewed. */

@@ -338,6 +338,7 @@ def start_with_retention(cluster, period, *patterns):
 def test_removals_that_the_current_retention_does_not_explain_are_not_proved(one_node):
     start_with_retention(one_node, "8y", "person/*/")
     for key in "person/1/a", "person/2/a", "person/2/a":
+        one_node.put(key, "misfiled")
         one_node.put(key, "x")
     one_node.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "1s"}]})
     wait_report(one_node, "retention", "person/2/")

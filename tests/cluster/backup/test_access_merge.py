@@ -155,6 +155,7 @@ def test_a_merge_does_not_undo_a_later_change_of_the_running_cluster(site):
 
 
 def test_a_purge_is_listed_and_a_pending_one_is_canceled_only_if_it_was(site):
+    run(site.cluster, "put person/1/notes corrected", "put person/2/notes corrected")
     carried_out, canceled = (request_purge(site.cluster, f"person/{i}/notes") for i in (1, 2))
 
     def change(old):

@@ -141,7 +141,7 @@ def test_an_idle_cluster_with_a_pending_action_uploads_no_backup(site):
 
     site.first.grace_period_ms = None
     site.run()
-    run(site.cluster, "put person/1/notes a", "purge person/1/notes --reason mistake")
+    run(site.cluster, "put person/1/notes a", "put person/1/notes b", "purge person/1/notes --reason mistake")
     back_up_changes(site.cluster)
     stored, first_ms = archives(), left_ms()
 

@@ -226,6 +226,7 @@ def test_an_application_extends_a_retention_and_an_officer_confirms_a_shortening
     assert "first cancel its erasure" in office.error("ward", extend)
     assert "being erased" in office.error("ward", "retention show person/a-1/")
     office.text("ann", "pending cancel person/a-1/ --reason inquiry")
+    office.text("app", "put person/a-1/plan corrected")
     office.text("ann", "purge person/a-1/plan --reason misfiled")
     office.text("ann", extend)
     assert "NOT ENDED" in office.text("ann", "erase person/a-1/ --reason order --yes")

@@ -188,6 +188,7 @@ def one_incremental_backup(deployment):
 
 def test_a_restore_to_an_earlier_point_has_the_latest_holds_and_no_canceled_purge(deployment):
     cluster, node = start(deployment)
+    put(node, KEY.encode(), b"misfiled")
     put(node, KEY.encode(), b"rest")
     purge = run(cluster, "purge", KEY, "--reason", "mistake")[0]["pending_id"]
     run(cluster, "hold", "place", "person/2/", "--allow-empty", "--case", "claim", "--reason", "case 16")
@@ -238,6 +239,7 @@ def test_a_time_before_the_first_retained_write_can_be_read(deployment, is_held)
 
 def test_a_restore_removes_the_erased_version_that_a_purge_had_left(deployment):
     cluster, node = start(deployment)
+    put(node, b"old/1/plan", b"misfiled")
     put(node, b"old/1/plan", b"older than its subject's key")
     cluster.apply_policy({"erasure.subjects": ["person/*/", "old/*/"], "storage.retention": [{"keys": "old/*/", "period": "8y"}]})
     request_and_confirm(cluster, "purge", "old/1/plan")

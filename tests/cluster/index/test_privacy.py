@@ -88,8 +88,9 @@ def test_an_erased_value_leaves_the_database_file(node):
 
 def test_the_audit_log_shows_what_administrators_do_to_a_record(node):
     cluster, key = node.cluster, KEY.decode()
+    cluster.put(key, "{}")
     cluster.strongroom("purge", key, "--reason", "misfiled")
-    for option, operations in ("--reads", ["index.create"]), ("--writes", ["put", "policy.purge"]):
+    for option, operations in ("--reads", ["index.create"]), ("--writes", ["put", "put", "policy.purge"]):
         assert [entry["operation"] for entry in audited.search(cluster, "--key", key, option)] == operations
     assert "index.create" in str(Report(cluster)["Changes of the policy, and pending actions"])
     holds = []

@@ -138,6 +138,7 @@ static void a_due_purge_waits_for_a_later_discard(void **state)
 {
     (void)state;
     report_backup(1);
+    put_subjects(fixture, 1, 1);
     int64_t revision = applied(fixture, policy_purge("p/1/"));
     rejected(policy_decide("bob", 1, true), SR_API_REMAINDER_UNREAD);
     pass_grace_period();

@@ -147,6 +147,7 @@ static void shortenings_leave_space_for_other_actions(void **state)
         applied(&own, set_date(subject, 10));
     }
     apply_fails(&own, set_date(ADA, 10), SR_API_TOO_MANY_SHORTENINGS);
+    put_record(&own, ADA "a");
     applied(&own, policy_purge(ADA "a"));
 }
 

@@ -271,11 +271,12 @@ static void an_erasure_leaves_no_key_of_a_record(void **state)
     struct fixture *fixture = *state;
     applied(fixture, policy_init(RETAINED("p/*/")));
     write_record(fixture, "p/1/a");
+    write_record(fixture, "p/1/a");
     applied(fixture, policy_purge("p/1/a"));
     applied(fixture, erase("p/1/"));
-    assert_string_equal(describe(fixture, request_of("p/*/", 1)), "ERASE p/1/@4 ");
+    assert_string_equal(describe(fixture, request_of("p/*/", 1)), "ERASE p/1/@5 ");
     compact_all(fixture);
-    assert_string_equal(describe(fixture, request_of("p/*/", 1)), "ERASE p/1/@4 ");
+    assert_string_equal(describe(fixture, request_of("p/*/", 1)), "ERASE p/1/@5 ");
 
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     int64_t bound = 0;
@@ -288,6 +289,7 @@ static void a_feed_has_nothing_outside_its_range(void **state)
 {
     applied(*state, policy_init(UNRETAINED));
     write_record(*state, "p/1/a");
+    write_record(*state, "p/1/a");
     write_record(*state, "p/1/b");
     applied(*state, policy_purge("p/1/a"));
     applied(*state, hide("p/1/"));
@@ -297,7 +299,7 @@ static void a_feed_has_nothing_outside_its_range(void **state)
     request.key = data_of("p/1/b");
     request.range_end = data_of("");
     assert_string_equal(describe(*state, request),
-                        "PUT p/1/b@3 HIDE p/1/@5 RESTORE p/1/@6 PUT p/1/b@6 ");
+                        "PUT p/1/b@4 HIDE p/1/@6 RESTORE p/1/@7 PUT p/1/b@7 ");
 }
 
 static void the_longest_subject_is_named_in_full(void **state)

@@ -144,6 +144,14 @@ static int64_t retained_from(const struct model *model, size_t key)
     return key < 4 && model->holds[key / 2] < from ? model->holds[key / 2] : from;
 }
 
+/* Whether the last event created @record, and the deletion before that, if any, is removed. */
+static bool has_only_a_first_value(const struct record *record)
+{
+    int64_t previous = record->count > 1 ? record->events[record->count - 2] : 0;
+    return record->events[record->count - 1] > 0 && previous <= 0 &&
+           (record->first == record->count - 1 || -previous < record->purged);
+}
+
 static void random_step(struct model *model)
 {
     uint64_t kind = fixture_random(&model->seed) % 60;
@@ -162,7 +170,8 @@ static void random_step(struct model *model)
         model->compacted =
             revision > 0 && apply_both(model, compact(revision)) ? revision : model->compacted;
     } else if (kind < 52) {
-        bool is_possible = !is_held && record->first < record->count;
+        bool is_possible =
+            !is_held && record->first < record->count && !has_only_a_first_value(record);
         assert_int_equal(apply_both(model, policy_purge(record->key)), is_possible);
         if (is_possible) {
             record->purged = record->bounds[model->revision] =
@@ -558,6 +567,45 @@ static void a_purged_version_has_the_same_error_before_and_after_its_removal(voi
     assert_int_equal(blob_error(*state, "p/1/a", 2), SR_API_BLOB_NOT_FOUND);
 }
 
+static void a_purge_that_would_remove_nothing_is_rejected(void **state)
+{
+    applied(*state, policy_init(AT_ONCE PEOPLE));
+    write_versions(*state, "p/1/a", 1);
+    apply_fails(*state, policy_purge("p/1/a"), SR_API_NOTHING_TO_PURGE);
+    applied(*state, del(delete_request("p/1/a", "")));
+    write_versions(*state, "p/1/a", 1);
+    applied(*state, policy_purge("p/1/a"));
+
+    write_versions(*state, "only in backups", 2);
+    compact_all(*state);
+    applied(*state, policy_purge("only in backups"));
+}
+
+static void a_retry_does_not_return_a_purged_value(void **state)
+{
+    applied(*state, policy_init(AT_ONCE PEOPLE));
+    write_versions(*state, "misfiled", 1);
+    write_versions(*state, "other", 1);
+    Strongroom__Command *correction = with_id(put_text("misfiled", "corrected"), 1);
+    Strongroom__Command *unrelated = with_id(put_text("other", "v"), 2);
+    Strongroom__Command *without_records = with_id(put_text("misfiled", "v"), 3);
+    correction->put->prev_kv = unrelated->put->prev_kv = true;
+    applied(*state, correction);
+    applied(*state, unrelated);
+    applied(*state, without_records);
+    applied(*state, policy_purge("misfiled"));
+
+    applied(*state, unrelated);
+    assert_non_null(put_response()->prev_kv);
+    for (int i = 0; i < 2; i++) { /* compaction removes the marker of the purge */
+        const struct sr_outcome *retried = apply(*state, correction);
+        assert_int_equal(retried->error, SR_API_RESULT_NOT_STORED);
+        assert_int_equal(retried->body.size, 0);
+        applied(*state, without_records);
+        compact_all(*state);
+    }
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, commands_setup, teardown)
 
 int main(void)
@@ -575,6 +623,8 @@ int main(void)
         TEST(holds_are_validated),
         TEST(a_subject_is_due_after_its_last_put_or_delete),
         TEST(a_compacted_delete_makes_no_subject_due),
+        TEST(a_purge_that_would_remove_nothing_is_rejected),
+        TEST(a_retry_does_not_return_a_purged_value),
         TEST(a_purged_version_has_the_same_error_before_and_after_its_removal),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

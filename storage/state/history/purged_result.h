@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Keeps the stored result of a write from returning a purged value to a retry. Apply thread.
+ */
+#ifndef SR_STORAGE_STATE_HISTORY_PURGED_RESULT_H
+#define SR_STORAGE_STATE_HISTORY_PURGED_RESULT_H
+
+#include "proto/command.pb-c.h"
+#include "storage/mvcc/dedup/request_ids.h"
+
+/* @outcome is the stored result of the first attempt of @command, already decrypted. If a later
+ * purge may have removed one of its values, this wipes its body, and sets its error to
+ * SR_API_RESULT_NOT_STORED. It costs one lookup for each record of the result, and none if no purge
+ * has followed. Fails only if the store fails. */
+int sr_purged_result_withhold(struct sr_store *store, const Strongroom__Command *command,
+                              struct sr_outcome *outcome, struct sr_err *err);
+
+#endif
