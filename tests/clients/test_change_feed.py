@@ -6,6 +6,7 @@ import base64
 import collections
 import contextlib
 import http.client
+import itertools
 import json
 import subprocess
 import types
@@ -13,6 +14,7 @@ import types
 import pytest
 
 from clients import feed
+from harness.backup.disasters import undo_takeover
 from harness.cluster import BUILD, STRONGROOM, WAIT_TIMEOUT_S, Cluster
 from harness.command import Command, becomes_readable, next_line
 from harness.dev_node import run
@@ -30,6 +32,11 @@ class Failed(Exception):
 def failure_of(message):
     return Failed("COMPACTED" if "compacted" in message else "REPLACED" if "takeover" in message else
                   "INVALID" if "pattern" in message else message)
+
+
+def change_of(line):
+    """line is a parsed line of the command's output."""
+    return Change(**{name: line[name] for name in Change._fields if name in line})
 
 
 # ---- Each of these reads one page. All but the command limit it to two changes. ----
@@ -97,11 +104,12 @@ def with_command(store, keys, position, after):
         raise failure
     *lines, last = map(json.loads, done.stdout.splitlines())
     assert last["type"] == "current" and (position or after or lines.pop(0) == {"type": "start"})
-    return Page([Change(**{name: line[name] for name in Change._fields if name in line}) for line in lines],
+    return Page([change_of(line) for line in lines],
                 bytes.fromhex(cursor.read_text()), False, "no retention" not in done.stderr, last["revision"])
 
 
-each_reader = pytest.mark.parametrize("reader", [with_c, with_python, with_asyncio, with_json, with_command])
+READERS = [with_c, with_python, with_asyncio, with_json, with_command]
+each_reader = pytest.mark.parametrize("reader", READERS)
 
 
 def read(reader, store, keys=PATTERN, position=b"", after=0):
@@ -158,7 +166,7 @@ def store(tmp_path_factory, strongroom):
 
 @pytest.fixture(scope="module")
 def other_position(tmp_path_factory):
-    """From another cluster, as each takeover creates one. test_mirror.py has a real takeover."""
+    """From another cluster, as each takeover creates one. The last test has real takeovers."""
     cursor = tmp_path_factory.mktemp("other") / "cursor"
     run(STRONGROOM, "dev", "--", STRONGROOM, "changes", PATTERN, "--cursor", cursor)
     return bytes.fromhex(cursor.read_text())
@@ -218,3 +226,89 @@ def test_the_command_follows_through_a_restart(one_node, tmp_path):
         process.terminate()
         assert process.wait(WAIT_TIMEOUT_S) == 0
     assert [line["type"] for line in command.json(*words)] == ["current"]
+
+
+# ---- Two regions ----
+
+@pytest.fixture
+def regions(tmp_path):
+    with feed.two_regions(tmp_path, voters=1) as made:
+        feed.start(made.cluster)
+        yield made
+
+
+@contextlib.contextmanager
+def connected(cluster, strongroom):
+    """Yields a store for the readers, with a new client, so that only the server can know of a takeover."""
+    with strongroom.Client(**feed.settings(cluster)) as client:
+        yield types.SimpleNamespace(cluster=cluster, client=client, package=strongroom)
+
+
+def put_plan(store, name, value):
+    return Change("put", store.client.put(key := f"person/{name}/plan", value), key, value=value)
+
+
+def test_a_feed_continues_through_a_switchover_and_back(regions, strongroom):
+    cluster = regions.cluster
+    with connected(cluster, strongroom) as store:
+        *_, unlisted = [put_plan(store, name, "rest") for name in "abc"]
+        listing, current = with_python(store, PATTERN, b"", 0), read(with_python, store)
+        expected = []
+        with Command(cluster).start("changes", PATTERN, "--after-revision", str(unlisted.revision), "--follow", "--interval", "1") as follower:
+            for region, [voter], subject in ("secondary", cluster.secondary, "person/a/"), ("primary", cluster.primary, "person/b/"):
+                expected.append(put_plan(store, "c", f"before the move to {region}"))
+                store.client.erase(subject, "requested")
+                expected.append(Change("hide", cluster.revision(), subject=subject))
+                cluster.wait_caught_up()
+                cluster.strongroom("cluster", "switchover", "--region", region)
+                assert cluster.wait_ready() is voter
+                feed.confirm_erasure(cluster, subject, wait_s=0)
+                expected += [Change("erase", cluster.revision(), subject=subject), put_plan(store, "c", f"in {region}")]
+                feed.compact(cluster, store.client)
+                for reader in READERS:  # JSON always calls the first node, also while that is a standby
+                    assert read(reader, store, position=current.position).changes == expected
+                    assert read(reader, store, position=listing.position).changes == [unlisted, *expected]
+            lines = (json.loads(next_line(follower)) for _ in itertools.count())
+            followed = (change_of(line) for line in lines if line["type"] != "current")
+            assert list(itertools.islice(followed, len(expected))) == expected
+
+
+def start_again(store, earlier_pages, values):
+    """Checks that no earlier page can be continued, and that a new feed lists the values and then continues. Returns its last page."""
+    for reader, page in itertools.product(READERS, earlier_pages):
+        for start in {"position": page.position}, {"after": page.complete_revision}:
+            with pytest.raises(Failed, match="^REPLACED$"):
+                read(reader, store, **start)
+    listed = read(with_python, store)
+    assert [change.value for change in listed.changes] == values
+    written = put_plan(store, "z", "after the takeover")
+    page = read(with_python, store, position=listed.position)
+    assert page.changes == [written]
+    return page
+
+
+def test_a_promotion_and_its_undoing_each_replace_the_history(regions, strongroom):
+    cluster = regions.cluster
+    with connected(cluster, strongroom) as store:
+        put_plan(store, "a", "replicated")
+        put_plan(store, "b", "erased by the promoted cluster")
+        pages = [read(with_python, store)]
+        feed.stop_standby(cluster)
+        put_plan(store, "a", "not replicated")
+        pages.append(read(with_python, store, position=pages[0].position))
+
+    feed.fail_over(regions)
+    with connected(cluster, strongroom) as store:
+        pages.append(start_again(store, pages, ["replicated", "erased by the promoted cluster"]))
+        store.client.erase("person/b/", "requested")
+        feed.confirm_erasure(cluster, "person/b/", wait_s=0)
+    cluster.strongroom("backup", "create")
+
+    # The first history is back with all of its writes. Its positions must still fail, because their copies have the erased person.
+    cluster.secondary[0].kill()
+    cluster.nodes = list(cluster.primary)
+    undo_takeover(regions, cluster.primary)
+    cluster.primary[0].start()
+    cluster.wait_ready()
+    with connected(cluster, strongroom) as store:
+        start_again(store, pages, ["not replicated"])

@@ -15,8 +15,10 @@ import sys
 import pytest
 
 from clients import feed, postgres
+from harness.backup.restore import BackedUpCluster
+from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
-from harness.erasure.cluster import PATTERN, deployment  # noqa: F401
+from harness.erasure.cluster import PATTERN
 from harness.library import python
 
 psycopg2 = pytest.importorskip("psycopg2")
@@ -38,6 +40,9 @@ class Mirror:
         with self.database.cursor() as cursor:
             cursor.execute(text)
             return cursor.description and cursor.fetchall()
+
+    def position(self):
+        return bytes(self.sql("SELECT position FROM feed")[0][0])
 
     def run(self):
         """Starts the process, or continues it."""
@@ -80,7 +85,7 @@ class Mirror:
     def check(self, people, restarts):
         self.catch_up(people.client)
         copy = {bytes(key): (bytes(value), revision) for key, value, revision in self.sql("SELECT key, value, mod_revision FROM records")}
-        assert copy and copy == {one.key: (one.value, one.mod_revision) for one in people.client.list("person/")}
+        assert copy and copy == people.records()
         assert not [key for key in copy if key.decode().startswith((*people.erased, *people.hidden))]
         assert self.sql("SELECT restarts FROM feed") == [(restarts,)]
 
@@ -101,6 +106,9 @@ class People:
     def reconnect(self):
         self.close()
         self.client = self.package.Client(**feed.settings(self.cluster))
+
+    def records(self):
+        return {one.key: (one.value, one.mod_revision) for one in self.client.list("person/")}
 
     def move_one(self, source, destination):
         destination.append(source.pop(self.chance.randrange(len(source))))
@@ -177,8 +185,39 @@ def mirrored(cluster, strongroom, server, keys):
         yield mirror, people, chance
 
 
-def test_the_mirror_starts_again_only_after_a_takeover(deployment, strongroom, server):
-    cluster = deployment.cluster
+@pytest.fixture
+def regions(tmp_path):
+    with feed.two_regions(tmp_path, voters=3) as made:
+        yield made
+
+
+@pytest.fixture
+def deployment(tmp_path):
+    made = BackedUpCluster(tmp_path, size=1)
+    with contextlib.closing(made.cluster):
+        yield made
+
+
+def fail_over_with_losses(regions, mirror, people):
+    """The mirror has writes that the promoted standby lacks, and a person of whose erasure it never learns."""
+    cluster, subject = regions.cluster, people.visible.pop()
+    surviving = {key: record for key, record in people.records().items() if not key.startswith(subject.encode())}
+    feed.stop_standby(cluster)
+    people.client.put("person/lost/0", "")
+    people.update()
+    people.delete()
+    mirror.check(people, [])
+    mirror.stop()
+    people.erased.append(subject)
+    unwitnessed(cluster, f"erase {subject} --reason requested --yes")
+    feed.confirm_erasure(cluster, subject, wait_s=0)
+    feed.fail_over(regions)
+    people.reconnect()
+    assert people.records() == surviving
+
+
+def test_the_mirror_starts_again_only_after_a_failover(regions, strongroom, server):
+    cluster = regions.cluster
     with mirrored(cluster, strongroom, server, PATTERN) as (mirror, people, chance):
         disturb(mirror, people, chance)
         mirror.check(people, [])
@@ -197,6 +236,20 @@ def test_the_mirror_starts_again_only_after_a_takeover(deployment, strongroom, s
         disturb(mirror, people, chance)
         mirror.check(people, [])
 
+        fail_over_with_losses(regions, mirror, people)
+        with pytest.raises(strongroom.errors.Replaced):  # as a mirror would find that was started only now
+            people.client.changes(PATTERN, mirror.position())
+        mirror.check(people, ["REPLACED"])
+        mirror.kill()
+        for operation in people.update, people.cancel, people.erase, people.purge_deleted, people.compact:
+            operation()
+        mirror.check(people, ["REPLACED"])
+
+
+def test_the_mirror_starts_again_after_a_restore(deployment, strongroom, server):
+    cluster = deployment.cluster
+    with mirrored(cluster, strongroom, server, PATTERN) as (mirror, people, _):
+        deployment.wait_backed_up()  # no restore reaches before the first backup
         # The mirror has a record that the restore loses, and a person of whose erasure it never learns.
         restored_revision = people.client.put("other", "")
         people.client.put("person/lost/0", "")
@@ -211,12 +264,8 @@ def test_the_mirror_starts_again_only_after_a_takeover(deployment, strongroom, s
         deployment.start()
         people.reconnect()
         assert people.client.get("person/lost/0") is None
-        with pytest.raises(strongroom.errors.Replaced):  # as a mirror would find that was started only now
-            people.client.changes(PATTERN, bytes(mirror.sql("SELECT position FROM feed")[0][0]))
-        mirror.check(people, ["REPLACED"])
-        mirror.kill()
-        for operation in people.update, people.cancel, people.erase, people.purge_deleted, people.compact:
-            operation()
+        with pytest.raises(strongroom.errors.Replaced):
+            people.client.changes(PATTERN, mirror.position())
         mirror.check(people, ["REPLACED"])
 
 
