@@ -24,7 +24,8 @@ foreach(function sr_clock_monotonic_ns sr_clock_wall_ms getrandom sr_view_open
         sr_store_revision sr_lease_find sr_leases_find_expired sr_lineage_file_write sr_origins_add
         pthread_create pthread_setname_np pthread_join pthread_mutex_lock setpriority sr_background_thread sr_clock_wait
         sr_clock_boot_ms sr_clock_sleep sr_mailbox_wait sr_target_open_s3 sr_target_set_guard
-        sr_audit_page_bytes sr_position_is_ahead sr_core_guard_enabled sr_backup_may_lack_holds)
+        sr_audit_page_bytes sr_position_is_ahead sr_core_guard_enabled sr_backup_may_lack_holds
+        sr_feed_position_open sr_selection_overlaps)
     target_link_options(simulation INTERFACE -Wl,--wrap=${function})
 endforeach()
 add_executable(simulate simulate.c)

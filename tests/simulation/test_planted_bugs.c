@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Shows that the simulator's checks can fail. Each test plants one bug, in the simulator's clients
- * or by disabling a safety check of the consensus core, and expects the matching violation.
+ * Shows that the simulator's checks can fail. Each test plants one bug, in the simulator's clients,
+ * in a wrapped function, or by disabling a safety check of the consensus core, and expects the
+ * matching violation.
  *
  * Most seeds do not trigger a given bug, so each test has a seed that is known to. A change of the
  * product or the simulator can give that seed a different run. The test then tries other seeds,
@@ -78,6 +79,12 @@ static struct planted_bug planted_bugs[] = {
     {"a_renewal_without_the_leader_is_found", PLAIN, 2, "too early",
      .bugs = WORLD_BUG_LOCAL_RENEWAL},
     {"a_missing_audit_entry_is_found", PLAIN, 2, "the audit log", .bugs = WORLD_BUG_AUDIT_GAP},
+    {"a_feed_that_skips_a_change_is_found", PLAIN, 1, "the resumed feed of r0 differs",
+     .bugs = WORLD_BUG_FEED_SKIPS},
+    {"a_feed_without_the_current_records_is_found", PLAIN, 1, "the new feed of r0 differs",
+     .bugs = WORLD_BUG_FEED_NO_LISTING},
+    {"a_feed_without_an_erasure_is_found", FAILOVER, 1,
+     "the resumed feed of " ERASURES_PREFIX " differs", .bugs = WORLD_BUG_FEED_NO_ERASURES},
 };
 #define PLANTED_BUG_COUNT (sizeof(planted_bugs) / sizeof(planted_bugs[0]))
 

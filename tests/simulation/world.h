@@ -77,6 +77,9 @@ enum world_bug {
     WORLD_BUG_EARLY_RESTORE = 1 << 17,    /* a restore to a time omits the writes just before it */
     WORLD_BUG_KEPT_KEYS =
         1 << 18, /* the target keeps deleted subject keys, but does not list them */
+    WORLD_BUG_FEED_SKIPS = 1 << 19,       /* a page of a change feed starts one event too late */
+    WORLD_BUG_FEED_NO_LISTING = 1 << 20,  /* a new feed omits the current records */
+    WORLD_BUG_FEED_NO_ERASURES = 1 << 21, /* a feed does not report erasures */
 };
 
 /* With regions, three members are voters at first, and the others standbys. */

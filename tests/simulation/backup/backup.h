@@ -16,6 +16,7 @@
 
 #define ERASURES_PREFIX       "~/" /* outside the ranges of the other clients */
 #define ERASURES_SUBJECTS_MAX 64
+#define ERASURES_VALUE_BYTES  24
 #define RESTORES_READS_MAX    256
 
 struct world;
@@ -84,6 +85,8 @@ void target_close(struct world *world);
 /* erasures.c */
 /* Writes or erases a subject, and checks the erasures that @leader reports as done. */
 void erasures_step(struct member *leader);
+/* Returns the value that is written for the subject @number. It points into @text. */
+ProtobufCBinaryData erasures_value(unsigned number, char text[ERASURES_VALUE_BYTES]);
 /* Checks that the object @name has no destroyed key. */
 void erasures_check_object(struct world *world, const char *name, struct sr_bytes content);
 /* target.c: does so for all objects. After a late upload, it first allows two claim timeouts

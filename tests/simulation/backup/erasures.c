@@ -132,14 +132,19 @@ static void on_error(struct world *world, void *arg, enum sr_api_error error, co
     }
 }
 
+ProtobufCBinaryData erasures_value(unsigned number, char text[ERASURES_VALUE_BYTES])
+{
+    return (ProtobufCBinaryData){
+        (size_t)snprintf(text, ERASURES_VALUE_BYTES, "{\"n\":%u}", number % 3), (uint8_t *)text};
+}
+
 static void write_subject(struct member *leader)
 {
     struct world *world = leader->world;
     char text[MODEL_KEY_BYTES];
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
-    char value[24];
-    (void)snprintf(value, sizeof(value), "{\"n\":%u}", world->backup.subjects % 3);
-    request.value = (ProtobufCBinaryData){strlen(value), (uint8_t *)value};
+    char value[ERASURES_VALUE_BYTES];
+    request.value = erasures_value(world->backup.subjects, value);
     request.key = subject_of(world->backup.subjects++, text);
     rpc_cancel(&world->backup.call);
     rpc_start(world, &world->backup.call,

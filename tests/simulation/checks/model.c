@@ -283,7 +283,7 @@ static void change_erasure(struct model *model, const Strongroom__ErasureChange 
         Etcdserverpb__DeleteRangeRequest request = {.key = change->erase->subject};
         delete_keys(model, &request, 0);
         uint64_t bit = UINT64_C(1) << subject_number(request.key);
-        add_pair(&model->erased, subject_number(request.key), 1);
+        add_pair(&model->erased, subject_number(request.key), model->revision + 1);
         model->key_epoch++;
         model->keyed &= ~bit;
         if ((model->older_keys & bit) == 0) {

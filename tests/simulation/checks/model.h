@@ -55,7 +55,7 @@ struct model {
     uint32_t rotated_epoch;    /* that got the last new epoch key */
     uint64_t older_keys;       /* bit set of the subjects with a key from before that epoch */
     uint64_t keyed;            /* and of all with a key */
-    struct model_table erased; /* the number of the subject of each erasure, in order */
+    struct model_table erased; /* the subject's number and the revision of each erasure, in order */
 };
 
 void model_close(struct model *model);

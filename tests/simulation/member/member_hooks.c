@@ -10,6 +10,8 @@
 #include "node/failover/position.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/lease/leases.h"
+#include "storage/state/history/feed_position.h"
+#include "storage/state/history/selection.h"
 #include "tests/simulation/world.h"
 #include "tests/wrap.h"
 
@@ -147,4 +149,30 @@ WRAP(size_t, sr_leases_find_expired,
         }
     }
     return count;
+}
+
+/* ---- Planted bugs of the change feed ---- */
+
+WRAP(int, sr_feed_position_open,
+     (const Strongroom__V1__ChangesRequest *request, struct sr_view *view,
+      struct sr_feed_position *ret, struct sr_err *err))
+{
+    SR_TRY(__real_sr_feed_position_open(request, view, ret, err));
+    if (world_has_bug(current_world, WORLD_BUG_FEED_SKIPS) && request->position.len > 0) {
+        ret->sub++;
+    }
+    if (world_has_bug(current_world, WORLD_BUG_FEED_NO_LISTING) && ret->phase == SR_FEED_START) {
+        ret->phase = SR_FEED_EVENTS;
+        ret->revision++;
+        sr_buf_clear(&ret->next_key);
+    }
+    return SR_OK;
+}
+
+/* A feed reports the erasure of a subject only if this is true. */
+WRAP(bool, sr_selection_overlaps,
+     (const struct sr_interval *interval, const char *pattern, struct sr_bytes subject))
+{
+    return !world_has_bug(current_world, WORLD_BUG_FEED_NO_ERASURES) &&
+           __real_sr_selection_overlaps(interval, pattern, subject);
 }
