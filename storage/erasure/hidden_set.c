@@ -93,12 +93,17 @@ static void summarize(const struct sr_treap *node, void *out)
 {
     const struct sr_hidden_subject *hidden = node->element;
     struct sr_hidden_summary *summary = out;
-    *summary = (struct sr_hidden_summary){1, sr_hidden_subject_cost(hidden), hidden, hidden};
+    *summary = (struct sr_hidden_summary){.count = 1,
+                                          .cost = sr_hidden_subject_cost(hidden),
+                                          .has_begun = hidden->deleted > 0,
+                                          .first_to_start = hidden,
+                                          .first_due = hidden};
     for (size_t side = 0; side < 2; side++) {
         const struct sr_hidden_summary *below = sr_treap_summary(node->children[side]);
         if (below != NULL) {
             summary->count += below->count;
             summary->cost += below->cost;
+            summary->has_begun |= below->has_begun;
             summary->first_to_start =
                 first_of(below->first_to_start, summary->first_to_start, false);
             summary->first_due = first_of(below->first_due, summary->first_due, true);
@@ -156,4 +161,30 @@ const struct sr_hidden_subject *sr_hidden_set_after(const struct sr_hidden_set *
                                                     struct sr_bytes key)
 {
     return sr_treap_after((const struct sr_treap *)set, key);
+}
+
+/* Returns the first node from @key on whose erasure has begun, or NULL. A subtree that is entirely
+ * after @key is entered only if it has one, which ends the search. So this follows two paths. */
+static const struct sr_treap *first_begun(const struct sr_treap *node, struct sr_bytes key)
+{
+    const struct sr_hidden_summary *summary = sr_treap_summary(node);
+    if (node == NULL || !summary->has_begun) {
+        return NULL;
+    }
+    if (sr_bytes_compare(node->key, key) >= 0) {
+        const struct sr_hidden_subject *hidden = node->element;
+        const struct sr_treap *lower = first_begun(node->children[0], key);
+        if (lower != NULL || hidden->deleted > 0) {
+            return lower != NULL ? lower : node;
+        }
+    }
+    return first_begun(node->children[1], key);
+}
+
+/* The subjects that begin with @prefix are consecutive, so the first result decides. */
+bool sr_hidden_set_has_begun(const struct sr_hidden_set *set, struct sr_bytes prefix)
+{
+    const struct sr_treap *first = first_begun((const struct sr_treap *)set, prefix);
+    return first != NULL && first->key.size >= prefix.size &&
+           sr_bytes_equal((struct sr_bytes){first->key.data, prefix.size}, prefix);
 }

@@ -42,6 +42,7 @@ struct sr_hidden_set;
 struct sr_hidden_summary {
     size_t count;
     size_t cost;
+    bool has_begun; /* some erasure has deleted records */
     /* The earliest deadline on the oldest clock, and on the newest. NULL: the set is empty. */
     const struct sr_hidden_subject *first_to_start;
     const struct sr_hidden_subject *first_due;
@@ -66,5 +67,7 @@ const struct sr_hidden_subject *sr_hidden_set_seek(const struct sr_hidden_set *s
 /* Returns the first subject whose prefix sorts after @key, or NULL. */
 const struct sr_hidden_subject *sr_hidden_set_after(const struct sr_hidden_set *set,
                                                     struct sr_bytes key);
+/* Whether the erasure of any subject that begins with @prefix has deleted records. */
+bool sr_hidden_set_has_begun(const struct sr_hidden_set *set, struct sr_bytes prefix);
 
 #endif

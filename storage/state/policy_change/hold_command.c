@@ -10,6 +10,9 @@
  *
  * A prefix can cover more pending erasures than one command may cancel. They stay pending, but
  * cannot be carried out, and the leader cancels each when it is due (node/cluster/erasure.c).
+ *
+ * The erasure of a large subject takes several commands, and nothing stops it after the first. A
+ * new hold that covers such a subject is rejected, because it could not be honored.
  */
 #include "storage/state/policy_change/hold_command.h"
 
@@ -166,6 +169,12 @@ static int place(struct sr_policy_step *step, const Strongroom__V1__HoldRequest 
     hold->erased_epoch = sr_subject_info_of(step->store->subjects, subject).erased;
     SR_TRY(sr_reject(step->err, check_names(request)));
     SR_TRY(sr_reject(step->err, check_subject(step->change->patterns, request)));
+    /* A takeover can combine a hold with such an erasure. Placing that hold again must still cancel
+     * its release. */
+    if (earlier == NULL &&
+        sr_hidden_set_has_begun(sr_subjects_hidden(step->store->subjects), subject)) {
+        return sr_reject(step->err, SR_API_ERASURE_BEGUN);
+    }
     /* allow_empty lets a caller hold a name whose records are yet to be written. */
     if (earlier == NULL && !request->allow_empty) {
         SR_TRY(check_has_records(step, subject));

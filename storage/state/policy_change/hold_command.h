@@ -32,7 +32,7 @@ enum sr_api_error sr_hold_check_request(struct sr_bytes name, const char *reason
  *
  * Placing a hold again keeps its first date, requester, and reason, so that one person cannot
  * rewrite them. A hold on a prefix only blocks the erasures below it, because there can be more
- * than one command may cancel. */
+ * than one command may cancel. SR_API_ERASURE_BEGUN: one of them has already deleted records. */
 int sr_hold_place(struct sr_policy_step *step, Strongroom__V1__HoldRequest *request);
 
 /* Requests the release of a hold, which stays in force while the action waits. The request is

@@ -336,6 +336,32 @@ static void test_a_large_subject_is_hidden_at_once_and_erased_in_steps(void **st
     assert_int_equal(count_at(fixture, 0) + count_at(fixture, 2), 0);
 }
 
+static void test_a_hold_on_a_prefix_is_rejected_while_an_erasure_below_it_deletes(void **state)
+{
+    struct fixture *fixture = *state;
+    char name[32];
+    applied(fixture, policy_init("erasure.subjects[0]=p/*/ erasure.grace_period=0"));
+    put_costly_records(fixture, "p/55/", (size_t)2 * SR_COMMAND_COST_MAX);
+    applied(fixture, erase("p/55/"));
+    for (int i = 40; i < 70; i++) {
+        (void)snprintf(name, sizeof(name), "p/%d/", i);
+        applied(fixture, hide(name));
+    }
+    applied(fixture, destroy("p/55/"));
+    apply_fails(fixture, place_hold("p/55/"), SR_API_ERASURE_BEGUN);
+    apply_fails(fixture, hold_prefix("p/"), SR_API_ERASURE_BEGUN);
+    fixture_flush(fixture);
+    fixture_reopen(fixture);
+    for (int i = 4; i < 70; i++) {
+        (void)snprintf(name, sizeof(name), "p/%d", i);
+        assert_int_equal(apply(fixture, hold_prefix(name))->error,
+                         i == 5 || i == 55 ? SR_API_ERASURE_BEGUN : SR_API_NONE);
+    }
+    applied(fixture, destroy("p/55/"));
+    applied(fixture, destroy("p/55/"));
+    applied(fixture, hold_prefix("p/"));
+}
+
 static void test_requests_beyond_the_limits_change_nothing(void **state)
 {
     struct fixture *fixture = *state;
@@ -420,6 +446,7 @@ int main(void)
         subjects_test(test_only_a_subject_with_legacy_values_compacts_the_history),
         subjects_test(test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values),
         subjects_test(test_a_large_subject_is_hidden_at_once_and_erased_in_steps),
+        subjects_test(test_a_hold_on_a_prefix_is_rejected_while_an_erasure_below_it_deletes),
         subjects_test(test_requests_beyond_the_limits_change_nothing),
         subjects_test(test_a_condition_does_not_make_a_subject_too_large),
         subjects_test(test_a_reused_view_does_not_show_hidden_records),
