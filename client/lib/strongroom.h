@@ -507,9 +507,9 @@ enum strongroom_code strongroom_hold_release(struct strongroom *client,
                                              const struct strongroom_result **ret);
 
 /* ---- Retain-until dates (docs/operations/retention.md). A subject that has one is due for erasure
- * after that day in UTC, whatever its retention period. The caller needs the permission to write,
- * or to read, all keys of the subject, or must be an administrator or a privacy officer.
- * STRONGROOM_REJECTED: the subject has no records, or is hidden. ---- */
+ * after that day in UTC, whatever its retention period. The caller needs the permission to read all
+ * keys of the subject, and for a change also to write them, or must be an administrator or a
+ * privacy officer. STRONGROOM_REJECTED: the subject has no records, or is hidden. ---- */
 
 /* Sets the date of @subject to @retain_until, such as "2051-03-14", or removes it with NULL. A
  * change that shortens the retention waits for the grace period or a confirmation. Any other

@@ -411,11 +411,17 @@ static bool is_delegated(struct sr_api *api, const Strongroom__Caller *caller,
             return true;
         }
     }
-    enum sr_right right = (flags & ERASES) != 0           ? SR_RIGHT_ERASE
-                          : (flags & WRITES_SUBJECT) != 0 ? SR_RIGHT_WRITE
-                                                          : SR_RIGHT_READ;
-    return (flags & (ERASES | READS_SUBJECT | WRITES_SUBJECT)) != 0 &&
-           sr_access_permits_subject(api_access(api), caller, right, subject_of(message));
+    if ((flags & (ERASES | READS_SUBJECT | WRITES_SUBJECT)) == 0) {
+        return false;
+    }
+    struct sr_access *access = api_access(api);
+    ProtobufCBinaryData subject = subject_of(message);
+    return ((flags & ERASES) == 0 ||
+            sr_access_permits_subject(access, caller, SR_RIGHT_ERASE, subject)) &&
+           ((flags & READS_SUBJECT) == 0 ||
+            sr_access_permits_subject(access, caller, SR_RIGHT_READ, subject)) &&
+           ((flags & WRITES_SUBJECT) == 0 ||
+            sr_access_permits_subject(access, caller, SR_RIGHT_WRITE, subject));
 }
 
 bool api_may_read_audit(struct sr_api *api, const struct sr_call *call)

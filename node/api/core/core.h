@@ -81,7 +81,7 @@ enum api_method_flags {
     PRIVACY = 1 << 24,     /* likewise, the role SR_ROLE_PRIVACY_OFFICER */
     DIAGNOSTIC = 1 << 21,  /* reports only status, so the permissions may be of any age */
     /* With ADMIN_ONLY: the permission to read, or to write, all keys of the subject in the request
-     * is sufficient. */
+     * is sufficient. With both flags, the caller needs both permissions. */
     READS_SUBJECT = 1 << 26,
     WRITES_SUBJECT = 1 << 27,
     /* Also for a revoked administrator, so that a thief does not win by revoking the others first.

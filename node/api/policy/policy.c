@@ -270,7 +270,7 @@ static const struct api_method methods[] = {
      .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {SR_METHOD_POLICY_PURGE, handle_purge, .flags = ADMIN_ONLY | PRIVACY},
     {SR_METHOD_POLICY_SET_RETENTION, handle_set_retention,
-     .flags = ADMIN_ONLY | PRIVACY | WRITES_SUBJECT | LINEARIZABLE},
+     .flags = ADMIN_ONLY | PRIVACY | READS_SUBJECT | WRITES_SUBJECT | LINEARIZABLE},
     {SR_METHOD_POLICY_GET_RETENTION, api_retention_get,
      .flags = ADMIN_ONLY | READS_AUDIT | READS_SUBJECT | LINEARIZABLE},
     {SR_METHOD_POLICY_ADD_DICTIONARY, handle_add_dictionary, .flags = ADMIN_ONLY},

@@ -288,9 +288,13 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
              sr_access_permits_subject(access, caller, SR_RIGHT_ERASE,
                                        sr_erasure_change_request(command->erasure)->subject)));
     case STRONGROOM__COMMAND__OPERATION_POLICY:
-        /* A user who may write a subject can already extend its retention period, with any put. */
+        /* A user who may write a subject can already extend its retention period, with any put.
+         * Reading is required too, because the response shows whether the new date is earlier than
+         * the stored one, which a few requests would thus reveal. */
         return permitted(sr_access_is_root(access, caller->user) ||
                          (sr_command_sets_retention(command) &&
+                          sr_access_permits_subject(access, caller, SR_RIGHT_READ,
+                                                    command->policy->set_retention->subject) &&
                           sr_access_permits_subject(access, caller, SR_RIGHT_WRITE,
                                                     command->policy->set_retention->subject)));
     case STRONGROOM__COMMAND__OPERATION_LEASE:

@@ -265,6 +265,15 @@ def test_the_rule_erase_does_not_reveal_a_date(office):
     assert "2151-03-14" in office.text("ann", "erase status person/a-1/")
 
 
+def test_a_user_who_may_only_write_cannot_probe_for_a_date(office):
+    office.cluster.apply_policy({"access": {**POLICY["access"], "roles": [{"name": "care", "readwrite": [""]},
+                                                                          {"name": "eraser", "write": ["person/"]}]}})
+    office.text("portal", "put person/a-1/letter text")
+    office.text("ward", "retention set person/a-1/ --until 2151-03-14 --reason child")
+    for change in *(f"set person/a-1/ --until 2151-03-{day}" for day in (13, 14, 15)), "remove person/a-1/":
+        assert "permission denied" in office.error("portal", f"retention {change} --reason probe")
+
+
 def test_the_export_of_a_wider_prefix_does_not_omit_a_hidden_subject(office):
     office.text("ann", "erase person/a-1/ --reason request --yes")
     assert "being erased" in office.error("ward", "export --subject person/ --no-audit")
