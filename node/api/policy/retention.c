@@ -159,7 +159,7 @@ static int review_shortening(struct sr_store *store, Strongroom__V1__RetentionCh
     SR_TRY(sr_view_open(store, &view, NULL));
     SR_TRY(sr_retain_until_get(view, subject, &own, NULL));
     change->current_ms = own.date_ms;
-    /* After an erasure, this leaves 0, and the action can no longer be carried out. */
+    /* This leaves 0 if an erasure has dropped the action since it was listed. */
     (void)sr_retain_until_decrypt(view, subject, sr_bytes_from(change->encrypted_date),
                                   &change->requested_ms);
     return SR_OK;

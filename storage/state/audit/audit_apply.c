@@ -289,6 +289,10 @@ void sr_audit_describe_destruction(struct sr_audit_description *description,
     if (destruction.is_continued) {
         sr_audit_detail(description, "continued", "1");
     }
+    if (destruction.dropped_actions > 0) {
+        sr_audit_detail(description, "dropped_shortenings", "%" PRIu64,
+                        destruction.dropped_actions);
+    }
     /* The compliance report finds removals before the end of the retention by this detail, so it
      * must be absent from all others. */
     if (destruction.own_date_ms > now_ms) {

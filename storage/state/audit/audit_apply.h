@@ -26,7 +26,8 @@ struct sr_audit_destruction {
     /* The end of their subject's retain-until date, which replaces the period; 0: it has none. The
      * log outlives an erasure, so it gets only whether that date has passed. */
     uint64_t own_date_ms;
-    bool is_continued; /* an earlier step of this erasure has deleted records */
+    bool is_continued;        /* an earlier step of this erasure has deleted records */
+    uint64_t dropped_actions; /* pending ones that have ended with the subject */
 };
 
 /* Adds the detail `records`, and `retained_until` if that is after @now_ms. The compliance report

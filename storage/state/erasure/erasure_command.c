@@ -39,6 +39,7 @@
 #include "storage/state/erasure/key_copies.h"
 #include "storage/state/erasure/legacy.h"
 #include "storage/state/erasure/retain_until.h"
+#include "storage/state/erasure/shortenings.h"
 #include "storage/state/erasure/sweep.h"
 #include "storage/state/index/build.h"
 #include "storage/state/kv/revision.h"
@@ -410,6 +411,10 @@ static int destroy(struct step *step, struct sr_err *err)
                                        entry->has_copies ? 0 : entry->revision);
     enter_epoch(state, step->command->random);
     entry->key_epoch = state->key_epoch;
+    if (!builder->repeats_erasure) { /* a takeover does this once, after all of its erasures */
+        struct sr_audit_destruction *audited = &builder->store->apply_context->audit->erasure;
+        SR_TRY(sr_shortenings_drop_erased(builder->store, &audited->dropped_actions, err));
+    }
     /* A full list does not block the erasure. The state then records only the first epoch that the
      * list omits, from which on all erasures count as incomplete. */
     if (can_list(state, entry)) {

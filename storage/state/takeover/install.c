@@ -24,6 +24,7 @@
 #include "storage/audit/key_list.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/state/erasure/shortenings.h"
 #include "storage/state/index/build.h"
 #include "storage/state/takeover/install_internal.h"
 
@@ -390,6 +391,21 @@ static int audit_dropped_actions(struct sr_control_install *install, struct sr_e
 
 /* ---- The steps ---- */
 
+/* One source can have a pending shortening, and another the erasure of its subject. Dropping it
+ * loses nothing, so it does not count toward install->dropped_actions. */
+static int drop_shortenings(struct sr_control_install *install, struct sr_err *err)
+{
+    uint64_t count = 0;
+    SR_TRY(sr_shortenings_drop_erased(install->store, &count, err));
+    if (count == 0) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
+    sr_audit_detail(&description, "dropped_shortenings", "%" PRIu64, count);
+    return sr_audit_record_merge(install->store, install->origin, &description.detail,
+                                 (struct sr_bytes){0}, err);
+}
+
 static struct sr_control_rows newer_rows(const struct sr_control_install *install,
                                          Strongroom__ControlValue__KindCase first,
                                          Strongroom__ControlValue__KindCase last)
@@ -481,6 +497,7 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
     /* These cancellations are the new cluster's own, so store_rows must not overwrite their
      * rows. */
     SR_TRY(sr_control_show_held_subjects(install, err));
+    SR_TRY(drop_shortenings(install, err));
     *ret = count_rows(install);
     return sr_control_install_flush(install, err);
 }

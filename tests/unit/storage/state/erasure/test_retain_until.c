@@ -27,7 +27,8 @@ static int open_with_period(void **state)
     fixture_open(&own);
     fixture_open(&other);
     own.leader_ms = other.leader_ms = leader_ms;
-    both(policy_init(POLICY " storage.retention[0].keys=p/1 storage.retention[0].period=1s"));
+    both(policy_init(POLICY " cluster.administrators[0]=ada cluster.administrators[1]=bea"
+                            " storage.retention[0].keys=p/1 storage.retention[0].period=1s"));
     both(encrypted(&own, put_text(ADA "a", "v")));
     return 0;
 }
@@ -185,6 +186,58 @@ static void an_erasure_destroys_the_date_in_every_copy(void **state)
     assert_int_equal(date_of(ADA), 0);
 }
 
+/* Requests a shortening for ADA in @requesting, and erases her in @erasing before that is due. */
+static void shorten_and_erase(struct fixture *requesting, struct fixture *erasing)
+{
+    applied(requesting, set_date(ADA, 10));
+    Strongroom__Command *request = hide(ADA);
+    request->erasure->erase->requester = sr_unconst("ada");
+    applied(erasing, request);
+    Strongroom__Command *confirm = erasure_step(STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM, ADA);
+    confirm->erasure->confirm->requester = sr_unconst("bea");
+    applied(erasing, confirm);
+}
+
+static bool rows_name_ada(void)
+{
+    LIST rows = rows_of(&own);
+    return memmem(rows.data, rows.size, ADA, strlen(ADA)) != NULL;
+}
+
+static void an_erasure_drops_the_shortening_of_its_subject_only(void **state)
+{
+    (void)state;
+    put_record(&own, "p/2/a");
+    applied(&own, set_date("p/2/", 10));
+    uint64_t unrelated = pending_id();
+    shorten_and_erase(&own, &own);
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
+    assert_int_equal(policy->n_pending, 1);
+    assert_int_equal(pending_id(), unrelated);
+    assert_false(rows_name_ada());
+}
+
+static void a_promotion_that_repeats_an_erasure_drops_the_shortening(void **state)
+{
+    (void)state;
+    add_standby();
+    shorten_and_erase(&own, &other);
+    CHANGES changes = later_changes();
+    assert_int_equal(promote_with(&changes), SR_API_NONE);
+    assert_int_equal(pending_id(), 0);
+    assert_false(rows_name_ada());
+}
+
+static void a_takeover_adds_no_shortening_from_before_an_erasure(void **state)
+{
+    (void)state;
+    shorten_and_erase(&other, &own);
+    put_record(&own, ADA "a"); /* the person returns */
+    (void)merge_other();
+    assert_int_equal(pending_id(), 0);
+    assert_false(rows_name_ada());
+}
+
 static void a_takeover_keeps_an_extension_and_drops_an_earlier_request(void **state)
 {
     (void)state;
@@ -234,6 +287,9 @@ int main(void)
         TEST(shortenings_leave_space_for_other_actions),
         TEST(the_date_decides_when_a_subject_is_due),
         TEST(an_erasure_destroys_the_date_in_every_copy),
+        TEST(an_erasure_drops_the_shortening_of_its_subject_only),
+        TEST(a_promotion_that_repeats_an_erasure_drops_the_shortening),
+        TEST(a_takeover_adds_no_shortening_from_before_an_erasure),
         TEST(a_takeover_keeps_an_extension_and_drops_an_earlier_request),
         TEST(a_promotion_gets_the_date_and_a_later_request),
         TEST(a_promotion_can_omit_only_the_dates),
