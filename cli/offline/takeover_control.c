@@ -422,18 +422,19 @@ int takeover_read_policy_stamp(struct sr_store *store, struct sr_control_stamp *
 void takeover_print_merged(const struct sr_control_installed *merged)
 {
     if (merged->users + merged->policy + merged->holds + merged->revocations + merged->erasures +
-            merged->purges >
+            merged->purges + merged->dates >
         0) {
-        output_result(json_pack("{ss sI sI sI sI sI sI}", "type", "merged", "users",
+        output_result(json_pack("{ss sI sI sI sI sI sI sI}", "type", "merged", "users",
                                 (json_int_t)merged->users, "policy", (json_int_t)merged->policy,
                                 "holds", (json_int_t)merged->holds, "revocations",
                                 (json_int_t)merged->revocations, "erasures",
-                                (json_int_t)merged->erasures, "purges", (json_int_t)merged->purges),
+                                (json_int_t)merged->erasures, "purges", (json_int_t)merged->purges,
+                                "dates", (json_int_t)merged->dates),
                       "  merged       later changes: %" PRIu64 " of users and roles, %" PRIu64
                       " of the policy, %" PRIu64 " of holds, %" PRIu64 " of revocations, %" PRIu64
-                      " of erasures, %" PRIu64 " of purges\n",
+                      " of erasures, %" PRIu64 " of purges, %" PRIu64 " of retain-until dates\n",
                       merged->users, merged->policy, merged->holds, merged->revocations,
-                      merged->erasures, merged->purges);
+                      merged->erasures, merged->purges, merged->dates);
     }
     if (merged->held_erasures > 0) {
         output_warning("%" PRIu64 " subjects that one source has erased or hidden stay readable, "

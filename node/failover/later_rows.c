@@ -140,7 +140,7 @@ static void list_revoked(struct sr_later_rows *later)
 static bool fits_in_entry(const struct sr_control_changes *changes)
 {
     return changes->rows.size + changes->replaced.size + changes->erased_subjects.size +
-               changes->purged_keys.size <=
+               changes->purged_keys.size + changes->dated_subjects.size <=
            SR_PROMOTION_ROWS_BYTES_MAX;
 }
 

@@ -73,6 +73,7 @@ static void add_install(struct sr_later_rows *later, const Strongroom__Promotion
     install.rows = sr_binary_from(sr_buf_bytes(&later->changes.rows));
     install.replaced = sr_binary_from(sr_buf_bytes(&later->changes.replaced));
     install.erased_subjects = sr_binary_from(sr_buf_bytes(&later->changes.erased_subjects));
+    install.dated_subjects = sr_binary_from(sr_buf_bytes(&later->changes.dated_subjects));
     install.purged_keys = sr_binary_from(sr_buf_bytes(&later->changes.purged_keys));
     install.inherited = later->inherited.list;
     install.n_inherited = later->inherited.count;

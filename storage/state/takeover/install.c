@@ -300,9 +300,10 @@ static void describe_value(const Strongroom__ControlValue *value,
     }
 }
 
-/* The entry of the original change is in another history's log, so this one names its author. */
+/* The entry of the original change is in another history's log, so this one names its author.
+ * @subject is that of a retain-until date, or empty. */
 static int audit_row(struct sr_control_install *install, const struct sr_control_row *row,
-                     struct sr_err *err)
+                     struct sr_bytes subject, struct sr_err *err)
 {
     SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
     SR_AUTO(sr_buf_close) struct sr_buf author = {0};
@@ -318,6 +319,9 @@ static int audit_row(struct sr_control_install *install, const struct sr_control
         sr_arena_reset(&install->arena);
         SR_TRY(sr_control_value_unpack(named, &install->arena, &value, err));
         describe_value(value, &description);
+    }
+    if (subject.size > 0) {
+        sr_audit_keys_add_prefix(&description.keys, SR_AUDIT_ABOUT, subject);
     }
     sr_audit_detail(&description, "row", "%s", sr_hex(row->id, sizeof(row->id), id));
     sr_audit_detail_text(&description, "author", (const char *)author.data);
@@ -366,10 +370,38 @@ static int store_rows(struct sr_control_install *install, struct sr_control_rows
     return SR_OK;
 }
 
+/* The row of a date has only a hash of its subject, so a search of the audit log for the person
+ * would miss its entry. For each such row in install->newer whose subject has records, this sets
+ * the element of @subjects with the same index. They borrow from @found or from the command. */
+static int name_dates(struct sr_control_install *install, struct sr_buf *found,
+                      struct sr_bytes *subjects, struct sr_err *err)
+{
+    /* A scan would take too long in apply, so the command of a promotion has its result. */
+    SR_TRY(install->command == NULL ? sr_control_find_dated(install, found, err) : SR_OK);
+    struct sr_bytes list = install->command == NULL
+                               ? sr_buf_bytes(found)
+                               : sr_bytes_from(install->command->dated_subjects);
+    struct sr_reader reader = sr_reader_of(list.data, list.size);
+    while (!reader.failed && sr_reader_left(&reader) > 0) {
+        struct sr_bytes subject = sr_read_bytes(&reader, sr_read_u16(&reader));
+        const struct sr_control_row *row =
+            sr_control_find_newer(install, SR_CONTROL_KIND(RETAIN_UNTIL), subject);
+        /* Apply does not trust the command, and a longer subject cannot have a date. */
+        if (row != NULL && subject.size <= SR_HOLD_NAME_BYTES_MAX) {
+            subjects[row - install->newer.rows] = subject;
+        }
+    }
+    return SR_OK;
+}
+
 static int audit_rows(struct sr_control_install *install, struct sr_err *err)
 {
+    SR_AUTO(sr_buf_wipe) struct sr_buf found = {0};
+    SR_AUTO_PTR(sr_free)
+    struct sr_bytes *subjects = sr_calloc(install->newer.count + 1, sizeof(*subjects));
+    SR_TRY(name_dates(install, &found, subjects, err));
     for (size_t i = 0; i < install->newer.count; i++) {
-        SR_TRY(audit_row(install, &install->newer.rows[i], err));
+        SR_TRY(audit_row(install, &install->newer.rows[i], subjects[i], err));
         if (i % ROWS_PER_FLUSH == ROWS_PER_FLUSH - 1) {
             SR_TRY(sr_control_install_flush(install, err));
         }
@@ -441,9 +473,7 @@ int sr_control_install_rules(struct sr_control_install *install, struct sr_store
         newer_rows(install, SR_CONTROL_KIND(REVOKED_IDENTITY), SR_CONTROL_KIND(REVOKED_IDENTITY)),
         err));
     /* A retain-until date is nothing but its row. */
-    SR_TRY(store_rows(
-        install, newer_rows(install, SR_CONTROL_KIND(RETAIN_UNTIL), SR_CONTROL_KIND(RETAIN_UNTIL)),
-        err));
+    SR_TRY(store_rows(install, sr_control_newer_dates(install), err));
     /* A merge can leave authentication enabled without the user root. Adding it is the new
      * cluster's own change. It follows store_rows, which would overwrite its rows. */
     SR_TRY(sr_control_ensure_root(install, err));
@@ -464,9 +494,10 @@ static struct sr_control_installed count_rows(const struct sr_control_install *i
         .held_erasures = install->held_erasures,
         .conflicting_erasures = install->conflicting_erasures,
         .purges = newer_rows(install, SR_CONTROL_KIND(PURGE), SR_CONTROL_KIND(PURGE)).count,
-        .held_purges = install->held_purges};
+        .held_purges = install->held_purges,
+        .dates = sr_control_newer_dates(install).count};
     counts.policy = install->newer.count - counts.users - counts.holds - counts.revocations -
-                    counts.erasures - counts.purges;
+                    counts.erasures - counts.purges - counts.dates;
     return counts;
 }
 

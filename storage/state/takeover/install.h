@@ -42,6 +42,7 @@ struct sr_control_installed {
     uint64_t conflicting_erasures;
     uint64_t purges;
     uint64_t held_purges; /* those that a legal hold has prevented */
+    uint64_t dates;       /* retain-until dates that were set or removed */
 };
 
 /* The log entry as of which a restore has the subject keys. Zeros: they came with the records. The

@@ -10,8 +10,8 @@
  *    check ──► audit ──► users and the policy ──► its effects ──► subjects and indexes ──► result
  *
  * The source does the slow work: it reads the stored rows, and scans the keys for the hashes in
- * erasures and purges. In apply, only the check can reject the command. A later error would stop
- * all members, so a change that the state cannot accept is omitted and reported. A loss is
+ * erasures, purges, and dates. In apply, only the check can reject the command. A later error would
+ * stop all members, so a change that the state cannot accept is omitted and reported. A loss is
  * something that the operator has agreed to give up, such as an unreachable target.
  */
 #include "storage/state/takeover/install_command.h"
@@ -103,6 +103,7 @@ void sr_control_changes_drop_dates(struct sr_control_changes *changes)
 {
     changes->count = drop_dates(&changes->rows);
     (void)drop_dates(&changes->replaced);
+    sr_buf_wipe(&changes->dated_subjects);
 }
 
 /* Returns an install of @rows, which needs no rows from the disk. The state has all that the steps
@@ -140,6 +141,7 @@ static int scan_records(struct sr_control_install *install, struct sr_control_ch
 {
     SR_TRY(
         sr_control_find_erased(install, (struct sr_keys_point){0}, &changes->erased_subjects, err));
+    SR_TRY(sr_control_find_dated(install, &changes->dated_subjects, err));
     return sr_control_find_purged(install, &changes->purged_keys, err);
 }
 
@@ -160,6 +162,7 @@ void sr_control_changes_close(struct sr_control_changes *changes)
     sr_buf_wipe(&changes->replaced);
     sr_buf_wipe(&changes->erased_subjects);
     sr_buf_wipe(&changes->purged_keys);
+    sr_buf_wipe(&changes->dated_subjects);
     *changes = (struct sr_control_changes){0};
 }
 

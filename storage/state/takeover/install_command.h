@@ -25,9 +25,10 @@ struct sr_control_changes {
     /* The source's own versions of those rows, because apply reads no rows from the disk. A row
      * that removes a fact has no name, so its audit entry takes that from here. */
     struct sr_buf replaced;
-    /* The rows of erasures and purges have only hashes. These are the names that match them. */
+    /* The rows of erasures, purges, and dates have only hashes. These names match them. */
     struct sr_buf erased_subjects;
     struct sr_buf purged_keys;
+    struct sr_buf dated_subjects;
     size_t count; /* of the rows */
 };
 
@@ -35,16 +36,16 @@ struct sr_control_changes {
  * @store lacks, and sets what they replace. Fails as sr_control_read. */
 int sr_control_changes_select(struct sr_store *store, struct sr_bytes rows,
                               struct sr_control_changes *ret, struct sr_err *err);
-/* Then, for a flushed store without threads: sets the erased subjects and the purged keys. If a row
+/* Then, for a flushed store without threads: sets the three lists of names in @changes. If a row
  * needs that, it scans all keys. Fails as the store, or as sr_control_rows_check.
  *
  * This is a separate call because the scan uses the apply thread's view, whereas the rows are
  * selected while the node still runs. */
 int sr_control_changes_find_erased(struct sr_store *store, struct sr_control_changes *changes,
                                    struct sr_err *err);
-/* The buffers contain password hashes and people's names. */
 /* Removes the retain-until dates from @changes, on which no other row depends. */
 void sr_control_changes_drop_dates(struct sr_control_changes *changes);
+/* The buffers contain password hashes and people's names. */
 void sr_control_changes_close(struct sr_control_changes *changes); /* wipes and zeroes it */
 
 /* Checks that the list @rows is well-formed, and that this version can unpack each of its values.

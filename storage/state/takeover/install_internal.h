@@ -77,6 +77,24 @@ static inline struct sr_control_rows sr_control_rows_of(const struct sr_control_
     return rows;
 }
 
+/* Returns the retain-until dates to install, including removals. */
+static inline struct sr_control_rows
+sr_control_newer_dates(const struct sr_control_install *install)
+{
+    return sr_control_rows_of(&install->newer, SR_CONTROL_KIND(RETAIN_UNTIL),
+                              SR_CONTROL_KIND(RETAIN_UNTIL));
+}
+
+/* Returns the row to install that has @kind and @name, or NULL. */
+static inline const struct sr_control_row *
+sr_control_find_newer(const struct sr_control_install *install,
+                      Strongroom__ControlValue__KindCase kind, struct sr_bytes name)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_id(kind, name, id);
+    return sr_control_index_find(&install->newer, id);
+}
+
 /* Whether @row may depend on the row of @kind with @name: that exists, and has not changed since.
  * Equal stamps count, because one log entry can create both rows.
  *
@@ -156,6 +174,10 @@ int sr_control_delete_decided(struct sr_control_install *install, struct sr_err 
  * the person. */
 int sr_control_find_erased(struct sr_control_install *install, struct sr_keys_point keys,
                            struct sr_buf *out, struct sr_err *err);
+/* Likewise for the subjects that have a newer retain-until date, as in
+ * ControlInstall.dated_subjects. */
+int sr_control_find_dated(struct sr_control_install *install, struct sr_buf *out,
+                          struct sr_err *err);
 /* Repeats the newer erasures, requests, and cancellations, except those that the subject keys as of
  * @keys already have. The holds must be installed first, because they can prevent an erasure. */
 int sr_control_install_subjects(struct sr_control_install *install, struct sr_keys_point keys,

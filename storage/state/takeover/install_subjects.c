@@ -385,10 +385,15 @@ static struct sr_bytes subject_of(const struct sr_subject_patterns *own,
     return (struct sr_bytes){key.data, size};
 }
 
-/* Appends the prefix of each subject to erase to @out, after its size u16. The scan is needed even
- * for a subject without a key, which can have records that are older than its pattern. */
-int sr_control_find_erased(struct sr_control_install *install, struct sr_keys_point keys,
-                           struct sr_buf *out, struct sr_err *err)
+/* Whether a scan lists the subject @prefix. */
+typedef bool selects_fn(const struct sr_control_install *install, struct sr_keys_point keys,
+                        struct sr_bytes prefix);
+
+/* Scans the records, and appends the prefix of each selected subject to @out, after its size u16.
+ */
+static int list_subjects(struct sr_control_install *install, struct sr_keys_point keys,
+                         const struct wanted_patterns *wanted, selects_fn *selects,
+                         struct sr_buf *out, struct sr_err *err)
 {
     struct sr_store *store = install->store;
     struct sr_subject_patterns *patterns = store->apply_context->patterns;
@@ -396,14 +401,8 @@ int sr_control_find_erased(struct sr_control_install *install, struct sr_keys_po
     const struct sr_interval all = {SR_SMALLEST_KEY, SR_NO_END};
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     SR_AUTO(sr_buf_wipe) struct sr_buf last = {0};
-    struct wanted_patterns wanted = {0};
     struct sr_bytes key;
     struct sr_version version;
-    uint8_t id[SR_CONTROL_ID_BYTES];
-    SR_TRY(list_patterns(install, keys, &wanted, err));
-    if (wanted.count == 0) {
-        return SR_OK;
-    }
     sr_subject_patterns_update(patterns, store->system_records[SR_SYSTEM_ERASURE]);
     SR_TRY(sr_scan_open(view, &all, INT64_MAX, NULL, &scan, err));
     /* Deleted and hidden records must be found too, because their versions are still stored. */
@@ -411,21 +410,55 @@ int sr_control_find_erased(struct sr_control_install *install, struct sr_keys_po
     view->shows_hidden = true;
     int status = SR_OK;
     while ((status = sr_scan_next(scan, &key, &version, err)) == SR_OK) {
-        struct sr_bytes prefix = subject_of(patterns, &wanted, key);
+        struct sr_bytes prefix = subject_of(patterns, wanted, key);
         /* The keys of a subject are consecutive, so each is hashed and listed only once. */
         if (prefix.size == 0 || sr_bytes_equal(prefix, sr_buf_bytes(&last))) {
             continue;
         }
         sr_buf_clear(&last);
         sr_buf_append(&last, prefix.data, prefix.size);
-        sr_control_id(SR_CONTROL_KIND(ERASURE), prefix, id);
-        if (needs_erasure(install, sr_control_index_find(&install->newer, id), keys)) {
+        if (selects(install, keys, prefix)) {
             sr_buf_append_u16(out, (uint16_t)prefix.size);
             sr_buf_append(out, prefix.data, prefix.size);
         }
     }
     view->shows_hidden = false;
     return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+static bool has_newer_erasure(const struct sr_control_install *install, struct sr_keys_point keys,
+                              struct sr_bytes prefix)
+{
+    return needs_erasure(install, sr_control_find_newer(install, SR_CONTROL_KIND(ERASURE), prefix),
+                         keys);
+}
+
+/* The scan is needed even for a subject without a key, which can have records that are older than
+ * its pattern. */
+int sr_control_find_erased(struct sr_control_install *install, struct sr_keys_point keys,
+                           struct sr_buf *out, struct sr_err *err)
+{
+    struct wanted_patterns wanted = {0};
+    SR_TRY(list_patterns(install, keys, &wanted, err));
+    return wanted.count > 0 ? list_subjects(install, keys, &wanted, has_newer_erasure, out, err)
+                            : SR_OK;
+}
+
+static bool has_newer_date(const struct sr_control_install *install, struct sr_keys_point keys,
+                           struct sr_bytes prefix)
+{
+    (void)keys; /* they have no dates */
+    return sr_control_find_newer(install, SR_CONTROL_KIND(RETAIN_UNTIL), prefix) != NULL;
+}
+
+int sr_control_find_dated(struct sr_control_install *install, struct sr_buf *out,
+                          struct sr_err *err)
+{
+    if (sr_control_newer_dates(install).count == 0) {
+        return SR_OK;
+    }
+    return list_subjects(install, (struct sr_keys_point){0}, &(struct wanted_patterns){0},
+                         has_newer_date, out, err);
 }
 
 /* Whether @prefix is a subject in this store. False if its pattern conflicts with the store's,

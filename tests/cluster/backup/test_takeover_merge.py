@@ -304,3 +304,21 @@ def test_a_recovery_has_later_revocations_and_reinstatements_of_identities(site)
     assert {row["identity"]: row["by"] for row in cli_json(cluster, "identity", "list")} == {"waiter": "app", "leaver": "root"}
     assert [action["identity"] for action in cli_json(cluster, "pending", "list")] == ["waiter"]
     assert not connect(cluster.tls_context("leaver", alpn=()), node.client_port)
+
+
+def test_a_restore_names_the_subjects_and_the_author_of_merged_dates(site):
+    audited.configure([site.first])
+    site.run()
+    run(site.cluster, *(f"put person/{i}/notes a" for i in (1, 2, 3)))
+    site.back_up(site.cluster)
+    revision = site.cluster.revision()
+    run(site.cluster, "put bed/7 taken", "backup create")
+    run(site.cluster, *(f"retention set person/{i}/ --until 2151-03-14 --reason child" for i in (1, 3)), client="root")
+    back_up_changes(site.cluster)
+    site.first.kill()
+    new = site.spare()
+    counts = merged(site.restore_on(new, "--at", str(revision), "-o", "json"))
+    new.start()
+    found = [audited.search(new, "--operation", "restore.merge", "--key", f"person/{i}/notes") for i in (1, 2, 3)]
+    assert (counts, [len(entries) for entries in found]) == ({"dates": 2}, [1, 0, 1])
+    assert "sets=retain_until" in found[0][0]["detail"] and "root" in found[0][0]["detail"] and "2151-03" not in str(found)

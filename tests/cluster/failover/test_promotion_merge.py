@@ -317,3 +317,17 @@ def test_a_loss_after_the_consent_is_reported(site):
         assert error.code() == grpc.StatusCode.UNAVAILABLE, error
     done = promote(site)
     assert done.returncode == 0 and UNREACHABLE_TARGET in done.stderr
+
+
+def test_a_promotion_names_the_subject_of_a_merged_date(site):
+    audited.configure(site.cluster.nodes)
+    site.run()
+    run(site.cluster, "put person/1/notes a")
+    stop_standbys(site)
+    unwitnessed(site.cluster, "retention set person/1/ --until 2151-03-14 --reason child")
+    back_up_changes(site.cluster)
+    site.first.kill()
+    start_standbys(site)
+    failover.promote(site.cluster)
+    [entry] = audited.search(site.cluster, "--operation", "restore.merge", "--key", "person/1/notes")
+    assert "sets=retain_until" in entry["detail"] and "app" in entry["detail"]

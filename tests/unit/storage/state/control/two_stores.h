@@ -111,6 +111,7 @@ static inline Strongroom__Command *install_command(const struct sr_control_chang
     install->replaced = sr_binary_from(sr_buf_bytes(&changes->replaced));
     install->erased_subjects = sr_binary_from(sr_buf_bytes(&changes->erased_subjects));
     install->purged_keys = sr_binary_from(sr_buf_bytes(&changes->purged_keys));
+    install->dated_subjects = sr_binary_from(sr_buf_bytes(&changes->dated_subjects));
     install->random = (ProtobufCBinaryData){sizeof(random), random};
     command->operation_case = STRONGROOM__COMMAND__OPERATION_CONTROL_INSTALL;
     command->control_install = install;
