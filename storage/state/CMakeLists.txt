@@ -25,7 +25,7 @@ strongroom_library(sr_state
         history/subject_accesses.c history/subject_export.c history/subject_versions.c
         erasure/due.c erasure/erasure_command.c erasure/grace_period.c erasure/key_copies.c erasure/legacy.c
         erasure/retain_until.c policy_change/retention_command.c
-        erasure/resolve.c erasure/shortenings.c erasure/sweep.c
+        erasure/builder.c erasure/configure.c erasure/resolve.c erasure/shortenings.c erasure/step.c erasure/sweep.c
         policy_change/access_command.c policy_change/declared.c policy_change/dictionary_command.c
         policy_change/discard.c policy_change/emergency.c policy_change/hold_command.c policy_change/identity_command.c
         policy_change/index_command.c policy_change/merge_action.c policy_change/pending_command.c
