@@ -8,8 +8,8 @@
 #include "base/alloc.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/message.h"
-#include "storage/mvcc/store_internal.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/core/context.h"
 
 /* Gives the builder an entry for each current key holder. A member needs one even before its first
  * report, because sr_erasure_builder_of recognizes a removed member by its entry in @old. */

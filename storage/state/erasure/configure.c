@@ -12,7 +12,7 @@
 #include "proto/rejection.h"
 #include "proto/subject.h"
 #include "storage/mvcc/control/control_table.h"
-#include "storage/mvcc/store_internal.h"
+#include "storage/state/core/context.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/key_copies.h"
 #include "storage/state/erasure/legacy.h"

@@ -10,7 +10,7 @@
 #include "proto/message.h"
 #include "proto/pending_action.h"
 #include "proto/shared.h"
-#include "storage/mvcc/store_internal.h"
+#include "storage/state/core/context.h"
 #include "storage/state/erasure/retain_until.h"
 #include "storage/state/policy/policy_state.h"
 

@@ -25,7 +25,6 @@
 #include "proto/subject.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/index/entries.h"
-#include "storage/mvcc/store_internal.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/control/stamp.h"
