@@ -75,6 +75,11 @@ static void put_listed(struct sr_store *store, const struct sr_buf *list)
     put_row(store, row);
 }
 
+void sr_control_stamp_removal(struct sr_store *store, const uint8_t id[SR_CONTROL_ID_BYTES])
+{
+    put_stamped(store, id, (struct sr_bytes){0});
+}
+
 /* ---- System records ---- */
 
 /* Stamps the rows that were removed, added, or changed. An unchanged row must keep its stamp, or a

@@ -20,6 +20,7 @@
 #include "proto/policy.pb-c.h"
 #include "proto/users.pb-c.h"
 #include "storage/erasure/subject_table.h"
+#include "storage/mvcc/control/rows.h"
 #include "storage/mvcc/history/hold_set.h"
 #include "storage/mvcc/store.h"
 
@@ -64,5 +65,7 @@ void sr_control_stamp_purge(struct sr_store *store, struct sr_bytes key,
  * the leader carries out an action whose grace period has passed, this credits its requester. The
  * copy is needed because the command can free the action that has the text. */
 void sr_control_set_author(struct sr_store *store, const char *author);
+/* Writes a tombstone for the row @id, whose fact the state does not have. */
+void sr_control_stamp_removal(struct sr_store *store, const uint8_t id[SR_CONTROL_ID_BYTES]);
 
 #endif

@@ -467,6 +467,7 @@ int sr_control_install_rules(struct sr_control_install *install, struct sr_store
     SR_TRY(store_rows(
         install, newer_rows(install, SR_CONTROL_KIND(AUTHENTICATION), SR_CONTROL_KIND(PENDING)),
         err));
+    SR_TRY(sr_control_remove_omitted_shortenings(install, err));
     /* Revoked identities are rules too, but their kind is not adjacent to the others. */
     SR_TRY(store_rows(
         install,

@@ -150,6 +150,9 @@ int sr_control_ensure_root(struct sr_control_install *install, struct sr_err *er
 /* Installs the settings, holds, revocations, and pending actions. A promotion may omit the settings
  * or the actions, but never a hold or a revocation. */
 int sr_control_install_policy(struct sr_control_install *install, struct sr_err *err);
+/* Replaces the stored rows of the pending shortenings that were not installed with tombstones. They
+ * name a person, and an erasure finds only the actions in the policy record. */
+int sr_control_remove_omitted_shortenings(struct sr_control_install *install, struct sr_err *err);
 /* Drops and creates indexes. In apply, their builds would be unbounded, and are left to the
  * leader. */
 int sr_control_install_indexes(struct sr_control_install *install, struct sr_err *err);

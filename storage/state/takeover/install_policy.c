@@ -23,6 +23,7 @@
 #include "proto/subject.h"
 #include "storage/policy/diff.h"
 #include "storage/policy/index_definition.h"
+#include "storage/state/control/stamp.h"
 #include "storage/state/index/build.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy/retention_edit.h"
@@ -355,6 +356,39 @@ static int install_actions(struct sr_control_install *install, struct sr_err *er
     }
     assign_ids(&next, install->origin->time_ms);
     return sr_policy_state_install(install->store, next, err);
+}
+
+static bool has_shortening(const Strongroom__V1__PolicyState *state, ProtobufCBinaryData subject)
+{
+    for (size_t i = 0; i < state->n_pending; i++) {
+        const Strongroom__V1__PendingAction *action = state->pending[i];
+        if (action->kind_case == SR_ACTION_KIND(SHORTEN_RETENTION) &&
+            sr_bytes_equal(sr_bytes_from(action->shorten_retention->subject),
+                           sr_bytes_from(subject))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int sr_control_remove_omitted_shortenings(struct sr_control_install *install, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *state =
+        sr_system_record_current(install->store, SR_SYSTEM_POLICY);
+    struct sr_control_rows rows = newer_of(install, SR_CONTROL_KIND(PENDING));
+    for (size_t i = 0; i < rows.count; i++) {
+        Strongroom__ControlValue *value = NULL;
+        if (rows.list[i].value.size == 0) {
+            continue;
+        }
+        sr_arena_reset(&install->arena);
+        SR_TRY(sr_control_value_unpack(&rows.list[i], &install->arena, &value, err));
+        if (value->pending->kind_case == SR_ACTION_KIND(SHORTEN_RETENTION) &&
+            !has_shortening(state, value->pending->shorten_retention->subject)) {
+            sr_control_stamp_removal(install->store, rows.list[i].id);
+        }
+    }
+    return SR_OK;
 }
 
 int sr_control_install_policy(struct sr_control_install *install, struct sr_err *err)

@@ -238,6 +238,17 @@ static void a_takeover_adds_no_shortening_from_before_an_erasure(void **state)
     assert_false(rows_name_ada());
 }
 
+static void a_shortening_that_a_takeover_omits_leaves_no_row(void **state)
+{
+    (void)state;
+    applied(&other, set_date(ADA, 10));
+    later(&own);
+    applied(&own, set_date(ADA, 9000));
+    (void)merge_other();
+    assert_int_equal(pending_id(), 0);
+    assert_false(rows_name_ada());
+}
+
 static void a_takeover_keeps_an_extension_and_drops_an_earlier_request(void **state)
 {
     (void)state;
@@ -290,6 +301,7 @@ int main(void)
         TEST(an_erasure_drops_the_shortening_of_its_subject_only),
         TEST(a_promotion_that_repeats_an_erasure_drops_the_shortening),
         TEST(a_takeover_adds_no_shortening_from_before_an_erasure),
+        TEST(a_shortening_that_a_takeover_omits_leaves_no_row),
         TEST(a_takeover_keeps_an_extension_and_drops_an_earlier_request),
         TEST(a_promotion_gets_the_date_and_a_later_request),
         TEST(a_promotion_can_omit_only_the_dates),
