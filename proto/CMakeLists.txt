@@ -3,7 +3,7 @@ find_program(PROTOC_C protoc-c REQUIRED)
 set(generated)
 set(protos kv rpc watch lease leasepb authpb auth lock election cluster backup archive audit users command
     encryption node peer health strongroom blob subject_export)
-list(APPEND protos subjects erasure backup_service history promotion policy index datadir control)
+list(APPEND protos subjects erasure backup_service history promotion policy index datadir control error_info)
 list(TRANSFORM protos APPEND .proto OUTPUT_VARIABLE proto_files)
 foreach(name ${protos})
     add_custom_command(
@@ -20,7 +20,7 @@ target_link_libraries(sr_proto_generated PUBLIC PkgConfig::libprotobuf-c)
 
 strongroom_library(sr_proto
     SOURCES access_change.c api_error.c author.c identity.c batch.c budgets.c command.c generation.c lineage.c member.c message.c pending_action.c shared.c
-        methods.c subject.c to_json.c txn_keys.c validate.c
+        failure.c methods.c subject.c to_json.c txn_keys.c validate.c
     LINK sr_base sr_proto_generated)
 
 # The public API and what it imports, for other languages: protoc -I PREFIX/include/strongroom.

@@ -43,21 +43,47 @@ const char *sr_api_error_name(enum sr_api_error error)
     return errors[error].name;
 }
 
-enum sr_api_error sr_api_error_of_text(const char *text)
+const char *sr_api_error_detail_name(enum sr_api_error error)
 {
-    for (unsigned i = 0; i < SR_API_ERROR_COUNT; i++) {
-        if (strcmp(text, errors[i].text) == 0) {
-            return (enum sr_api_error)i;
+    switch (error) {
+    case SR_API_INDEX_DUPLICATE:
+    case SR_API_INDEX_VALUE:
+    case SR_API_INDEX_LIMIT:
+    case SR_API_INDEX_TIME:
+        return "index";
+    case SR_API_ACCESS_PENDING:
+        return "pending_id";
+    case SR_API_SHARE_EXCEEDED:
+    case SR_API_THROTTLED:
+        return "resource";
+    case SR_API_TIME_COMPACTED:
+        return "oldest_time";
+    default:
+        return NULL;
+    }
+}
+
+bool sr_api_error_is_from_etcd(enum sr_api_error error)
+{
+    static const char prefix[] = "etcdserver: ";
+    return strncmp(sr_api_error_text(error), prefix, strlen(prefix)) == 0;
+}
+
+enum sr_api_error sr_api_error_of_name(const char *name)
+{
+    for (enum sr_api_error error = 0; error < SR_API_ERROR_COUNT; error++) {
+        if (strcmp(name, errors[error].name) == 0) {
+            return error;
         }
     }
-    static const enum sr_api_error detailed[] = {
-        SR_API_TIME_COMPACTED,  SR_API_SHARE_EXCEEDED, SR_API_THROTTLED,
-        SR_API_INDEX_DUPLICATE, SR_API_INDEX_VALUE,    SR_API_INDEX_LIMIT,
-        SR_API_INDEX_TIME,      SR_API_INDEX_INVALID,  SR_API_ACCESS_PENDING};
-    for (size_t i = 0; i < sizeof(detailed) / sizeof(detailed[0]); i++) {
-        const char *start = errors[detailed[i]].text;
-        if (strncmp(text, start, strlen(start)) == 0) {
-            return detailed[i];
+    return SR_API_NONE;
+}
+
+enum sr_api_error sr_api_error_of_etcd_text(const char *text)
+{
+    for (enum sr_api_error error = 0; error < SR_API_ERROR_COUNT; error++) {
+        if (sr_api_error_is_from_etcd(error) && strcmp(text, errors[error].text) == 0) {
+            return error;
         }
     }
     return SR_API_NONE;

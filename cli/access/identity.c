@@ -47,8 +47,7 @@ static int revoke_identity(struct command_context *ctx)
     bool is_new = send_request(ctx, SR_METHOD_POLICY_REVOKE_IDENTITY)->changed;
     output_result(result_json(ctx, "revoked"), "%s: %srevoked\n", name, is_new ? "" : "already ");
     const Strongroom__V1__DescribeAccessResponse *access = access_fetch(&ctx->remote, &ctx->err);
-    if (access == NULL &&
-        strstr(ctx->err.text, sr_api_error_text(SR_API_ADMINISTRATOR_REVOKED)) != NULL) {
+    if (access == NULL && sr_remote_error(&ctx->remote) == SR_API_ADMINISTRATOR_REVOKED) {
         output_warning("your own identity is revoked, so this command cannot wait for the "
                        "witnesses; see docs/operations/revoke.md");
         return EXIT_DONE;

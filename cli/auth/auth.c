@@ -11,16 +11,13 @@
 #include "cli/access/witness.h"
 #include "cli/auth/access_rows.h"
 
-/* Returns the ID at the end of SR_API_ACCESS_PENDING in @text, or 0 for any other error. */
-static uint64_t pending_id_in(const char *text)
+/* Returns the ID of the pending action that the last call has created, or 0. */
+static uint64_t pending_id_of(const struct sr_remote *remote)
 {
-    const char *message = sr_api_error_text(SR_API_ACCESS_PENDING);
-    const char *at = strstr(text, message);
-    if (at == NULL) {
-        return 0;
-    }
-    at += strlen(message);
-    return strtoull(at + strcspn(at, "0123456789"), NULL, 10);
+    const char *id = sr_remote_error(remote) == SR_API_ACCESS_PENDING
+                         ? strongroom_result_detail(remote->failure, "pending_id")
+                         : NULL;
+    return id != NULL ? strtoull(id, NULL, 10) : 0;
 }
 
 enum auth_outcome auth_call(struct command_context *ctx, enum sr_method_id method,
@@ -34,7 +31,7 @@ enum auth_outcome auth_call(struct command_context *ctx, enum sr_method_id metho
                       name.data, done);
         return AUTH_DONE;
     }
-    uint64_t id = pending_id_in(ctx->err.text);
+    uint64_t id = pending_id_of(&ctx->remote);
     if (id == 0) {
         return AUTH_FAILED;
     }

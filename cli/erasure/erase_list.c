@@ -184,11 +184,10 @@ static void note_state(struct item *item, const Strongroom__V1__ErasureQueryResp
     }
 }
 
-/* Takes the outcome of @item: a @response, or else the text of an @error. */
-static void finish(struct item *item, const void *response, const char *error)
+/* Takes the outcome of @item: a @response, or else an @error. */
+static void finish(struct item *item, const void *response, enum sr_api_error error)
 {
-    const char *not_hidden = sr_api_error_text(SR_API_SUBJECT_NOT_HIDDEN) + strlen("strongroom: ");
-    item->is_done = response != NULL || (error != NULL && strstr(error, not_hidden) != NULL);
+    item->is_done = response != NULL || error == SR_API_SUBJECT_NOT_HIDDEN;
     if (response == NULL) {
         item->pass->list->skipped += item->is_done;
     } else if (is_query(item->pass)) {
@@ -230,7 +229,7 @@ static void on_response(void *arg, const struct strongroom_result *result)
             (const uint8_t *)result->packed.data, result->packed.size, NULL);
     }
     item->is_running = false;
-    finish(item, response, result->message);
+    finish(item, response, sr_api_error_of_name(result->reason));
 }
 
 static void send_together(struct pass *pass, struct item *items, size_t size)
@@ -261,11 +260,10 @@ static bool send_alone(const struct pass *pass, struct item *item)
 {
     struct command_context *ctx = pass->ctx;
     union request storage;
-    finish(item,
-           sr_remote_call(&ctx->remote, pass->method,
-                          is_query(pass) ? REMOTE_READ : REMOTE_IDEMPOTENT,
-                          request_of(item, &storage), NULL, &ctx->err),
-           ctx->err.text);
+    const void *response =
+        sr_remote_call(&ctx->remote, pass->method, is_query(pass) ? REMOTE_READ : REMOTE_IDEMPOTENT,
+                       request_of(item, &storage), NULL, &ctx->err);
+    finish(item, response, sr_remote_error(&ctx->remote));
     return item->is_done;
 }
 
@@ -274,8 +272,7 @@ static int fail_at(const struct pass *pass, const char *subject)
 {
     const struct erase_list *list = pass->list;
     struct command_context *ctx = pass->ctx;
-    /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): the text is an array */
-    if (strstr(ctx->err.text, sr_api_error_text(SR_API_NOT_A_SUBJECT)) != NULL) {
+    if (sr_remote_error(&ctx->remote) == SR_API_NOT_A_SUBJECT) {
         return output_failure(
             ctx->command, EXIT_USAGE,
             "`strongroom erase status` prints the patterns. A subject ends with a slash",

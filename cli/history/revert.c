@@ -174,7 +174,7 @@ static int revert_page(struct listing *listing, struct revert_writer *writer)
         revert_call(writer, SR_METHOD_HISTORY_LIST, &request.base, &arena);
     /* An erasure, a purge, or a compaction since the first page invalidates only the token. */
     enum sr_api_error error =
-        page == NULL ? sr_api_error_of_text(writer->ctx->result->message) : SR_API_NONE;
+        page == NULL ? sr_api_error_of_name(writer->ctx->result->reason) : SR_API_NONE;
     if (listing->token.size > 0 && (error == SR_API_READ_ERASED || error == SR_API_COMPACTED)) {
         restart(listing);
         return EXIT_DONE;

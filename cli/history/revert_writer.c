@@ -276,7 +276,8 @@ static int write_records(struct revert_writer *writer, struct revert_record *rec
     SR_AUTO(sr_arena_close) struct sr_arena arena = {0};
     const Etcdserverpb__TxnResponse *response = send_txn(writer, records, count, &arena);
     const char *message = writer->ctx->result->message;
-    enum sr_api_error error = response == NULL ? sr_api_error_of_text(message) : SR_API_NONE;
+    enum sr_api_error error =
+        response == NULL ? sr_api_error_of_name(writer->ctx->result->reason) : SR_API_NONE;
     if (response == NULL && !concerns_records(error)) {
         return revert_fail(writer);
     }

@@ -100,7 +100,7 @@ static int fail(const struct range_export *export)
     const struct command_context *ctx = export->ctx;
     const struct strongroom_result *result = ctx->result;
     bool has_begun = export->out != NULL;
-    if (sr_api_error_of_text(result->message) == SR_API_SINCE_COMPACTED) {
+    if (sr_api_error_of_name(result->reason) == SR_API_SINCE_COMPACTED) {
         return output_failed_call(ctx->command, result, FULL_EXPORT_HINT);
     }
     if (has_begun &&

@@ -61,7 +61,7 @@ bool records_is_unreadable(const struct strongroom_result *result)
 {
     return result->code == STRONGROOM_NOT_FOUND || result->code == STRONGROOM_CORRUPT ||
            (result->grpc_code == SR_GRPC_DATA_LOSS &&
-            sr_api_error_of_text(result->message) != SR_API_CORRUPT);
+            sr_api_error_of_name(result->reason) != SR_API_CORRUPT);
 }
 
 void records_warn_unreadable(const struct strongroom_record *record,

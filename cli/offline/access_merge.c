@@ -395,24 +395,18 @@ static int get_consent(struct merge *merge)
 
 /* ---- Changing ---- */
 
-/* Many errors share one gRPC code, so only the text distinguishes them. */
-static bool is_error(const struct sr_err *err, enum sr_api_error error)
-{
-    return strstr(err->text, sr_api_error_text(error)) != NULL;
-}
-
 /* Whether the call has failed only because its result is there already. That happens when an
  * earlier change of this merge has implied it, as the deletion of a role does for its grants. It
  * also happens when a call is retried after its response was lost. And an erased subject needs no
  * retain-until date. */
-static bool is_done_already(const struct sr_err *err)
+static bool is_done_already(enum sr_api_error error)
 {
     static const enum sr_api_error errors[] = {
         SR_API_USER_NOT_FOUND,         SR_API_ROLE_NOT_FOUND,     SR_API_ROLE_NOT_GRANTED,
         SR_API_PERMISSION_NOT_GRANTED, SR_API_SUBJECT_NOT_HIDDEN, SR_API_SUBJECT_NOT_HELD,
         SR_API_ACTION_NOT_PENDING,     SR_API_RETENTION_ERASED};
     for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++) {
-        if (is_error(err, errors[i])) {
+        if (error == errors[i]) {
             return true;
         }
     }
@@ -445,12 +439,13 @@ static int make_change(struct merge *merge, const struct merge_change *change)
         output_result(json, "Pending as action %" PRIu64 ": %s\n", policy->pending_id,
                       text_of_change(change));
     }
-    if (response != NULL || is_done_already(&err)) {
+    enum sr_api_error error = sr_remote_error(merge->remote);
+    if (response != NULL || is_done_already(error)) {
         return EXIT_DONE;
     }
     /* A hold needs a pattern in the policy that defines its subject. A later phase may apply that
      * policy, so the merge continues for now, and carry_out stops before it is recorded. */
-    bool lacks_pattern = is_error(&err, SR_API_NOT_A_SUBJECT) || is_error(&err, SR_API_HOLD_PREFIX);
+    bool lacks_pattern = error == SR_API_NOT_A_SUBJECT || error == SR_API_HOLD_PREFIX;
     if ((change->phase == MERGE_PROTECT && !lacks_pattern) ||
         (code != SR_GRPC_INVALID_ARGUMENT && code != SR_GRPC_FAILED_PRECONDITION)) {
         (void)sr_err_prefix(&err, "%.200s", text_of_change(change));
@@ -460,8 +455,8 @@ static int make_change(struct merge *merge, const struct merge_change *change)
     merge->holds_without_pattern += change->phase == MERGE_PROTECT;
     /* A hold takes precedence over an erasure, unless the other cluster has released it. In that
      * case, the release is still pending here, and the command must be repeated afterward. */
-    merge->rejected += !is_error(&err, SR_API_SUBJECT_HELD) ||
-                       merge_changes_follows_release(&merge->changes, change);
+    merge->rejected +=
+        error != SR_API_SUBJECT_HELD || merge_changes_follows_release(&merge->changes, change);
     return EXIT_DONE;
 }
 

@@ -190,6 +190,7 @@ void sr_remote_set_password(struct sr_remote *remote, const char *password)
 
 void sr_remote_close(struct sr_remote *remote)
 {
+    strongroom_result_free(SR_TAKE(remote->failure));
     strongroom_close(remote->client);
     sr_free(remote->client_url);
     sr_secret_free(remote->password, INPUT_PASSWORD_BYTES);
@@ -241,8 +242,12 @@ static const char *grpc_code_name(int code)
 
 static bool is_error(const struct strongroom_result *result, enum sr_api_error error)
 {
-    return result->grpc_code == (int)sr_api_error_code(error) &&
-           strcmp(result->message, sr_api_error_text(error)) == 0;
+    return result->grpc_code != 0 && strcmp(result->reason, sr_api_error_name(error)) == 0;
+}
+
+enum sr_api_error sr_remote_error(const struct sr_remote *remote)
+{
+    return remote->failure != NULL ? sr_api_error_of_name(remote->failure->reason) : SR_API_NONE;
 }
 
 /* The library's own hints are written for programmers. */
@@ -296,9 +301,16 @@ const char *sr_remote_hint(const struct strongroom_result *result)
 
 int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err)
 {
-    return output_failure(remote->command,
-                          remote->code == STRONGROOM_OUTCOME_UNKNOWN ? EXIT_UNKNOWN : EXIT_FAILED,
-                          remote->hint, "%s", err->text);
+    bool is_unknown = remote->code == STRONGROOM_OUTCOME_UNKNOWN;
+    struct strongroom_result cause = {.reason = ""};
+    if (remote->failure != NULL) {
+        cause = *remote->failure;
+    }
+    if (is_unknown) {
+        cause.outcome = STRONGROOM_MAYBE_APPLIED; /* possibly at an earlier endpoint */
+    }
+    return output_failure_of(remote->command, is_unknown ? EXIT_UNKNOWN : EXIT_FAILED, remote->hint,
+                             err->text, remote->failure != NULL ? &cause : NULL);
 }
 
 /* Returns whether the call may be retried at the next endpoint. */
@@ -357,7 +369,7 @@ static ProtobufCMessage *unpack_response(struct sr_remote *remote,
  * its state yet, or another member is still being removed. */
 static bool is_transient(const struct strongroom_result *result)
 {
-    enum sr_api_error error = sr_api_error_of_text(result->message);
+    enum sr_api_error error = sr_api_error_of_name(result->reason);
     return sr_api_error_retry(error) == SR_RETRY_WHEN_READY && is_error(result, error);
 }
 
@@ -423,15 +435,17 @@ static ProtobufCMessage *try_endpoints(struct call *call, struct sr_err *err)
         call->needs_voter |= is_error(result, SR_API_NOT_FROM_STANDBY);
         remote->code = result->code;
         remote->hint = NULL;
+        strongroom_result_free(SR_TAKE(remote->failure));
         try_next = false;
         if (result->code == STRONGROOM_OK) {
             message = unpack_response(remote, result, call->method->response, err);
+            strongroom_result_free(result);
         } else {
             append_error(err, remote, result);
             remote->hint = sr_remote_hint(result);
             try_next = can_try_next(result, call->use) && !call->is_transient;
+            remote->failure = result;
         }
-        strongroom_result_free(result);
     }
     call->needs_voter = call->needs_voter && try_next;
     return message;

@@ -35,9 +35,10 @@ struct sr_remote {
     const char *last_endpoint; /* the endpoint that was called last */
     struct strongroom *client; /* for client_url; reused, so that polling logs in only once */
     char *client_url;
-    enum strongroom_code code; /* of the last call */
-    const char *hint;          /* NULL: the last call succeeded */
-    struct sr_arena arena;     /* holds the responses */
+    enum strongroom_code code;               /* of the last call */
+    const char *hint;                        /* NULL: the last call succeeded */
+    const struct strongroom_result *failure; /* at its last endpoint; owned, or NULL */
+    struct sr_arena arena;                   /* holds the responses */
 };
 
 /* Validates the settings that came from options. Returns EXIT_DONE, or prints an error and returns
@@ -76,6 +77,8 @@ enum sr_remote_use {
 ProtobufCMessage *sr_remote_call(struct sr_remote *remote, enum sr_method_id method,
                                  enum sr_remote_use use, const ProtobufCMessage *request,
                                  enum sr_grpc_code *ret_code, struct sr_err *err);
+/* Returns the error with which the server has rejected the last call, or SR_API_NONE. */
+enum sr_api_error sr_remote_error(const struct sr_remote *remote);
 /* Prints @err with the hint for the last call. Returns the exit code. */
 int sr_remote_fail(const struct sr_remote *remote, const struct sr_err *err);
 /* Returns a static hint for the user after the failure @result. */

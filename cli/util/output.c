@@ -195,14 +195,23 @@ void output_warning(const char *format, ...)
     }
 }
 
-int output_failure(const char *command, int exit_code, const char *hint, const char *format, ...)
+/* Adds the fields by which a script identifies the failure of a call. */
+static void add_cause(json_t *object, const struct strongroom_result *result)
 {
-    char text[2 * SR_ERR_TEXT_MAX];
+    json_t *details = json_object();
+    for (size_t i = 0; i < result->detail_count; i++) {
+        json_object_set_new(details, result->details[i].name,
+                            json_string(result->details[i].value));
+    }
+    json_object_set_new(object, "reason", json_string(result->reason));
+    json_object_set_new(object, "outcome", json_string(strongroom_outcome_name(result->outcome)));
+    json_object_set_new(object, "details", details);
+}
+
+int output_failure_of(const char *command, int exit_code, const char *hint, const char *text,
+                      const struct strongroom_result *cause)
+{
     char help[96];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof(text), format, arguments);
-    va_end(arguments);
     snprintf(help, sizeof(help), "see `%s --help`", command);
     hint = hint != NULL ? hint : help;
     SR_AUTO(sr_buf_close) struct sr_buf safe = {0}; /* the text may come from a server */
@@ -211,8 +220,12 @@ int output_failure(const char *command, int exit_code, const char *hint, const c
     progress_clear();
     (void)fflush(stdout);
     if (is_json) {
-        output_object_to(stderr, json_pack("{ss si ss}", "error", safe.data, "exit_code", exit_code,
-                                           "hint", hint));
+        json_t *object =
+            json_pack("{ss si ss}", "error", safe.data, "exit_code", exit_code, "hint", hint);
+        if (cause != NULL) {
+            add_cause(object, cause);
+        }
+        output_object_to(stderr, object);
     } else {
         output_color(stderr, OUTPUT_RED);
         fprintf(stderr, "%s:", command);
@@ -220,6 +233,16 @@ int output_failure(const char *command, int exit_code, const char *hint, const c
         fprintf(stderr, " %s\nhint: %s\n", (const char *)safe.data, hint);
     }
     return exit_code;
+}
+
+int output_failure(const char *command, int exit_code, const char *hint, const char *format, ...)
+{
+    char text[2 * SR_ERR_TEXT_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    return output_failure_of(command, exit_code, hint, text, NULL);
 }
 
 static int exit_code_of(enum strongroom_code code)
@@ -245,8 +268,9 @@ static int exit_code_of(enum strongroom_code code)
 int output_failed_call(const char *command, const struct strongroom_result *result,
                        const char *hint)
 {
-    return output_failure(command, exit_code_of(result->code), hint, "%s%s%s%s", result->endpoint,
-                          *result->endpoint != 0 ? ": " : "", result->message,
-                          result->code == STRONGROOM_OUTCOME_UNKNOWN ? " (it may have happened)"
-                                                                     : "");
+    char text[2 * SR_ERR_TEXT_MAX];
+    (void)snprintf(text, sizeof(text), "%s%s%s%s", result->endpoint,
+                   *result->endpoint != 0 ? ": " : "", result->message,
+                   result->code == STRONGROOM_OUTCOME_UNKNOWN ? " (it may have happened)" : "");
+    return output_failure_of(command, exit_code_of(result->code), hint, text, result);
 }

@@ -68,6 +68,10 @@ void output_warning(const char *format, ...) __attribute__((format(printf, 1, 2)
  * @exit_code. */
 int output_failure(const char *command, int exit_code, const char *hint, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+/* The same with @text. In JSON, adds the reason, outcome, and details of @cause, unless that is
+ * NULL. */
+int output_failure_of(const char *command, int exit_code, const char *hint, const char *text,
+                      const struct strongroom_result *cause);
 /* The same, for a library call. Returns the exit code that corresponds to @result. */
 int output_failed_call(const char *command, const struct strongroom_result *result,
                        const char *hint);

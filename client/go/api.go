@@ -24,67 +24,77 @@ const (
 	methodPolicyGetRetention = "/strongroom.v1.Policy/GetRetention"
 )
 
-// The messages of errors.
+// The reasons of errors.
 const (
-	textNoLeader          = "etcdserver: no leader"
-	textLeaderChanged     = "etcdserver: leader changed"
-	textStopped           = "etcdserver: server stopped"
-	textTooManyRequests   = "etcdserver: too many requests"
-	textUnhealthy         = "etcdserver: unhealthy cluster"
-	textNotForLearner     = "etcdserver: rpc not supported for learner"
-	textEntryFull         = "strongroom: too many expensive writes at once: nothing was written; try again"
-	textResultNotStored   = "strongroom: the request with this ID took effect, but its response was too large to store"
-	textMembershipUnknown = "strongroom: cluster membership is not initialized yet: try again"
-	textQuarantined       = "strongroom: this node is quarantined because its state differs from the other members: rebuild it from them"
-	textBackupNoCatalog   = "strongroom: the backup catalog is not initialized yet: try again"
-	textStoreFailed       = "strongroom: this node stopped serving after a storage failure"
-	textMemberLeaving     = "strongroom: another member is still being removed: try again"
-	textUserEmpty         = "etcdserver: user name is empty"
-	textAuthRevisionOld   = "etcdserver: revision of auth store is old"
-	textInvalidToken      = "etcdserver: invalid auth token"
-	textLoginsBusy        = "strongroom: too many pending password checks: try again"
-	textAuthPending       = "strongroom: auth.required is set on this node, but the leader has not enabled authentication yet: try again"
-	textPermissionsStale  = "strongroom: this node's permissions are older than auth.max_staleness: use another node"
-	textSubjectKeyChanged = "strongroom: a subject key changed concurrently and nothing was written: try again"
-	textSubjectsUnknown   = "strongroom: key: the cluster has not applied its pattern from erasure.subjects yet; try again"
-	textPromotionPending  = "strongroom: the node has not applied the promotion of its cluster yet"
-	textNotFromStandby    = "strongroom: a standby accepts no administrative command; call a voter"
-	textThrottled         = "strongroom: the identity is throttled for exceeding its share"
-	textRequestCanceled   = "strongroom: the request was canceled, and had no effect"
-	textOtherCluster      = "strongroom: the node belongs to another cluster"
-	textPositionCompacted = "strongroom: position: the changes since then were compacted: start the feed again"
-	textPositionReplaced  = "strongroom: position: a takeover has replaced its history: start the feed again"
-	textPolicyUnknown     = "strongroom: the node does not have the cluster's policy yet"
-	textBlobSourceChanged = "strongroom: the source of a blob changed concurrently: nothing was written; try again"
-	textBlobNotFound      = "strongroom: blob not found"
-	textNotABlob          = "strongroom: the record is not a blob"
-	textUploadNotFound    = "strongroom: the upload is closed or expired, or belongs to another user or key"
-	textIndexDuplicate    = "strongroom: another record has this value in a unique index"
+	reasonResultNotStored   = "RESULT_NOT_STORED"
+	reasonUserEmpty         = "USER_EMPTY"
+	reasonAuthRevisionOld   = "AUTH_REVISION_OLD"
+	reasonInvalidToken      = "INVALID_TOKEN"
+	reasonReadErased        = "READ_ERASED"
+	reasonTimeCompacted     = "TIME_COMPACTED"
+	reasonRequestCanceled   = "REQUEST_CANCELED"
+	reasonOtherCluster      = "OTHER_CLUSTER"
+	reasonPositionCompacted = "POSITION_COMPACTED"
+	reasonPositionReplaced  = "POSITION_REPLACED"
+	reasonBlobNotFound      = "BLOB_NOT_FOUND"
+	reasonNotABlob          = "NOT_A_BLOB"
+	reasonUploadNotFound    = "UPLOAD_NOT_FOUND"
+	reasonIndexDuplicate    = "INDEX_DUPLICATE"
 )
 
-// retriedTexts lists the errors after which an attempt had no effect, and another one may succeed.
-var retriedTexts = []string{
-	textNoLeader,
-	textLeaderChanged,
-	textStopped,
-	textTooManyRequests,
-	textUnhealthy,
-	textNotForLearner,
-	textEntryFull,
-	textMembershipUnknown,
-	textQuarantined,
-	textBackupNoCatalog,
-	textStoreFailed,
-	textMemberLeaving,
-	textAuthRevisionOld,
-	textLoginsBusy,
-	textAuthPending,
-	textPermissionsStale,
-	textSubjectKeyChanged,
-	textSubjectsUnknown,
-	textPromotionPending,
-	textNotFromStandby,
-	textThrottled,
-	textPolicyUnknown,
-	textBlobSourceChanged,
+// etcdErrors lists etcd's own errors. An etcd server sends no reasons, and clientv3 discards them.
+var etcdErrors = []etcdError{
+	{"etcdserver: key is not provided", "KEY_NOT_PROVIDED", NotApplied, false},
+	{"etcdserver: key not found", "KEY_NOT_FOUND", NotApplied, false},
+	{"etcdserver: value is provided", "VALUE_PROVIDED", NotApplied, false},
+	{"etcdserver: lease is provided", "LEASE_PROVIDED", NotApplied, false},
+	{"etcdserver: too many operations in txn request", "TOO_MANY_OPS", NotApplied, false},
+	{"etcdserver: duplicate key given in txn request", "DUPLICATE_KEY", NotApplied, false},
+	{"etcdserver: request is too large", "REQUEST_TOO_LARGE", NotApplied, false},
+	{"etcdserver: invalid sort option", "INVALID_SORT", NotApplied, false},
+	{"etcdserver: requested lease not found", "LEASE_NOT_FOUND", NotApplied, false},
+	{"etcdserver: permission denied", "PERMISSION_DENIED", NotApplied, false},
+	{"etcdserver: mvcc: database space exceeded", "NO_SPACE", NotApplied, false},
+	{"etcdserver: mvcc: required revision has been compacted", "COMPACTED", NotApplied, false},
+	{"etcdserver: mvcc: required revision is a future revision", "FUTURE_REVISION", NotApplied, false},
+	{"etcdserver: no leader", "NO_LEADER", NotApplied, true},
+	{"etcdserver: leader changed", "LEADER_CHANGED", NotApplied, true},
+	{"etcdserver: server stopped", "STOPPED", NotApplied, true},
+	{"etcdserver: request timed out", "TIMED_OUT", Unknown, true},
+	{"etcdserver: request timed out, possibly due to previous leader failure", "TIMED_OUT_LEADER", Unknown, true},
+	{"etcdserver: request timed out, possibly due to connection lost", "TIMED_OUT_CONNECTION", Unknown, true},
+	{"etcdserver: request timed out, waiting for the applied index took too long", "TIMED_OUT_APPLY", Unknown, true},
+	{"etcdserver: too many requests", "TOO_MANY_REQUESTS", NotApplied, true},
+	{"etcdserver: corrupt cluster", "CORRUPT", NotApplied, false},
+	{"etcdserver: not leader", "NOT_LEADER", NotApplied, false},
+	{"etcdserver: bad leader transferee", "BAD_TRANSFEREE", NotApplied, false},
+	{"etcdserver: request timed out, leader transfer took too long", "TRANSFER_TIMED_OUT", Unknown, false},
+	{"etcdserver: given member URLs are invalid", "MEMBER_URLS_INVALID", NotApplied, false},
+	{"etcdserver: member not found", "MEMBER_NOT_FOUND", NotApplied, false},
+	{"etcdserver: member ID already exist", "MEMBER_EXISTS", NotApplied, false},
+	{"etcdserver: Peer URLs already exists", "PEER_URL_EXISTS", NotApplied, false},
+	{"etcdserver: can only promote a learner member", "NOT_A_LEARNER", NotApplied, false},
+	{"etcdserver: can only promote a learner member which is in sync with leader", "LEARNER_NOT_READY", NotApplied, false},
+	{"etcdserver: too many learner members in cluster", "TOO_MANY_LEARNERS", NotApplied, false},
+	{"etcdserver: re-configuration failed due to not enough started members", "NOT_ENOUGH_STARTED", NotApplied, false},
+	{"etcdserver: unhealthy cluster", "UNHEALTHY", NotApplied, true},
+	{"etcdserver: rpc not supported for learner", "NOT_FOR_LEARNER", NotApplied, true},
+	{"etcdserver: lease already exists", "LEASE_EXISTS", NotApplied, false},
+	{"etcdserver: too large lease TTL", "LEASE_TTL_TOO_LARGE", NotApplied, false},
+	{"etcdserver: user name is empty", "USER_EMPTY", NotApplied, false},
+	{"etcdserver: role name is empty", "ROLE_EMPTY", NotApplied, false},
+	{"etcdserver: authentication failed, invalid user ID or password", "AUTHENTICATION_FAILED", NotApplied, false},
+	{"etcdserver: permission not given", "PERMISSION_NOT_GIVEN", NotApplied, false},
+	{"etcdserver: invalid auth management", "INVALID_AUTH_MANAGEMENT", NotApplied, false},
+	{"etcdserver: revision of auth store is old", "AUTH_REVISION_OLD", NotApplied, true},
+	{"etcdserver: root user does not exist", "ROOT_USER_NOT_FOUND", NotApplied, false},
+	{"etcdserver: root user does not have root role", "ROOT_ROLE_NOT_FOUND", NotApplied, false},
+	{"etcdserver: user name already exists", "USER_EXISTS", NotApplied, false},
+	{"etcdserver: user name not found", "USER_NOT_FOUND", NotApplied, false},
+	{"etcdserver: role name already exists", "ROLE_EXISTS", NotApplied, false},
+	{"etcdserver: role name not found", "ROLE_NOT_FOUND", NotApplied, false},
+	{"etcdserver: role is not granted to the user", "ROLE_NOT_GRANTED", NotApplied, false},
+	{"etcdserver: permission is not granted to the role", "PERMISSION_NOT_GRANTED", NotApplied, false},
+	{"etcdserver: authentication is not enabled", "AUTH_NOT_ENABLED", NotApplied, false},
+	{"etcdserver: invalid auth token", "INVALID_TOKEN", NotApplied, false},
 }

@@ -8,21 +8,19 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc/status"
 )
 
 const chunkSize = 1 << 20
 
-// The messages are those of the server.
+// The errors of blobs.
 var (
-	ErrNotFound      = errors.New(textBlobNotFound)
-	ErrNotBlob       = errors.New(textNotABlob)
-	ErrUploadExpired = errors.New(textUploadNotFound)
+	ErrNotFound      = sentinel(reasonBlobNotFound, NotApplied, "strongroom: blob not found")
+	ErrNotBlob       = sentinel(reasonNotABlob, NotApplied, "strongroom: the record is not a blob")
+	ErrUploadExpired = sentinel(reasonUploadNotFound, NotApplied, "strongroom: the upload is closed or expired, or belongs to another user or key")
 )
 
 // IsBlob reports whether a record's value only describes a blob, which [Client.OpenBlob] reads.
@@ -30,7 +28,7 @@ func IsBlob(value []byte) bool { return bytes.HasPrefix(value, []byte("strongroo
 
 func blobError(err error) error {
 	for _, known := range []error{ErrNotFound, ErrNotBlob, ErrUploadExpired} {
-		if status.Convert(err).Message() == known.Error() {
+		if err != nil && hasReason(err, Info(known).Reason) {
 			return known
 		}
 	}

@@ -14,7 +14,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -92,7 +91,7 @@ func reportsToCaller(option grpc.CallOption) bool {
 }
 
 func wasCanceled(err error) bool {
-	return status.Code(err) == codes.Aborted && hasText(err, textRequestCanceled)
+	return hasReason(err, reasonRequestCanceled)
 }
 
 // next returns the ID with which a repeat continues if w was canceled. All repeats of w derive the same one.

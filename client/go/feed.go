@@ -70,10 +70,10 @@ func (c *Client) Changes(ctx context.Context, query FeedQuery) (FeedPage, error)
 	switch {
 	case err == nil:
 		return decodeFeedPage(response)
-	case hasText(err, textPositionCompacted):
-		return FeedPage{}, fmt.Errorf("%s: %w", textPositionCompacted, rpctypes.ErrCompacted)
-	case hasText(err, textPositionReplaced):
-		return FeedPage{}, fmt.Errorf("%s: %w", textPositionReplaced, ErrReplaced)
+	case hasReason(err, reasonPositionCompacted):
+		return FeedPage{}, asKind(err, rpctypes.ErrCompacted)
+	case hasReason(err, reasonPositionReplaced):
+		return FeedPage{}, asKind(err, ErrReplaced)
 	}
 	return FeedPage{}, clientv3.ContextError(ctx, err)
 }

@@ -6,15 +6,12 @@ package strongroom
 
 import (
 	"context"
-	"fmt"
 	"iter"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -33,8 +30,8 @@ type Change struct {
 func (c *Client) RevisionAt(ctx context.Context, at time.Time) (int64, error) {
 	request := message{}.number(1, uint64(max(at.UnixMilli(), 0)))
 	response, err := call(ctx, c.ActiveConnection(), methodHistoryRevisionAt, request)
-	if status.Code(err) == codes.OutOfRange {
-		return 0, fmt.Errorf("%s: %w", status.Convert(err).Message(), rpctypes.ErrCompacted)
+	if hasReason(err, reasonTimeCompacted) {
+		return 0, asKind(err, rpctypes.ErrCompacted)
 	}
 	return int64(response.numbers[2]), clientv3.ContextError(ctx, err)
 }

@@ -6,7 +6,6 @@ package strongroom
 
 import (
 	"context"
-	"errors"
 	"iter"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -16,7 +15,7 @@ import (
 )
 
 // ErrDuplicate means that a write violates a unique index, and had no effect. Test for it with [errors.Is].
-var ErrDuplicate = errors.New(textIndexDuplicate)
+var ErrDuplicate = sentinel(reasonIndexDuplicate, NotApplied, "strongroom: another record has this value in a unique index")
 
 // Query selects records through an index, which `strongroom index create` defines.
 type Query struct {

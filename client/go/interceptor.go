@@ -10,7 +10,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	mathrand "math/rand/v2"
 	"slices"
 	"strings"
@@ -20,14 +19,16 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
 
 // The cluster keeps request IDs for ten minutes. The margin covers the time in transit.
 const repeatWindow = 9 * time.Minute
 
-// ErrResponseLost means that a write took effect once, but its response was too large for the cluster to keep.
-var ErrResponseLost = errors.New("strongroom: the write took effect, but its response was not kept")
+// ErrResponseLost means that a write took effect once, but its response is not available. It was too large for the
+// cluster to keep, or a purge or an erasure has withheld it.
+var ErrResponseLost = sentinel(reasonResultNotStored, Applied, "strongroom: the write took effect, but its response was not kept")
 
 // OutcomeUnknownError means that a write may have taken effect, or still may. Resolve it with [Repeat]. After any
 // other error but [ErrResponseLost], the write had no effect.
@@ -93,6 +94,16 @@ const (
 // Unary is a grpc.UnaryClientInterceptor.
 func (i *Interceptor) Unary(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	return forClientv3(i.unary(strict(ctx), method, request, reply, conn, invoke, options))
+}
+
+// strict selects the server's strict mode, in which etcd's own errors have reasons too.
+func strict(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, "strongroom-strict", "true")
+}
+
+func (i *Interceptor) unary(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, options []grpc.CallOption) error {
 	if err := setBlobSources(request); err != nil {
 		return err
 	}
@@ -180,20 +191,19 @@ func (i *Interceptor) write(ctx context.Context, conn *grpc.ClientConn, send fun
 		attempt, cancel := context.WithDeadline(attempt, w.created.Add(repeatWindow))
 		defer cancel()
 		err := send(attempt)
-		isUnknown = isUnknown || !(isRejection(err) || isTransientRejection(err))
+		isUnknown = !failureOf(err).isSettled && (isUnknown || !hadNoEffect(err))
 		return err
 	}, func(err error) bool {
 		// If an earlier attempt may have arrived, clientv3 must not handle an expired token: it would get a new ID.
 		return isTransient(err) || isUnknown && needsLogin(err) && i.probe(ctx, conn) == nil
 	})
-	switch code := status.Code(err); {
-	case code == codes.AlreadyExists && hasText(err, textResultNotStored):
+	switch {
+	case failureOf(err).Outcome == Applied:
 		return ErrResponseLost
-	case hasText(err, textIndexDuplicate):
-		_, detail, _ := strings.Cut(status.Convert(err).Message(), ErrDuplicate.Error())
-		return fmt.Errorf("%w%s", ErrDuplicate, detail)
-	case err == nil || !isUnknown || code == codes.NotFound || code == codes.OutOfRange || wasCanceled(err):
-		return blobError(err) // only the state machine returns these, after it has checked the ID
+	case !isUnknown && hasReason(err, reasonIndexDuplicate):
+		return asKind(err, ErrDuplicate)
+	case err == nil || !isUnknown:
+		return blobError(err)
 	default:
 		return &OutcomeUnknownError{err, w, ctx.Err()}
 	}
@@ -227,29 +237,31 @@ func (i *Interceptor) retry(ctx context.Context, send func(context.Context) erro
 	}
 }
 
-// hasText reports whether the server has returned one of the errors in texts. Details may follow the message.
-func hasText(err error, texts ...string) bool {
-	message := status.Convert(err).Message()
-	return slices.ContainsFunc(texts, func(text string) bool { return strings.HasPrefix(message, text) })
-}
-
 // needsLogin reports whether clientv3 responds to err by logging in again.
 func needsLogin(err error) bool {
-	return hasText(err, textInvalidToken, textAuthRevisionOld, textUserEmpty)
+	return hasReason(err, reasonInvalidToken, reasonAuthRevisionOld, reasonUserEmpty)
 }
 
-// isTransientRejection reports whether the attempt had no effect, and the same request may succeed later or on another
-// node. That excludes a stale token, because each further attempt would carry the same one.
-func isTransientRejection(err error) bool {
-	return hasText(err, retriedTexts...) && !needsLogin(err) || isOtherCluster(err)
-}
-
-// gRPC returns Canceled once the client is closed, so that is not transient.
+// isTransient reports whether the same request may succeed later or on another node. That excludes a stale token,
+// because each further attempt would carry the same one.
 func isTransient(err error) bool {
-	return status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded || isTransientRejection(err)
+	if stated := failureOf(err); stated.Reason != "" {
+		return stated.isTransient && !needsLogin(err) || isOtherCluster(err)
+	}
+	// gRPC returns Canceled once the client is closed, so that is not transient.
+	return status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded
 }
 
-// isRejection reports whether the code shows that the attempt had no effect.
+// hadNoEffect reports whether an attempt at Strongroom is certain to have had none. A code does not show that, because
+// a proxy may return it after forwarding the request.
+func hadNoEffect(err error) bool {
+	// gRPC's own limits on requests and on responses differ only in their text.
+	wasNotSent := status.Code(err) == codes.ResourceExhausted &&
+		strings.HasPrefix(status.Convert(err).Message(), "trying to send message larger than max")
+	return failureOf(err).Outcome == NotApplied || err == ErrReplaced || wasNotSent
+}
+
+// isRejection reports whether the code is one with which a server rejects a request. etcd states no more than that.
 func isRejection(err error) bool {
 	switch status.Code(err) {
 	case codes.InvalidArgument, codes.OutOfRange, codes.NotFound, codes.FailedPrecondition, codes.Aborted,

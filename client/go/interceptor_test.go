@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -98,12 +99,49 @@ func TestARejectionResolvesOnlyItsOwnAttempt(t *testing.T) {
 	equal(t, len(ids()), sent)
 }
 
+// stated returns an error whose code and message reveal nothing.
+func stated(reason string, metadata map[string]string) error {
+	info := &errdetails.ErrorInfo{Reason: reason, Domain: "strongroom", Metadata: metadata}
+	return must(status.New(codes.Internal, "any text").WithDetails(info)).Err()
+}
+
 func TestATransientRejectionLeavesTheOutcomeKnown(t *testing.T) {
-	for _, text := range []string{textLoginsBusy, textMemberLeaving, textQuarantined, textThrottled + ": details"} {
-		client, _ := scripted(t, nil, status.Error(codes.Unavailable, text), rpctypes.ErrGRPCPermissionDenied)
+	for _, retry := range []string{"any_node", "other_node"} {
+		transient := stated("OF_A_NEWER_SERVER", map[string]string{"outcome": "not_applied", "retry": retry})
+		client, _ := scripted(t, nil, transient, rpctypes.ErrGRPCPermissionDenied)
 		_, err := client.Put(t.Context(), "k", "v")
 		equal(t, err, rpctypes.ErrPermissionDenied)
+		equal(t, Info(err).Reason, "PERMISSION_DENIED")
 	}
+}
+
+func TestASettledRejectionResolvesEarlierAttempts(t *testing.T) {
+	duplicate := stated("INDEX_DUPLICATE", map[string]string{"outcome": "not_applied", "settled": "true", "index": "nhs"})
+	client, _ := scripted(t, nil, errLost, duplicate)
+	_, err := client.Put(t.Context(), "k", "v")
+	equal(t, errors.Is(err, ErrDuplicate), true)
+	equal(t, Info(err).Outcome, NotApplied)
+	equal(t, Info(err).Details["index"], "nhs")
+	equal(t, len(Info(err).Details), 1)
+}
+
+func TestAnErrorOfAProxyLeavesTheOutcomeUnknown(t *testing.T) {
+	client, _ := scripted(t, nil, status.Error(codes.Aborted, "the upstream has failed"))
+	_, err := client.Put(t.Context(), "k", "v")
+	equal(t, Info(err).Outcome, Unknown)
+}
+
+func TestARequestThatIsTooLargeToSendHasNoEffect(t *testing.T) {
+	client, _ := scripted(t, nil)
+	_, err := client.Put(t.Context(), "k", string(make([]byte, 5<<20)))
+	equal(t, Info(err).Outcome, NotApplied)
+}
+
+func TestClientv3RecognizesItsErrors(t *testing.T) {
+	learner := rpctypes.ErrGRPCNotSupportedForLearner
+	detailed := must(status.Convert(learner).WithDetails(&errdetails.ErrorInfo{Domain: "strongroom"})).Err()
+	equal(t, errors.Is(detailed, learner), false)
+	equal(t, errors.Is(forClientv3(detailed), learner), true)
 }
 
 func TestCancellationLeavesTheOutcomeUnknown(t *testing.T) {
@@ -120,7 +158,7 @@ func TestCancellationLeavesTheOutcomeUnknown(t *testing.T) {
 }
 
 func TestALostResponseIsReported(t *testing.T) {
-	client, _ := scripted(t, nil, errLost, status.Error(codes.AlreadyExists, textResultNotStored))
+	client, _ := scripted(t, nil, errLost, stated("RESULT_NOT_STORED", map[string]string{"outcome": "applied", "settled": "true"}))
 	_, err := client.Put(t.Context(), "k", "v")
 	equal(t, err, ErrResponseLost)
 }

@@ -7,7 +7,6 @@ package strongroom
 import (
 	"cmp"
 	"context"
-	"errors"
 	"iter"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -20,7 +19,7 @@ const (
 )
 
 // ErrErased means that an erasure changed the records during a List. Discard them, and list again.
-var ErrErased = errors.New("strongroom: an erasure changed the records during the read")
+var ErrErased = sentinel(reasonReadErased, NotApplied, "strongroom: an erasure changed the records during the read")
 
 // List yields the records with prefix, in key order and at one revision (0: the newest). It
 // ends after an error. Unlike Get, it reads about 1 MiB at a time, so the range may be larger than a node's memory.

@@ -117,6 +117,7 @@ func TestIndexes(t *testing.T) {
 	}
 	_, err := client.Put(ctx, "person/i2/0", `{"n":13}`)
 	equal(t, errors.Is(err, ErrDuplicate), true)
+	equal(t, Info(err).Reason, "INDEX_DUPLICATE")
 	equal(t, fmt.Sprint(found(ctx, client, Query{Values: []string{"13"}}), found(ctx, client, Query{Values: []string{""}})), "[person/i1/3] []")
 	query := Query{Range: &Range{"13", "19"}, Prefix: "person/i1/", Descending: true, PageSize: 2}
 	equal(t, fmt.Sprint(found(ctx, client, query)), "[person/i1/7 person/i1/5 person/i1/3]")

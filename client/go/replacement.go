@@ -7,7 +7,6 @@ package strongroom
 
 import (
 	"context"
-	"errors"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -22,7 +21,7 @@ import (
 
 // ErrReplaced means that for three seconds, only another cluster has responded. A restored, promoted, or new cluster
 // may lack writes that the old one acknowledged. Discard what you have read, and create a new client.
-var ErrReplaced = errors.New("strongroom: the cluster was replaced")
+var ErrReplaced = sentinel(reasonOtherCluster, NotApplied, "strongroom: the cluster was replaced")
 
 const confirmReplacement = 3 * time.Second // so that one wrong endpoint is not mistaken for it
 
@@ -38,7 +37,7 @@ func (b *binding) context(ctx context.Context) context.Context {
 	return ctx
 }
 
-func isOtherCluster(err error) bool { return err != nil && hasText(err, textOtherCluster) }
+func isOtherCluster(err error) bool { return hasReason(err, reasonOtherCluster) }
 
 // check takes the result of one attempt. Another cluster's rejection becomes transient, and later ErrReplaced.
 func (b *binding) check(reply any, err error) error {
@@ -48,7 +47,9 @@ func (b *binding) check(reply any, err error) error {
 		if since := b.suspected.Load(); since != nil && now.Sub(*since) >= confirmReplacement {
 			return ErrReplaced
 		}
-		return status.Error(codes.Unavailable, status.Convert(err).Message())
+		transient := status.Convert(err).Proto()
+		transient.Code = int32(codes.Unavailable)
+		return status.ErrorProto(transient)
 	}
 	if err == nil && b.id.Load() == 0 {
 		b.id.CompareAndSwap(0, clusterOf(reply))
@@ -75,7 +76,7 @@ func clusterOf(reply any) uint64 {
 // Stream is a grpc.StreamClientInterceptor. It keeps watches and renewals from resuming on another cluster.
 func (i *Interceptor) Stream(ctx context.Context, description *grpc.StreamDesc, conn *grpc.ClientConn, method string,
 	open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
-	stream, err := open(i.cluster.context(ctx), description, conn, method, options...)
+	stream, err := open(i.cluster.context(strict(ctx)), description, conn, method, options...)
 	if err != nil {
 		return nil, err
 	}
@@ -88,5 +89,5 @@ type boundStream struct {
 }
 
 func (s boundStream) RecvMsg(reply any) error {
-	return s.cluster.check(reply, s.ClientStream.RecvMsg(reply))
+	return forClientv3(s.cluster.check(reply, s.ClientStream.RecvMsg(reply)))
 }

@@ -54,6 +54,7 @@ struct call *call_new(struct strongroom *client, void *task)
     call->input = &call->response_buf;
     call->url[0] = 0;
     call->message[0] = 0;
+    server_error_clear(&call->error);
     return call;
 }
 
@@ -201,6 +202,7 @@ static bool activate(struct call *call, enum call_state state, call_step *then)
     call->result = (struct strongroom_result){
         .request_id = call->is_repeat ? id : (struct strongroom_request_id){{0}}};
     call->message[0] = 0;
+    server_error_clear(&call->error);
     call->outcome_unknown = false;
     call->response_type = NULL;
     call->state = state;

@@ -18,6 +18,7 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/list.h"
+#include "client/lib/server_error.h"
 #include "client/lib/strongroom.h"
 #include "proto/methods.h"
 
@@ -127,6 +128,8 @@ struct call {
     struct sr_arena scratch; /* lives as long as the call */
     char url[CALL_URL_BYTES];
     char message[CALL_MESSAGE_BYTES];
+    struct server_error error;                                  /* of the last attempt */
+    struct strongroom_detail details[SERVER_ERROR_DETAILS_MAX]; /* these point into `error` */
 };
 
 static inline struct call *call_of(struct sr_list *link)

@@ -58,6 +58,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         call->attempt.grpc_code = status_of((const char *)value, value_size);
     } else if (strcmp((const char *)name, "grpc-message") == 0) {
         decode_message(call, (const char *)value);
+    } else if (strcmp((const char *)name, "grpc-status-details-bin") == 0 &&
+               !server_error_parse(&call->error, (struct sr_bytes){value, value_size})) {
+        call_fail_no_memory(call);
     }
     return 0;
 }
@@ -371,14 +374,15 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
     char id[HEX_BYTES];
     char tag[HEX_BYTES];
     char caller[3][BASE64_BYTES];
-    size_t count = 6;
-    nghttp2_nv headers[15] = {
+    size_t count = 7;
+    nghttp2_nv headers[16] = {
         header(":method", "POST", constant),
         header(":scheme", endpoint->address.is_plain ? "http" : "https", constant),
         header(":path", call->path, 0),
         header(":authority", strchr(endpoint->address.url, '/') + 2, constant),
         header("content-type", "application/grpc", constant),
         header("te", "trailers", constant),
+        header("strongroom-strict", "true", constant),
     };
     if (call_has(call, CALL_NEEDS_LEADER)) {
         headers[count++] = header("hasleader", "true", constant);
@@ -424,6 +428,7 @@ void connection_send(struct endpoint *endpoint, struct call *call)
                                      .grpc_code = -1};
     memcpy(call->url, endpoint->address.url, strlen(endpoint->address.url) + 1);
     sr_buf_clear(&call->response_buf);
+    server_error_clear(&call->error);
     sr_list_remove(&call->link);
     sr_list_append(&endpoint->connection.calls, &call->link);
     endpoint->connection.open_streams++;

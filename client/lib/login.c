@@ -46,11 +46,12 @@ static void on_login(struct call *call)
         char *token = ((Etcdserverpb__AuthenticateResponse *)call->response)->token;
         set_token(client, token);
         explicit_bzero(token, strlen(token));
-    } else if (sr_api_error_of_text(call->message) == SR_API_AUTH_NOT_ENABLED) {
+    } else if (call->error.known == SR_API_AUTH_NOT_ENABLED) {
         set_token(client, "");
     } else if (call->result.grpc_code != 0) {
         login->rejections += login->rejections <= DOUBLINGS_MAX;
         snprintf(login->rejection, sizeof(login->rejection), "%.255s", call->message);
+        login->error = call->error;
     }
     routing_wake_delayed(client);
 }

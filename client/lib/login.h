@@ -6,15 +6,16 @@
 #define SR_CLIENT_LIB_LOGIN_H
 
 #include "client/lib/call.h"
-#include "proto/api_error.h"
+#include "client/lib/server_error.h"
 
 struct login {
     char user[256]; /* "": there are no logins */
     char password[1024];
-    char token[4096];    /* "": none yet, or authentication is off */
-    char rejection[256]; /* of the last login, until the next one begins */
-    uint64_t number;     /* counts those that succeeded */
-    unsigned rejections; /* in a row, of this password */
+    char token[4096];          /* "": none yet, or authentication is off */
+    char rejection[256];       /* of the last login, until the next one begins */
+    struct server_error error; /* of that rejection */
+    uint64_t number;           /* counts those that succeeded */
+    unsigned rejections;       /* in a row, of this password */
     bool is_wanted;
     bool is_awaited; /* calls wait for it */
     uint64_t ended_ms;

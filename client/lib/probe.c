@@ -271,7 +271,7 @@ static void on_member_status(struct call *call)
     } else if (call->result.grpc_code == SR_GRPC_UNIMPLEMENTED) {
         endpoint->node.is_etcd = true;
         send_probe(call, SR_METHOD_MAINTENANCE_STATUS, on_status);
-    } else if (endpoint->node.is_probed || sr_api_error_of_text(call->message) != SR_API_NONE) {
+    } else if (endpoint->node.is_probed || call->error.reason[0] != 0) {
         list_members_if_due(call, endpoint);
     } else { /* may be a proxy in front of etcd, which does not support request IDs */
         endpoint_fail(endpoint, call->message);

@@ -42,7 +42,7 @@ static const struct {
 
 #define CONSTANT(name, what, next)                                                                 \
     {                                                                                              \
-        .code = STRONGROOM_##name, .message = (what), .endpoint = "", .hint = (next)               \
+        .code = STRONGROOM_##name, .message = (what), .endpoint = "", .hint = (next), .reason = "" \
     }
 
 static const struct strongroom_result constants[] = {
@@ -59,6 +59,33 @@ static const struct strongroom_result constants[] = {
     [RESULT_SHUT_DOWN] = CONSTANT(CANCELLED, "the client was shut down", "open a new client"),
 };
 
+static enum strongroom_outcome outcome_of(const struct call *call)
+{
+    enum strongroom_code code = call->result.code;
+    if (code == STRONGROOM_OK || code == STRONGROOM_RESPONSE_LOST) {
+        return STRONGROOM_APPLIED;
+    }
+    return code == STRONGROOM_OUTCOME_UNKNOWN || call->error.known == SR_API_ACCESS_PENDING
+               ? STRONGROOM_MAYBE_APPLIED
+               : STRONGROOM_NOT_APPLIED;
+}
+
+static void expose_error(struct call *call)
+{
+    struct server_error *error = &call->error;
+    if (call_is_ok(call)) {
+        server_error_clear(error); /* a step may have turned a rejection into a success */
+    }
+    for (size_t i = 0; i < error->detail_count; i++) {
+        call->details[i] =
+            (struct strongroom_detail){error->details[i].name, error->details[i].value};
+    }
+    call->result.reason = error->reason;
+    call->result.outcome = outcome_of(call);
+    call->result.details = call->details;
+    call->result.detail_count = error->detail_count;
+}
+
 void result_explain(struct call *call)
 {
     struct strongroom_result *result = &call->result;
@@ -69,6 +96,7 @@ void result_explain(struct call *call)
     }
     result->message = call_is_ok(call) ? "" : call->message;
     result->endpoint = call->url;
+    expose_error(call);
     result->hint = result->hint != NULL ? result->hint : codes[result->code].hint;
     if (result->code == STRONGROOM_OUTCOME_UNKNOWN && request_id_is_deduplicated(call)) {
         result->hint =
@@ -109,6 +137,23 @@ void strongroom_result_free(const struct strongroom_result *result)
 const char *strongroom_code_name(enum strongroom_code code)
 {
     return (size_t)code < COUNT_OF(codes) ? codes[code].name : "UNKNOWN_CODE";
+}
+
+const char *strongroom_outcome_name(enum strongroom_outcome outcome)
+{
+    return sr_api_outcome_name(outcome == STRONGROOM_NOT_APPLIED ? SR_OUTCOME_NOT_APPLIED
+                               : outcome == STRONGROOM_APPLIED   ? SR_OUTCOME_APPLIED
+                                                                 : SR_OUTCOME_UNKNOWN);
+}
+
+const char *strongroom_result_detail(const struct strongroom_result *result, const char *name)
+{
+    for (size_t i = 0; i < result->detail_count; i++) {
+        if (strcmp(result->details[i].name, name) == 0) {
+            return result->details[i].value;
+        }
+    }
+    return NULL;
 }
 
 struct strongroom_bytes strongroom_text(const char *text)

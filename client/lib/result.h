@@ -20,7 +20,7 @@ enum result_constant {
     RESULT_SHUT_DOWN,
 };
 
-/* Sets the message, endpoint, and hint of a finished call. */
+/* Sets the message, endpoint, hint, reason, outcome, and details of a finished call. */
 void result_explain(struct call *call);
 /* Sets a constant result, and returns its code. It needs no mutex. */
 enum strongroom_code result_without_call(enum result_constant which,

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements the table of docs/reference/errors.md. Each error is classified by whether the attempt
- * certainly had no effect, and whether a retry may succeed.
+ * Decides what follows a failed attempt. The server states whether the attempt has taken effect,
+ * and where a retry may succeed (docs/reference/errors.md). Only etcd and proxies do not, so
+ * their errors are classified by their messages and codes.
  *
- * A rejected second attempt implies nothing about the first, unless the state machine rejected it,
- * because only the state machine checks request IDs. So most errors leave an unknown outcome
- * unknown.
+ * A rejected second attempt implies nothing about the first, unless the server marks it as settled.
+ * Any other error leaves an unknown outcome unknown.
  */
 #include "client/lib/retry.h"
 
@@ -72,6 +72,7 @@ void retry_broken(struct call *call, const char *reason)
     }
 }
 
+/* For an error without a reason. */
 static unsigned classify_grpc_code(const struct call *call)
 {
     switch (call->attempt.grpc_code) {
@@ -81,7 +82,6 @@ static unsigned classify_grpc_code(const struct call *call)
         return RETRYABLE | AVOID_NODE;
     case SR_GRPC_NOT_FOUND:
     case SR_GRPC_OUT_OF_RANGE:
-        return NO_EFFECT | (call_has(call, CALL_HAS_ID) ? DEFINITIVE : 0);
     case SR_GRPC_INVALID_ARGUMENT:
     case SR_GRPC_PERMISSION_DENIED:
     case SR_GRPC_RESOURCE_EXHAUSTED:
@@ -90,7 +90,8 @@ static unsigned classify_grpc_code(const struct call *call)
     case SR_GRPC_UNIMPLEMENTED:
     case SR_GRPC_DATA_LOSS:
     case SR_GRPC_UNAUTHENTICATED:
-        return NO_EFFECT;
+        /* A proxy may return these after it has forwarded the request. */
+        return call->attempt.is_to_etcd ? NO_EFFECT : 0;
     default: /* etcd returns these without a status code */
         return strncmp(call->message, "raft", 4) == 0 || strncmp(call->message, "context ", 8) == 0
                    ? RETRYABLE
@@ -98,29 +99,26 @@ static unsigned classify_grpc_code(const struct call *call)
     }
 }
 
-static unsigned classify_declared(const struct call *call, enum sr_api_error error)
+static unsigned classify_stated(const struct server_error *error)
 {
-    switch (sr_api_error_retry(error)) {
-    case SR_RETRY_AGAIN:
-    case SR_RETRY_WHEN_READY:
-        return NO_EFFECT | RETRYABLE;
-    case SR_RETRY_ELSEWHERE:
-        return NO_EFFECT | RETRYABLE | AVOID_NODE;
-    case SR_RETRY_NEVER:
-        return NO_EFFECT;
-    case SR_RETRY_SETTLED:
+    unsigned flags = error->retry == SR_RETRY_AT_OTHER_NODE ? RETRYABLE | AVOID_NODE
+                     : error->retry == SR_RETRY_AT_ANY_NODE ? RETRYABLE
+                                                            : 0;
+    if (error->outcome == SR_OUTCOME_APPLIED) {
         return DEFINITIVE;
-    case SR_RETRY_BY_CODE:
-        break;
     }
-    return classify_grpc_code(call);
+    /* A pending change is reported as rejected, because repeating the call would reveal no more. */
+    if (error->outcome == SR_OUTCOME_NOT_APPLIED || error->known == SR_API_ACCESS_PENDING) {
+        flags |= NO_EFFECT | (error->is_settled ? DEFINITIVE : 0);
+    }
+    return flags;
 }
 
-/* Starts from the retry class in proto/api_error.h. The meaning of a few errors also depends on the
- * server or on the call, which a class cannot express. */
+/* The meaning of a few errors also depends on the server or on the call. */
 static unsigned classify_error(const struct call *call, enum sr_api_error error)
 {
-    unsigned flags = classify_declared(call, error);
+    unsigned flags =
+        call->error.reason[0] != 0 ? classify_stated(&call->error) : classify_grpc_code(call);
     /* Unlike Strongroom, etcd may have applied a write for which it returns one of these. */
     if (call->attempt.is_to_etcd &&
         (error == SR_API_LEADER_CHANGED || error == SR_API_STOPPED || error == SR_API_NO_SPACE)) {
@@ -130,15 +128,15 @@ static unsigned classify_error(const struct call *call, enum sr_api_error error)
     if (error == SR_API_NO_SPACE && call->tries < 2) {
         return flags | RETRYABLE | AVOID_NODE;
     }
-    /* This rejection is stored with the request ID, so an earlier attempt had the same result. */
-    if (error == SR_API_INDEX_DUPLICATE && call_has(call, CALL_HAS_ID)) {
-        return flags | DEFINITIVE;
-    }
     return flags;
 }
 
-static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)
+static enum strongroom_code code_of(int grpc_code, const struct server_error *stated)
 {
+    enum sr_api_error error = stated->known;
+    if (stated->reason[0] != 0 && stated->outcome == SR_OUTCOME_APPLIED) {
+        return STRONGROOM_RESPONSE_LOST;
+    }
     if (error == SR_API_AUTHENTICATION_FAILED || error == SR_API_USER_EMPTY) {
         return STRONGROOM_UNAUTHENTICATED;
     }
@@ -166,20 +164,23 @@ static enum strongroom_code code_of(int grpc_code, enum sr_api_error error)
     case SR_GRPC_PERMISSION_DENIED:
         return STRONGROOM_DENIED;
     case SR_GRPC_DATA_LOSS:
-        return error == SR_API_NONE ? STRONGROOM_CORRUPT : STRONGROOM_REJECTED;
+        return error == SR_API_CORRUPT ? STRONGROOM_REJECTED : STRONGROOM_CORRUPT;
     case SR_GRPC_UNAUTHENTICATED:
         return STRONGROOM_UNAUTHENTICATED;
     case SR_GRPC_UNAVAILABLE:
         return STRONGROOM_UNAVAILABLE;
     default:
-        return error == SR_API_RESULT_NOT_STORED ? STRONGROOM_RESPONSE_LOST : STRONGROOM_REJECTED;
+        return STRONGROOM_REJECTED;
     }
 }
 
 void retry_rejected(struct call *call)
 {
     struct endpoint *endpoint = call->attempt.endpoint;
-    enum sr_api_error error = sr_api_error_of_text(call->message);
+    if (call->error.reason[0] == 0) {
+        server_error_set(&call->error, sr_api_error_of_etcd_text(call->message));
+    }
+    enum sr_api_error error = call->error.known;
     unsigned retry_flags = classify_error(call, error);
     if ((retry_flags & (NO_EFFECT | DEFINITIVE)) != 0) {
         call->attempt.sent_bytes = 0;
@@ -197,14 +198,13 @@ void retry_rejected(struct call *call)
     } else {
         call->result.grpc_code = call->attempt.grpc_code;
         /* Far above the limit, gRPC rejects the message before the API sees it. */
-        if (error == SR_API_REQUEST_TOO_LARGE ||
-            strstr(call->message, "received message larger than max") != NULL) {
+        if (error == SR_API_REQUEST_TOO_LARGE || error == SR_API_MESSAGE_TOO_LARGE) {
             call->result.hint = RESULT_HINT_TOO_LARGE;
         } else if (error == SR_API_TOO_MANY_OPS) {
             call->result.hint = "split the transaction, or raise client.max_txn_ops in the policy";
         } else if (error == SR_API_POSITION_COMPACTED || error == SR_API_POSITION_REPLACED) {
             call->result.hint = "discard your copy, and read the feed without a position";
         }
-        call_fail(call, code_of(call->attempt.grpc_code, error), "%s", call->message);
+        call_fail(call, code_of(call->attempt.grpc_code, &call->error), "%s", call->message);
     }
 }

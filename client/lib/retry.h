@@ -11,7 +11,7 @@
 bool retry_is_safe(const struct call *call);
 /* Handles an attempt that got no response because of @reason. */
 void retry_broken(struct call *call, const char *reason);
-/* Handles an attempt that the server rejected with attempt.grpc_code and `message`. */
+/* Handles an attempt that the server rejected with attempt.grpc_code, `error`, and `message`. */
 void retry_rejected(struct call *call);
 
 #endif

@@ -238,6 +238,7 @@ void routing_send(struct strongroom *client)
         } else if ((call->flags & STRONGROOM_FAIL_FAST) != 0 && have_all_failed(client)) {
             routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
         } else if (needs_token && client->login.rejection[0] != 0) {
+            call->error = client->login.error;
             call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.rejection);
         } else if (endpoint == NULL || needs_token || may_be_replaced || may_be_fenced ||
                    follows_cancellation(call)) {

@@ -82,6 +82,10 @@ extern "C" {
 const char *strongroom_version(void);
 /* Returns the name of @code, such as "TIMEOUT" for STRONGROOM_TIMEOUT. Never NULL. */
 const char *strongroom_code_name(enum strongroom_code code);
+/* Returns "not_applied", "unknown", or "applied". */
+const char *strongroom_outcome_name(enum strongroom_outcome outcome);
+/* Returns the value of the detail @name, which belongs to @result, or NULL if it has none. */
+const char *strongroom_result_detail(const struct strongroom_result *result, const char *name);
 /* Wraps @text, without its terminating NUL. Does not copy it. */
 struct strongroom_bytes strongroom_text(const char *text);
 /* Frees a result returned through @ret (may be NULL). A result may outlive its client. */

@@ -263,6 +263,19 @@ struct strongroom_erasure {
     bool is_held;     /* a legal hold blocks it */
 };
 
+/* Whether a write has taken effect, in any of its attempts. */
+enum strongroom_outcome {
+    STRONGROOM_NOT_APPLIED = 0,   /* and it never will */
+    STRONGROOM_MAYBE_APPLIED = 1, /* the outcome is unknown, and it may still take effect */
+    STRONGROOM_APPLIED = 2        /* also for every call that succeeds */
+};
+
+/* A detail of an error, such as the name "index" with the value "nhs". */
+struct strongroom_detail {
+    const char *name;
+    const char *value;
+};
+
 /* The result of a call. Each function documents the fields that it sets; the others are zero. The
  * library owns the result and everything it points to. Later versions append fields. */
 struct strongroom_result {
@@ -305,6 +318,13 @@ struct strongroom_result {
     const struct strongroom_erasure *erasure;
     const char *retain_until; /* a date, as "2051-03-14"; empty: there is none */
     const struct strongroom_feed_page *feed;
+
+    /* Why the server rejected the last attempt, such as "SUBJECT_HIDDEN"; "" if it did not. Unlike
+     * messages, reasons never change. docs/reference/errors.md lists them with their details. */
+    const char *reason;
+    enum strongroom_outcome outcome; /* set by every call */
+    const struct strongroom_detail *details;
+    size_t detail_count;
 };
 
 enum strongroom_flag {

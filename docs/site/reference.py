@@ -218,10 +218,13 @@ def alerts(rules):
 
 # ---- Errors, limits, and the library, from their headers ----
 
-def errors(pairs):
-    for code in sorted({code for code, _ in pairs} - {"OK"}):
+def errors(declared):
+    for code in sorted({error["code"] for error in declared} - {"OK"}):
         yield f"### {code}"
-        yield from (f"- {prose(text)}" for other, text in pairs if other == code)
+        for error in sorted(declared, key=lambda error: error["reason"]):
+            if error["code"] == code:
+                facts = ", ".join(f"{name} `{error[name]}`" for name in ("outcome", "retry", "detail") if error[name])
+                yield f"- **`{error['reason']}`** ({facts}): {prose(error['text'])}"
 
 
 def comment_text(comment):

@@ -8,7 +8,7 @@
 
 #include "base/json/stream.h"
 #include "node/config/schema.h"
-#include "proto/api_error.h"
+#include "proto/failure.h"
 #include "proto/limits.h"
 
 static void put_key(struct sr_json *json, const char *name, const struct sr_config_key *key)
@@ -47,12 +47,18 @@ static void put_key(struct sr_json *json, const char *name, const struct sr_conf
     sr_json_end(json, '}');
 }
 
-static void put_error(struct sr_json *json, const char *code, const char *text)
+static void put_error(struct sr_json *json, enum sr_api_error error, const char *code)
 {
-    sr_json_begin(json, NULL, '[');
-    sr_json_text(json, NULL, code);
-    sr_json_text(json, NULL, text);
-    sr_json_end(json, ']');
+    const struct sr_failure failure = sr_failure_of(error, NULL);
+    const char *detail = sr_api_error_detail_name(error);
+    sr_json_begin(json, NULL, '{');
+    sr_json_text(json, "reason", sr_api_error_name(error));
+    sr_json_text(json, "code", code);
+    sr_json_text(json, "text", failure.text);
+    sr_json_text(json, "outcome", sr_api_outcome_name(failure.outcome));
+    sr_json_text(json, "retry", sr_retry_at_name(failure.retry));
+    sr_json_text(json, "detail", detail != NULL ? detail : "");
+    sr_json_end(json, '}');
 }
 
 int main(void)
@@ -64,7 +70,7 @@ int main(void)
     put_key(&json, "policy", &sr_policy_schema);
 
     sr_json_begin(&json, "errors", '[');
-#define X(name, code, retry, text) put_error(&json, #code, text);
+#define X(name, code, retry, text) put_error(&json, SR_API_##name, #code);
     SR_API_ERRORS(X)
 #undef X
     sr_json_end(&json, ']');

@@ -115,6 +115,7 @@ static void deliver(void *arg, struct sr_outcome *outcome)
     struct sr_result *result = sr_zalloc(sizeof(*result));
     result->sequence = outcome->sequence;
     result->error = outcome->error;
+    result->is_stored = outcome->is_stored;
     result->revision = outcome->revision;
     result->term = outcome->term;
     result->body = outcome->body;

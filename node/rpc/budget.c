@@ -368,10 +368,9 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
         next = call->next;
         enum sr_api_error error = idle_stream_error(call, now_ns);
         if (error != SR_API_NONE) {
-            rpc_call_reject(call, sr_api_error_code(error), sr_api_error_text(error));
+            rpc_call_reject(call, error, NULL);
         } else if (is_body_too_slow(call, now_ns) || rpc_stream_is_timed_out(call, now_ns)) {
-            rpc_call_reject(call, SR_GRPC_UNAVAILABLE,
-                            "strongroom: request sent too slowly; it had no effect");
+            rpc_call_reject(call, SR_API_REQUEST_TOO_SLOW, NULL);
         } else if (is_response_too_slow(call, now_ns)) {
             rpc_loop_log_client(connection->loop, "connection closed", address,
                                 "client reads responses too slowly under memory pressure");
@@ -455,12 +454,8 @@ bool rpc_budget_open_call(struct rpc_call *call, bool is_stream)
                         sr_stream_peer_address(connection->stream),
                         "too many open calls for the memory budget");
     if (grpc_is_content_type(sr_buf_bytes(&call->content_type))) {
-        rpc_respond_status(
-            call, "200", SR_GRPC_RESOURCE_EXHAUSTED,
-            share_error != NULL
-                ? share_error
-                : "strongroom: too many open calls: close some, or share one stream among watches",
-            false);
+        rpc_call_reject(call, share_error != NULL ? SR_API_SHARE_EXCEEDED : SR_API_TOO_MANY_CALLS,
+                        share_error);
     } else {
         /* A JSON error has a body, which the client could hold in memory through flow control. */
         rpc_response_reset(call, NGHTTP2_REFUSED_STREAM, SR_GRPC_RESOURCE_EXHAUSTED);

@@ -157,6 +157,7 @@ void rpc_call_free(struct rpc_call *call)
     recycle_buf(&call->transfer_headers);
     recycle_buf(&call->reply);
     recycle_buf(&call->end_text);
+    sr_buf_close(&call->end_details);
     recycle_buf(&call->path);
     recycle_buf(&call->content_type);
     recycle_buf(&call->encoding);
@@ -171,19 +172,20 @@ void rpc_call_free(struct rpc_call *call)
     loop->free_call_count++;
 }
 
-void rpc_call_reject(struct rpc_call *call, enum sr_grpc_code code, const char *text)
+void rpc_call_reject(struct rpc_call *call, enum sr_api_error error, const char *text)
 {
     struct rpc_loop *loop = call->connection->loop;
     bool dispatched = call->state == RPC_CALL_DISPATCHED;
     if (dispatched) {
         loop->handler.on_cancel(loop->handler.arg, &call->call);
     }
-    rpc_respond_status(call, "200", code, text, dispatched);
+    const struct sr_failure failure = sr_failure_of(error, text);
+    rpc_respond_status(call, "200", &failure, dispatched);
 }
 
 void rpc_call_expire(struct rpc_call *call)
 {
-    rpc_call_reject(call, sr_api_error_code(SR_API_DEADLINE), sr_api_error_text(SR_API_DEADLINE));
+    rpc_call_reject(call, SR_API_DEADLINE, NULL);
 }
 
 void rpc_set_client_identity(struct rpc_connection *connection, const struct sr_stream *stream)

@@ -14,7 +14,7 @@
 
 #include "base/buf.h"
 #include "base/quota.h"
-#include "proto/api_error.h"
+#include "proto/failure.h"
 
 struct sr_call;
 
@@ -48,7 +48,7 @@ struct sr_call_operations {
     void (*reply)(struct sr_call *call, struct sr_buf *message);
     bool (*send)(struct sr_call *call, struct sr_buf *message);
     void (*end)(struct sr_call *call);
-    void (*reject)(struct sr_call *call, enum sr_grpc_code code, const char *text);
+    void (*reject)(struct sr_call *call, const struct sr_failure *failure);
     bool (*read)(struct sr_call *call);
     bool (*reserve)(struct sr_call *call, size_t size);
     void (*resume)(struct sr_call *call);
@@ -73,6 +73,7 @@ struct sr_call {
     bool has_request_tag; /* metadata strongroom-request-tag, of the same form */
     bool cancels_request; /* metadata strongroom-request-cancel; implies has_request_id */
     bool reads_retained;  /* metadata strongroom-retained */
+    bool is_strict;       /* metadata strongroom-strict: true */
     uint64_t cluster_id;  /* metadata strongroom-cluster-id; 0: any */
     uint64_t page_bytes;  /* metadata strongroom-page-bytes; 0: no limit */
     uint8_t request_id[16];
@@ -89,9 +90,12 @@ struct sr_call {
     void *state;    /* owned by the service; initially NULL */
     void *stream;   /* likewise, for streaming calls */
 
+    /* Set by the service when it knows more about the outcome than an error's retry class does. */
+    bool is_settled;       /* the result is stored under the request ID */
+    bool may_have_applied; /* a write that was made for this call has no known result */
+
     /* Set by the service for auditing. Called before an error is sent to the client. */
-    void (*on_fail)(void *arg, const struct sr_call *call, enum sr_grpc_code code,
-                    const char *text);
+    void (*on_fail)(void *arg, const struct sr_call *call, const struct sr_failure *failure);
     void *on_fail_arg;
     bool is_recorded;
     /* Set by the service, or NULL. Called before each attempt to send a response message. */
@@ -121,21 +125,33 @@ static inline void sr_call_end(struct sr_call *call)
     call->operations->end(call);
 }
 
-/* Completes the call or stream with an error. @text is percent-encoded as needed. */
-static inline void sr_call_fail(struct sr_call *call, enum sr_grpc_code code, const char *text)
-{
-    if (call->on_fail != NULL) {
-        call->on_fail(call->on_fail_arg, call, code, text);
-    }
-    call->operations->reject(call, code, text);
-}
-
-static inline void sr_call_fail_api(struct sr_call *call, enum sr_api_error error)
+/* Completes the call or stream with @failure, whose strings are copied. */
+static inline void sr_call_fail_with(struct sr_call *call, struct sr_failure failure)
 {
     /* etcd's Go client tries another endpoint only for the code that its own release returns. */
-    bool has_new_code = error == SR_API_NOT_FOR_LEARNER && call->has_api_3_6;
-    sr_call_fail(call, has_new_code ? SR_GRPC_FAILED_PRECONDITION : sr_api_error_code(error),
-                 sr_api_error_text(error));
+    if (failure.error == SR_API_NOT_FOR_LEARNER && call->has_api_3_6) {
+        failure.code = SR_GRPC_FAILED_PRECONDITION;
+    }
+    failure.is_settled |= call->is_settled;
+    if (call->may_have_applied && !failure.is_settled) {
+        failure.outcome = SR_OUTCOME_UNKNOWN;
+    }
+    if (call->on_fail != NULL) {
+        call->on_fail(call->on_fail_arg, call, &failure);
+    }
+    call->operations->reject(call, &failure);
+}
+
+/* The same for @error, with a @text that describes the case. */
+static inline void sr_call_fail(struct sr_call *call, enum sr_api_error error, const char *text)
+{
+    sr_call_fail_with(call, sr_failure_of(error, text));
+}
+
+/* The same with the declared message of @error. */
+static inline void sr_call_fail_api(struct sr_call *call, enum sr_api_error error)
+{
+    sr_call_fail(call, error, NULL);
 }
 
 /* ---- While the call is open ---- */

@@ -48,6 +48,7 @@ struct rpc_call {
     bool malformed; /* a repeated pseudo-header, or an invalid path */
     bool timeout_malformed;
     bool request_id_malformed;
+    bool strict_malformed;
     bool number_malformed;
     bool attribution_malformed;
     bool has_origin; /* browsers add it to every POST (Fetch Standard, "Origin header") */
@@ -105,7 +106,8 @@ struct rpc_call {
     bool streams;               /* the response headers have been submitted */
     bool wants_space;           /* a send failed: wake the service when there is space */
     enum sr_grpc_code end_code; /* valid in RESPONDED */
-    struct sr_buf end_text;     /* percent-encoded; may be empty */
+    struct sr_buf end_text;     /* grpc-message; may be empty */
+    struct sr_buf end_details;  /* grpc-status-details-bin; may be empty */
 };
 
 struct rpc_call *rpc_call_new(struct rpc_connection *connection, int32_t stream_id);
@@ -115,8 +117,9 @@ void rpc_call_free(struct rpc_call *call);
 void rpc_call_destroy(struct rpc_call *call);
 /* Moves the call to RESPONDED and releases its request. Returns the previous state. */
 enum rpc_call_state rpc_call_finish(struct rpc_call *call);
-/* Responds with a transport error. Calls on_cancel first if the call is dispatched. */
-void rpc_call_reject(struct rpc_call *call, enum sr_grpc_code code, const char *text);
+/* Responds with a transport error. Calls on_cancel first if the call is dispatched. @text is as for
+ * sr_failure_of. */
+void rpc_call_reject(struct rpc_call *call, enum sr_api_error error, const char *text);
 /* Fails a call whose grpc-timeout has expired. */
 void rpc_call_expire(struct rpc_call *call);
 

@@ -6,7 +6,9 @@
 
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/hex.h"
+#include "base/utf8.h"
 
 #define TIMEOUT_DIGITS_MAX 8
 
@@ -67,6 +69,24 @@ void grpc_encode_message(struct sr_buf *out, const char *text)
         escaped[1] = (uint8_t)digits[byte >> 4];
         escaped[2] = (uint8_t)digits[byte & 15];
     }
+}
+
+void grpc_encode_details(struct sr_buf *out, const struct sr_failure *failure)
+{
+    /* The text can quote the request. If it were not UTF-8, decoders would reject the whole status.
+     */
+    char text[GRPC_TEXT_BYTES_MAX + 1] = "";
+    memcpy(text, failure->text, strnlen(failure->text, GRPC_TEXT_BYTES_MAX));
+    for (char *at = text; *at != 0; at += sr_utf8_size(at)) {
+        if (sr_utf8_size(at) == 0) {
+            *at = '?';
+        }
+    }
+    struct sr_failure valid = *failure;
+    valid.text = text;
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    sr_failure_pack(&valid, &packed);
+    sr_base64_encode(sr_buf_bytes(&packed), out);
 }
 
 bool grpc_is_content_type(struct sr_bytes text)

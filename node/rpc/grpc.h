@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "proto/failure.h"
 
 /* A flag byte (1: compressed) and the length in 32 bits. */
 #define GRPC_PREFIX_BYTES 5
@@ -24,6 +25,8 @@ bool grpc_parse_timeout(struct sr_bytes text, uint64_t *ret_ns);
 
 /* Appends @text for grpc-message: '%' and bytes that are not printable ASCII become %XX. */
 void grpc_encode_message(struct sr_buf *out, const char *text);
+/* Appends @failure for grpc-status-details-bin. */
+void grpc_encode_details(struct sr_buf *out, const struct sr_failure *failure);
 
 /* Whether @text is "application/grpc", alone or with a +suffix or ;parameter. */
 bool grpc_is_content_type(struct sr_bytes text);

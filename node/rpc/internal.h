@@ -104,8 +104,8 @@ void rpc_budget_close_connection(struct rpc_connection *connection);
 bool rpc_stream_send(struct sr_call *public_call, struct sr_buf *message);
 /* Implements sr_call_has_space. */
 bool rpc_stream_has_space(struct sr_call *public_call);
-/* Completes the response stream of @call. @text may be "". */
-void rpc_stream_end(struct rpc_call *call, enum sr_grpc_code code, const char *text);
+/* Completes the response stream of @call. @failure may have the code OK. */
+void rpc_stream_end(struct rpc_call *call, const struct sr_failure *failure);
 
 extern const struct sr_call_operations rpc_operations;
 /* Accounts for a complete response, of which nghttp2 will fetch @size bytes. */
@@ -116,20 +116,17 @@ void rpc_response_consumed(struct rpc_call *call, size_t size);
 nghttp2_nv rpc_copied_header(const char *name, struct sr_bytes value);
 /* Implement sr_call_end and sr_call_fail. */
 void rpc_end_stream(struct sr_call *public_call);
-void rpc_fail_call(struct sr_call *public_call, enum sr_grpc_code code, const char *text);
+void rpc_fail_call(struct sr_call *public_call, const struct sr_failure *failure);
 /* Submits the headers of a successful response. nghttp2 fetches the data with @read. */
 void rpc_response_begin(struct rpc_call *call, nghttp2_data_source_read_callback read);
-/* Builds grpc-status and grpc-message, and returns their number. @ret_trailers borrows @text. */
-size_t rpc_response_trailers(enum sr_grpc_code code, struct sr_bytes text,
-                             nghttp2_nv ret_trailers[2]);
 /* Handles the @result of submitting a response. Nonzero means that nghttp2 is out of memory, and
  * closes the connection. */
 void rpc_response_submitted(struct rpc_call *call, int result);
 
 /* Responds with a status in one frame, or completes a started stream with it. @http_status must be
  * a string literal. For @known, see rpc_metrics_record. */
-void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_grpc_code code,
-                        const char *text, bool known);
+void rpc_respond_status(struct rpc_call *call, const char *http_status,
+                        const struct sr_failure *failure, bool known);
 /* Resets the stream with @error_code instead of responding. The metrics count @code. */
 void rpc_response_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc_code code);
 /* Called for each sent frame. If it completes a response while the client is still sending, resets

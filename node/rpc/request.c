@@ -96,9 +96,8 @@ static bool decompress(struct rpc_call *call)
     }
     char text[SR_ERR_TEXT_MAX + 64];
     snprintf(text, sizeof(text), "grpc: received message after decompression: %s", err.text);
-    rpc_respond_status(call, "200",
-                       status == SR_LIMIT ? SR_GRPC_RESOURCE_EXHAUSTED : SR_GRPC_INTERNAL, text,
-                       false);
+    rpc_call_reject(call, status == SR_LIMIT ? SR_API_MESSAGE_TOO_LARGE : SR_API_REQUEST_MALFORMED,
+                    text);
     return false;
 }
 
@@ -187,20 +186,20 @@ static bool check_prefix(struct rpc_call *call, uint32_t size_max)
     call->body_expected = size;
     if (flag > 1) {
         snprintf(text, sizeof(text), "grpc: received unexpected payload format %u", flag);
-        rpc_call_reject(call, SR_GRPC_INTERNAL, text);
+        rpc_call_reject(call, SR_API_REQUEST_MALFORMED, text);
     } else if (flag == 1 &&
                (encoding.size == 0 || sr_bytes_equal(encoding, sr_bytes_of("identity")))) {
-        rpc_call_reject(call, SR_GRPC_INTERNAL,
+        rpc_call_reject(call, SR_API_REQUEST_MALFORMED,
                         "grpc: compressed flag set with identity or empty encoding");
     } else if (flag == 1 && !grpc_is_compression(encoding)) {
         snprintf(text, sizeof(text),
                  "grpc: Decompressor is not installed for grpc-encoding \"%.*s\"",
                  (int)(encoding.size < 32 ? encoding.size : 32), (const char *)encoding.data);
-        rpc_call_reject(call, SR_GRPC_UNIMPLEMENTED, text);
+        rpc_call_reject(call, SR_API_ENCODING_UNSUPPORTED, text);
     } else if (size > size_max) {
         snprintf(text, sizeof(text), "grpc: received message larger than max (%u vs. %u)", size,
                  size_max);
-        rpc_call_reject(call, SR_GRPC_RESOURCE_EXHAUSTED, text);
+        rpc_call_reject(call, SR_API_MESSAGE_TOO_LARGE, text);
     } else {
         return true;
     }
@@ -288,7 +287,8 @@ static bool unpack_message(struct rpc_call *call, struct sr_buf *plain, struct s
     }
     int status = grpc_inflate(*message, plain, SR_STREAM_MESSAGE_BYTES_MAX, &err);
     if (status != SR_OK) {
-        rpc_call_reject(call, status == SR_LIMIT ? SR_GRPC_RESOURCE_EXHAUSTED : SR_GRPC_INTERNAL,
+        rpc_call_reject(call,
+                        status == SR_LIMIT ? SR_API_MESSAGE_TOO_LARGE : SR_API_REQUEST_MALFORMED,
                         err.text);
         return false;
     }
@@ -373,7 +373,8 @@ static void end_messages(struct rpc_call *call)
         }
     }
     if (call->body.size > 0 || call->state == RPC_CALL_BODY) {
-        rpc_call_reject(call, SR_GRPC_UNKNOWN, call->body.size > 0 ? "unexpected EOF" : "EOF");
+        rpc_call_reject(call, SR_API_MESSAGE_INCOMPLETE,
+                        call->body.size > 0 ? "unexpected EOF" : "EOF");
         return;
     }
     call->half_close_reported = true;
@@ -444,8 +445,7 @@ int rpc_request_data(nghttp2_session *session, uint8_t flags, int32_t stream_id,
     struct rpc_call *call = nghttp2_session_get_stream_user_data(session, stream_id);
     connection->received_bytes += size;
     if (call != NULL && rpc_budget_overflows(call, size)) {
-        rpc_call_reject(call, sr_api_error_code(SR_API_TOO_MANY_REQUESTS),
-                        sr_api_error_text(SR_API_TOO_MANY_REQUESTS));
+        rpc_call_reject(call, SR_API_TOO_MANY_REQUESTS, NULL);
     } else if (call != NULL && call->call.http != NULL) {
         rpc_transfer_data(call, data, size);
     } else if (call != NULL && call->is_stream) {
@@ -477,8 +477,8 @@ static void end_of_request(struct rpc_call *call)
     } else if (call->state == RPC_CALL_BODY && call->json != NULL) {
         message_complete(call);
     } else if (call->state == RPC_CALL_BODY) {
-        rpc_respond_status(call, "200", SR_GRPC_UNKNOWN,
-                           call->prefix_size == 0 ? "EOF" : "unexpected EOF", false);
+        rpc_call_reject(call, SR_API_MESSAGE_INCOMPLETE,
+                        call->prefix_size == 0 ? "EOF" : "unexpected EOF");
     }
 }
 

@@ -168,6 +168,13 @@ static void parse_retained(struct rpc_call *call, struct sr_bytes value)
     call->call.reads_retained = sr_bytes_equal(value, sr_bytes_of("true"));
 }
 
+/* A misspelled value must not silently turn the checks off. */
+static void parse_strict(struct rpc_call *call, struct sr_bytes value)
+{
+    call->call.is_strict = is(value, "true");
+    call->strict_malformed |= !call->call.is_strict && !is(value, "false");
+}
+
 static bool attribute(struct rpc_call *call, enum sr_attribution_field field, struct sr_bytes value)
 {
     bool is_valid = sr_attribution_add(&call->attribution, field, value);
@@ -249,6 +256,7 @@ static const struct known_header {
     {"strongroom-cluster-id", parse_cluster_id, true},
     {"strongroom-page-bytes", parse_page_bytes, true},
     {"strongroom-retained", parse_retained, true},
+    {"strongroom-strict", parse_strict, true},
 };
 
 /* Accepts the prefix that etcd's gateway uses for metadata. */
@@ -294,6 +302,13 @@ int rpc_request_header(nghttp2_session *session, const nghttp2_frame *frame, con
     return 0;
 }
 
+static void reject_with_status(struct rpc_call *call, const char *http_status,
+                               enum sr_api_error error, const char *text)
+{
+    const struct sr_failure failure = sr_failure_of(error, text);
+    rpc_respond_status(call, http_status, &failure, false);
+}
+
 bool rpc_request_reject_headers(struct rpc_call *call)
 {
     struct sr_bytes content_type = {call->content_type.data, call->content_type.size};
@@ -301,35 +316,33 @@ bool rpc_request_reject_headers(struct rpc_call *call)
     call->is_web =
         !grpc_is_content_type(content_type) || call->has_origin || call->method == RPC_PUT;
     if (call->header_bytes > (size_t)SR_HEADER_BYTES_MAX) {
-        rpc_respond_status(call, "431", SR_GRPC_RESOURCE_EXHAUSTED,
-                           "the request's headers are too large", false);
+        reject_with_status(call, "431", SR_API_HEADERS_TOO_LARGE, NULL);
     } else if (call->malformed || !call->has_path || !call->has_method) {
         rpc_response_reset(call, NGHTTP2_PROTOCOL_ERROR, SR_GRPC_INTERNAL);
     } else if (call->is_web && rpc_web_begin(call)) {
         return true;
     } else if (call->method != RPC_POST && call->call.http == NULL) {
-        rpc_respond_status(call, "405", SR_GRPC_INTERNAL, "the request's method must be POST",
-                           false);
+        reject_with_status(call, "405", SR_API_REQUEST_MALFORMED,
+                           "the request's method must be POST");
     } else if (call->timeout_malformed) {
-        rpc_respond_status(call, "400", SR_GRPC_INTERNAL, "malformed grpc-timeout", false);
+        reject_with_status(call, "400", SR_API_REQUEST_MALFORMED, "malformed grpc-timeout");
     } else if (call->request_id_malformed ||
                (call->call.cancels_request && !call->call.has_request_id)) {
-        rpc_respond_status(
-            call, "200", SR_GRPC_INVALID_ARGUMENT,
+        rpc_call_reject(
+            call, SR_API_METADATA_INVALID,
             "strongroom: strongroom-request-id and -tag must be 32 hexadecimal digits, or a UUID; "
-            "-cancel must be true, and needs an ID",
-            false);
+            "-cancel must be true, and needs an ID");
+    } else if (call->strict_malformed) {
+        rpc_call_reject(call, SR_API_METADATA_INVALID,
+                        "strongroom: strongroom-strict must be true or false");
     } else if (call->number_malformed) {
-        rpc_respond_status(
-            call, "200", SR_GRPC_INVALID_ARGUMENT,
-            "strongroom: strongroom-cluster-id and strongroom-page-bytes must be decimal numbers",
-            false);
+        rpc_call_reject(
+            call, SR_API_METADATA_INVALID,
+            "strongroom: strongroom-cluster-id and strongroom-page-bytes must be decimal numbers");
     } else if (call->attribution_malformed) {
-        rpc_respond_status(
-            call, "200", SR_GRPC_INVALID_ARGUMENT,
-            "strongroom: on-behalf-of, purpose, and correlation-id must each have one "
-            "value of " SR_ATTRIBUTION_RULE,
-            false);
+        rpc_call_reject(call, SR_API_METADATA_INVALID,
+                        "strongroom: on-behalf-of, purpose, and correlation-id must each have one "
+                        "value of " SR_ATTRIBUTION_RULE);
     } else {
         return false;
     }

@@ -12,6 +12,7 @@
 
 /* Smaller responses are copied into the call's reused buffer; larger ones are moved. */
 #define COPIED_REPLY_BYTES_MAX 4096
+#define TRAILERS_MAX           3
 
 static const char *const code_texts[SR_RPC_CODES] = {
     "0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11", "12", "13", "14", "15", "16"};
@@ -129,50 +130,75 @@ static void reply_once(struct sr_call *public_call, struct sr_buf *message)
     rpc_response_begin(call, read_reply);
 }
 
-size_t rpc_response_trailers(enum sr_grpc_code code, struct sr_bytes text,
-                             nghttp2_nv ret_trailers[2])
+/* etcd's Go client compares its errors with errors.Is, for which a status with details is another
+ * error. It would then stay with a learner, for example. So those errors have details only for
+ * clients that opt in (decision 0280). */
+static bool has_details(const struct rpc_call *call, enum sr_api_error error)
 {
-    ret_trailers[0] = constant_header("grpc-status", code_texts[code]);
-    ret_trailers[1] = rpc_copied_header("grpc-message", text);
-    return text.size == 0 ? 1 : 2;
+    return error != SR_API_NONE && (call->call.is_strict || !sr_api_error_is_from_etcd(error));
 }
 
-void rpc_respond_status(struct rpc_call *call, const char *http_status, enum sr_grpc_code code,
-                        const char *text, bool known)
+/* Keeps the status, which a stream sends only after its queued messages. */
+static void set_status(struct rpc_call *call, const struct sr_failure *failure)
 {
-    sr_check(call->state != RPC_CALL_RESPONDED && (unsigned)code < SR_RPC_CODES);
+    call->end_code = failure->code;
+    grpc_encode_message(&call->end_text, failure->text);
+    if (has_details(call, failure->error)) {
+        grpc_encode_details(&call->end_details, failure);
+    }
+}
+
+/* Builds the trailers for that status, and returns their number. They borrow from @call. */
+static size_t list_trailers(const struct rpc_call *call, nghttp2_nv out[TRAILERS_MAX])
+{
+    size_t count = 0;
+    out[count++] = constant_header("grpc-status", code_texts[call->end_code]);
+    if (call->end_text.size > 0) {
+        out[count++] = rpc_copied_header("grpc-message", sr_buf_bytes(&call->end_text));
+    }
+    if (call->end_details.size > 0) {
+        out[count++] =
+            rpc_copied_header("grpc-status-details-bin", sr_buf_bytes(&call->end_details));
+    }
+    return count;
+}
+
+void rpc_respond_status(struct rpc_call *call, const char *http_status,
+                        const struct sr_failure *failure, bool known)
+{
+    sr_check(call->state != RPC_CALL_RESPONDED && (unsigned)failure->code < SR_RPC_CODES);
     if (call->streams) {
-        rpc_stream_end(call, code, text);
+        rpc_stream_end(call, failure);
         return;
     }
     rpc_call_finish(call);
     rpc_budget_set_response(call, 0);
-    rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, code, known);
+    rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, failure->code, known);
     if (call->is_web) {
-        rpc_web_fail(call, http_status, code, text);
+        rpc_web_fail(call, http_status, failure);
         return;
     }
-    SR_AUTO(sr_buf_close) struct sr_buf encoded = {0};
-    grpc_encode_message(&encoded, text);
-    nghttp2_nv headers[] = {constant_header(":status", http_status), content_type_header(call),
-                            constant_header("grpc-status", code_texts[code]),
-                            rpc_copied_header("grpc-message", sr_buf_bytes(&encoded))};
+    set_status(call, failure);
+    nghttp2_nv headers[2 + TRAILERS_MAX] = {constant_header(":status", http_status),
+                                            content_type_header(call)};
+    size_t count = 2 + list_trailers(call, headers + 2);
     rpc_response_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
-                                                         headers, encoded.size == 0 ? 3 : 4, NULL));
+                                                         headers, count, NULL));
 }
 
-void rpc_fail_call(struct sr_call *public_call, enum sr_grpc_code code, const char *text)
+void rpc_fail_call(struct sr_call *public_call, const struct sr_failure *failure)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
-    sr_check(call->state == RPC_CALL_DISPATCHED && code != SR_GRPC_OK);
-    rpc_respond_status(call, "200", code, text, code != SR_GRPC_UNIMPLEMENTED);
+    sr_check(call->state == RPC_CALL_DISPATCHED && failure->code != SR_GRPC_OK);
+    rpc_respond_status(call, "200", failure, failure->code != SR_GRPC_UNIMPLEMENTED);
 }
 
 void rpc_end_stream(struct sr_call *public_call)
 {
     struct rpc_call *call = sr_container(public_call, struct rpc_call, call);
     sr_check(call->state == RPC_CALL_DISPATCHED);
-    rpc_respond_status(call, "200", SR_GRPC_OK, "", true);
+    const struct sr_failure none = sr_failure_of(SR_API_NONE, NULL);
+    rpc_respond_status(call, "200", &none, true);
 }
 
 const struct sr_call_operations rpc_operations = {.reply = reply_once,
@@ -218,9 +244,8 @@ void rpc_response_sent(struct rpc_connection *connection, const nghttp2_frame *f
 
 static int submit_trailers(struct rpc_call *call)
 {
-    nghttp2_nv trailers[2];
-    struct sr_bytes text = {call->end_text.data, call->end_text.size};
-    size_t count = rpc_response_trailers(call->end_code, text, trailers);
+    nghttp2_nv trailers[TRAILERS_MAX];
+    size_t count = list_trailers(call, trailers);
     return nghttp2_submit_trailer(call->connection->session, call->stream_id, trailers, count);
 }
 
@@ -330,17 +355,16 @@ bool rpc_stream_send(struct sr_call *public_call, struct sr_buf *message)
     return true;
 }
 
-void rpc_stream_end(struct rpc_call *call, enum sr_grpc_code code, const char *text)
+void rpc_stream_end(struct rpc_call *call, const struct sr_failure *failure)
 {
     sr_check(call->streams && call->state != RPC_CALL_RESPONDED);
     if (call->is_web && call->call.http == NULL) {
         size_t before = begin_adding(call);
-        rpc_web_put_end(call, code, text);
+        rpc_web_put_end(call, failure);
         end_adding(call, before);
     }
-    grpc_encode_message(&call->end_text, text);
-    call->end_code = code;
+    set_status(call, failure);
     rpc_call_finish(call);
-    rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, code, true);
+    rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, failure->code, true);
     resume_stream(call);
 }

@@ -142,7 +142,8 @@ void rpc_transfer_data(struct rpc_call *call, const uint8_t *data, size_t size)
         return;
     }
     if (call->body.size + size > SR_BLOB_CHUNK_BYTES) {
-        rpc_call_reject(call, SR_GRPC_INTERNAL, "strongroom: the client ignores flow control");
+        rpc_call_reject(call, SR_API_REQUEST_MALFORMED,
+                        "strongroom: the client ignores flow control");
         return;
     }
     rpc_transfer_of(call)->received += size;
@@ -160,7 +161,7 @@ void rpc_transfer_end_of_request(struct rpc_call *call)
     }
     if (call->content_length != SIZE_MAX &&
         call->content_length != rpc_transfer_of(call)->received) {
-        rpc_call_reject(call, SR_GRPC_INVALID_ARGUMENT,
+        rpc_call_reject(call, SR_API_TRANSFER_INVALID,
                         "strongroom: the body does not match Content-Length");
         return;
     }

@@ -5,7 +5,7 @@
  * the formats of etcd's JSON gateway:
  *
  *    unary    {"header":...}, with a content length
- *    error    {"error":"...","code":5,"message":"..."}, with a content length
+ *    error    {"error":"...","code":5,"message":"...","details":[...]}, with a content length
  *    stream   {"result":{...}} and a newline for each message; {"error":{...}} on failure
  *
  * On HTTP/1.1, a response without a length is chunked here, because clients expect each chunk to be
@@ -163,39 +163,40 @@ static void respond_text(struct rpc_call *call, const char *status, const char *
 }
 
 /* etcd uses different error formats for unary and streaming calls. */
-static void put_error(struct rpc_call *call, enum sr_grpc_code code, const char *text,
-                      struct sr_buf *out)
+static void put_error(struct rpc_call *call, const struct sr_failure *failure, struct sr_buf *out)
 {
+    enum sr_grpc_code code = failure->code;
     struct sr_json json = {.out = out};
     sr_json_begin(&json, NULL, '{');
     if (call->is_stream || call->streams) {
         sr_json_begin(&json, "error", '{');
         sr_json_number(&json, "grpc_code", code);
         sr_json_number(&json, "http_code", strtoul(http_statuses[code], NULL, 10));
-        sr_json_text(&json, "message", text);
+        sr_json_text(&json, "message", failure->text);
         sr_json_text(&json, "http_status", rpc_http_reason(http_statuses[code]));
+        sr_failure_put_details(failure, &json);
         sr_json_end(&json, '}');
     } else {
-        sr_json_text(&json, "error", text);
+        sr_json_text(&json, "error", failure->text);
         sr_json_number(&json, "code", code);
-        sr_json_text(&json, "message", text);
+        sr_json_text(&json, "message", failure->text);
+        sr_failure_put_details(failure, &json);
     }
     sr_json_end(&json, '}');
 }
 
-void rpc_web_fail(struct rpc_call *call, const char *status, enum sr_grpc_code code,
-                  const char *text)
+void rpc_web_fail(struct rpc_call *call, const char *status, const struct sr_failure *failure)
 {
-    if (code == SR_GRPC_OK && call->call.http != NULL) {
+    if (failure->code == SR_GRPC_OK && call->call.http != NULL) {
         rpc_web_begin_stream(call, NULL); /* a download without a body */
         return;
     }
     sr_buf_clear(&call->reply);
-    if (code != SR_GRPC_OK) { /* an empty stream can finish with OK */
-        put_error(call, code, text, &call->reply);
+    if (failure->code != SR_GRPC_OK) { /* an empty stream can finish with OK */
+        put_error(call, failure, &call->reply);
     }
     status = call->call.http != NULL && call->call.http->is_unmet ? "412" : status;
-    send_reply(call, status[0] == '2' ? http_statuses[code] : status, JSON);
+    send_reply(call, status[0] == '2' ? http_statuses[failure->code] : status, JSON);
 }
 
 /* ---- Responses of unknown length ---- */
@@ -248,11 +249,11 @@ void rpc_web_put_message(struct rpc_call *call, struct sr_bytes message)
     end_chunk(call, &call->reply, begin);
 }
 
-void rpc_web_put_end(struct rpc_call *call, enum sr_grpc_code code, const char *text)
+void rpc_web_put_end(struct rpc_call *call, const struct sr_failure *failure)
 {
-    if (code != SR_GRPC_OK) {
+    if (failure->code != SR_GRPC_OK) {
         size_t begin = begin_chunk(call, &call->reply);
-        put_error(call, code, text, &call->reply);
+        put_error(call, failure, &call->reply);
         sr_buf_append_u8(&call->reply, '\n');
         end_chunk(call, &call->reply, begin);
     }
@@ -419,7 +420,7 @@ static bool begin_transfer(struct rpc_call *call)
     } else if (call->method == RPC_POST || call->method == RPC_OTHER_METHOD) {
         respond_text(call, "405", "Method Not Allowed\n");
     } else if (error != NULL) {
-        rpc_call_reject(call, SR_GRPC_INVALID_ARGUMENT, error);
+        rpc_call_reject(call, SR_API_TRANSFER_INVALID, error);
     }
     return call->state == RPC_CALL_RESPONDED;
 }
@@ -458,7 +459,7 @@ static void reject_too_large(struct rpc_call *call, size_t size, size_t size_max
     char text[96];
     snprintf(text, sizeof(text), "grpc: received message larger than max (%zu vs. %zu)", size,
              size_max);
-    rpc_call_reject(call, SR_GRPC_RESOURCE_EXHAUSTED, text);
+    rpc_call_reject(call, SR_API_MESSAGE_TOO_LARGE, text);
 }
 
 void rpc_web_receive(struct rpc_call *call, const uint8_t *data, size_t size)
@@ -483,7 +484,7 @@ bool rpc_web_unpack(struct rpc_call *call, struct sr_bytes json, struct sr_buf *
 {
     struct sr_err err = {0};
     if (sr_from_json(call->json->request, json, out, &err) != SR_OK) {
-        rpc_call_reject(call, SR_GRPC_INVALID_ARGUMENT, err.text);
+        rpc_call_reject(call, SR_API_JSON_INVALID, err.text);
         return false;
     }
     size_t size_max = call->is_stream ? SR_STREAM_MESSAGE_BYTES_MAX

@@ -25,14 +25,13 @@ bool rpc_web_next_value(struct rpc_call *call, size_t at, struct sr_bytes *ret);
 extern const struct sr_call_operations rpc_web_operations;
 /* Sends the error of a finished call. @status is the HTTP status that gRPC would use, which is 200
  * for errors of the service. */
-void rpc_web_fail(struct rpc_call *call, const char *status, enum sr_grpc_code code,
-                  const char *text);
+void rpc_web_fail(struct rpc_call *call, const char *status, const struct sr_failure *failure);
 /* Submits the headers of a streaming response. */
 void rpc_web_begin_stream(struct rpc_call *call, nghttp2_data_source_read_callback read);
 /* Appends @message to a streaming response. */
 void rpc_web_put_message(struct rpc_call *call, struct sr_bytes message);
 /* Appends the end of the stream, with the error if there is one. */
-void rpc_web_put_end(struct rpc_call *call, enum sr_grpc_code code, const char *text);
+void rpc_web_put_end(struct rpc_call *call, const struct sr_failure *failure);
 void rpc_download_free(struct rpc_download *download); /* accepts NULL */
 
 #endif

@@ -88,6 +88,8 @@ struct sr_outcome {
     uint64_t origin;
     uint64_t sequence;
     enum sr_api_error error;
+    /* The result is stored under the request ID, so no other attempt can have another. */
+    bool is_stored;
     int64_t revision; /* for the response header */
     /* The Raft term of the batch, also for the response header. */
     uint64_t term;

@@ -339,6 +339,10 @@ static int repeat_result(struct sr_store *store, const Strongroom__Command *comm
     }
     /* A duplicate writes nothing, but its result may disclose records again. */
     sr_audit_duplicate(store, command, outcome);
+    outcome->is_stored = true;
+    if (outcome->error != SR_API_NONE) {
+        return SR_OK; /* its body is not a response */
+    }
     /* A stored result with a subject's values is encrypted, so that it does not outlive the erasure
      * of that subject. */
     SR_TRY(sr_subject_result_decrypt(store, outcome, err));
@@ -372,6 +376,22 @@ static int set_outcome(const struct sr_store *store, int status, struct sr_outco
     return sr_ignore_rejection(status);
 }
 
+/* Stores a rejection with the detail at the start of its @description, such as the name of an
+ * index. The rest can name a record, and would outlast its erasure, so a retry does not get it. */
+static void store_rejection(struct sr_store *store, const struct sr_request_name *name,
+                            uint64_t digest, const struct sr_outcome *outcome,
+                            const struct sr_buf *description)
+{
+    struct sr_outcome stored = {.error = outcome->error, .revision = outcome->revision};
+    if (sr_api_error_detail_name(outcome->error) != NULL && description->size > 0) {
+        sr_buf_append(&stored.body, description->data,
+                      strnlen((const char *)description->data, description->size));
+        sr_buf_append_u8(&stored.body, 0);
+    }
+    sr_requests_add(store, name, digest, &stored, false);
+    sr_buf_close(&stored.body);
+}
+
 /* Executes @command. If it has a request ID, stores its outcome under @name. That includes most
  * rejections, or a delayed duplicate could succeed after its client has received the error. */
 static int execute_and_store(struct sr_store *store, const Strongroom__Command *command,
@@ -399,20 +419,21 @@ static int execute_and_store(struct sr_store *store, const Strongroom__Command *
         outcome->body = reply.buf;
         reply.buf = (struct sr_buf){0};
     }
-    /* After a rejection, the buffer can have the end of the error's text, such as the name of an
-     * index. That is kept out of the outcome until the result is stored, so a retry gets only the
-     * error. */
-    SR_AUTO(sr_buf_close) struct sr_buf detail = SR_TAKE(reply.buf);
+    /* After a rejection, the buffer can describe it (sr_api_error_has_body). */
+    SR_AUTO(sr_buf_close) struct sr_buf description = SR_TAKE(reply.buf);
     SR_TRY(set_outcome(store, status, outcome, err));
     /* After these errors, the receiving node builds the command again, possibly with the same ID.
      * If this outcome were stored, each new attempt would only get the same error. */
-    if (has_id && outcome->error != SR_API_MEMBERSHIP_CHANGED &&
-        !sr_api_error_defers_command(outcome->error)) {
+    outcome->is_stored = has_id && outcome->error != SR_API_MEMBERSHIP_CHANGED &&
+                         !sr_api_error_defers_command(outcome->error);
+    if (outcome->is_stored && sr_api_error_has_body(outcome->error)) {
+        store_rejection(store, name, command->request_digest, outcome, &description);
+    } else if (outcome->is_stored) {
         SR_TRY(sr_subject_result_store(store, name, command->request_digest, outcome,
                                        reply.too_large, &subjects, err));
     }
-    if (sr_api_error_has_detail(outcome->error)) {
-        outcome->body = SR_TAKE(detail);
+    if (sr_api_error_has_body(outcome->error)) {
+        outcome->body = SR_TAKE(description);
     }
     /* The limit is this node's own, so this error is set only after the result was stored. The
      * command has run, and a client whose write took effect must be able to recognize that. */

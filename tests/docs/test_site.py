@@ -164,7 +164,7 @@ def test_every_alert_error_limit_and_function_has_an_entry(site):
     assert_complete(re.findall(r"- alert: (\w+)", source("deploy/alerts.yaml")), reference(site, "alerts").entries, 50)
     errors = reference(site, "errors").entries
     rows = re.findall(r'X\(\w+,[\s\\]*(\w+),[\s\\]*\w+,[\s\\]*"(.+?)"\)', source("proto/api_error.h"))
-    assert len(rows) > 100 and [text for code, text in rows if text.replace("`", "") not in errors[code]] == []
+    assert len(rows) > 100 and [text for code, text in rows if text.replace("`", "").replace("\\", "") not in errors[code]] == []
     limits = reference(site, "limits").text
     assert_complete(re.findall(r'#define (\w+) +[^ "]', source("proto/limits.h")), re.findall(r"(\w+) = \d", limits), 100)
     assert "SR_KEY_BYTES_MAX = 32 KiB" in limits

@@ -48,7 +48,7 @@ static void respond(struct sr_call *call)
     }
     sr_buf_append(&reply, call->message.data, call->message.size);
     if (call->message.size % 3 == 2) {
-        sr_call_fail(call, SR_GRPC_NOT_FOUND, call->path);
+        sr_call_fail(call, SR_API_BLOB_NOT_FOUND, call->path);
     } else {
         if (call->message.size % 3 == 1) {
             memset(sr_buf_extend(&reply, 100000), 'x', 100000);

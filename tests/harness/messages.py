@@ -8,7 +8,8 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FILES = ["rpc", "lease", "watch", "auth", "lock", "election", "authpb", "node", "erasure", "promotion", "backup_service",
-         "strongroom", "audit", "history", "index", "blob", "policy", "encryption", "health", "subject_export"]
+         "strongroom", "audit", "history", "index", "blob", "policy", "encryption", "health", "subject_export",
+         "error_info"]
 BY_C_NAME = {}  # by the names that protobuf-c gives them, without underscores; two packages can use one short name
 
 

@@ -48,7 +48,7 @@ void rpc_start(struct world *world, struct rpc **handle, const struct rpc_reques
     world_trace(world, "rpc %llu: %s at member %zu", (unsigned long long)rpc->number,
                 strrchr(request->path, '/') + 1, request->member + 1);
     if (!member->alive || !member_has_clients(member)) {
-        rpc_respond_error(rpc, sr_api_error_text(SR_API_STOPPED));
+        rpc_respond_error(rpc, SR_API_STOPPED, sr_api_error_text(SR_API_STOPPED));
         return;
     }
     rpc->loop = &member->api.loops[world_random(world, member->api.loop_count)];
@@ -70,9 +70,8 @@ void rpc_cancel(struct rpc **handle)
     }
 }
 
-static void fail(struct rpc *rpc, const char *text)
+static void fail(struct rpc *rpc, enum sr_api_error error, const char *text)
 {
-    enum sr_api_error error = sr_api_error_of_text(text);
     world_trace(rpc->world, "rpc %llu: error %d", (unsigned long long)rpc->number, (int)error);
     rpc_cancel(rpc->handle);
     rpc->request.on_error(rpc->world, rpc->request.arg, error, text);
@@ -83,7 +82,7 @@ void rpcs_fail_all(struct world *world)
     sr_list_each (at, &world->rpcs.list) {
         struct rpc *rpc = sr_container(at, struct rpc, link);
         if (rpc->handle != NULL) {
-            fail(rpc, sr_api_error_text(SR_API_TIMED_OUT_CONNECTION));
+            fail(rpc, SR_API_TIMED_OUT_CONNECTION, sr_api_error_text(SR_API_TIMED_OUT_CONNECTION));
         }
     }
 }
@@ -91,7 +90,8 @@ void rpcs_fail_all(struct world *world)
 static void receive(struct rpc *rpc, const struct message *message)
 {
     if (message->kind == MESSAGE_ERROR) {
-        fail(rpc, (const char *)message->data);
+        fail(rpc, (enum sr_api_error)sr_get_u32(message->data),
+             (const char *)message->data + sizeof(uint32_t));
         return;
     }
     ProtobufCMessage *response =
@@ -165,7 +165,7 @@ static void step(struct rpc *rpc)
         sr_free(message);
     }
     if (rpc->deadline_ns <= now_ns) {
-        fail(rpc, sr_api_error_text(SR_API_DEADLINE));
+        fail(rpc, SR_API_DEADLINE, sr_api_error_text(SR_API_DEADLINE));
     }
     rpc->next_ns = rpc->out.count > 0 ? queue_head(&rpc->out)->at_ns : WORLD_NEVER;
     world_earlier(&rpc->next_ns, rpc->deadline_ns);

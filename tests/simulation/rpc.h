@@ -34,7 +34,7 @@ struct rpc_request {
      * the callback returns. */
     void (*on_response)(struct world *world, void *arg, const void *response);
     /* The call has failed. Beside the member's errors: STOPPED if the member is down, DEADLINE, and
-     * TIMED_OUT_CONNECTION if it died. @error is NONE if @text is not in proto/api_error.h. */
+     * TIMED_OUT_CONNECTION if it died. @error is NONE if the member has ended a stream. */
     void (*on_error)(struct world *world, void *arg, enum sr_api_error error, const char *text);
     void *arg;
 };

@@ -69,7 +69,7 @@ static inline void queue_clear(struct queue *queue)
 /* Append a message, and return where the caller puts its @size bytes. A zero follows them. */
 uint8_t *queue_push(struct rpc *rpc, struct queue *queue, enum message_kind kind, size_t size);
 /* End the call on the member's side. */
-void rpc_respond_error(struct rpc *rpc, const char *text);
+void rpc_respond_error(struct rpc *rpc, enum sr_api_error error, const char *text);
 
 extern const struct sr_call_operations rpc_operations;
 

@@ -33,9 +33,12 @@ static void respond(struct rpc *rpc, enum message_kind kind, const void *data, s
     }
 }
 
-void rpc_respond_error(struct rpc *rpc, const char *text)
+void rpc_respond_error(struct rpc *rpc, enum sr_api_error error, const char *text)
 {
-    respond(rpc, MESSAGE_ERROR, text, strlen(text));
+    SR_AUTO(sr_buf_close) struct sr_buf message = {0};
+    sr_buf_append_u32(&message, error);
+    sr_buf_append_text(&message, text);
+    respond(rpc, MESSAGE_ERROR, message.data, message.size);
 }
 
 /* ---- What a service does with a call ---- */
@@ -71,13 +74,14 @@ static bool call_send(struct sr_call *call, struct sr_buf *message)
 
 static void call_end(struct sr_call *call)
 {
-    rpc_respond_error(rpc_of(call), "the stream has ended"); /* no client here closes its side */
+    /* No client here closes its side. */
+    rpc_respond_error(rpc_of(call), SR_API_NONE, "the stream has ended");
 }
 
-static void call_reject(struct sr_call *call, enum sr_grpc_code code, const char *text)
+static void call_reject(struct sr_call *call, const struct sr_failure *failure)
 {
-    sr_check(code != SR_GRPC_OK);
-    rpc_respond_error(rpc_of(call), text);
+    sr_check(failure->error != SR_API_NONE);
+    rpc_respond_error(rpc_of(call), failure->error, failure->text);
 }
 
 static bool call_read(struct sr_call *call)
@@ -183,7 +187,8 @@ void rpcs_disconnect(struct member_loop *loop)
             if (world_chance(world, 2)) {
                 queue_clear(&rpc->out); /* the responses had not left the machine */
             }
-            rpc_respond_error(rpc, sr_api_error_text(SR_API_TIMED_OUT_CONNECTION));
+            rpc_respond_error(rpc, SR_API_TIMED_OUT_CONNECTION,
+                              sr_api_error_text(SR_API_TIMED_OUT_CONNECTION));
         }
     }
 }

@@ -43,6 +43,7 @@ struct strongroom_blob {
     uint32_t timeout_ms;            /* of the current call, and so of the chunks that it starts */
     unsigned chunks_in_flight;
     enum strongroom_code failure; /* the first one */
+    struct server_error error;
     char message[CALL_MESSAGE_BYTES];
 };
 

@@ -16,6 +16,7 @@ static void note_failure(struct strongroom_blob *blob, const struct call *call)
     if (blob->failure == STRONGROOM_OK && !call_is_ok(call)) {
         blob->failure = call->result.code;
         snprintf(blob->message, sizeof(blob->message), "%s", call->message);
+        blob->error = call->error;
     }
 }
 
@@ -26,6 +27,7 @@ static bool is_healthy(struct call *call)
     if (call_is_ok(call) && blob->is_closed) {
         call_fail(call, STRONGROOM_CANCELLED, "the blob was closed");
     } else if (call_is_ok(call) && blob->failure != STRONGROOM_OK) {
+        call->error = blob->error;
         call_fail(call, blob->failure, "the upload has failed: %s", blob->message);
     }
     note_failure(blob, call);

@@ -111,6 +111,7 @@ static bool on_page(struct strongroom_stream *stream, struct call *reader, struc
     /* Only an erasure changes the number of records at a revision. */
     if (range->is_streaming ? (int64_t)page->n_kvs > range->left : page->count != range->left) {
         stream_end(stream, STRONGROOM_REJECTED, sr_api_error_text(SR_API_READ_ERASED));
+        server_error_set(&stream->error, SR_API_READ_ERASED);
         return true;
     }
     return deliver_page(range, reader, page);
@@ -126,7 +127,7 @@ static bool range_should_resume(struct strongroom_stream *stream, const struct c
     }
     /* A stale read may have failed over to a lagging node. */
     return call_is_ok(rpc) || rpc->is_broken ||
-           (range->has_started && sr_api_error_of_text(rpc->message) == SR_API_FUTURE_REVISION);
+           (range->has_started && rpc->error.known == SR_API_FUTURE_REVISION);
 }
 
 struct strongroom_stream *range_new(struct call *call, struct strongroom_bytes key,

@@ -63,6 +63,7 @@ void stream_end(struct strongroom_stream *stream, enum strongroom_code code, con
     stream_restart(stream);
     stream->end = code;
     stream->grpc_code = 0;
+    server_error_clear(&stream->error);
     snprintf(stream->message, sizeof(stream->message), "%s", message);
 }
 
@@ -124,6 +125,7 @@ void stream_on_end(struct call *rpc)
     if (!stream->kind->should_resume(stream, rpc)) {
         stream->end = call_is_ok(rpc) ? STRONGROOM_END : rpc->result.code;
         stream->grpc_code = rpc->result.grpc_code;
+        stream->error = rpc->error;
         snprintf(stream->message, sizeof(stream->message), "%s",
                  call_is_ok(rpc) ? "the server closed the stream" : rpc->message);
     }
@@ -240,6 +242,7 @@ static void pump(struct strongroom_stream *stream)
         }
     } else if (reader != NULL) {
         reader->result.grpc_code = stream->grpc_code;
+        reader->error = stream->error;
         reader->result.revision = stream->end_revision;
         call_fail(reader, stream->end, "%s", stream->message);
     }

@@ -42,6 +42,7 @@ struct strongroom_stream {
     /* What readers get after the last message, unless it is OK. */
     enum strongroom_code end;
     int grpc_code;
+    struct server_error error;
     int64_t end_revision;
     char message[CALL_MESSAGE_BYTES];
     char url[CALL_URL_BYTES];

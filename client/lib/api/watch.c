@@ -40,6 +40,7 @@ static void advance_to(struct watch *watch, int64_t revision)
     }
 }
 
+/* A watcher is canceled by a message of etcd's protocol, which has only a text. */
 static bool has_cancel_reason(const Etcdserverpb__WatchResponse *response, enum sr_api_error error)
 {
     return strstr(response->cancel_reason, sr_api_error_text(error)) != NULL;

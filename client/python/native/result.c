@@ -8,6 +8,7 @@ static PyObject *record_type, *event_type, *make_error;
 static newfunc tuple_new;
 
 const struct strongroom_result result_closed = {
+    .reason = "",
     .code = STRONGROOM_CANCELLED,
     .message = "the client is closed, or the parent process opened this stream or blob",
     .endpoint = "",
@@ -182,13 +183,27 @@ static PyObject *value_of(enum operation operation, const struct strongroom_resu
     }
 }
 
+static PyObject *details_of(const struct strongroom_result *result)
+{
+    PyObject *details = PyDict_New();
+    for (size_t i = 0; details != NULL && i < result->detail_count; i++) {
+        PyObject *value = text_of(result->details[i].value);
+        if (value == NULL || PyDict_SetItemString(details, result->details[i].name, value) != 0) {
+            Py_CLEAR(details);
+        }
+        Py_XDECREF(value);
+    }
+    return details;
+}
+
 PyObject *result_raise(const struct strongroom_result *result)
 {
     PyObject *error = PyObject_CallFunction(
-        make_error, "sNNNiy#L", strongroom_code_name(result->code), text_of(result->message),
+        make_error, "sNNNiy#LssN", strongroom_code_name(result->code), text_of(result->message),
         text_of(result->hint), text_of(result->endpoint), result->grpc_code,
         result->request_id.bytes, (Py_ssize_t)sizeof(result->request_id.bytes),
-        (long long)result->revision);
+        (long long)result->revision, result->reason, strongroom_outcome_name(result->outcome),
+        details_of(result));
     if (error != NULL) {
         PyErr_SetObject((PyObject *)Py_TYPE(error), error);
         Py_DECREF(error);

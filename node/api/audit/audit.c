@@ -272,9 +272,7 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
     /* Auditing has not started, or this node has not applied that yet since it restarted. */
     if (!is_on && api->policy.version == 0 && api->env->policy->audit.read_prefixes_count > 0 &&
         observes_audited_keys(api, message, audit)) {
-        sr_call_fail(call, SR_GRPC_UNAVAILABLE,
-                     "strongroom: this read must be audited, but auditing has not started: try "
-                     "again");
+        sr_call_fail_api(call, SR_API_AUDIT_NOT_STARTED);
         return false;
     }
     if (call->is_recorded || !is_on ||

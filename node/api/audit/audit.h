@@ -79,8 +79,7 @@ enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, cons
 /* ---- denials.c ---- */
 
 /* The rejected hook. @arg is the struct sr_api. */
-void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code code,
-                       const char *text);
+void api_audit_on_fail(void *arg, const struct sr_call *call, const struct sr_failure *failure);
 
 /* Proposes the started event as a rejection of @call. */
 void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const char *user,

@@ -115,14 +115,13 @@ static void wipe_password(ProtobufCMessage *message)
     }
 }
 
-void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code code,
-                       const char *text)
+void api_audit_on_fail(void *arg, const struct sr_call *call, const struct sr_failure *failure)
 {
     struct sr_api *api = arg;
-    enum sr_api_error error = sr_api_error_of_text(text);
+    enum sr_api_error error = failure->error;
     /* Transient errors are not denials, and a node that returns them can rarely record them. */
-    if (!api_audit_is_on(api) || code == SR_GRPC_UNAVAILABLE || code == SR_GRPC_DEADLINE_EXCEEDED ||
-        error == SR_API_TOO_MANY_REQUESTS) {
+    if (!api_audit_is_on(api) || failure->code == SR_GRPC_UNAVAILABLE ||
+        failure->code == SR_GRPC_DEADLINE_EXCEEDED || error == SR_API_TOO_MANY_REQUESTS) {
         return;
     }
     SR_AUTO(sr_arena_close) struct sr_arena arena;
@@ -130,11 +129,11 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, enum sr_grpc_code 
     ProtobufCMessage *message = sr_message_unpack(sr_method_find(call->path)->request, &arena,
                                                   call->message.data, call->message.size, NULL);
     const char *user = api_audit_describe(api, call, message);
-    if (error == SR_API_NONE) {
-        sr_audit_detail(&api_audit(api)->description, "reason", "%.200s", text);
+    /* The declared message would add nothing to the name of the error. */
+    if (failure->text != sr_api_error_text(error) && failure->detail == NULL) {
+        sr_audit_detail(&api_audit(api)->description, "reason", "%.200s", failure->text);
     }
-    api_audit_rejected(api, call, user,
-                       error == SR_API_NONE ? "REJECTED" : sr_audit_outcome(error));
+    api_audit_rejected(api, call, user, sr_audit_outcome(error));
     wipe_password(message);
 }
 

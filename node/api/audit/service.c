@@ -20,10 +20,10 @@ static void reply_or_fail(struct sr_api *api, struct sr_call *call, int status,
         sr_call_fail_api(call, SR_API_MEMBERSHIP_UNKNOWN); /* the CLI retries this */
     } else {
         sr_call_fail(call,
-                     status == SR_REJECTED  ? SR_GRPC_ABORTED
-                     : status == SR_INVALID ? SR_GRPC_OUT_OF_RANGE
-                     : status == SR_LIMIT   ? SR_GRPC_UNAVAILABLE
-                                            : SR_GRPC_DATA_LOSS,
+                     status == SR_REJECTED  ? SR_API_AUDIT_PRUNED
+                     : status == SR_INVALID ? SR_API_AUDIT_OUT_OF_RANGE
+                     : status == SR_LIMIT   ? SR_API_READ_FAILED
+                                            : SR_API_AUDIT_UNREADABLE,
                      err->text);
     }
 }

@@ -317,7 +317,7 @@ static void handle_user_password(struct sr_api *api, struct sr_call *call,
         import_bcrypt(api, call, &request);
     } else if (!sr_password_validate(&api_policy(api)->auth, request.user, *request.password,
                                      text)) {
-        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, text);
+        sr_call_fail(call, SR_API_PASSWORD_REJECTED, text);
     } else {
         api_password_submit(api, call, request.user, *request.password, NULL, 0, &ops);
         sr_secret_wipe(*request.password, strlen(*request.password));

@@ -28,8 +28,7 @@ static bool is_rehearsal(struct sr_api *api, struct sr_call *call)
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(api->env->store);
     bool is_one = membership->rehearsal != NULL;
     if (is_one) {
-        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
-                     "strongroom: this cluster is a rehearsal, and never writes to a target");
+        sr_call_fail_api(call, SR_API_CLUSTER_IS_REHEARSAL);
     }
     return is_one;
 }
@@ -71,9 +70,7 @@ static void handle_backup_create(struct sr_api *api, struct sr_call *call,
         return;
     }
     if (view.count == 0) {
-        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
-                     "strongroom: backups are not configured: the policy has no backup section, or "
-                     "this node cannot open its targets");
+        sr_call_fail_api(call, SR_API_BACKUP_NOT_CONFIGURED);
         return;
     }
     if (sr_store_catalog_epoch(env->store) == 0) {
@@ -106,7 +103,7 @@ static bool is_in_use(const struct sr_api *api, struct sr_call *call, const char
             snprintf(text, sizeof(text),
                      "strongroom: target: %s is still in the policy: remove it there first",
                      view.targets[i].name);
-            sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
+            sr_call_fail(call, SR_API_TARGET_IN_USE, text);
             return true;
         }
     }
@@ -122,8 +119,7 @@ static void handle_backup_remove_target(struct sr_api *api, struct sr_call *call
     bool known = sr_backup_chain(catalog, request->target, SR_ARCHIVE_FULL) != NULL ||
                  sr_backup_chain(catalog, request->target, SR_ARCHIVE_INCREMENTAL) != NULL;
     if (!known) {
-        sr_call_fail(call, SR_GRPC_NOT_FOUND,
-                     "strongroom: target: not found in the backup catalog");
+        sr_call_fail_api(call, SR_API_TARGET_NOT_FOUND);
         return;
     }
     if (is_in_use(api, call, request->target)) {

@@ -31,6 +31,7 @@ struct transfer {
     int64_t revision;   /* of a download, or of the upload's creation */
     bool has_begun;     /* the upload exists, or the download is described */
     bool is_complete;   /* the transaction has been sent */
+    bool is_in_doubt;   /* one of its attempts had an unknown outcome */
     uint8_t upload[SR_BLOB_UPLOAD_BYTES];
     uint8_t request_id[SR_REQUEST_ID_BYTES];
     /* A hash chain of the request, if it has an ID. A retry has another upload, but this tag. */
@@ -156,6 +157,8 @@ static void send_txn(struct transfer *transfer, const struct sr_http *http,
     txn.success = &op;
     txn.n_success = 1;
     transfer->is_complete = true;
+    /* A shutdown fails the call without waiting for the result, which can still be a success. */
+    transfer->subrequest.stream.call->may_have_applied = true;
     transfer->subrequest.request_id = transfer->request_id;
     transfer->subrequest.request_tag = transfer->tag;
     send_request(transfer, SR_METHOD_KV_TXN, &txn.base);
@@ -303,11 +306,17 @@ static void handle_result(struct transfer *transfer, struct sr_call *call, uint6
     struct api_subrequest *subrequest = &transfer->subrequest;
     uint64_t since_ms = transfer->first_failure_ms != 0 ? transfer->first_failure_ms : now_ms;
     transfer->first_failure_ms = 0;
-    if (subrequest->code == SR_GRPC_UNAVAILABLE && transfer->has_begun &&
+    if (transfer->is_complete) {
+        /* For the client, all attempts of the transaction are one. */
+        transfer->is_in_doubt |= subrequest->failure.outcome == SR_OUTCOME_UNKNOWN;
+        call->may_have_applied = transfer->is_in_doubt;
+        call->is_settled = subrequest->failure.code == SR_GRPC_OK;
+    }
+    if (subrequest->failure.code == SR_GRPC_UNAVAILABLE && transfer->has_begun &&
         now_ms < since_ms + RETRY_MS_MAX) {
         transfer->first_failure_ms = since_ms;
         transfer->retry_ms = now_ms + RETRY_PAUSE_MS;
-    } else if (subrequest->code != SR_GRPC_OK) {
+    } else if (subrequest->failure.code != SR_GRPC_OK) {
         api_subrequest_forward_error(subrequest);
     } else if (call->http->kind == SR_HTTP_DELETION) {
         on_deleted(transfer, call);
@@ -359,7 +368,7 @@ void api_blob_http(struct sr_api *api, struct sr_call *call, ProtobufCMessage *m
 {
     (void)message;
     if (call->http == NULL) {
-        sr_call_fail(call, SR_GRPC_UNIMPLEMENTED, "strongroom: this method is not for gRPC");
+        sr_call_fail_api(call, SR_API_HTTP_ONLY);
         return;
     }
     struct transfer *transfer = sr_zalloc(sizeof(*transfer));

@@ -124,9 +124,7 @@ static void reply_added(struct sr_api *api, struct sr_call *call, uint64_t membe
 {
     (void)result;
     if (!is_member(api, member)) { /* a replayed result: each attempt generates its own ID */
-        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION,
-                     "strongroom: an earlier attempt added the member, but its join token is not "
-                     "stored: remove the member, and add it again");
+        sr_call_fail_api(call, SR_API_JOIN_TOKEN_NOT_STORED);
         return;
     }
     char token[SR_TOKEN_TEXT_BYTES + 1];
@@ -292,7 +290,7 @@ static bool is_lock_available(struct sr_api *api, struct sr_call *call,
         (void)snprintf(text, sizeof(text),
                        "strongroom: %s holds the restart lock for a planned stop: try again later",
                        holder->name);
-        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
+        sr_call_fail(call, SR_API_RESTART_LOCK_HELD, text);
     }
     return false;
 }
@@ -328,7 +326,7 @@ static void handle_drain(struct sr_api *api, struct sr_call *call, ProtobufCMess
         char text[128];
         snprintf(text, sizeof(text), "strongroom: this is member %016" PRIx64 ", not %016" PRIx64,
                  env->member_id, request->member_id);
-        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
+        sr_call_fail(call, SR_API_OTHER_MEMBER, text);
         return;
     }
     SR_SHARED const Strongroom__Membership *membership = api_membership(api);

@@ -90,7 +90,7 @@ bool api_change_validate(struct sr_api *api, struct sr_call *call,
     } else if (!forced) {
         char text[SR_RULE_TEXT_MAX + 32];
         (void)snprintf(text, sizeof(text), "strongroom: %s", reason);
-        sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
+        sr_call_fail(call, SR_API_MEMBERSHIP_UNSAFE, text);
     }
     return forced;
 }

@@ -60,7 +60,7 @@ static void reject(struct sr_call *call, const char *reason)
 {
     char text[SR_RULE_TEXT_MAX + 32];
     (void)snprintf(text, sizeof(text), "strongroom: %s", reason);
-    sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, text);
+    sr_call_fail(call, SR_API_SWITCHOVER_REJECTED, text);
 }
 
 /* False: @call has failed. A request that promotes no standby is left to apply, which either

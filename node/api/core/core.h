@@ -134,8 +134,7 @@ struct api_hooks {
      * age (sr_api.confirmed_ms). */
     bool (*is_audit_enabled)(struct sr_api *api);
     /* Audits a call that fails before it is proposed (sr_call.on_fail). */
-    void (*rejected)(void *api, const struct sr_call *call, enum sr_grpc_code code,
-                     const char *text);
+    void (*rejected)(void *api, const struct sr_call *call, const struct sr_failure *failure);
     /* Adds the caller's identity to @command, using @caller as storage. Apply checks the
      * permissions again, because an earlier entry may have revoked them. */
     bool (*prepare)(struct sr_api *api, struct api_pending *pending, Strongroom__Command *command,

@@ -50,7 +50,7 @@ static void fail_unknown(struct sr_call *call)
     } else {
         snprintf(text, sizeof(text), "unknown service %.*s", (int)(slash - name), name);
     }
-    sr_call_fail(call, SR_GRPC_UNIMPLEMENTED, text);
+    sr_call_fail(call, SR_API_METHOD_NOT_FOUND, text);
 }
 
 /* The fault is in the request, but grpc-go, and therefore etcd, reports it as INTERNAL with this
@@ -59,7 +59,7 @@ static void fail_unmarshalling(struct sr_call *call, const struct sr_err *err)
 {
     char text[SR_ERR_TEXT_MAX + 64];
     snprintf(text, sizeof(text), "grpc: error unmarshalling request: %s", err->text);
-    sr_call_fail(call, SR_GRPC_INTERNAL, text);
+    sr_call_fail(call, SR_API_REQUEST_MALFORMED, text);
 }
 
 /* Counts the call as activity of its identity, which tightens the limits of the others. This runs

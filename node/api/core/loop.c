@@ -58,6 +58,8 @@ static void handle_result(struct sr_api *api, struct sr_result *result)
         return;
     }
     pending->has_result = true;
+    /* After a success, a later error of the call would not be the stored result. */
+    pending->call->is_settled = result->is_stored && result->error != SR_API_NONE;
     confirm(api, result, pending->read_index_ms);
     /* Some calls handle errors themselves, such as a write that is retried if it was built from
      * outdated state. A call without resume is a read that has waited only for this result. */

@@ -151,6 +151,27 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
     return pending;
 }
 
+/* Fails @call with an error that apply has described (sr_api_error_has_body). */
+static void fail_with_body(struct sr_call *call, const struct sr_result *result)
+{
+    struct sr_reader body = sr_reader_of(result->body.data, result->body.size);
+    const char *detail = NULL;
+    if (sr_api_error_detail_name(result->error) != NULL && body.size > 0) {
+        size_t size = strnlen((const char *)body.data, body.size) + 1;
+        detail = (const char *)sr_read_bytes(&body, size).data;
+    }
+    SR_AUTO(sr_buf_wipe) struct sr_buf text = {0};
+    sr_buf_append_text(&text, sr_api_error_text(result->error));
+    if (sr_reader_left(&body) > 0) {
+        struct sr_bytes rest = sr_read_bytes(&body, sr_reader_left(&body));
+        sr_buf_append(&text, rest.data, rest.size);
+    }
+    sr_buf_append_u8(&text, 0);
+    struct sr_failure failure = sr_failure_of(result->error, (const char *)text.data);
+    failure.detail = detail;
+    sr_call_fail_with(call, failure);
+}
+
 static void on_applied(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
     unsigned tries = pending->tries + 1;
@@ -163,13 +184,8 @@ static void on_applied(struct sr_api *api, struct api_pending *pending, struct s
     struct sr_call *call = api_pending_drop(api, pending);
     if (retries) {
         api_dispatch(api, call, tries);
-    } else if (sr_api_error_has_detail(result->error)) {
-        /* For these errors, the body is not a response, but the rest of the error's message. */
-        SR_AUTO(sr_buf_wipe) struct sr_buf text = {0};
-        sr_buf_append_text(&text, sr_api_error_text(result->error));
-        sr_buf_append(&text, result->body.data, result->body.size);
-        sr_buf_append_u8(&text, 0);
-        sr_call_fail(call, sr_api_error_code(result->error), (const char *)text.data);
+    } else if (sr_api_error_has_body(result->error)) {
+        fail_with_body(call, result);
     } else if (result->error != SR_API_NONE) {
         sr_call_fail_api(call, result->error);
     } else if (result->body.size > API_COPIED_BYTES_MAX &&

@@ -167,9 +167,9 @@ void api_fail_read(struct sr_api *api, struct sr_call *call, const struct sr_err
         sr_call_fail_api(call, SR_API_TIMED_OUT_APPLY);
     } else {
         sr_call_fail(call,
-                     is_aborted              ? SR_GRPC_ABORTED
-                     : err->status == SR_KEY ? SR_GRPC_DATA_LOSS
-                                             : SR_GRPC_UNAVAILABLE,
+                     is_aborted              ? SR_API_READ_ERASED
+                     : err->status == SR_KEY ? SR_API_VALUE_UNREADABLE
+                                             : SR_API_READ_FAILED,
                      err->text);
     }
 }

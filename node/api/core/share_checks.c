@@ -135,8 +135,10 @@ const char *api_share_message(struct api_identity *identity, enum sr_api_error e
 
 void api_fail_share(struct sr_call *call, enum sr_api_error error, enum sr_resource resource)
 {
-    sr_call_fail(call, sr_api_error_code(error),
-                 api_share_message(call->identity, error, resource));
+    struct sr_failure failure =
+        sr_failure_of(error, api_share_message(call->identity, error, resource));
+    failure.detail = sr_resource_name(resource);
+    sr_call_fail_with(call, failure);
 }
 
 /* Whether @identity may store another request ID. Those expire by the timestamps of commands, at

@@ -121,43 +121,45 @@ void api_subrequest_reply(struct api_subrequest *subrequest, int64_t revision,
     api_reply(api, call, revision, response);
 }
 
-static void fail_with(struct api_subrequest *subrequest, enum sr_grpc_code code, const char *text)
+static void fail_with(struct api_subrequest *subrequest, struct sr_failure failure)
 {
     struct sr_call *call = subrequest->stream.call;
     /* No further step runs. But on_client_gone stays set, so that the owner undoes its effects. */
     subrequest->run_to_completion = false;
     if (subrequest->has_client) {
         api_stream_cancel(subrequest->api, &subrequest->stream);
-        sr_call_fail(call, code, text);
+        sr_call_fail_with(call, failure);
     } else {
         /* No stream is left whose end would schedule the cleanup, so the object would leak. */
         wake(subrequest);
     }
 }
 
-void api_subrequest_fail(struct api_subrequest *subrequest, const char *text)
+void api_subrequest_fail(struct api_subrequest *subrequest, enum sr_api_error error,
+                         const char *text)
 {
-    fail_with(subrequest, SR_GRPC_UNKNOWN, text);
+    fail_with(subrequest, sr_failure_of(error, text));
 }
 
 void api_subrequest_fail_api(struct api_subrequest *subrequest, enum sr_api_error error)
 {
-    fail_with(subrequest, sr_api_error_code(error), sr_api_error_text(error));
+    fail_with(subrequest, sr_failure_of(error, NULL));
 }
 
 /* UNAVAILABLE is preserved so that clients retry. Other errors become UNKNOWN, as in etcd. */
 void api_subrequest_propagate_error(struct api_subrequest *subrequest)
 {
-    fail_with(subrequest,
-              subrequest->code == SR_GRPC_UNAVAILABLE ? SR_GRPC_UNAVAILABLE : SR_GRPC_UNKNOWN,
-              subrequest->text);
+    struct sr_failure failure = subrequest->failure;
+    failure.code = failure.code == SR_GRPC_UNAVAILABLE ? SR_GRPC_UNAVAILABLE : SR_GRPC_UNKNOWN;
+    failure.is_settled = false; /* an earlier attempt may have made other subrequests */
+    fail_with(subrequest, failure);
 }
 
 /* For the transfer of a blob, which has no counterpart in etcd whose codes it would have to
  * match. */
 void api_subrequest_forward_error(struct api_subrequest *subrequest)
 {
-    fail_with(subrequest, subrequest->code, subrequest->text);
+    fail_with(subrequest, subrequest->failure);
 }
 
 /* ---- The subrequest's call ---- */
@@ -167,20 +169,31 @@ static struct api_subrequest *subrequest_of(struct sr_call *call)
     return sr_container(call, struct api_subrequest, call);
 }
 
-static void end_call(struct sr_call *call, enum sr_grpc_code code, const char *text)
+static void end_call(struct sr_call *call, const struct sr_failure *failure)
 {
     struct api_subrequest *subrequest = subrequest_of(call);
     subrequest->in_flight = false;
-    subrequest->code = code;
-    snprintf(subrequest->text, sizeof(subrequest->text), "%s", text);
+    subrequest->failure = *failure;
+    snprintf(subrequest->text, sizeof(subrequest->text), "%s", failure->text);
+    subrequest->failure.text = subrequest->text;
+    if (failure->detail != NULL) {
+        snprintf(subrequest->detail, sizeof(subrequest->detail), "%s", failure->detail);
+        subrequest->failure.detail = subrequest->detail;
+    }
     wake(subrequest);
+}
+
+static void on_end(struct sr_call *call)
+{
+    const struct sr_failure none = sr_failure_of(SR_API_NONE, NULL);
+    end_call(call, &none);
 }
 
 static void on_reply(struct sr_call *call, struct sr_buf *message)
 {
     sr_buf_append(&subrequest_of(call)->response, message->data, message->size);
     sr_buf_clear(message);
-    end_call(call, SR_GRPC_OK, "");
+    on_end(call);
 }
 
 static bool has_space(struct sr_call *call)
@@ -201,11 +214,6 @@ static bool on_send(struct sr_call *call, struct sr_buf *message)
     sr_buf_clear(message);
     wake(subrequest);
     return true;
-}
-
-static void on_end(struct sr_call *call)
-{
-    end_call(call, SR_GRPC_OK, "");
 }
 
 /* The requests of reads are small, so they need no memory budget. */
@@ -302,7 +310,7 @@ void *api_subrequest_response(struct api_subrequest *subrequest,
                               const ProtobufCMessageDescriptor *descriptor)
 {
     sr_check(!subrequest->in_flight);
-    if (subrequest->code != SR_GRPC_OK) {
+    if (subrequest->failure.code != SR_GRPC_OK) {
         api_subrequest_propagate_error(subrequest);
         return NULL;
     }

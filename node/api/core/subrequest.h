@@ -70,8 +70,10 @@ struct api_subrequest {
     bool in_flight;
     struct sr_buf request;  /* packed */
     struct sr_buf response; /* for a stream, each message is prefixed with its u32 size */
-    enum sr_grpc_code code; /* once it has finished */
+    /* Once it has finished. The code is OK after a success. The strings are in the arrays below. */
+    struct sr_failure failure;
     char text[512];
+    char detail[128];
 };
 
 /* Serves @call with @subrequest, and takes ownership of that. @step runs in a later iteration. */
@@ -96,11 +98,12 @@ void api_subrequest_cancel(struct api_subrequest *subrequest);
  * undo the successful call. The client must still be there (has_client). */
 void api_subrequest_reply(struct api_subrequest *subrequest, int64_t revision,
                           const ProtobufCMessage *response);
-/* These fail the client's call. The first uses the code UNKNOWN with @text, as etcd does, and the
- * second @error. The third uses the subrequest's text, and UNKNOWN unless its code is UNAVAILABLE,
- * which clients retry. The cleanup is then the same as after a disconnect, so that a failed call is
- * undone too. */
-void api_subrequest_fail(struct api_subrequest *subrequest, const char *text);
+/* These fail the client's call. The first two are like sr_call_fail and
+ * sr_call_fail_api. The third uses the subrequest's error, and UNKNOWN unless its code is
+ * UNAVAILABLE, which clients retry. The cleanup is then the same as after a disconnect, so that a
+ * failed call is undone too. */
+void api_subrequest_fail(struct api_subrequest *subrequest, enum sr_api_error error,
+                         const char *text);
 void api_subrequest_fail_api(struct api_subrequest *subrequest, enum sr_api_error error);
 void api_subrequest_propagate_error(struct api_subrequest *subrequest);
 /* The same, with the subrequest's own code. It is for a service that need not match etcd's codes,

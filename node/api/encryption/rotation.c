@@ -164,9 +164,9 @@ static void poll_rotation(struct sr_api *api, struct api_stream *stream)
         return;
     }
     sr_err_prefix(&rotation->err, "strongroom");
-    sr_call_fail(call,
-                 rotation->status == SR_AGAIN ? SR_GRPC_UNAVAILABLE : SR_GRPC_FAILED_PRECONDITION,
-                 rotation->err.text);
+    sr_call_fail(
+        call, rotation->status == SR_AGAIN ? SR_API_ROTATION_INTERRUPTED : SR_API_ROTATION_REJECTED,
+        rotation->err.text);
 }
 
 static void free_rotation(struct api_worker *worker)
@@ -202,7 +202,7 @@ static void handle_key_rotate(struct sr_api *api, struct sr_call *call, Protobuf
     } else if (strcmp(kind, "backup") == 0) {
         start_rotation(api, call, SR_BACKUP_SECRET_KEY);
     } else {
-        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: kind: must be data or backup");
+        sr_call_fail_api(call, SR_API_KEY_KIND_INVALID);
     }
 }
 

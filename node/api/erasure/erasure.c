@@ -394,9 +394,7 @@ static void handle_resolve(struct sr_api *api, struct sr_call *call, ProtobufCMe
     if (sr_resolve_request_is_valid(request)) {
         fail_page(call, reply_resolved(api, call, request));
     } else {
-        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT,
-                     "strongroom: ids: must be 1 to 4096 sorted IDs of 16 bytes, with the "
-                     "next_page_token of the previous page");
+        sr_call_fail_api(call, SR_API_SUBJECT_IDS_INVALID);
     }
 }
 

@@ -170,7 +170,7 @@ static void poll_read(struct sr_api *api, struct api_stream *stream)
         api_reply_body(api, call, 0, 0, sr_buf_bytes(&response));
     } else {
         sr_err_prefix(&err, "strongroom");
-        sr_call_fail(call, SR_GRPC_UNAVAILABLE, err.text);
+        sr_call_fail(call, SR_API_FAILOVER_UNAVAILABLE, err.text);
     }
 }
 
@@ -251,9 +251,9 @@ static void poll_step(struct sr_api *api, struct api_stream *stream)
     }
     sr_err_prefix(&err, "strongroom");
     sr_call_fail(call,
-                 err.status == SR_KEY        ? SR_GRPC_PERMISSION_DENIED
-                 : err.status == SR_REJECTED ? SR_GRPC_FAILED_PRECONDITION
-                                             : SR_GRPC_UNAVAILABLE,
+                 err.status == SR_KEY        ? SR_API_FAILOVER_DENIED
+                 : err.status == SR_REJECTED ? SR_API_FAILOVER_REJECTED
+                                             : SR_API_FAILOVER_UNAVAILABLE,
                  err.text);
 }
 

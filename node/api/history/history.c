@@ -73,7 +73,9 @@ static void finish_time(struct sr_api *api, struct api_pending *pending, uint64_
                        "with `strongroom backup restore --at TIME`",
                        sr_api_error_text(SR_API_TIME_COMPACTED),
                        sr_rfc3339_text(read.search.oldest_ms, oldest));
-        sr_call_fail(call, SR_GRPC_OUT_OF_RANGE, text);
+        struct sr_failure failure = sr_failure_of(SR_API_TIME_COMPACTED, text);
+        failure.detail = oldest;
+        sr_call_fail_with(call, failure);
         return;
     }
     response.revision = read.search.revision;

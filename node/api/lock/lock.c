@@ -26,7 +26,7 @@ static void handle_lock(struct sr_api *api, struct sr_call *call, ProtobufCMessa
     api_queue_prefix(&waiter->prefix, request->name);
     waiter->lease = request->lease;
     waiter->keeps_value = true;
-    waiter->expired_text = "mutex: session is expired";
+    waiter->expired_error = SR_API_LOCK_EXPIRED;
     waiter->on_done = on_locked;
     api_queue_enter(api, waiter, call);
 }
@@ -101,7 +101,7 @@ static void handle_campaign(struct sr_api *api, struct sr_call *call, ProtobufCM
     api_queue_prefix(&waiter->prefix, request->name);
     sr_buf_append(&waiter->value, request->value.data, request->value.len);
     waiter->lease = request->lease;
-    waiter->expired_text = "election: not leader";
+    waiter->expired_error = SR_API_ELECTION_NOT_LEADER;
     waiter->on_done = on_elected;
 
     api_queue_enter(api, waiter, call);
@@ -109,14 +109,12 @@ static void handle_campaign(struct sr_api *api, struct sr_call *call, ProtobufCM
 
 /* ---- Proclaim and Resign ---- */
 
-static const char no_leader_field[] = "\"leader\" field must be provided";
-
 static void start_as_leader(struct sr_api *api, struct sr_call *call,
                             const V3electionpb__LeaderKey *leader, ProtobufCBinaryData value,
                             api_subrequest_step *step)
 {
     if (leader == NULL) {
-        sr_call_fail(call, SR_GRPC_UNKNOWN, no_leader_field);
+        sr_call_fail_api(call, SR_API_LEADER_NOT_PROVIDED);
         return;
     }
     struct api_waiter *waiter = sr_zalloc(sizeof(*waiter));
@@ -137,7 +135,7 @@ static void on_proclaimed(struct api_subrequest *subrequest)
     if (revision != 0 && succeeded) {
         api_subrequest_reply(subrequest, revision, &response.base);
     } else if (revision != 0) {
-        api_subrequest_fail(subrequest, "election: not leader");
+        api_subrequest_fail_api(subrequest, SR_API_ELECTION_NOT_LEADER);
     }
 }
 
@@ -259,7 +257,7 @@ static void on_leader_read(struct api_subrequest *subrequest)
         response.kv = found->kvs[0];
         api_subrequest_reply(subrequest, revision, &response.base);
     } else {
-        api_subrequest_fail(subrequest, "election: no leader");
+        api_subrequest_fail_api(subrequest, SR_API_ELECTION_NO_LEADER);
     }
     protobuf_c_message_free_unpacked(&found->base, NULL);
 }

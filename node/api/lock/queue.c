@@ -218,7 +218,7 @@ void api_queue_read_watch(struct api_subrequest *subrequest, const struct api_wa
             break;
         }
         if (message->created && message->canceled) { /* rejected: a retry would not help */
-            api_subrequest_fail(subrequest, message->cancel_reason);
+            api_subrequest_fail(subrequest, SR_API_WAIT_REJECTED, message->cancel_reason);
             protobuf_c_message_free_unpacked(&message->base, NULL);
             return;
         }
@@ -276,7 +276,7 @@ static void on_predecessor_read(struct api_subrequest *subrequest)
     sr_buf_clear(&waiter->predecessor);
     if (response->n_kvs == 0 || response->kvs[0]->create_revision != waiter->revision) {
         waiter->is_new = false;
-        api_subrequest_fail(subrequest, waiter->expired_text);
+        api_subrequest_fail_api(subrequest, waiter->expired_error);
     } else if (response->n_kvs == 1) {
         grant_if_permitted(waiter, response->header->revision);
     } else {

@@ -13,11 +13,11 @@
  * api_queue_enter. */
 struct api_waiter {
     struct api_subrequest subrequest;
-    int64_t lease;            /* 0: grant a one-minute lease, as in etcd */
-    struct sr_buf prefix;     /* see api_queue_prefix */
-    struct sr_buf value;      /* of the key */
-    bool keeps_value;         /* a key that exists keeps its value */
-    const char *expired_text; /* the error if the lease expires while waiting */
+    int64_t lease;                   /* 0: grant a one-minute lease, as in etcd */
+    struct sr_buf prefix;            /* see api_queue_prefix */
+    struct sr_buf value;             /* of the key */
+    bool keeps_value;                /* a key that exists keeps its value */
+    enum sr_api_error expired_error; /* if the lease expires while waiting */
     /* The key is first in the queue, or was released, at @revision: respond to the client. */
     void (*on_done)(struct api_waiter *waiter, int64_t revision);
 

@@ -32,7 +32,7 @@ static void handle_health(struct sr_api *api, struct sr_call *call, ProtobufCMes
     const Grpc__Health__V1__HealthCheckRequest *request =
         (Grpc__Health__V1__HealthCheckRequest *)message;
     if (request->service[0] != '\0') {
-        sr_call_fail(call, SR_GRPC_NOT_FOUND, "unknown service");
+        sr_call_fail_api(call, SR_API_SERVICE_NOT_FOUND);
         return;
     }
     sr_call_reply(call, pack_status(api, status_now(api)));

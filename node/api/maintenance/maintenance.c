@@ -38,7 +38,7 @@ static void poll_result(struct sr_api *api, struct api_stream *stream, uint64_t 
         return;
     }
     sr_err_prefix(&result, "strongroom: defragmentation failed");
-    sr_call_fail(call, SR_GRPC_FAILED_PRECONDITION, result.text);
+    sr_call_fail(call, SR_API_DEFRAGMENTATION_FAILED, result.text);
 }
 
 static void free_call(struct sr_api *api, struct api_stream *stream)
@@ -158,7 +158,7 @@ static void handle_alarm(struct sr_api *api, struct sr_call *call, ProtobufCMess
     if (request->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET) {
         reply_alarms(api, call, request->alarm);
     } else if (!raise && request->action != ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE) {
-        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: unknown alarm action");
+        sr_call_fail_api(call, SR_API_ALARM_ACTION_INVALID);
     } else if (request->alarm == ETCDSERVERPB__ALARM_TYPE__NONE) {
         Etcdserverpb__AlarmResponse empty = ETCDSERVERPB__ALARM_RESPONSE__INIT;
         api_reply(api, call, sr_store_revision(api->env->store),

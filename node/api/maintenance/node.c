@@ -84,13 +84,11 @@ static void handle_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessa
         return;
     }
     if (!can_seal(api, call)) {
-        sr_call_fail(call, SR_GRPC_PERMISSION_DENIED,
-                     "strongroom: only the certificates in cluster.sealers may seal, or without "
-                     "that list those in cluster.administrators");
+        sr_call_fail_api(call, SR_API_SEAL_DENIED);
         return;
     }
     if (strlen(reason) > REASON_BYTES_MAX) {
-        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, "strongroom: reason: longer than 200 bytes");
+        sr_call_fail_api(call, SR_API_SEAL_REASON_TOO_LONG);
         return;
     }
     if (!atomic_load(api->env->sealing)) { /* the CLI repeats the call until the port is closed */

@@ -120,7 +120,7 @@ static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMess
     } else {
         char text[SR_ERR_TEXT_MAX + 16];
         (void)snprintf(text, sizeof(text), "strongroom: %s", err.text);
-        sr_call_fail(call, SR_GRPC_INVALID_ARGUMENT, text);
+        sr_call_fail(call, SR_API_POLICY_INVALID, text);
     }
 }
 

@@ -261,8 +261,9 @@ void sr_audit_duplicate(struct sr_store *store, const Strongroom__Command *comma
 {
     static const char operation[] = "repeated";
     struct sr_audit_context *audit = store->apply_context->audit;
-    /* The first attempt has an entry already, and an empty result discloses no record. */
-    audit->skip_entry = first->body.size == 0;
+    /* The first attempt has an entry already, and an empty result or a rejection discloses no
+     * record. */
+    audit->skip_entry = first->body.size == 0 || first->error != SR_API_NONE;
     sr_buf_append(&audit->description.operation, operation, sizeof(operation) - 1);
     sr_audit_detail(&audit->description, "first_revision", "%" PRId64, first->revision);
     if (audit->is_enabled && !audit->skip_entry) {

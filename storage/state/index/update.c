@@ -406,12 +406,15 @@ static void describe_rejection(const struct sr_index_plan *plan, struct sr_buf *
 {
     const Strongroom__V1__PolicyState *state = state_of(plan->change);
     const struct sr_bytes key = plan->rejected_key;
-    sr_buf_append_text(out, ": index ");
+    const char *name = "";
     for (size_t i = 0; i < state->n_indexes; i++) {
         if (state->indexes[i]->id == plan->rejected_by) {
-            sr_buf_append_text(out, state->indexes[i]->name);
+            name = state->indexes[i]->name;
         }
     }
+    sr_buf_append(out, name, strlen(name) + 1); /* the detail (sr_api_error_has_body) */
+    sr_buf_append_text(out, ": index ");
+    sr_buf_append_text(out, name);
     sr_buf_append_text(out, " rejects ");
     for (size_t i = 0; i < key.size && i < SHOWN_KEY_BYTES; i++) {
         sr_buf_append_u8(out, key.data[i] > ' ' && key.data[i] <= '~' ? key.data[i] : '?');

@@ -42,7 +42,7 @@ void sr_index_plan_put(struct sr_index_plan *plan, const Etcdserverpb__PutReques
 /* Notes that the command deletes @keys, so that its puts may take their unique values. */
 void sr_index_plan_delete(struct sr_index_plan *plan, const struct sr_interval *keys);
 /* Rejects the command with INDEX_VALUE, INDEX_LIMIT, INDEX_TIME, INDEX_DUPLICATE, or the result of
- * sr_cost_error. For the first four, appends the end of the error's text to @detail. Uniqueness is
+ * sr_cost_error. For the first four, appends the body of the error to @detail. Uniqueness is
  * checked against the state after the entire command, so a transaction can swap two values. This
  * changes nothing in the store, so a rejected plan only has to be closed. */
 int sr_index_plan_check(struct sr_index_plan *plan, struct sr_buf *detail, struct sr_err *err);

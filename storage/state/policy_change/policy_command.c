@@ -191,6 +191,9 @@ static int run_access_change(struct sr_policy_step *step, struct sr_reply *reply
     }
     SR_TRY(sr_access_request(step, step->command->auth));
     if (step->pending_id != 0) {
+        char id[24];
+        (void)snprintf(id, sizeof(id), "%" PRIu64, step->pending_id);
+        sr_buf_append(&reply->buf, id, strlen(id) + 1); /* see sr_api_error_has_body */
         char detail[48];
         (void)snprintf(detail, sizeof(detail), ": pending action %" PRIu64, step->pending_id);
         sr_buf_append_text(&reply->buf, detail);

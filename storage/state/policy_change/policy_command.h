@@ -26,7 +26,7 @@ int sr_policy_apply(struct sr_change *change, const Strongroom__Command *command
                     struct sr_reply *reply, struct sr_err *err);
 /* Executes or rejects @command, which is an AuthChange. If it widens access and the policy has a
  * grace period, it becomes a pending action. The result is then a rejection with
- * SR_API_ACCESS_PENDING, although the action is stored, and @reply has the end of the error's text.
+ * SR_API_ACCESS_PENDING, although the action is stored, and @reply has the body of the error.
  * etcd's responses cannot express waiting, and after a success, a client would switch to a password
  * or a grant that does not work yet.
  *

@@ -9,6 +9,7 @@ import re
 import socket
 import subprocess
 import time
+from unittest.mock import ANY
 
 import pytest
 
@@ -115,7 +116,7 @@ def test_numbers_keep_their_value(connection, revision):
 ])
 def test_errors(connection, path, body, status, code, message):
     assert post(connection, f"/v3/{path}", body) == (
-        status, {"error": message, "code": code, "message": message})
+        status, {"error": message, "code": code, "message": message, "details": ANY})
     assert post(connection, "/v3/kv/range", {"key": b64("gw/none")})[0] == 200
 
 
@@ -331,7 +332,7 @@ def test_leases(shared, connection):
     assert post(connection, "/v3/lease/revoke", {"ID": lease})[0] == 200
     message = "etcdserver: requested lease not found"
     assert post(connection, "/v3/lease/revoke", {"ID": lease}) == (
-        404, {"error": message, "code": 5, "message": message})
+        404, {"error": message, "code": 5, "message": message, "details": ANY})
 
 
 def test_users(shared, connection):

@@ -184,8 +184,8 @@ static void on_error(struct world *world, void *arg, enum sr_api_error error, co
     struct client *client = arg;
     const struct op *op = op_of(world, client);
     bool is_out_of_range = error == SR_API_COMPACTED || error == SR_API_FUTURE_REVISION;
-    bool awaits_audit = (op->kind >= OP_READ || op->kind == OP_CAS) &&
-                        strstr(text, "auditing has not started") != NULL;
+    bool awaits_audit =
+        (op->kind >= OP_READ || op->kind == OP_CAS) && error == SR_API_AUDIT_NOT_STARTED;
     if ((is_out_of_range && op->at_revision != 0) ||
         (error == SR_API_REQUEST_ID_REUSED && op->kind == OP_REUSE)) {
         finish(world, client, OP_NEVER);

@@ -107,9 +107,12 @@ static void on_released(struct world *world, void *arg, const void *message)
 static void on_error(struct world *world, void *arg, enum sr_api_error error, const char *text)
 {
     struct locker *locker = arg;
+    if (error == SR_API_WAIT_REJECTED) { /* it has the text with which the watcher was canceled */
+        error = sr_api_error_of_etcd_text(text);
+    }
     enum sr_grpc_code code = sr_api_error_code(error);
-    if (error == SR_API_LEASE_NOT_FOUND || strcmp(text, "mutex: session is expired") == 0 ||
-        strcmp(text, "election: not leader") == 0 || strcmp(text, "election: no leader") == 0) {
+    if (error == SR_API_LEASE_NOT_FOUND || error == SR_API_LOCK_EXPIRED ||
+        error == SR_API_ELECTION_NOT_LEADER || error == SR_API_ELECTION_NO_LEADER) {
         deposed(world, locker);
         return;
     }

@@ -108,7 +108,7 @@ static void on_canceled(struct world *world, struct watcher *watcher,
     int64_t compacted = response->compact_revision;
     rpc_cancel(&watcher->stream);
     if (compacted == 0) {
-        if (!rpc_is_transient(sr_api_error_of_text(response->cancel_reason))) {
+        if (!rpc_is_transient(sr_api_error_of_etcd_text(response->cancel_reason))) {
             report_violation(world, watcher, response->cancel_reason, watcher->resume);
         }
         return;

@@ -4,11 +4,17 @@
 A write that raises any of them but OutcomeUnknown and ResponseLost had no effect, and will have none.
 """
 
+from collections.abc import Mapping
+from types import MappingProxyType
+
 
 class Error(Exception):
     """The base class. The message never contains a key, a value, or a password."""
 
     code = ""  #: such as "TIMEOUT"
+    reason = ""  #: why the server rejected the last attempt, such as "SUBJECT_HIDDEN"; see docs/reference/errors.md
+    outcome = "not_applied"  #: of a write, over all attempts: "not_applied", "unknown", or "applied"
+    details: Mapping[str, str] = MappingProxyType({})  #: of the reason, such as {"index": "nhs"}
     hint = ""  #: what to do next
     endpoint = ""  #: the node that was contacted last
     grpc_code = 0  #: set if the message came from the server
@@ -19,11 +25,13 @@ class Error(Exception):
 class OutcomeUnknown(Error):
     """The write may have taken effect. Make the same call with repeat=error.request_id, unless that is None."""
     code = "OUTCOME_UNKNOWN"
+    outcome = "unknown"
 
 
 class ResponseLost(Error):
     """The write took effect once, but its response was not kept."""
     code = "RESPONSE_LOST"
+    outcome = "applied"
 
 
 class NotFound(Error, LookupError):
@@ -109,8 +117,10 @@ class Duplicate(Error):
 _BY_CODE = {kind.code: kind for kind in Error.__subclasses__()}
 
 
-def _make(code: str, message: str, hint: str, endpoint: str, grpc_code: int, request_id: bytes, revision: int) -> Error:
+def _make(code: str, message: str, hint: str, endpoint: str, grpc_code: int, request_id: bytes, revision: int,
+          reason: str, outcome: str, details: dict[str, str]) -> Error:
     error = _BY_CODE.get(code, Error)(message)
     error.code, error.hint, error.endpoint, error.grpc_code, error.revision = code, hint, endpoint, grpc_code, revision
+    error.reason, error.outcome, error.details = reason, outcome, details
     error.request_id = request_id if any(request_id) else None
     return error

@@ -48,10 +48,10 @@ static bool gather(struct sr_call *call, size_t size)
     return size == 0 || !consensus.lacks_memory;
 }
 
-static void reject(struct sr_call *call, enum sr_grpc_code code, const char *text)
+static void reject(struct sr_call *call, const struct sr_failure *failure)
 {
-    assert_int_not_equal(code, SR_GRPC_OK);
-    respond(call, code, text);
+    assert_int_not_equal(failure->code, SR_GRPC_OK);
+    respond(call, failure->code, failure->text);
 }
 
 /* Records a message as its size and its bytes. */

@@ -53,6 +53,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     (void)session;
     (void)flags;
     struct test_response *response = test_client_response(user_data, frame->hd.stream_id);
+    if (strcmp((const char *)name, "grpc-status-details-bin") == 0) {
+        return 0; /* tests/cluster/clients/test_error_info.py decodes it */
+    }
     char text[sizeof(response->message)] = "";
     assert_true(value_size < sizeof(text));
     memcpy(text, value, value_size);

@@ -71,7 +71,7 @@ static void count(struct sr_call *call)
         sr_buf_close(&message);
     }
     if (call->message.data[1] == '!') {
-        sr_call_fail(call, SR_GRPC_NOT_FOUND, "no more");
+        sr_call_fail(call, SR_API_BLOB_NOT_FOUND, "no more");
     } else {
         sr_call_end(call);
     }
@@ -205,10 +205,10 @@ static void on_call(void *arg, struct sr_call *call)
     } else if (strcmp(call->path, "/test.S/Fail") == 0) {
         char *text = sr_zalloc(call->message.size + 1);
         memcpy(text, call->message.data, call->message.size);
-        sr_call_fail(call, SR_GRPC_NOT_FOUND, text);
+        sr_call_fail(call, SR_API_BLOB_NOT_FOUND, text);
         sr_free(text);
     } else {
-        sr_call_fail(call, SR_GRPC_UNIMPLEMENTED, "unknown service");
+        sr_call_fail(call, SR_API_METHOD_NOT_FOUND, "unknown service");
     }
 }
 

@@ -233,6 +233,11 @@ static void a_message_is_a_chunk(void **state)
     close_web(&web);
 }
 
+#define INVALID_JSON_DETAILS                                                                       \
+    ",\"details\":[{\"@type\":\"type.googleapis.com/google.rpc.ErrorInfo\","                       \
+    "\"reason\":\"JSON_INVALID\",\"domain\":\"strongroom\","                                       \
+    "\"metadata\":{\"outcome\":\"not_applied\",\"retry\":\"never\"}}]"
+
 /* The response finishes after the last message, and the connection stays open. */
 static void a_stream_ends(void **state)
 {
@@ -255,12 +260,12 @@ static void a_stream_ends(void **state)
     expect_chunk(&web, "{\"result\":{\"ID\":\"1\",\"TTL\":\"60\"}}\n");
     expect_chunk(&web,
                  "{\"error\":{\"grpc_code\":3,\"http_code\":400,\"message\":\"ID: a number is "
-                 "expected\",\"http_status\":\"Bad Request\"}}\n");
+                 "expected\",\"http_status\":\"Bad Request\"" INVALID_JSON_DETAILS "}}\n");
     expect_chunk(&web, "");
     post(&web, "/v3/lease/keepalive", "[]");
-    expect_head(&web, "400 Bad Request\r\n", "content-length: 103\r\n");
+    expect_head(&web, "400 Bad Request\r\n", "content-length: 267\r\n");
     expect_body(&web, "{\"error\":{\"grpc_code\":3,\"http_code\":400,\"message\":\"an object is "
-                      "expected\",\"http_status\":\"Bad Request\"}}");
+                      "expected\",\"http_status\":\"Bad Request\"" INVALID_JSON_DETAILS "}}");
     post(&web, "/v3/kv/put", "{}");
     expect_head(&web, "501 Not Implemented\r\n", "");
     close_web(&web);
