@@ -137,9 +137,10 @@ static int check_option(struct command_context *ctx, struct given_option *given)
     if (syntax != NULL && !is_allowed(syntax, given->value)) {
         return command_usage(ctx, "%s %s: must be one of %s", given->name, given->value, syntax);
     }
-    if (option->is_duration ? !text_to_seconds(given->value, option->max, &given->number)
-                            : option->max != 0 && !text_to_number(given->value, option->min,
-                                                                  option->max, &given->number)) {
+    if (option->is_duration
+            ? !text_to_seconds(given->value, option->min, option->max, &given->number)
+            : option->max != 0 &&
+                  !text_to_number(given->value, option->min, option->max, &given->number)) {
         return command_usage(ctx, "%s %s: must be a number from %" PRId64 " to %" PRId64 "%s",
                              given->name, given->value, option->min, option->max,
                              option->is_duration ? " (seconds), or a duration such as 15m or 1h"

@@ -33,7 +33,7 @@ static json_t *lease_json(const struct strongroom_result *result)
 static int grant_lease(struct command_context *ctx)
 {
     int64_t seconds = 0;
-    if (!text_to_seconds(ctx->args[0], INT64_MAX, &seconds)) {
+    if (!text_to_seconds(ctx->args[0], 1, INT64_MAX, &seconds)) {
         return command_usage(ctx,
                              "DURATION must be a number of seconds, or a number with m, h, or d");
     }

@@ -40,8 +40,13 @@ static int read_settings(const struct command_context *ctx, struct dev *dev)
     dev->command = ctx->arg_count > 0 ? ctx->args : NULL;
     dev->is_plaintext = option_is_set(ctx, "--plaintext");
     dev->settings = (struct dev_settings){
+        .on_all_interfaces = option_is_set(ctx, "--all-interfaces"),
+        .dir = option_text(ctx, "--dir", NULL),
         .port = (int)option_number(ctx, "--port",
                                    dev->command != NULL ? DEV_PORT_FREE : DEV_PORT_DEFAULT)};
+    if (dev->is_plaintext && dev->settings.on_all_interfaces) {
+        return command_usage(ctx, "--all-interfaces: with --plaintext, any host could act as root");
+    }
     return default_policy_parse(ctx, option_is_set(ctx, "--audit"), &dev->settings.policy);
 }
 
@@ -68,10 +73,11 @@ static int report_node(const char *what)
 
 static int report_start_failure(const struct sr_err *err)
 {
-    const char *hint = err->status == SR_NOT_FOUND ? "build or install it"
-                       : err->status == SR_NETWORK
-                           ? "--port 0 picks a free port"
-                           : "check that TMPDIR is writable and has free space";
+    const char *hint =
+        err->status == SR_NOT_FOUND ? "build or install it"
+        : err->status == SR_INVALID ? "--dir takes a directory that does not exist yet"
+        : err->status == SR_NETWORK ? "--port 0 picks a free port"
+                                    : "check that TMPDIR is writable and has free space";
     return output_failure(NAME, EXIT_FAILED, hint, "%s", err->text);
 }
 
@@ -256,6 +262,14 @@ const struct command dev_commands[] = {
                    .max = UINT16_MAX),
             OPTION("--plaintext", "run `strongroom proxy` on that port, for clients without TLS; "
                                   "every local user can then act as root"),
+            OPTION("--all-interfaces", "accept clients on every IPv4 address, as a container must; "
+                                       "they still need a certificate"),
+            OPTION("--dir DIR",
+                   "create this directory instead of one under TMPDIR; it is removed on exit too"),
+            OPTION("--grace-period DURATION",
+                   "how long an erasure or another pending action waits for the second "
+                   "administrator, officer; 0 completes it at once (default: 7d)",
+                   .is_duration = true, .max = INT64_C(365) * 24 * 3600),
             OPTION("--audit", "enable the audit log; implied by --audit-reads"),
             OPTION("--user NAME=PREFIX",
                    "enable authentication, and add a user that may read and write keys with this "

@@ -16,6 +16,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -68,9 +69,11 @@ static int find_program(char path[DEV_PATH_BYTES], struct sr_err *err)
  * still bind it. */
 static bool reserve_port(struct dev_node *node, int which, int port)
 {
+    bool is_public = which == DEV_CLIENT && node->settings->on_all_interfaces;
     struct sockaddr_in address = {.sin_family = AF_INET,
                                   .sin_port = htons((uint16_t)port),
-                                  .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+                                  .sin_addr.s_addr =
+                                      htonl(is_public ? INADDR_ANY : INADDR_LOOPBACK)};
     socklen_t size = sizeof(address);
     int on = 1;
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -142,7 +145,13 @@ static int make_dir(struct dev_node *node, struct sr_err *err)
     char pattern[PATH_MAX];
     parent = parent != NULL && *parent != 0 ? parent : "/tmp";
     sr_path_join(pattern, parent, "strongroom-dev-XXXXXX");
-    if (mkdtemp(pattern) == NULL) {
+    if (node->settings->dir != NULL) {
+        /* An existing directory is an error, because the sweeper would remove its files. */
+        (void)snprintf(pattern, sizeof(pattern), "%s", node->settings->dir);
+        if (mkdir(node->settings->dir, 0700) != 0) {
+            return sr_err_errno(err, SR_INVALID, errno, "%s", pattern);
+        }
+    } else if (mkdtemp(pattern) == NULL) {
         return sr_err_errno(err, SR_IO, errno, "%s", parent);
     }
     if (realpath(pattern, node->dir) == NULL || !start_sweeper(node)) {
@@ -190,6 +199,7 @@ static int write_certificates(struct dev_node *node, struct sr_err *err)
     sr_path_join(node->certificate, node->dir, "root.crt");
     sr_path_join(node->private_key, node->dir, "root.key");
     SR_TRY(dev_node_certify(node, "root", err));
+    SR_TRY(dev_node_certify(node, "officer", err));
     return sr_certificate_make(&server, sr_path_join(certificate, node->dir, "dev.crt"),
                                sr_path_join(key, node->dir, "dev.key"), err);
 }
@@ -214,9 +224,10 @@ static int write_policy(const struct dev_node *node, struct sr_err *err)
     if (file == NULL) {
         return sr_err_errno(err, SR_IO, errno, "%s", path);
     }
+    fputs("cluster: {administrators: [root, officer]}\n", file);
     default_policy_print_records(&node->settings->policy, file);
     fputs(node->settings->policy.user_count > 0 ? "auth: {required: true}\n" : "", file);
-    /* There is no second administrator, and tests use root to prepare and check their records. */
+    /* Tests use root to prepare and check their records. */
     default_policy_print_users(&node->settings->policy, true, file);
     return fclose(file) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
 }
@@ -244,7 +255,7 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
             "      zone: dev\n"
             "      peer_address: '127.0.0.1:%3$d'\n"
             "      client_urls: ['https://127.0.0.1:%2$d']\n"
-            "client: {listen: '127.0.0.1:%2$d', threads: 1, tls: " TLS "}\n"
+            "client: {listen: '%5$s:%2$d', threads: 1, tls: " TLS "}\n"
             "peer: {listen: '127.0.0.1:%3$d', tls: " TLS "}\n"
             "admin: {listen: '127.0.0.1:%4$d'}\n"
             "storage: {disk_reserve_bytes: 1048576}\n"
@@ -252,7 +263,7 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
             "unstable: {log_segment_bytes: 4194304}\n"
             "log: {level: error}\n",
             (const char *)dir.data + 1, node->ports[DEV_CLIENT], node->ports[DEV_PEER],
-            node->ports[DEV_ADMIN]);
+            node->ports[DEV_ADMIN], node->settings->on_all_interfaces ? "0.0.0.0" : "127.0.0.1");
     sr_buf_close(&dir);
     return fclose(file) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
 }

@@ -22,6 +22,8 @@ enum { DEV_CLIENT, DEV_PEER, DEV_ADMIN, DEV_PORT_COUNT };
 
 struct dev_settings {
     int port;                     /* for clients */
+    bool on_all_interfaces;       /* for clients; otherwise only on the loopback address */
+    const char *dir;              /* to create; NULL: a new one under TMPDIR */
     struct default_policy policy; /* with users, authentication is enabled */
 };
 
@@ -41,7 +43,7 @@ struct dev_node {
 
 /* Starts a node with @settings, which must outlive it, and does not wait for it. The process must
  * be single-threaded. Call dev_node_close even after a failure. SR_NOT_FOUND: no strongroomd.
- * SR_NETWORK, SR_IO, SR_CRYPTO. */
+ * SR_INVALID: settings->dir cannot be created. SR_NETWORK, SR_IO, SR_CRYPTO. */
 int dev_node_open(struct dev_node *node, const struct dev_settings *settings, struct sr_err *err);
 /* Writes a client certificate for @name to NAME.crt and NAME.key in the node's directory. Errors as
  * sr_certificate_make. */

@@ -97,6 +97,8 @@ int default_policy_parse(const struct command_context *ctx, bool audit,
 {
     *policy = (struct default_policy){
         .audit = audit || option_is_set(ctx, "--audit-reads"),
+        .has_grace_period = option_is_set(ctx, "--grace-period"),
+        .grace_period_ms = (uint64_t)option_number(ctx, "--grace-period", 0) * 1000,
         .audit_retention_ms = (uint64_t)option_number(ctx, "--audit-days", 0) * SR_DAY_MS,
         .history_ms = (uint64_t)option_number(ctx, "--history-days", 0) * SR_DAY_MS};
     if (option_is_set(ctx, "--subjects")) {
@@ -129,6 +131,20 @@ static void print_list(const struct policy_list *list, FILE *out)
     }
     json_dumpf(array, out, 0);
     json_decref(array);
+}
+
+static void print_erasure(const struct default_policy *policy, FILE *out)
+{
+    fputs(policy->subjects.count > 0 || policy->has_grace_period ? "erasure:\n" : "", out);
+    if (policy->subjects.count > 0) {
+        fputs("  subjects: ", out);
+        print_list(&policy->subjects, out);
+        fputc('\n', out);
+    }
+    if (policy->has_grace_period) {
+        char text[SR_DURATION_CHARS];
+        fprintf(out, "  grace_period: %s\n", sr_duration_text(policy->grace_period_ms, text));
+    }
 }
 
 static void print_storage(const struct default_policy *policy, FILE *out)
@@ -176,11 +192,7 @@ void default_policy_print_records(const struct default_policy *policy, FILE *out
         char text[SR_DURATION_CHARS];
         fprintf(out, "  retention: %s\n", sr_duration_text(policy->audit_retention_ms, text));
     }
-    if (policy->subjects.count > 0) {
-        fputs("erasure:\n  subjects: ", out);
-        print_list(&policy->subjects, out);
-        fputc('\n', out);
-    }
+    print_erasure(policy, out);
     print_storage(policy, out);
 }
 

@@ -35,6 +35,8 @@ struct policy_user {
 };
 
 struct default_policy {
+    bool has_grace_period; /* false: the node's default */
+    uint64_t grace_period_ms;
     bool audit;
     uint64_t audit_retention_ms; /* 0: the node's default */
     uint64_t retention_ms;       /* of the subjects' versions; 0: none */

@@ -77,7 +77,7 @@ bool text_to_number(const char *text, int64_t min, int64_t max, int64_t *ret)
     return errno == 0 && end != text && *end == 0 && *ret >= min && *ret <= max;
 }
 
-bool text_to_seconds(const char *text, int64_t max, int64_t *ret)
+bool text_to_seconds(const char *text, int64_t min, int64_t max, int64_t *ret)
 {
     static const char units[] = "smhd";
     static const int64_t seconds[] = {1, 60, 3600, 86400};
@@ -89,7 +89,7 @@ bool text_to_seconds(const char *text, int64_t max, int64_t *ret)
         return false;
     }
     snprintf(digits, sizeof(digits), "%.*s", (int)size - (unit != NULL), text);
-    if (!text_to_number(digits, 1, max / factor, ret)) {
+    if (!text_to_number(digits, (min + factor - 1) / factor, max / factor, ret)) {
         return false;
     }
     *ret *= factor;

@@ -22,9 +22,9 @@ void text_print(struct strongroom_bytes bytes, bool keeps_lines);
 const char *text_size(uint64_t bytes, char out[TEXT_SIZE_CHARS]);
 /* Parses all of @text as a decimal number from @min to @max. */
 bool text_to_number(const char *text, int64_t min, int64_t max, int64_t *ret);
-/* Parses all of @text as a duration from 1 to @max seconds: a number with an optional s, m, h, or
- * d. */
-bool text_to_seconds(const char *text, int64_t max, int64_t *ret);
+/* Parses all of @text as a duration from @min to @max seconds: a number with an optional s, m, h,
+ * or d. */
+bool text_to_seconds(const char *text, int64_t min, int64_t max, int64_t *ret);
 /* Returns the Levenshtein distance of @a and @b, or SIZE_MAX if @b has more than 63 characters. */
 size_t text_distance(const char *a, const char *b);
 /* Returns whether @word is one of @choices, which are written as "a|b|c". */

@@ -29,6 +29,7 @@ nav:
       - docs/modeling-records.md
       - docs/blobs.md
       - docs/change-feed.md
+      - docs/testing-applications.md
       - docs/command.md
       - docs/api.md
       - Python: client/python/README.md

@@ -5,6 +5,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import urllib.request
 
 import pytest
@@ -41,6 +42,31 @@ def test_options_for_audit_subjects_and_users():
                   "sh", "-ec", script, env={"PATH": f"{os.path.dirname(STRONGROOM)}:{os.environ['PATH']}"}).stdout
     for part in ("penicillin", "permission denied", "read person/1/a", "exit code 3"):
         assert part in printed
+
+
+@pytest.mark.parametrize("options", [["--grace-period=0"], [], ["--user=nurse=person/"]])
+def test_an_index_is_dropped_and_a_person_is_erased_without_waiting(options):
+    as_officer = 'strongroom pending confirm "$1" --reason checked --yes --cert "$keys/officer.crt" --key "$keys/officer.key"'
+    script = f"""
+        keys=$STRONGROOM_DEV_DIR
+        confirm() {{ {"true" if "--grace-period=0" in options else as_officer}; }}
+        strongroom index create nhs --keys 'person/*/' --field '$.NHS' --unique
+        strongroom index drop nhs; confirm 1
+        until strongroom index create nhs --keys 'person/*/' --field '$.nhs' --unique; do sleep 0.1; done
+        strongroom put person/1/a penicillin
+        strongroom erase person/1/ --reason test --yes; confirm person/1/
+        strongroom put person/1/b "a subject that is only hidden would reject this"
+    """
+    run(STRONGROOM, "dev", "--subjects=person/*/", *options, "--", "sh", "-ec", script,
+        env={"PATH": f"{os.path.dirname(STRONGROOM)}:{os.environ['PATH']}"})
+
+
+def test_a_node_in_a_container_has_a_known_directory_and_is_reachable_from_outside(tmp_path):
+    with dev_node(tmp_path, 0, "--all-interfaces", "--dir", tmp_path / "dev") as (_, info):
+        socket.create_connection(("127.0.0.2", int(info["environment"]["STRONGROOM_ENDPOINTS"].rpartition(":")[2]))).close()
+        assert "does not exist yet" in run(STRONGROOM, "dev", "--dir", tmp_path / "dev", "--", "true", code=1).stderr
+        assert (tmp_path / "dev/root.key").exists()
+    assert "any host" in run(STRONGROOM, "dev", "--all-interfaces", "--plaintext", code=2).stderr
 
 
 def test_audit_has_the_first_write():
