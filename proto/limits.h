@@ -110,8 +110,6 @@
 #define SR_BLOB_CHUNKS_MAX 32768
 /* The media type of a blob, with its parameters. */
 #define SR_MEDIA_TYPE_BYTES_MAX 255
-/* A page of a subject's export ends with the line that reaches this size. */
-#define SR_SUBJECT_EXPORT_PAGE_BYTES ((size_t)1 << 20)
 /* Seconds without a new chunk after which an upload expires. */
 #define SR_UPLOAD_TTL_DEFAULT 600
 #define SR_UPLOAD_TTL_MAX     86400
@@ -461,8 +459,9 @@
 #define SR_INDEX_CONFLICT_KEY_BYTES_MAX 256
 /* The cost of one step that builds or drops an index. */
 #define SR_INDEX_STEP_COST 16384
-/* A page of an index lookup ends once it has this size. */
-#define SR_FIND_PAGE_BYTES ((size_t)1024 * 1024)
+/* A page of records ends before the one that would take it beyond this size, unless that is its
+ * first. gRPC clients accept 4 MiB by default, and a record can have 3.5 MiB. */
+#define SR_PAGE_BYTES ((size_t)1024 * 1024)
 
 /* Prefixes whose reads are audited. */
 #define SR_AUDIT_READS_MAX 64

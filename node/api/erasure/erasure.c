@@ -200,8 +200,10 @@ static struct hidden_list *list_hidden(const struct sr_policy *policy,
 {
     struct hidden_list *list = sr_alloc(sizeof(*list));
     const struct sr_hidden_subject *next = sr_hidden_set_after(set, after);
-    for (size_t i = 0; next != NULL && i < SR_HIDDEN_LISTED_MAX; i++) {
+    size_t bytes = 0;
+    for (size_t i = 0; next != NULL && i < SR_HIDDEN_LISTED_MAX && bytes < SR_PAGE_BYTES; i++) {
         list->items[i] = sr_grace_period_describe(response->state, policy, next);
+        bytes += protobuf_c_message_get_packed_size(&list->items[i].base);
         list->pointers[response->n_hidden++] = &list->items[i];
         next = sr_hidden_set_after(set, next->prefix);
     }

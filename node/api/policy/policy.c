@@ -21,8 +21,7 @@
 #include "storage/mvcc/compression.h"
 #include "storage/mvcc/history/retention.h"
 
-/* A page of holds ends when it has reached either. */
-#define PAGE_BYTES ((size_t)1024 * 1024)
+/* A page of holds ends with this many, or at SR_PAGE_BYTES. */
 #define PAGE_HOLDS 256
 
 static unsigned flags_for_get(unsigned flags, const ProtobufCMessage *message)
@@ -219,7 +218,8 @@ static void handle_list_holds(struct sr_api *api, struct sr_call *call, Protobuf
     const Strongroom__V1__ListHoldsRequest *request = (const void *)message;
     const Strongroom__V1__LegalHold *next =
         sr_hold_set_next(retention.holds, sr_bytes_from(request->after), request->after_case);
-    for (size_t bytes = 0; next != NULL && response.n_holds < PAGE_HOLDS && bytes < PAGE_BYTES;) {
+    for (size_t bytes = 0;
+         next != NULL && response.n_holds < PAGE_HOLDS && bytes < SR_PAGE_BYTES;) {
         page[response.n_holds++] = sr_unconst(next);
         bytes += sr_hold_cost(next);
         next = sr_hold_set_next(retention.holds, sr_bytes_from(next->subject), next->case_name);

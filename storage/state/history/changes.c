@@ -28,9 +28,7 @@
 #include "storage/state/range/response.h"
 
 /* A page is read in one view, so this bounds how long it blocks its thread. */
-#define PAGE_WORK ((size_t)8 * SR_READ_BATCH_KEYS)
-/* Only a page with one record is much larger. gRPC clients accept 4 MiB by default. */
-#define PAGE_BYTES ((size_t)1024 * 1024)
+#define PAGE_WORK  ((size_t)8 * SR_READ_BATCH_KEYS)
 
 #define TYPE(name) STRONGROOM__V1__CHANGE__TYPE__##name
 
@@ -51,8 +49,8 @@ struct page {
 
 static bool has_space(const struct page *page, const struct sr_version *version)
 {
-    return page->left > 0 && (page->body->size == 0 ||
-                              page->body->size + sr_version_plain_size(version) <= PAGE_BYTES);
+    return page->left > 0 &&
+           sr_response_page_has_space(page->body->size, sr_version_plain_size(version));
 }
 
 /* Sets page->subject and page->erased for @key. Consecutive keys often have the same subject. */

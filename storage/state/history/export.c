@@ -35,7 +35,7 @@
 #include "storage/state/range/range.h"
 #include "storage/state/range/response.h"
 
-/* A page is read in one view, so this bounds how long it blocks its thread, and its size. */
+/* A page is read in one view, so this bounds how long it blocks its thread. */
 #define PAGE_WORK ((size_t)4 * SR_READ_BATCH_KEYS)
 
 struct page {
@@ -220,6 +220,9 @@ static int export_interval(struct page *page, const struct sr_interval *interval
     if (page->request->since_revision > 0) {
         sr_scan_include_deleted(scan);
     }
+    bool with_values = page->request->content == STRONGROOM__V1__EXPORT_REQUEST__CONTENT__VALUES;
+    size_t begin = page->body->size;
+    SR_AUTO(sr_buf_wipe) struct sr_buf previous = {0};
     while (page->left > 0) {
         struct sr_bytes key;
         struct sr_version version;
@@ -230,6 +233,14 @@ static int export_interval(struct page *page, const struct sr_interval *interval
         if (status != SR_OK) {
             return status == SR_NOT_FOUND ? SR_OK : status;
         }
+        if (with_values && !sr_response_page_has_space(page->body->size - begin,
+                                                       sr_version_plain_size(&version))) {
+            /* The scan has already passed this key, so its position would skip it. */
+            pack_bytes(page->body, SR_TAG_EXPORT_NEXT_AFTER, sr_buf_bytes(&previous));
+            return SR_OK;
+        }
+        sr_buf_clear(&previous);
+        sr_buf_append(&previous, key.data, key.size);
         SR_TRY(export_key(page, key, &version, err));
     }
     pack_bytes(page->body, SR_TAG_EXPORT_NEXT_AFTER, sr_scan_position(scan));

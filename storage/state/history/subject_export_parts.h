@@ -45,7 +45,7 @@ static inline void sr_subject_export_add(struct sr_subject_export *export, json_
 
 static inline bool sr_subject_export_is_full(const struct sr_subject_export *export)
 {
-    return export->page->lines.size >= SR_SUBJECT_EXPORT_PAGE_BYTES;
+    return export->page->lines.size >= SR_PAGE_BYTES;
 }
 
 /* These add lines until their part is complete (SR_OK), or the page ends (SR_AGAIN). Other errors

@@ -180,7 +180,7 @@ static bool has_space_for(const struct sr_subject_export *export,
                           const Strongroom__V1__Version *version)
 {
     size_t size = export->page->lines.size;
-    return size == 0 || size + version->size < SR_SUBJECT_EXPORT_PAGE_BYTES;
+    return size == 0 || size + version->size < SR_PAGE_BYTES;
 }
 
 static int add_versions(struct sr_subject_export *export, struct sr_err *err)

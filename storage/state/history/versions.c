@@ -48,8 +48,9 @@ struct page {
     struct sr_view *view;
     struct sr_buf *body;
     struct sr_work work;
-    int64_t left;     /* how many more versions fit */
-    int64_t revision; /* of the first page */
+    int64_t left;         /* how many more versions fit */
+    size_t version_bytes; /* of the versions that are in the body */
+    int64_t revision;     /* of the first page */
     struct sr_retention retention;
     int64_t compacted;    /* the compact revision of the current key */
     int64_t min_revision; /* of the current key, which with_previous can lower */
@@ -173,6 +174,12 @@ static int check_version(struct page *page, struct sr_bytes key, const struct sr
                                                      version->mod_revision, &page->work, err);
 }
 
+static bool has_space(const struct page *page, const struct sr_version *version)
+{
+    size_t size = page->request->with_values ? sr_version_plain_size(version) : 0;
+    return page->left > 0 && sr_response_page_has_space(page->version_bytes, size);
+}
+
 /* Lists @version. SR_NOT_FOUND: it is erased. SR_AGAIN: the page is full, and the next one starts
  * with it. */
 static int list_version(struct page *page, struct sr_bytes key, const struct sr_version *version,
@@ -181,7 +188,7 @@ static int list_version(struct page *page, struct sr_bytes key, const struct sr_
     size_t size = page->body->size;
     int status = check_version(page, key, version, err);
     /* A full page ends only once another version is found, so that it gets no needless token. */
-    if (status == SR_OK && page->left == 0) {
+    if (status == SR_OK && !has_space(page, version)) {
         return end_page(page, key, version->mod_revision);
     }
     if (status == SR_OK) {
@@ -190,6 +197,7 @@ static int list_version(struct page *page, struct sr_bytes key, const struct sr_
     }
     /* Remove the start of a version that could not be packed. */
     page->body->size = status == SR_OK ? page->body->size : size;
+    page->version_bytes += page->body->size - size;
     /* A version takes up to two lookups, which are charged even if nothing was listed. */
     sr_work_spend(&page->work, 2);
     return status;

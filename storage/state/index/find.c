@@ -252,12 +252,24 @@ static int add_record(struct walk *walk, const struct sr_entry *entry, struct sr
     struct sr_bytes key = sr_buf_bytes(&entry->key);
     const Strongroom__V1__FindRequest *request = walk->options->request;
     struct sr_find *find = walk->find;
+    struct sr_version version;
+    int status = sr_view_get(walk->view, key, INT64_MAX, &version, err);
+    /* A record and its entries change together, and stale entries and hidden records were skipped.
+     * So the record must exist. */
+    if (status == SR_NOT_FOUND) {
+        (void)sr_err_set(&walk->view->err, SR_CORRUPT, "entries: an entry has no record");
+        return sr_view_failed(walk->view, err);
+    }
+    SR_TRY(status);
+    /* The size is computed, so that the page ends at the same record when the body is omitted. */
+    size_t size = sr_response_key_value_size(key, &version, !request->keys_only);
     /* This is tested only when another record is found, so the last page has no token.
      * SR_READ_BATCH_KEYS caps any limit, because one step must be able to read the entire page
      * again. The keys have a limit of their own, because they are written to the audit log. */
     walk->is_full = find->count == (request->limit > 0 ? (size_t)request->limit : DEFAULT_LIMIT) ||
-                    find->count == SR_READ_BATCH_KEYS || find->bytes >= SR_FIND_PAGE_BYTES ||
-                    find->keys.size >= SR_FIND_PAGE_BYTES / 8;
+                    find->count == SR_READ_BATCH_KEYS ||
+                    !sr_response_page_has_space(find->bytes, size) ||
+                    find->keys.size >= SR_PAGE_BYTES / 8;
     if (walk->is_full) {
         size_t content = sr_response_begin(&find->body, SR_TAG_FIND_NEXT_PAGE_TOKEN);
         append_token(walk->view, find);
@@ -269,18 +281,8 @@ static int add_record(struct walk *walk, const struct sr_entry *entry, struct sr
         replace_tail(&find->position, 0, sr_buf_bytes(&find->token));
         return SR_OK;
     }
-    struct sr_version version;
-    int status = sr_view_get(walk->view, key, INT64_MAX, &version, err);
-    /* A record and its entries change together, and stale entries and hidden records were skipped.
-     * So the record must exist. */
-    if (status == SR_NOT_FOUND) {
-        (void)sr_err_set(&walk->view->err, SR_CORRUPT, "entries: an entry has no record");
-        return sr_view_failed(walk->view, err);
-    }
-    SR_TRY(status);
     find->count++;
-    /* The size is computed, so that the page ends at the same record when the body is omitted. */
-    find->bytes += sr_response_key_value_size(key, &version, !request->keys_only);
+    find->bytes += size;
     add_name(&find->names, &entry->name);
     replace_tail(&find->token, 0, tail_of(walk, &entry->name));
     replace_tail(&find->token_key, 0, key);

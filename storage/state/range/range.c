@@ -248,6 +248,12 @@ static int pack_one(struct sr_range *range, struct sr_view *view, struct sr_byte
 {
     bool with_value = !range->request->keys_only;
     size_t size = sr_response_key_value_size(key, version, with_value);
+    /* Lowering the limit ends the page before this record, and sets `more`. */
+    if (range->page_bytes > 0 && range->packed > 0 &&
+        range->body->size + size > range->page_bytes) {
+        range->limit = range->packed;
+        return SR_OK;
+    }
     if (range->chunk_keys_max > 0) {
         cut_chunk(range, size, work);
     }
@@ -266,10 +272,6 @@ static int pack_one(struct sr_range *range, struct sr_view *view, struct sr_byte
         sr_work_spend_value(work, version);
     }
     range->packed++;
-    /* Lowering the limit ends the page after this record, and sets `more` if others follow. */
-    if (range->page_bytes > 0 && range->body->size + size >= range->page_bytes) {
-        range->limit = range->packed;
-    }
     return sr_response_key_value(range->body, SR_TAG_RANGE_KVS, view, key, version, with_value,
                                  err);
 }

@@ -65,8 +65,8 @@ struct sr_buf *sr_range_chunk(struct sr_range *range);
  * fields `more` and `count` are not checked, so the caller must check the final size itself. */
 struct sr_range *sr_range_new_at(const Etcdserverpb__RangeRequest *request, int64_t revision,
                                  struct sr_buf *body, size_t bytes_max);
-/* Ends the response, as its limit would, after the record with which it reaches @bytes (0: never).
- * Call it before the first step. A page thus has at least one record, however large, and paging
+/* Ends the response, as its limit would, before the record that would exceed @bytes (0: never).
+ * Call it before the first step. A page has at least one record, however large, and paging
  * always advances. etcd's limit counts only keys, so it cannot bound the size of a page whose
  * values are unknown. */
 void sr_range_set_page_bytes(struct sr_range *range, size_t bytes);

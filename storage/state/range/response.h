@@ -10,6 +10,7 @@
 #ifndef SR_STORAGE_STATE_RANGE_RESPONSE_H
 #define SR_STORAGE_STATE_RANGE_RESPONSE_H
 
+#include "proto/limits.h"
 #include "proto/response_tags.h"
 #include "storage/mvcc/mvcc.h"
 
@@ -46,5 +47,12 @@ int sr_response_known_value(struct sr_buf *buf, enum sr_response_tag tag, struct
  * encryption. */
 size_t sr_response_key_value_size(struct sr_bytes key, const struct sr_version *version,
                                   bool with_value);
+
+/* Whether a page of @used_bytes takes another record of @size bytes. An empty page takes any
+ * record, so that paging always advances. */
+static inline bool sr_response_page_has_space(size_t used_bytes, size_t size)
+{
+    return used_bytes == 0 || used_bytes + size <= SR_PAGE_BYTES;
+}
 
 #endif
