@@ -4,6 +4,8 @@
  */
 #include "base/base64.h"
 
+#include <string.h>
+
 void sr_base64_encode(struct sr_bytes bytes, struct sr_buf *out)
 {
     static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -64,4 +66,11 @@ bool sr_base64_decode(struct sr_bytes text, struct sr_buf *out)
         }
     }
     return true;
+}
+
+bool sr_base64_decode_standard(struct sr_bytes text, struct sr_buf *out)
+{
+    bool is_url_safe = text.size > 0 && (memchr(text.data, '-', text.size) != NULL ||
+                                         memchr(text.data, '_', text.size) != NULL);
+    return !is_url_safe && text.size % 4 == 0 && sr_base64_decode(text, out);
 }

@@ -511,6 +511,10 @@ enum sr_retry_class {
       "strongroom: the grpc-encoding is not supported")                                            \
     X(METADATA_INVALID, INVALID_ARGUMENT, NEVER,                                                   \
       "strongroom: a value in the metadata is not valid")                                          \
+    X(KEY_NOT_ENCODED, INVALID_ARGUMENT, NEVER,                                                    \
+      "strongroom: key: its text matches a subject pattern, so it is not encoded: use base64")     \
+    X(COMPARE_TARGET, INVALID_ARGUMENT, NEVER,                                                     \
+      "strongroom: compare: its value is not that of its target, whose default is VERSION")        \
     X(JSON_INVALID, INVALID_ARGUMENT, NEVER, "strongroom: the JSON is not a valid request")        \
     X(TRANSFER_INVALID, INVALID_ARGUMENT, NEVER,                                                   \
       "strongroom: the URL, headers, or length of the blob transfer are not valid")

@@ -20,7 +20,7 @@ enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2 };
 struct packer {
     struct sr_json_tree tree;
     unsigned depth; /* message nesting depth */
-    bool rejects_unknown;
+    bool is_strict;
     struct sr_buf *out;
     struct sr_err *err;
 };
@@ -149,9 +149,11 @@ static int pack_enum(struct packer *packer, const ProtobufCFieldDescriptor *fiel
 {
     if (json_is_number(json)) {
         uint64_t number = 0;
-        return read_integer(packer, PROTOBUF_C_TYPE_INT32, json, &number)
-                   ? pack_varint(packer, field, number)
-                   : sr_err_set(packer->err, SR_INVALID, "invalid enum number");
+        bool is_valid = read_integer(packer, PROTOBUF_C_TYPE_INT32, json, &number) &&
+                        (!packer->is_strict || protobuf_c_enum_descriptor_get_value(
+                                                   field->descriptor, (int)number) != NULL);
+        return is_valid ? pack_varint(packer, field, number)
+                        : sr_err_set(packer->err, SR_INVALID, "invalid enum number");
     }
     if (!json_is_string(json)) {
         return sr_err_set(packer->err, SR_INVALID, "an enum name is expected");
@@ -189,7 +191,7 @@ static int pack_text(struct packer *packer, const ProtobufCFieldDescriptor *fiel
     size_t begin = begin_length(packer->out);
     if (is_string) {
         sr_buf_append(packer->out, text.data, text.size);
-    } else if (!sr_base64_decode(text, packer->out)) {
+    } else if (!sr_base64_decode_standard(text, packer->out)) {
         return sr_err_set(packer->err, SR_INVALID, "not base64");
     }
     end_length(packer->out, begin);
@@ -332,7 +334,7 @@ static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor 
         const ProtobufCFieldDescriptor *field =
             find_field(descriptor, sr_bytes_of(json_object_iter_key(at)));
         json_t *value = json_object_iter_value(at);
-        if (field == NULL && packer->rejects_unknown) {
+        if (field == NULL && packer->is_strict) {
             return reject_unknown(packer, json_object_iter_key(at));
         }
         if (field == NULL || json_is_null(value)) {
@@ -362,6 +364,13 @@ static int parse_and_pack(const ProtobufCMessageDescriptor *descriptor, struct s
                           struct packer *packer, struct sr_err *err)
 {
     SR_TRY(sr_json_parse(json, &packer->tree, err));
+    /* A misplaced brace would otherwise drop the fields that follow it. */
+    size_t end = packer->tree.size;
+    if (packer->is_strict && end < json.size &&
+        !is_blank((struct sr_bytes){json.data + end, json.size - end})) {
+        return sr_err_set(err, SR_INVALID, "invalid JSON: text after the request, at byte %zu",
+                          end);
+    }
     if (!json_is_null(packer->tree.root)) {
         SR_TRY(pack_message(packer, descriptor, packer->tree.root));
     }
@@ -369,7 +378,7 @@ static int parse_and_pack(const ProtobufCMessageDescriptor *descriptor, struct s
 }
 
 int sr_from_json(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes json,
-                 struct sr_buf *out, struct sr_err *err)
+                 enum sr_json_mode mode, struct sr_buf *out, struct sr_err *err)
 {
     if (is_blank(json)) {
         return SR_OK;
@@ -377,8 +386,8 @@ int sr_from_json(const ProtobufCMessageDescriptor *descriptor, struct sr_bytes j
     size_t before = out->size;
     struct packer packer = {.out = out,
                             .err = err,
-                            .rejects_unknown =
-                                strcmp(descriptor->package_name, "strongroom.v1") == 0};
+                            .is_strict = mode == SR_JSON_STRICT ||
+                                         strcmp(descriptor->package_name, "strongroom.v1") == 0};
     int status = parse_and_pack(descriptor, json, &packer, err);
     if (status != SR_OK) {
         out->size = before;

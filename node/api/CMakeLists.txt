@@ -16,7 +16,7 @@ strongroom_library(sr_api
         failover/failover.c
         history/history.c
         index/index.c
-        kv/kv.c kv/range_stream.c
+        kv/kv.c kv/mistakes.c kv/range_stream.c
         lease/keepalive.c lease/lease.c
         lock/lock.c lock/queue.c
         maintenance/etcd_snapshot.c maintenance/hash.c maintenance/health.c maintenance/maintenance.c

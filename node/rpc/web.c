@@ -483,7 +483,8 @@ void rpc_web_receive(struct rpc_call *call, const uint8_t *data, size_t size)
 bool rpc_web_unpack(struct rpc_call *call, struct sr_bytes json, struct sr_buf *out)
 {
     struct sr_err err = {0};
-    if (sr_from_json(call->json->request, json, out, &err) != SR_OK) {
+    enum sr_json_mode mode = call->call.is_strict ? SR_JSON_STRICT : SR_JSON_LENIENT;
+    if (sr_from_json(call->json->request, json, mode, out, &err) != SR_OK) {
         rpc_call_reject(call, SR_API_JSON_INVALID, err.text);
         return false;
     }

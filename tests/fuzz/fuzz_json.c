@@ -46,10 +46,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct sr_buf text_again = {0};
     struct sr_err err = {0};
     scan_pieces(json);
-    if (sr_from_json(type, json, &packed, &err) == SR_OK) {
+    if (sr_from_json(type, json, SR_JSON_LENIENT, &packed, &err) == SR_OK) {
         sr_check(sr_message_check(type, packed.data, packed.size, &err) == SR_OK);
         sr_to_json(type, bytes_of(&packed), &text);
-        sr_check(sr_from_json(type, bytes_of(&text), &again, &err) == SR_OK);
+        sr_check(sr_from_json(type, bytes_of(&text), SR_JSON_LENIENT, &again, &err) == SR_OK);
         sr_to_json(type, bytes_of(&again), &text_again);
         sr_check(sr_bytes_equal(bytes_of(&text), bytes_of(&text_again)));
     }

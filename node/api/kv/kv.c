@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "node/api/auth/auth.h"
+#include "node/api/kv/mistakes.h"
 #include "node/config/config.h"
 #include "proto/command.h"
 #include "proto/message.h"
@@ -23,6 +24,9 @@ static void handle_put(struct sr_api *api, struct sr_call *call, ProtobufCMessag
 {
     Etcdserverpb__PutRequest *request = (Etcdserverpb__PutRequest *)message;
     enum sr_api_error error = api_accepts_puts(api) ? sr_validate_put(request) : SR_API_NO_SPACE;
+    if (error == SR_API_NONE) {
+        error = api_mistake_of_put(api_policy(api), call, request);
+    }
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
         return;
@@ -248,6 +252,9 @@ static void handle_txn(struct sr_api *api, struct sr_call *call, ProtobufCMessag
     bool has_space = !sr_txn_has_put(request) || api_accepts_puts(api);
     enum sr_api_error error =
         has_space ? sr_validate_txn(request, api_txn_ops_max(api)) : SR_API_NO_SPACE;
+    if (error == SR_API_NONE) {
+        error = api_mistake_of_txn(api_policy(api), call, request);
+    }
     if (error != SR_API_NONE) {
         sr_call_fail_api(call, error);
         return;

@@ -129,7 +129,7 @@ static void check_round_trip(const ProtobufCMessageDescriptor *type)
     put_random(&random, type, 0);
     struct sr_buf before = canonical(type, &random);
     sr_to_json(type, bytes_of(&before), &json);
-    if (sr_from_json(type, bytes_of(&json), &back, &err) != SR_OK) {
+    if (sr_from_json(type, bytes_of(&json), SR_JSON_LENIENT, &back, &err) != SR_OK) {
         fail_msg("%s: %s: %.*s", type->name, err.text, (int)json.size, (char *)json.data);
     }
     struct sr_buf after = canonical(type, &back);
@@ -233,7 +233,7 @@ static const ProtobufCMessage *read_message(const ProtobufCMessageDescriptor *ty
 {
     struct sr_buf packed = {0};
     struct sr_err err = {0};
-    if (sr_from_json(type, sr_bytes_of(json), &packed, &err) != SR_OK) {
+    if (sr_from_json(type, sr_bytes_of(json), SR_JSON_LENIENT, &packed, &err) != SR_OK) {
         fail_msg("%s: %s", json, err.text);
     }
     const ProtobufCMessage *message =
@@ -250,7 +250,7 @@ static void accepts_all_spellings_of_names_and_numbers(void **state)
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
     const Etcdserverpb__PutRequest *put = (const void *)read_message(
         &etcdserverpb__put_request__descriptor, &arena,
-        " {\"key\": \"_-8\", \"lease\" : 3614880349289148761, \"prevKv\":true, \"value\":\"YQ\","
+        " {\"key\": \"/+8=\", \"lease\" : 3614880349289148761, \"prevKv\":true, \"value\":\"YQ==\","
         " \"unknown\": [{\"a\": [1.5e3, null, \"\\u00e9\"]}, {}, []], \"ignore_value\": null} "
         "rest");
     assert_int_equal(put->key.len, 2);
@@ -286,6 +286,8 @@ static void errors_name_the_field_and_cause(void **state)
     } cases[] = {
         {"{\"key\":5}", "key: a string is expected"},
         {"{\"key\":\"a\"}", "key: not base64"},
+        {"{\"key\":\"YQ\"}", "key: not base64"},
+        {"{\"key\":\"_-8=\"}", "key: not base64"},
         {"{\"key\":\"YQ=\"}", "key: not base64"},
         {"{\"key\":\"Y Q=\"}", "key: not base64"},
         {"{\"lease\":1.0}", "lease: not an integer in the field's range"},
@@ -326,7 +328,7 @@ static void errors_name_the_field_and_cause(void **state)
         struct sr_err err = {0};
         sr_buf_append(&out, "kept", 4);
         assert_int_equal(sr_from_json(&etcdserverpb__put_request__descriptor,
-                                      sr_bytes_of(cases[i].json), &out, &err),
+                                      sr_bytes_of(cases[i].json), SR_JSON_LENIENT, &out, &err),
                          SR_INVALID);
         assert_string_equal(err.text, cases[i].error);
         assert_int_equal(out.size, 4);
@@ -338,9 +340,9 @@ static void assert_txn_error(const char *json, const char *expected)
 {
     struct sr_buf out = {0};
     struct sr_err err = {0};
-    assert_int_equal(
-        sr_from_json(&etcdserverpb__txn_request__descriptor, sr_bytes_of(json), &out, &err),
-        SR_INVALID);
+    assert_int_equal(sr_from_json(&etcdserverpb__txn_request__descriptor, sr_bytes_of(json),
+                                  SR_JSON_LENIENT, &out, &err),
+                     SR_INVALID);
     assert_string_equal(err.text, expected);
     sr_buf_close(&out);
 }
@@ -369,7 +371,7 @@ static int read_repeated(const char *head, const char *open, const char *close, 
     }
     sr_buf_append(&json, tail, strlen(tail));
     int status = sr_from_json(&etcdserverpb__txn_request__descriptor,
-                              (struct sr_bytes){json.data, json.size}, &out, err);
+                              (struct sr_bytes){json.data, json.size}, SR_JSON_LENIENT, &out, err);
     sr_buf_close(&json);
     sr_buf_close(&out);
     return status;
@@ -397,12 +399,14 @@ static void nul_bytes_are_rejected(void **state)
     struct sr_buf out = {0};
     struct sr_err err = {0};
     assert_int_equal(sr_from_json(&etcdserverpb__member_add_request__descriptor,
-                                  sr_bytes_of("{\"peerURLs\":[\"\",\"a\\u0000b\"]}"), &out, &err),
+                                  sr_bytes_of("{\"peerURLs\":[\"\",\"a\\u0000b\"]}"),
+                                  SR_JSON_LENIENT, &out, &err),
                      SR_INVALID);
     assert_string_equal(err.text, "peerURLs: contains a NUL byte");
     static const uint8_t raw[] = "{\"lease\":1\0}"; /* NUL is also rejected outside strings */
     assert_int_equal(sr_from_json(&etcdserverpb__put_request__descriptor,
-                                  (struct sr_bytes){raw, sizeof(raw) - 1}, &out, &err),
+                                  (struct sr_bytes){raw, sizeof(raw) - 1}, SR_JSON_LENIENT, &out,
+                                  &err),
                      SR_INVALID);
     sr_buf_close(&out);
 }
