@@ -346,7 +346,9 @@ static int repeat_result(struct sr_store *store, const Strongroom__Command *comm
     /* A stored result with a subject's values is encrypted, so that it does not outlive the erasure
      * of that subject. */
     SR_TRY(sr_subject_result_decrypt(store, outcome, err));
-    return sr_purged_result_withhold(store, command, outcome, err);
+    return store->apply.purge_revision > outcome->revision
+               ? sr_purged_result_withhold(store->writer, command, outcome, err)
+               : SR_OK;
 }
 
 /* Rejects @command if an alarm, a full table of request IDs, or the state of its subjects keeps it

@@ -46,15 +46,15 @@ static const ProtobufCMessageDescriptor *response_type(const Strongroom__Command
     }
 }
 
-int sr_purged_result_withhold(struct sr_store *store, const Strongroom__Command *command,
+int sr_purged_result_withhold(struct sr_view *view, const Strongroom__Command *command,
                               struct sr_outcome *outcome, struct sr_err *err)
 {
     const ProtobufCMessageDescriptor *type = response_type(command);
-    if (type == NULL || store->apply.purge_revision <= outcome->revision) {
+    if (type == NULL) {
         return SR_OK;
     }
-    struct search search = {.view = store->writer,
-                            .may_lack_markers = store->apply.compact_revision > outcome->revision,
+    struct search search = {.view = view,
+                            .may_lack_markers = sr_view_compact_revision(view) > outcome->revision,
                             .status = SR_OK,
                             .err = err};
     const struct sr_field_visitor visitor = {

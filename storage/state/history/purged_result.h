@@ -6,13 +6,14 @@
 #define SR_STORAGE_STATE_HISTORY_PURGED_RESULT_H
 
 #include "proto/command.pb-c.h"
-#include "storage/mvcc/dedup/request_ids.h"
+#include "storage/mvcc/mvcc.h"
+#include "storage/mvcc/store.h"
 
-/* @outcome is the stored result of the first attempt of @command, already decrypted. If a later
- * purge may have removed one of its values, this wipes its body, and sets its error to
- * SR_API_RESULT_NOT_STORED. It costs one lookup for each record of the result, and none if no purge
- * has followed. Fails only if the store fails. */
-int sr_purged_result_withhold(struct sr_store *store, const Strongroom__Command *command,
+/* @outcome is the decrypted result of the first attempt of @command, and @view has a later purge.
+ * If that may have removed one of its values, this wipes its body, and sets its error to
+ * SR_API_RESULT_NOT_STORED. It costs one lookup for each record, and fails only as the view does.
+ */
+int sr_purged_result_withhold(struct sr_view *view, const Strongroom__Command *command,
                               struct sr_outcome *outcome, struct sr_err *err);
 
 #endif
