@@ -1,0 +1,286 @@
+// SPDX-License-Identifier: Apache-2.0
+package strongroom;
+
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+
+/**
+ * Probes the nodes, discovers the members, chooses the node for a call, and detects a replaced cluster. It belongs to the loop.
+ *
+ * <p>The client binds to the first cluster that responds. Each request names that cluster, so the nodes of any other reject it.
+ * The cluster counts as replaced when an endpoint responds for another one while none of its own nodes has a leader. Both must
+ * last for a while, so that one wrong endpoint and an election are not mistaken for it. A successor needs no such wait, because
+ * it lists the client's cluster as a predecessor (decision 0119).
+ */
+final class Cluster {
+    private static final String STATUS = "strongroom/cluster/member-status";
+    private static final String MEMBERS = "cluster/member/list"; // needs no login, but does not report the leader
+    private static final long PROBE_ALERT_MS = 200;
+    private static final long PROBE_IDLE_MS = 5000;
+    private static final long STATUS_DENIED_MS = 60_000; // each rejected probe is an audit entry
+    private static final long CONFIRM_MS = 3000;
+    private static final int LARGE_UPLOAD_BYTES = 128 * 1024;
+    private static final int NODES_MAX = 64;
+
+    private final Loop loop;
+    private final Credentials credentials;
+    private final Login login;
+    private final boolean onlyEndpoints;
+    private final Runnable onProbed;
+    private final List<Node> nodes = new ArrayList<>();
+    private final Set<String> predecessors = new HashSet<>();
+    private long term;
+    private long suspectedMs;
+    private long reloadedMs = Loop.nowMs();
+    private boolean hasSuccessor;
+    String id = "";
+    boolean isUsed; // a call of the application has been sent to this cluster
+    Failure replacement; // not null while the cluster counts as replaced
+
+    Cluster(Loop loop, List<URI> endpoints, boolean onlyEndpoints, Credentials credentials, Login login, Runnable onProbed) {
+        this.loop = loop;
+        this.credentials = credentials;
+        this.login = login;
+        this.onlyEndpoints = onlyEndpoints;
+        this.onProbed = onProbed;
+        endpoints.forEach(address -> nodes.add(new Node(address, true, credentials, loop.workers)));
+    }
+
+    // ---- Choosing a node ----
+
+    private boolean isPartitioned(Node node) {
+        return node.isLeaderless || node.term != 0 && node.term < term;
+    }
+
+    boolean canServe(Node node, Call call) {
+        return node.isResponsive() && (call.kind == Call.Kind.STALE_READ || !isPartitioned(node));
+    }
+
+    /** Returns the best node other than excluded, or null if none can serve the call. */
+    Node choose(Call call, Node excluded) {
+        Node best = null;
+        for (Node node : nodes) {
+            if (node != excluded && canServe(node, call) && (best == null || rank(node) > rank(best))) {
+                best = node;
+            }
+        }
+        return best;
+    }
+
+    /** Higher is better. Among avoided nodes, the one whose failure is the oldest wins, so that retries reach all of them. */
+    private long rank(Node node) {
+        long avoidedMs = node.avoidUntilMs - Loop.nowMs();
+        return avoidedMs > 0 ? -avoidedMs
+                : (isPartitioned(node) ? 0 : 8) + (node.isLearner ? 0 : 4) + (node.isUnlisted ? 0 : 2) + (node.isLeader ? 1 : 0);
+    }
+
+    String describeProblems() {
+        StringBuilder text = new StringBuilder();
+        for (Node node : nodes) {
+            if (!node.isResponsive()) {
+                text.append("; ").append(node.address).append(": ").append(node.problem != null ? node.problem : "not responding");
+            } else if (isPartitioned(node)) {
+                text.append("; ").append(node.address).append(": no leader");
+            }
+        }
+        return text.toString();
+    }
+
+    // ---- Probes ----
+
+    /** isAlert: a call is waiting or slow, so the state of the nodes is needed soon. */
+    void tick(boolean isAlert) {
+        long now = Loop.nowMs();
+        if (now - reloadedMs >= PROBE_IDLE_MS) {
+            reloadedMs = now;
+            loop.workers.execute(credentials::reload);
+        }
+        for (Node node : List.copyOf(nodes)) {
+            long intervalMs = isAlert || suspectedMs != 0 && replacement == null ? PROBE_ALERT_MS << Math.min(node.failures / 4, 2)
+                    : PROBE_IDLE_MS;
+            if (node.isUnlisted && node.attempts == 0) {
+                node.disconnect("not a member");
+                nodes.remove(node);
+            } else if (node.isSilentFor(Node.DEAD_MS)) {
+                node.disconnect("not responding");
+            } else if (node.hasOldCredentials()) {
+                node.disconnect("reconnecting with the renewed certificate");
+            } else if (node.probe == null && !hasSuccessor && (node.probedMs == 0 || now - node.probedMs >= intervalMs)) {
+                probe(node, id);
+            }
+        }
+        checkReplacement(now);
+    }
+
+    void probeAllSoon() {
+        for (Node node : nodes) {
+            node.probedMs = 0;
+            node.statusDeniedUntilMs = 0;
+        }
+    }
+
+    private void probe(Node node, String namedId) {
+        boolean isStatus = !login.isNeeded && Loop.nowMs() >= node.statusDeniedUntilMs;
+        String token = isStatus ? login.token : "";
+        HttpRequest.Builder request = node.request(isStatus ? STATUS : MEMBERS, namedId, token);
+        // On the same connection, the probe would wait behind the upload, and a slow link would look like a frozen node.
+        if (node.requestBytes >= LARGE_UPLOAD_BYTES && node.problem == null) {
+            request.version(HttpClient.Version.HTTP_1_1);
+        }
+        node.probe = new Exchange(loop, new Message().encode(), (response, failure) -> {
+            node.probe = null;
+            node.probedMs = Loop.nowMs();
+            if (failure == null) {
+                onResponse(node, response, isStatus);
+            } else if (failure.isOtherCluster() && !namedId.isEmpty()) {
+                markOther(node, Objects.requireNonNullElse(node.otherClusterId, ""));
+                probe(node, ""); // to learn whether that cluster is a successor
+            } else if (failure.isFromServer()) {
+                onRejection(node, failure, token, namedId);
+            } else {
+                node.problem = failure.message();
+                node.otherClusterId = null;
+                node.failures++;
+            }
+            onProbed.run();
+        });
+        node.send(node.probe, request);
+    }
+
+    /** A node that rejects probes still gets calls, so that the application sees the reason instead of a timeout. */
+    private void onRejection(Node node, Failure failure, String token, String namedId) {
+        boolean isOwn = namedId.equals(id);
+        if (isOwn) {
+            markOwn(node);
+        } else if (node.otherClusterId == null) { // the client has bound to a cluster during the probe
+            node.probedMs = 0;
+            return;
+        }
+        if (!(isOwn && login.refresh(failure, token, 0)) && failure.has("retry", "never")) {
+            node.statusDeniedUntilMs = Loop.nowMs() + STATUS_DENIED_MS;
+        }
+    }
+
+    private void onResponse(Node node, Message response, boolean isStatus) {
+        bind(response);
+        if (!response.clusterId().equals(id)) {
+            markOther(node, response.clusterId());
+            if (response.texts("predecessors").contains(id)) {
+                leaveFor(node);
+                hasSuccessor = replacement != null;
+            }
+            return;
+        }
+        markOwn(node);
+        node.memberId = response.message("header").text("member_id");
+        List<Message> members = response.list("members", member -> member);
+        if (isStatus) {
+            predecessors.addAll(response.texts("predecessors"));
+            node.term = response.message("header").number("raft_term");
+            node.isLeaderless = !response.has("leader");
+            node.isLeader = response.text("leader").equals(node.memberId);
+            node.isLearner = members.stream().noneMatch(m -> m.text("id").equals(node.memberId) && m.text("role").equals("VOTER"));
+            term = node.isLeaderless ? term : Math.max(term, node.term);
+        }
+        if (!onlyEndpoints) {
+            discover(node, members, isStatus);
+        }
+    }
+
+    private static void markOwn(Node node) {
+        node.problem = null;
+        node.otherClusterId = null;
+        node.failures = 0;
+        node.term = 0;
+        node.isLeaderless = false;
+        node.isLeader = false;
+    }
+
+    private static void markOther(Node node, String clusterId) {
+        node.problem = "belongs to another cluster";
+        node.otherClusterId = clusterId;
+        node.memberId = "";
+        node.failures++;
+    }
+
+    /** The list of a learner or a partitioned node may be stale, so it can add endpoints, but not remove them. */
+    private void discover(Node reporter, List<Message> members, boolean isStatus) {
+        Set<URI> listed = new LinkedHashSet<>();
+        for (Message member : members) {
+            String memberId = member.text(isStatus ? "id" : "ID");
+            if (nodes.stream().noneMatch(node -> node.isConfigured && node.problem == null && node.memberId.equals(memberId))) {
+                member.texts(isStatus ? "client_urls" : "clientURLs").forEach(url -> listed.add(Node.parseAddress(url)));
+            }
+        }
+        boolean isCurrent = isStatus && !reporter.isLearner && !isPartitioned(reporter);
+        for (Node node : nodes) {
+            boolean isListed = listed.remove(node.address);
+            node.isUnlisted = !isListed && !node.isConfigured && (isCurrent || node.isUnlisted);
+        }
+        for (URI address : listed) {
+            if (address != null && address.getScheme().equals(reporter.address.getScheme()) && nodes.size() < NODES_MAX) {
+                nodes.add(new Node(address, false, credentials, loop.workers));
+            }
+        }
+    }
+
+    // ---- Replacement ----
+
+    void bind(Message response) {
+        id = id.isEmpty() ? response.clusterId() : id;
+    }
+
+    /** Records evidence that the client's cluster has a leader. A predecessor stays replaced, since its writes will be lost. */
+    void markAlive() {
+        suspectedMs = 0;
+        replacement = hasSuccessor ? replacement : null;
+    }
+
+    private void checkReplacement(long now) {
+        Node other = null;
+        for (Node node : nodes) {
+            if (node.isResponsive() && node.term != 0 && !isPartitioned(node)) {
+                markAlive();
+                return;
+            }
+            other = node.otherClusterId != null && !predecessors.contains(node.otherClusterId) ? node : other;
+        }
+        if (other == null) {
+            suspectedMs = 0;
+        } else if (suspectedMs == 0) {
+            suspectedMs = now;
+        } else if (now - suspectedMs >= CONFIRM_MS && replacement == null) {
+            leaveFor(other);
+        }
+    }
+
+    /** A client that has not used its cluster has nothing to discard: a node of the old one was merely the first to respond. */
+    private void leaveFor(Node other) {
+        if (isUsed || !other.isConfigured || other.otherClusterId.isEmpty()) {
+            replacement = Failure.local(StrongroomException.Replaced::new,
+                    "the cluster was replaced: " + other.address + " belongs to another one, which may lack the last writes");
+            return;
+        }
+        predecessors.add(id);
+        id = other.otherClusterId;
+        term = 0;
+        markAlive();
+        login.reset();
+        for (Node node : nodes) {
+            node.disconnect("connecting to the new cluster");
+            node.otherClusterId = null;
+        }
+        probeAllSoon();
+    }
+
+    void close() {
+        nodes.forEach(node -> node.disconnect("the client is closed"));
+    }
+}

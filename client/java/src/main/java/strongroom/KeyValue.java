@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+package strongroom;
+
+/**
+ * A record.
+ *
+ * @param key its key
+ * @param value its value, which is empty if only keys were requested
+ * @param createRevision the revision of the put that created it
+ * @param modRevision the revision of its last put
+ * @param version 1 on creation, and incremented by each put
+ * @param lease the ID of its lease, or 0
+ */
+public record KeyValue(Bytes key, Bytes value, long createRevision, long modRevision, long version, long lease) {
+    private static final Bytes DESCRIPTOR = Bytes.of("strongroom-blob:1 size=");
+
+    /** Returns whether the value only describes a blob, which {@link Client#openBlob(String)} reads. */
+    public boolean isBlob() {
+        return value.startsWith(DESCRIPTOR);
+    }
+
+    static KeyValue decode(Message kv) {
+        return new KeyValue(kv.bytes("key"), kv.bytes("value"), kv.number("create_revision"), kv.number("mod_revision"),
+                kv.number("version"), kv.number("lease"));
+    }
+}
