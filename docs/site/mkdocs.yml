@@ -34,6 +34,7 @@ nav:
       - docs/api.md
       - Python: client/python/README.md
       - Go: client/go/README.md
+      - Java: client/java/README.md
       - C: docs/client.md
       - Clients without certificates: docs/operations/without-certificates.md
       - Storage for kube-apiserver: docs/operations/kube-apiserver.md

@@ -26,6 +26,7 @@ final class Call {
     int failovers;
     Failure lastFailure;
     boolean isCanceled;
+    boolean cancelsId; // it is never executed, but gets the stored result of its request ID if there is one
     Outcome outcome = Outcome.NOT_APPLIED;
 
     // When the first attempt that may have taken effect was sent. The monotonic clock stops while the machine is
@@ -90,6 +91,7 @@ final class Call {
     Call cancellation() {
         Call cancellation = new Call(Kind.CANCELLATION, path, body, metadata, requestId, RequestIds.WINDOW_MS);
         cancellation.markRepeated(ageMs());
+        cancellation.cancelsId = true;
         return cancellation;
     }
 
@@ -105,13 +107,15 @@ final class Call {
         if (requestId != null) {
             request.header("Grpc-Metadata-Strongroom-Request-Id", requestId);
         }
-        if (kind == Kind.CANCELLATION) {
+        if (cancelsId) {
             request.header("Grpc-Metadata-Strongroom-Request-Cancel", "true");
         }
     }
 
     StrongroomException exception(Failure failure) {
-        return outcome == Outcome.UNKNOWN ? new StrongroomException.OutcomeUnknown(failure, requestId)
-                : failure.kind().create(failure, outcome);
+        if (outcome == Outcome.UNKNOWN) {
+            return new StrongroomException.OutcomeUnknown(failure, cancelsId ? RequestIds.markCanceled(requestId) : requestId);
+        }
+        return failure.kind().create(failure, outcome);
     }
 }

@@ -3,6 +3,7 @@ package strongroom;
 
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
@@ -33,9 +34,12 @@ public final class CallFuture<T> extends CompletableFuture<T> {
         this.requestId = source.requestId;
     }
 
-    /** Returns the request ID if the call is a write. After a cancellation, {@link Client#repeating} reveals its outcome. */
+    /**
+     * Returns, for a write, the ID with which {@link Client#repeating} reveals its outcome after a cancellation. A repeat with
+     * this ID never executes the write.
+     */
     public Optional<String> requestId() {
-        return Optional.ofNullable(requestId);
+        return Optional.ofNullable(requestId).map(RequestIds::markCanceled);
     }
 
     /**

@@ -40,7 +40,7 @@ record Caller(Dispatcher dispatcher, Map<String, String> metadata, long timeoutM
     }
 
     Caller repeating(String requestId) {
-        if (!requestId.matches("[0-9a-f]{32}")) {
+        if (!RequestIds.withoutMark(requestId).matches("[0-9a-f]{32}")) {
             throw StrongroomException.invalid("the request ID is not from this library");
         }
         return new Caller(dispatcher, metadata, timeoutMs, requestId);
@@ -53,10 +53,11 @@ record Caller(Dispatcher dispatcher, Map<String, String> metadata, long timeoutM
     }
 
     <T> CallFuture<T> write(String path, Message request, Function<Message, T> decode) {
-        String id = repeatedId != null ? repeatedId : dispatcher.requestIds.create();
+        String id = repeatedId != null ? RequestIds.withoutMark(repeatedId) : dispatcher.requestIds.create();
         Call call = new Call(Call.Kind.WRITE, path, request.encode(), metadata, id, timeoutMs);
         if (repeatedId != null) {
             call.markRepeated(dispatcher.requestIds.ageMs(id));
+            call.cancelsId = !id.equals(repeatedId);
         }
         return dispatcher.submit(call, decode);
     }

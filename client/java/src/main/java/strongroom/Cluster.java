@@ -26,7 +26,7 @@ final class Cluster {
     private static final long PROBE_IDLE_MS = 5000;
     private static final long STATUS_DENIED_MS = 60_000; // each rejected probe is an audit entry
     private static final long CONFIRM_MS = 3000;
-    private static final int LARGE_UPLOAD_BYTES = 128 * 1024;
+    private static final int LARGE_UPLOAD_BYTES = 64 * 1024;
     private static final int NODES_MAX = 64;
 
     private final Loop loop;
@@ -131,9 +131,11 @@ final class Cluster {
         String token = isStatus ? login.token : "";
         HttpRequest.Builder request = node.request(isStatus ? STATUS : MEMBERS, namedId, token);
         // On the same connection, the probe would wait behind the upload, and a slow link would look like a frozen node.
-        if (node.requestBytes >= LARGE_UPLOAD_BYTES && node.problem == null) {
+        // HTTP/1.1 makes HttpClient use a second connection.
+        if (node.requestBytes >= LARGE_UPLOAD_BYTES && node.problem == null && !node.hasLostAttempt) {
             request.version(HttpClient.Version.HTTP_1_1);
         }
+        node.hasLostAttempt = false;
         node.probe = new Exchange(loop, new Message().encode(), (response, failure) -> {
             node.probe = null;
             node.probedMs = Loop.nowMs();

@@ -223,7 +223,11 @@ final class Dispatcher {
     }
 
     private void abandonAttempt(Call call) {
-        if (call.attempt != null && releaseAttempt(call) > 0) {
+        if (call.attempt == null) {
+            return;
+        }
+        call.node.hasLostAttempt |= Loop.nowMs() >= Math.min(call.deadlineMs, call.attempt.heardMs + Node.SILENCE_MS);
+        if (releaseAttempt(call) > 0) {
             call.markUnknown();
         }
     }

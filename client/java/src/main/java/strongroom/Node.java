@@ -27,6 +27,7 @@ final class Node {
     boolean isLeaderless;
     boolean isLearner;
     boolean isUnlisted;
+    boolean hasLostAttempt; // since its last probe, so the connection itself may be dead
     long avoidUntilMs;
     Exchange probe;
     long probedMs; // when the last probe ended; 0: the next is due now

@@ -14,11 +14,25 @@ final class RequestIds {
     static final long WINDOW_MS = 9 * 60_000;
     static final long CLOCK_AHEAD_MS = 60_000;
 
+    private static final String CANCELED = "-canceled";
+
     private final int identityHash;
     private final AtomicLong next = new AtomicLong(new SecureRandom().nextLong());
 
     RequestIds(String identity) {
         identityHash = identity.hashCode() & 0xffff;
+    }
+
+    /**
+     * Marks the ID that the application gets for a canceled write, so that its repeat is sent as a cancellation. The cluster knows
+     * nothing of a write that was canceled before it was sent, so a plain repeat would execute it, and overwrite newer writes.
+     */
+    static String markCanceled(String id) {
+        return id + CANCELED;
+    }
+
+    static String withoutMark(String id) {
+        return id.endsWith(CANCELED) ? id.substring(0, id.length() - CANCELED.length()) : id;
     }
 
     String create() {

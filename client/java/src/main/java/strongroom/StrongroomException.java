@@ -7,7 +7,7 @@ import java.util.Set;
 
 /**
  * The failure of a call. Catch a subclass, or compare the {@link #reason}; never parse the message. A write that fails had no
- * effect, unless its {@link #outcome} differs. The message contains no key, value, password, or token.
+ * effect, unless its {@link #outcome} differs. The message contains no value, password, or token, but the server may name a key.
  */
 @SuppressWarnings("serial")
 public abstract class StrongroomException extends RuntimeException {
