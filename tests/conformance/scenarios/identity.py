@@ -55,8 +55,7 @@ class Identity:
         entries = [entry for entry in store.entries(subject) if entry["keys"][0].get("key", "").startswith(subject)]
         assert end_users(entries) == end_users([client.defaults])
         assert {"index.find", "history.list", "history.changes", "blob.read"} <= {entry["operation"] for entry in entries}
-        assert all(request.metadata("strongroom-strict") == "true" for request in proxy.requests
-                   if request.method in methods and not request.is_grpc)
+        assert all(request.metadata("strongroom-strict") == "true" for request in proxy.requests if request.method in methods)
 
     @pytest.mark.parametrize("moment", ["between calls", "before a retry"])
     def test_an_expired_login(self, store, proxy, connect, subject, moment):
