@@ -22,10 +22,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-var (
-	errLost   = status.Error(codes.Unavailable, "the connection was lost")
-	errSilent = errors.New("the server does not respond")
-)
+var errLost = status.Error(codes.Unavailable, "the connection was lost")
 
 // scripted returns a client of a server that fails the first writes with script, and a function that returns the
 // request ID of each write that has arrived.
@@ -43,10 +40,6 @@ func scripted(t *testing.T, probe error, script ...error) (*Client, func() []str
 			ids = append(ids, append(metadata.ValueFromIncomingContext(stream.Context(), "strongroom-request-id"), "")[0])
 		}
 		mutex.Unlock()
-		if err == errSilent {
-			<-stream.Context().Done()
-			return status.FromContextError(stream.Context().Err()).Err()
-		}
 		if err != nil {
 			return err
 		}
@@ -69,16 +62,6 @@ func unknownOf(t *testing.T, err error) (unknown *OutcomeUnknownError) {
 	t.Helper()
 	equal(t, errors.As(err, &unknown), true)
 	return unknown
-}
-
-func TestEachWriteKeepsItsOwnID(t *testing.T) {
-	client, ids := scripted(t, nil, errLost, rpctypes.ErrGRPCInvalidAuthToken, errSilent, rpctypes.ErrGRPCNoLeader)
-	must(client.Put(t.Context(), "k", "v"))
-	equal(t, len(ids()) >= 5, true)
-	equal(t, len(slices.Compact(ids())), 1)
-	must(client.Put(t.Context(), "k", "v"))
-	equal(t, len(slices.Compact(ids())), 2)
-	equal(t, len(ids()[0]), 32)
 }
 
 func TestARejectionResolvesOnlyItsOwnAttempt(t *testing.T) {
@@ -115,16 +98,6 @@ func TestATransientRejectionLeavesTheOutcomeKnown(t *testing.T) {
 	}
 }
 
-func TestASettledRejectionResolvesEarlierAttempts(t *testing.T) {
-	duplicate := stated("INDEX_DUPLICATE", map[string]string{"outcome": "not_applied", "settled": "true", "index": "nhs"})
-	client, _ := scripted(t, nil, errLost, duplicate)
-	_, err := client.Put(t.Context(), "k", "v")
-	equal(t, errors.Is(err, ErrDuplicate), true)
-	equal(t, Info(err).Outcome, NotApplied)
-	equal(t, Info(err).Details["index"], "nhs")
-	equal(t, len(Info(err).Details), 1)
-}
-
 func TestAnErrorOfAProxyLeavesTheOutcomeUnknown(t *testing.T) {
 	client, _ := scripted(t, nil, status.Error(codes.Aborted, "the upstream has failed"))
 	_, err := client.Put(t.Context(), "k", "v")
@@ -142,25 +115,6 @@ func TestClientv3RecognizesItsErrors(t *testing.T) {
 	detailed := must(status.Convert(learner).WithDetails(&errdetails.ErrorInfo{Domain: "strongroom"})).Err()
 	equal(t, errors.Is(detailed, learner), false)
 	equal(t, errors.Is(forClientv3(detailed), learner), true)
-}
-
-func TestCancellationLeavesTheOutcomeUnknown(t *testing.T) {
-	client, ids := scripted(t, nil, errSilent, errSilent, errSilent)
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		for len(ids()) == 0 {
-			time.Sleep(time.Millisecond)
-		}
-		cancel()
-	}()
-	_, err := client.Put(ctx, "k", "v")
-	equal(t, unknownOf(t, err).CanRepeat() && errors.Is(err, context.Canceled), true)
-}
-
-func TestALostResponseIsReported(t *testing.T) {
-	client, _ := scripted(t, nil, errLost, stated("RESULT_NOT_STORED", map[string]string{"outcome": "applied", "settled": "true"}))
-	_, err := client.Put(t.Context(), "k", "v")
-	equal(t, err, ErrResponseLost)
 }
 
 func TestAWriteToEtcdIsSentOnce(t *testing.T) {

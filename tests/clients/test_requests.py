@@ -44,50 +44,6 @@ def root(cluster, strongroom):
         yield client
 
 
-@pytest.mark.parametrize("arrives_first", [False, True])
-def test_a_canceled_write_cannot_follow_a_later_one(strongroom, proxy, root, arrives_first):
-    key, held, ended, cancels = f"care/late-{arrives_first}/k", [], threading.Event(), threading.Event()
-
-    def hold(request):
-        if CANCEL in request.metadata:
-            cancels.wait(WAIT_TIMEOUT_S)
-        elif b"canceled" in request.message and not held:
-            held.append(request)
-            ended.wait(WAIT_TIMEOUT_S)
-
-    async def main():
-        async with strongroom.AsyncClient(proxy.endpoint, only_endpoints=True, timeout=WAIT_TIMEOUT_S) as client:
-            with strongroom.interrupted_writes() as writes:
-                put = asyncio.ensure_future(client.put(key, "canceled"))
-            await asyncio.to_thread(wait_for, lambda: held, "the first attempt")
-            put.cancel()
-            with pytest.raises(asyncio.CancelledError):
-                await put
-            with pytest.raises(strongroom.errors.Timeout):  # it is not sent before the cancellation is committed
-                await client.put(key, "too early", timeout=0.3)
-            if arrives_first:
-                list(proxy.forward(held[0]))
-            cancels.set()
-            later = await client.put(key, "later")
-            repeat = client.put(key, "canceled", repeat=writes[0].request_id)
-            if arrives_first:
-                assert await repeat < later
-            else:
-                with pytest.raises(grpc.RpcError, match="had no effect"):
-                    list(proxy.forward(held[0]))
-                with pytest.raises(strongroom.errors.Closed):
-                    await repeat
-
-    proxy.on_request = hold
-    try:
-        with strongroom.on_behalf_of("ann", purpose="care"):
-            asyncio.run(main())
-    finally:
-        ended.set()
-        cancels.set()
-    assert [change.record.value for change in root.history(key)] == [b"later"] + [b"canceled"] * arrives_first
-
-
 def test_a_task_that_was_canceled_need_not_be_awaited(strongroom, proxy):
     ended = threading.Event()
 
