@@ -19,7 +19,7 @@ from harness.cluster import WAIT_TIMEOUT_S, wait_for
 LOGIN = {"user": "nurse", "password": "only-for-tests"}
 SETUP = """
     index create nhs --keys person/*/profile --field $.nhs --unique --allow-empty
-    index create ward --keys person/*/stay --field $.ward --allow-empty
+    index create ward --keys person/*/ --field $.ward --allow-empty
     role add root
     role add compact
     role add privacy-officer
@@ -41,11 +41,10 @@ class Store:
     def __init__(self, cluster):
         """Starts @cluster with an audit log, and without authentication."""
         self.cluster, self.nodes = cluster, cluster.nodes
-        self.short_token = None  # of nurse; it expires after a second
+        self.ended_token = None  # of a session that no longer exists
         for name in ("root", "officer", "gateway"):
             cluster.pki.client(name)
         cluster.caller = "root"
-        cluster.auth = {"token_max_age": "1s"}
         cluster.client = {"max_request_bytes": 3670016, "max_txn_ops": 4096}
         for node in self.nodes:
             node.subjects, node.grace_period_ms, node.administrators = ["person/*/"], None, ["root", "officer"]
@@ -61,19 +60,20 @@ class Store:
             for role in roles:
                 self.call("auth/user/grant", user=user, role=role)
         self.command("auth", "enable")
-        # A real expired token, without a lifetime so short that a busy machine could not use the next one.
-        self.short_token = self.call("auth/authenticate", "gateway", name=LOGIN["user"], password=LOGIN["password"])["token"]
-        self.cluster.apply_policy({"auth.token_max_age": "1d", "storage.retention": [{"keys": "person/*/", "period": "8y"}]})
+        self.call("auth/user/add", name="former", password=LOGIN["password"])
+        self.ended_token = self.call("auth/authenticate", "gateway", name="former", password=LOGIN["password"])["token"]
+        self.call("auth/user/delete", name="former")
+        self.cluster.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "8y"}]})
 
     def command(self, *words, client="root"):
         return self.cluster.strongroom(*words, client=client, env={"STRONGROOM_TIMEOUT": str(WAIT_TIMEOUT_S)})
 
-    def post(self, path, fields, client="root", headers=None):
+    def _send(self, path, fields, client, headers):
         """Returns the status and the body of one JSON call."""
         node = next(node for node in self.nodes if node.is_running())
         context = self.cluster.tls_context(client, alpn=("http/1.1",))
         with contextlib.closing(http.client.HTTPSConnection(node.address, node.client_port, timeout=WAIT_TIMEOUT_S, context=context)) as web:
-            web.request("GET" if fields is None else "POST", f"/v3/{path}", None if fields is None else to_json(fields), headers or {})
+            web.request("GET" if fields is None else "POST", f"/v3/{path}", None if fields is None else to_json(fields), headers)
             response = web.getresponse()
             return response.status, response.read()
 
@@ -81,7 +81,7 @@ class Store:
         headers = {"Grpc-Metadata-Strongroom-Request-Id": os.urandom(16).hex()}
 
         def attempt():
-            status, body = self.post(path, fields, client, headers)
+            status, body = self._send(path, fields, client, headers)
             assert status in (200, http.HTTPStatus.SERVICE_UNAVAILABLE), body
             return status == 200 and [body]
         return wait_for(attempt, f"a node to serve {path}")[0]

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The audit log names the right user and end user for every request."""
 
-import http
 import json
 import random
 
@@ -10,7 +9,6 @@ import pytest
 from conformance.proxy import faults
 from conformance.store import LOGIN
 from harness import messages as m
-from harness.cluster import wait_for
 
 # HTTP clients variously reject, replace, or truncate such characters in a header. Some send Latin-1 for the second name.
 NAMES = ["o'neil +%41, \"x\"", "Zoë", "李医生", "د. ليلى", "Ольга", "𠮷田 🩺"]
@@ -59,16 +57,17 @@ class Identity:
 
     @pytest.mark.parametrize("moment", ["between calls", "before a retry"])
     def test_an_expired_login(self, store, proxy, connect, subject, moment):
-        """A token expires when the proxy starts to replace it with one that really has."""
-        wait_for(lambda: store.post("kv/range", {"key": b"plain/"}, "gateway", {"Authorization": store.short_token})[0]
-                 == http.HTTPStatus.UNAUTHORIZED, "the token to expire")
+        """A token expires when the proxy starts to replace it with that of an ended session, which a node rejects with the
+        same error. A short lifetime instead would also expire the next token while the machine is busy."""
         expired, key = set(), f"{subject}plan"
 
         def expire(_=None):
             expired.update([request.headers[name] for request in proxy.requests for name in TOKEN_HEADERS & request.headers.keys()])
 
         def replace_token(request):
-            request.headers |= {name: store.short_token for name in TOKEN_HEADERS if request.headers.get(name) in expired}
+            request.headers |= {name: store.ended_token for name in TOKEN_HEADERS if request.headers.get(name) in expired}
+            if request.method == "authenticate":
+                expired.clear()  # a node may issue the same token again
             return forward(request)
 
         forward, proxy.forward = proxy.forward, replace_token
@@ -81,7 +80,8 @@ class Identity:
         else:
             faults.lose_first_responses(proxy, ["put"], then=expire)
         store.check_written_once(subject, {key: client.put(key=key, value=b"rest")["revision"]})
-        assert expired and [entry["user"] for entry in store.applied(subject)] == [LOGIN["user"]]
+        assert sum(request.method == "authenticate" for request in proxy.requests) >= 2
+        assert [entry["user"] for entry in store.applied(subject)] == [LOGIN["user"]]
 
     def test_a_wrong_password(self, store, connect, subject):
         """The client must not fall back to its certificate, which may write, nor retry until the user is locked out."""
