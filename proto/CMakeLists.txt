@@ -23,12 +23,10 @@ strongroom_library(sr_proto
         failure.c methods.c subject.c to_json.c txn_keys.c validate.c
     LINK sr_base sr_proto_generated)
 
-# The public API and what it imports, for other languages: protoc -I PREFIX/include/strongroom.
+# The API for other languages (docs/generated-clients.md). public/generate writes these files.
 include(GNUInstallDirs)
-set(public kv rpc watch authpb auth lock election blob subject_export
-    strongroom history erasure subjects audit archive backup_service backup encryption node cluster promotion policy index users)
-list(TRANSFORM public APPEND .proto)
-install(FILES ${public} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/strongroom/proto)
+install(DIRECTORY public/application public/administration DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/strongroom)
+install(FILES public/openapi.json DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/strongroom)
 if(NOT STRONGROOM_CLIENT_ONLY)
     target_sources(sr_proto PRIVATE from_json.c gateway.c status_json.c)
 endif()

@@ -32,6 +32,7 @@ nav:
       - docs/testing-applications.md
       - docs/command.md
       - docs/api.md
+      - docs/generated-clients.md
       - Python: client/python/README.md
       - Go: client/go/README.md
       - Java: client/java/README.md
@@ -106,6 +107,7 @@ nav:
       - docs/reference/policy.md
       - docs/reference/metrics.md
       - docs/reference/alerts.md
+      - docs/reference/json-api.md
       - docs/reference/errors.md
       - docs/reference/limits.md
       - docs/reference/library.md

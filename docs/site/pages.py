@@ -20,7 +20,7 @@ import pygments.formatters
 import pygments.lexers
 import pygments.util
 
-PICTURES = (".svg", ".png")
+COPIED = (".svg", ".png", "/openapi.json")  # browsers and other tools need these files as they are
 LINK = re.compile(r'(<(?:a|img)\b[^>]*?\b(?:href|src)=")([^"]*)')
 
 
@@ -67,7 +67,7 @@ def render(text):
 
 def url_of(name):
     """Returns the location on the site of a file of the repository."""
-    if name.endswith(PICTURES):
+    if name.endswith(COPIED):
         return name
     return re.sub(r"(^|/)README$", r"\1index", name.removesuffix(".md")) + ".html"
 
@@ -78,7 +78,7 @@ def write(path, text):
 
 
 def stage_linked_file(root, name, out):
-    if name.endswith(PICTURES):
+    if name.endswith(COPIED):
         (out / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(root / name, out / name)
     else:

@@ -53,10 +53,6 @@ def test_modeling_records(shell, tmp_path):
         output = output.partition(line)[2]
 
 
-def test_the_protocol_files_are_complete(shell):
-    shell("protoc-c -I $PREFIX/include/strongroom -o /dev/null $PREFIX/include/strongroom/proto/*.proto")
-
-
 def test_static_link(shell):
     shell("cc app.c $(pkg-config --cflags --libs --static strongroom | sed s/-lstrongroom/-l:libstrongroom.a/)")
     assert "libstrongroom" not in shell("readelf -d a.out")

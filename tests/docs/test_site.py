@@ -12,6 +12,7 @@ import urllib.parse
 import pytest
 
 from harness.admin import page
+from harness.auth.declared import DECLARED
 from harness.cluster import BUILD, ROOT, STRONGROOM
 from harness.dev_node import run
 
@@ -170,6 +171,15 @@ def test_every_alert_error_limit_and_function_has_an_entry(site):
     assert "SR_KEY_BYTES_MAX = 32 KiB" in limits
     functions = ", ".join(reference(site, "library").entries).split(", ")
     assert_complete(source("client/lib/strongroom.symbols").split(), functions, 60)
+
+
+def test_every_json_call_has_an_entry_and_the_openapi_document_can_be_downloaded(site):
+    content = reference(site, "json-api")
+    assert_complete([f"POST /v3{method.http_path}" for method in DECLARED if method.http_path], content.entries, 100)
+    assert "If-None-Match" in content.entries["PUT /v3/blobs/{key}"]
+    assert "puts a blob instead of a value" in content.entries["etcdserverpb.PutRequest"]
+    assert "../../proto/public/openapi.json" in content.links
+    assert json.loads((site / "proto/public/openapi.json").read_text())["openapi"] == "3.1.0"
 
 
 def test_the_build_rejects_broken_links_and_unlisted_pages(tmp_path):

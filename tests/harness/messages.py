@@ -11,6 +11,7 @@ FILES = ["rpc", "lease", "watch", "auth", "lock", "election", "authpb", "node", 
          "strongroom", "audit", "history", "index", "blob", "policy", "encryption", "health", "subject_export",
          "error_info"]
 BY_C_NAME = {}  # by the names that protobuf-c gives them, without underscores; two packages can use one short name
+SERVICES = []  # the package and the ServiceDescriptorProto of each
 
 
 def _load():
@@ -21,6 +22,7 @@ def _load():
     factory = message_factory.MessageFactory(pool)
     for file in descriptor_pb2.FileDescriptorSet.FromString(described.stdout).file:
         pool.Add(file)
+        SERVICES.extend((file.package, service) for service in file.service)
         for message in file.message_type:
             name = f"{file.package}.{message.name}"
             globals()[message.name] = factory.GetPrototype(pool.FindMessageTypeByName(name))

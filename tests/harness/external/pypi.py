@@ -2,6 +2,7 @@
 """Installs Python packages from PyPI into the build directory, and imports them."""
 
 import fcntl
+import hashlib
 import importlib
 import shutil
 import subprocess
@@ -13,9 +14,11 @@ from harness.cluster import BUILD
 from harness.runner.environment import USER
 
 
-def module(name, *requirements):
-    """Imports the module name. requirements pins its package and all dependencies. Skips the test if they are unavailable."""
-    target = BUILD / "tests" / "peers" / "pypi" / "+".join(requirements)
+def install(*requirements):
+    """Returns a directory with these packages, and their programs in bin. requirements pins a package and all its
+    dependencies. Skips the test if they are unavailable."""
+    digest = hashlib.sha256(" ".join(requirements).encode()).hexdigest()[:12]  # the list can be too long for a file name
+    target = BUILD / "tests" / "peers" / "pypi" / f"{requirements[0]}-{digest}"
     target.parent.mkdir(parents=True, exist_ok=True)
     with open(target.parent / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -27,6 +30,12 @@ def module(name, *requirements):
             if done.returncode != 0:
                 pytest.skip(f"cannot install {requirements[0]} from PyPI: {done.stderr.strip()[-200:]}")
             partial.rename(target)
+    return target
+
+
+def module(name, *requirements):
+    """Installs the requirements, and imports the module name from them."""
+    target = install(*requirements)
     sys.path.insert(0, str(target))
     try:
         return importlib.import_module(name)
