@@ -116,7 +116,10 @@ func (i *Interceptor) unary(ctx context.Context, method string, request, reply a
 	}
 	if !isWrite(method, request) {
 		// These calls may take long, so an attempt has no timeout of its own.
-		return i.retry(ctx, func(context.Context) error { return send(ctx) }, isOtherCluster)
+		return i.retry(ctx, func(context.Context) error { return send(ctx) }, func(err error) bool {
+			_, isRange := request.(*pb.RangeRequest) // clientv3 retries it, but only if the code is Unavailable
+			return isOtherCluster(err) || isRange && wasCutShort(err)
+		})
 	}
 	earlier, isRepeat := ctx.Value(repeatKey{}).(*OutcomeUnknownError)
 	end, err := i.writes.begin(ctx)
@@ -249,7 +252,15 @@ func isTransient(err error) bool {
 		return stated.isTransient && !needsLogin(err) || isOtherCluster(err)
 	}
 	// gRPC returns Canceled once the client is closed, so that is not transient.
-	return status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded
+	return status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded || wasCutShort(err)
+}
+
+// wasCutShort reports whether a response ended without a status, as when a load balancer loses its node. Only the text
+// distinguishes that from gRPC's other internal errors, such as a request that it cannot encode, which no retry helps.
+func wasCutShort(err error) bool {
+	text := status.Convert(err).Message()
+	return status.Code(err) == codes.Internal &&
+		(strings.HasPrefix(text, "server closed the stream without") || strings.HasPrefix(text, "stream terminated by RST_STREAM"))
 }
 
 // hadNoEffect reports whether an attempt at Strongroom is certain to have had none. A code does not show that, because

@@ -19,17 +19,17 @@ class Outcomes:
     @pytest.mark.parametrize("instead", [DISCONNECT, bad_gateway()], ids=["disconnect", "502"])
     def test_a_response_is_lost_after_the_commit(self, store, proxy, client, subject, instead):
         plan, note = f"{subject}plan", f"{subject}note"
-        lost = faults.lose_first_responses(proxy, faults.WRITES, instead)
+        lost = faults.lose_first_responses(proxy, [*faults.WRITES, "range"], instead)
         put = client.put(key=plan, value=b"rest")
         created = client.txn(**transaction([{"key": note, "mod_revision": 0}], [{"op": "put", "key": note, "value": b""}]))
         store.check_written_once(subject, {plan: put["revision"], note: created["revision"]})
-        assert created["succeeded"]
+        assert created["succeeded"] and client.get(key=plan)["record"]["value"] == b"rest"
         assert client.delete(key=note)["deleted"] == 1
         client.erase(subject=subject, reason="requested")
         client.cancel_erasure(subject=subject, reason="a mistake")
         client.hold(subject=subject, case="inquest-17", reason="a claim")
         assert client.release_hold(subject=subject, case="inquest-17", reason="closed")["pending"]
-        assert len(lost) == 7
+        assert len(lost) >= 8
         assert [entry["operation"] for entry in store.applied(subject)] == [
             "put", "txn", "delete_range", "erasure.erase", "erasure.cancel", "policy.hold", "policy.release_hold"]
 
