@@ -236,7 +236,7 @@ components:
     PageBytes:
       name: Grpc-Metadata-Strongroom-Page-Bytes
       in: header
-      description: A Range ends with the record that reaches this size, and sets `more`.
+      description: A Range ends before the record that would exceed this size, and sets `more`. It has at least one record.
       schema: *number
     Retained:
       name: Grpc-Metadata-Strongroom-Retained
