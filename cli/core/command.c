@@ -232,6 +232,7 @@ int command_fail(const struct command_context *ctx)
          result.code == STRONGROOM_UNAUTHENTICATED)) {
         result.code =
             STRONGROOM_OUTCOME_UNKNOWN; /* the original request may still have been applied */
+        result.outcome = STRONGROOM_MAYBE_APPLIED;
         result.request_id = ctx->request_id;
     }
     if (result.code != STRONGROOM_OUTCOME_UNKNOWN ||

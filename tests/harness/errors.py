@@ -7,6 +7,7 @@ import re
 from harness import messages
 
 DOCUMENT = pathlib.Path(__file__).resolve().parents[2] / "docs" / "reference" / "errors.md"
+INFO_TYPE = "type.googleapis.com/google.rpc.ErrorInfo"
 
 
 def _rows():
@@ -33,10 +34,18 @@ def info_of(error):
         return None
     status = messages.ErrorStatus.FromString(packed)
     (detail,) = status.details
-    assert detail.type_url == "type.googleapis.com/google.rpc.ErrorInfo"
+    assert detail.type_url == INFO_TYPE
     info = messages.ErrorInfo.FromString(detail.value)
     assert info.domain == "strongroom"
     return {"reason": info.reason} | {entry.key: entry.value for entry in info.metadata}
+
+
+def abort(context, code, text, reason, **metadata):
+    """Fails a call of a fake server as a node would."""
+    info = messages.ErrorInfo(reason=reason, domain="strongroom", metadata=[{"key": key, "value": value} for key, value in metadata.items()])
+    status = messages.ErrorStatus(code=code.value[0], message=text, details=[{"type_url": INFO_TYPE, "value": info.SerializeToString()}])
+    context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString())])
+    context.abort(code, text)
 
 
 def had_no_effect(error):

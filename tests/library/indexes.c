@@ -15,6 +15,10 @@ TEST(a_value_has_one_record)
     EXPECT(DUPLICATE, put, db, T("p/2"), T("{\"n\":\"Ada\"}"), NULL);
     struct strongroom_request_id id = last->request_id;
     EXPECT(DUPLICATE, put, db, T("p/2"), T("{\"n\":\"Ada\"}"), WITH(.repeat = &id));
+    assert_string_equal(last->reason, "INDEX_DUPLICATE");
+    assert_int_equal(last->outcome, STRONGROOM_NOT_APPLIED);
+    assert_non_null(strongroom_result_detail(last, "index"));
+    assert_null(strongroom_result_detail(last, "settled"));
     EXPECT(OK, find, db, QUERY(VALUE("Ada")), NULL);
     assert_true(last->record_count == 1 && !last->more && last->revision == revision);
     assert_bytes(last->records->key, "p/1");

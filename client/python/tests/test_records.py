@@ -71,8 +71,9 @@ def test_lookups(strongroom_client):
     client.transaction([], [txn.put(key, f'{{"n":{i}}}') for i, key in enumerate(keys)])
     assert [record[:2] for record in client.find("n", keys_only=True)] == [(key, b"") for key in keys]
     assert list(client.find("n", "7")) == [client.get(keys[7])] and not list(client.find("n", ""))
-    with pytest.raises(errors.Duplicate):
+    with pytest.raises(errors.Duplicate) as raised:
         client.put("care/2/7", '{"n":7}')
+    assert (raised.value.reason, raised.value.outcome, raised.value.details) == ("INDEX_DUPLICATE", "not_applied", {"index": "n"})
     query = {"start": "5", "end": "11", "prefix": "care/1/", "descending": True, "limit": 2}
     page = client.find("n", **query)
     assert [record.key for record in page] == [keys[9], keys[7]]

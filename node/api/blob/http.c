@@ -25,13 +25,13 @@
 struct transfer {
     struct api_subrequest subrequest;
     struct sr_buf key;
-    struct sr_buf data; /* to write or to send */
-    int64_t offset;     /* of that data */
-    int64_t end;        /* of a download */
-    int64_t revision;   /* of a download, or of the upload's creation */
-    bool has_begun;     /* the upload exists, or the download is described */
-    bool is_complete;   /* the transaction has been sent */
-    bool is_in_doubt;   /* one of its attempts had an unknown outcome */
+    struct sr_buf data;   /* to write or to send */
+    int64_t offset;       /* of that data */
+    int64_t end;          /* of a download */
+    int64_t revision;     /* of a download, or of the upload's creation */
+    bool has_begun;       /* the upload exists, or the download is described */
+    bool is_complete;     /* the transaction has been sent */
+    bool outcome_unknown; /* one of its attempts had an unknown outcome */
     uint8_t upload[SR_BLOB_UPLOAD_BYTES];
     uint8_t request_id[SR_REQUEST_ID_BYTES];
     /* A hash chain of the request, if it has an ID. A retry has another upload, but this tag. */
@@ -308,8 +308,8 @@ static void handle_result(struct transfer *transfer, struct sr_call *call, uint6
     transfer->first_failure_ms = 0;
     if (transfer->is_complete) {
         /* For the client, all attempts of the transaction are one. */
-        transfer->is_in_doubt |= subrequest->failure.outcome == SR_OUTCOME_UNKNOWN;
-        call->may_have_applied = transfer->is_in_doubt;
+        transfer->outcome_unknown |= subrequest->failure.outcome == SR_OUTCOME_UNKNOWN;
+        call->may_have_applied = transfer->outcome_unknown;
         call->is_settled = subrequest->failure.code == SR_GRPC_OK;
     }
     if (subrequest->failure.code == SR_GRPC_UNAVAILABLE && transfer->has_begun &&

@@ -12,7 +12,7 @@
  * A row is the stored result of a write with a request ID, which a retry gets instead of a
  * second execution. The name is a hash of that ID and its caller. The digest reveals a different
  * request under the same ID. The body is the packed response, which is omitted if it is too
- * large, and may contain records.
+ * large, and may contain records. For a rejection, it is empty, or has its detail and a NUL.
  *
  * Snapshots and backups carry the unencrypted form inside their own encryption, because each
  * node has its own keys.

@@ -52,7 +52,7 @@ def test_errors_of_the_transport_and_of_locks_have_reasons(shared):
                           ("REQUEST_MALFORMED", PUT, b"\xff"),
                           ("MESSAGE_TOO_LARGE", PUT, bytes(3 << 20)),
                           ("METADATA_INVALID", PUT, b"", [("strongroom-strict", "yes")]),
-                          ("ELECTION_NO_LEADER", "/v3electionpb.Election/Leader", m.LeaderRequest(name=b"nobody").SerializeToString())]:
+                          ("ELECTION_NO_LEADER", "/v3electionpb.Election/Leader", m.LeaderRequest(name=b"vacant").SerializeToString())]:
         assert info_of(grpc_error(shared, *call)) == rejected(reason)
 
 
@@ -64,11 +64,16 @@ def test_errors_of_json_streams_and_transfers_have_reasons(shared):
     assert json_info(shared, "PUT", BLOBS + "absent", "data", [("If-Match", "*"), *m.with_id(0xE1)]) == rejected("BLOB_CONDITION", settled="true")
 
 
+def test_an_administrative_command_prints_the_reason(shared):
+    printed = json.loads(shared.strongroom("role", "get", "absent", "--json", check=False).stderr)
+    assert (printed["reason"], printed["outcome"]) == ("ROLE_NOT_FOUND", "not_applied")
+
+
 def test_a_rejection_is_settled_only_if_it_is_stored(one_node):
     one_node.start()
     node = one_node.nodes[0]
     first, second = (m.PutRequest(key=key, value=b'{"nhs": 1}') for key in (b"person/1", b"person/2"))
-    header = send(node, first).header
+    send(node, first)
     send(node, m.IndexCreateRequest(name="nhs", keys="person/", fields=[m.IndexField(paths=["$.nhs"])], unique=True))
     wait_for(lambda: send(node, m.IndexListRequest()).indexes[0].state != m.IndexStatus.BUILDING, "the build")
     packed = second.SerializeToString()
@@ -77,13 +82,14 @@ def test_a_rejection_is_settled_only_if_it_is_stored(one_node):
     assert info_of(grpc_error(one_node, PUT, packed, m.with_id(1))) == settled
     assert json_info(one_node, "POST", "/v3/kv/put", json_format.MessageToJson(second), m.with_id(2)) == settled
 
+    printed = json.loads(one_node.strongroom("put", "person/2", second.value.decode(), "--json", check=False).stderr)
+    assert (printed["reason"], printed["outcome"], printed["details"]) == ("INDEX_DUPLICATE", "not_applied", {"index": "nhs"})
+
     # A retry gets the stored detail, but not the key, which must not outlast an erasure.
     send(node, m.DeleteRangeRequest(key=first.key))
     retried = grpc_error(one_node, PUT, packed, m.with_id(1))
     assert info_of(retried) == settled and "person/2" not in retried.details()
 
-    # Apply rejects this one too, but the same request can succeed once the alarm is cleared.
-    with node.channel() as channel:
-        alarm = m.AlarmRequest(action="ACTIVATE", alarm="CORRUPT", memberID=header.member_id)
-        channel.unary_unary("/etcdserverpb.Maintenance/Alarm")(alarm.SerializeToString(), timeout=WAIT_TIMEOUT_S)
-    assert info_of(grpc_error(one_node, PUT, packed, m.with_id(3) + STRICT)) == rejected("CORRUPT")
+    # The node rejects this one before apply, and the limit may have been higher for an earlier attempt.
+    large = m.PutRequest(key=b"large", value=bytes(1700_000)).SerializeToString()
+    assert info_of(grpc_error(one_node, PUT, large, m.with_id(3) + STRICT)) == rejected("REQUEST_TOO_LARGE")

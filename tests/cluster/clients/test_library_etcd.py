@@ -143,6 +143,7 @@ class CorruptingProxy(grpc.GenericRpcHandler):
                 for response in responses:
                     yield from self.spoil(details.method, response)
             except grpc.RpcError as error:
+                context.set_trailing_metadata(error.trailing_metadata() or ())
                 context.abort(error.code(), error.details())
         return grpc.stream_stream_rpc_method_handler(handle)
 

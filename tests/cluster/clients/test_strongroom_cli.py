@@ -12,6 +12,7 @@ import grpc
 import pytest
 
 from harness.cluster import ROOT, WAIT_TIMEOUT_S, Pki, free_port, wait_for
+from harness.errors import abort
 from harness.command import Command
 from harness.faults import disk
 
@@ -143,7 +144,7 @@ class Starting(grpc.GenericRpcHandler):
         self.calls += 1
         if self.left > 0:
             self.left -= 1
-            context.abort(grpc.StatusCode.UNAVAILABLE, NOT_YET)
+            abort(context, grpc.StatusCode.UNAVAILABLE, NOT_YET, "MEMBERSHIP_UNKNOWN", outcome="not_applied", retry="any_node")
         member = b"\x08\x07\x12\x02n9\x1a\x01a"
         return b"\x12" + bytes([len(member)]) + member + b"\x1a\x05token"
 

@@ -56,6 +56,7 @@ class Interceptor(grpc.GenericRpcHandler, contextlib.AbstractContextManager):
                     is_hashed = request.path == "/strongroom.v1.Audit/Read"
                     yield response if is_hashed else response.replace(*self.addresses)
             except grpc.RpcError as error:
+                context.set_trailing_metadata(error.trailing_metadata() or ())
                 context.abort(error.code(), error.details())
 
         return grpc.unary_stream_rpc_method_handler(handle)

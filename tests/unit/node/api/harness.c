@@ -51,6 +51,7 @@ static bool gather(struct sr_call *call, size_t size)
 static void reject(struct sr_call *call, const struct sr_failure *failure)
 {
     assert_int_not_equal(failure->code, SR_GRPC_OK);
+    sr_container(call, struct test_call, call)->outcome = failure->outcome;
     respond(call, failure->code, failure->text);
 }
 

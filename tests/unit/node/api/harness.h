@@ -28,6 +28,7 @@ struct test_call {
     struct sr_call call;
     bool responded;
     enum sr_grpc_code code;
+    enum sr_api_outcome outcome; /* of an error */
     char text[600];
     struct sr_buf reply;
     size_t gathered;     /* as last reported by the service */

@@ -263,6 +263,23 @@ static void backlog_and_full_queues_reject(void **state)
     expect_error(call_put(world, "k", "v"), SR_API_TOO_MANY_REQUESTS);
 }
 
+static void a_stopped_transfer_may_have_applied(void **state)
+{
+    struct world *world = *state;
+    struct sr_http http = {.kind = SR_HTTP_DELETION};
+    sr_buf_append_text(&http.key, "k");
+    struct test_call *test = call_new_raw("/strongroom.v1.Blob/Http", "", 0);
+    test->call.http = &http;
+    call_make(world, test);
+    iterate_until_idle(world); /* its transaction is proposed, but not committed */
+    world->handler.on_drain(world->handler.arg);
+    assert_int_equal(test->outcome, SR_OUTCOME_UNKNOWN);
+    expect_error(test, SR_API_STOPPED);
+    commit(world);
+    iterate_until_idle(world);
+    sr_buf_close(&http.key);
+}
+
 static void consensus_errors_are_returned(void **state)
 {
     struct world *world = *state;
@@ -385,6 +402,7 @@ int main(void)
                                         world_close),
         TEST(backlog_and_full_queues_reject),
         TEST(consensus_errors_are_returned),
+        TEST(a_stopped_transfer_may_have_applied),
         TEST(has_leader_is_rejected_without_one),
         TEST(results_for_canceled_calls_are_dropped),
         TEST(sequences_never_repeat),
