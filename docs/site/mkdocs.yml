@@ -37,6 +37,7 @@ nav:
       - Go: client/go/README.md
       - Java: client/java/README.md
       - C: docs/client.md
+      - .NET: client/dotnet/README.md
       - Clients without certificates: docs/operations/without-certificates.md
       - Storage for kube-apiserver: docs/operations/kube-apiserver.md
   - Operators:

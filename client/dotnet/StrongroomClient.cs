@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Defines the client, its views, and its lifetime. Each file in Api adds the calls of one feature.
+
+namespace Strongroom;
+
+/// <summary>
+/// A client of one cluster. Each call retries on any node until its timeout, and each write takes effect once. Create one
+/// for the process: any number of threads can share it.
+/// </summary>
+/// <remarks>
+/// <para>Calls throw a <see cref="StrongroomException"/>, or <see cref="OperationCanceledException"/> if their token is canceled.
+/// A write that throws had no effect, except for <see cref="OutcomeUnknownException"/>, <see cref="WriteCanceledException"/>,
+/// and <see cref="ResponseLostException"/>.</para>
+/// <para>The parameter <c>repeat</c> of a write takes the request ID from one of the first two, which the same call has thrown.
+/// The parameter <c>revision</c> of a read selects the records as they were then; 0 is the newest. With <c>stale</c>, one
+/// node serves a read, even without a quorum.</para>
+/// </remarks>
+public sealed partial class StrongroomClient : IAsyncDisposable, IDisposable
+{
+    private readonly Session session;
+    private readonly bool isView;
+    private readonly TimeSpan timeout;
+    private readonly (string, string)[] attribution = [];
+
+    /// <summary>Creates a client from <see cref="StrongroomOptions.FromEnvironment"/>.</summary>
+    public StrongroomClient() : this(StrongroomOptions.FromEnvironment()) { }
+
+    /// <summary>Creates a client. It reads the credentials now, and connects with the first call.</summary>
+    /// <exception cref="InvalidException">An option or a file is invalid.</exception>
+    public StrongroomClient(StrongroomOptions options)
+    {
+        timeout = CheckTimeout(options.Timeout);
+        session = new Session(options);
+    }
+
+    private StrongroomClient(Session session, TimeSpan timeout, (string, string)[] attribution) =>
+        (this.session, this.timeout, this.attribution, isView) = (session, timeout, attribution, true);
+
+    /// <summary>
+    /// Returns a view that shares the connections. The audit log names the end user for all of its calls, including later
+    /// pages, retries, and cleanup. Each text has at most 255 bytes of UTF-8, without control characters or a space at
+    /// either end; otherwise the calls throw <see cref="InvalidException"/>.
+    /// </summary>
+    /// <param name="user">The end user, in any script.</param>
+    /// <param name="purpose">Why the calls are made, such as "direct-care".</param>
+    /// <param name="correlationId">Links the audit entries to the application's own logs.</param>
+    public StrongroomClient OnBehalfOf(string user, string? purpose = null, string? correlationId = null)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(user);
+        (string Name, string? Text)[] fields = [("On-Behalf-Of", user), ("Purpose", purpose), ("Correlation-Id", correlationId)];
+        // In base64, any script survives, and a line break cannot add a header.
+        var headers = fields.Where(field => !string.IsNullOrEmpty(field.Text))
+            .Select(field => ($"Grpc-Metadata-{field.Name}-Bin", Convert.ToBase64String(((Bytes)field.Text!).Span)));
+        return new StrongroomClient(session, timeout, headers.ToArray());
+    }
+
+    /// <summary>Returns a view with the same end user, and another <see cref="StrongroomOptions.Timeout"/>.</summary>
+    public StrongroomClient WithTimeout(TimeSpan timeout) => new(session, CheckTimeout(timeout), attribution);
+
+    /// <summary>Sets the password for later logins of the client and all of its views.</summary>
+    public void SetPassword(string password) =>
+        (session.Login ?? throw new InvalidException("the client has no User")).SetPassword(password);
+
+    /// <summary>
+    /// Fails the running calls, waits up to five seconds for the cluster to confirm canceled writes, and closes the
+    /// connections. On a view it does nothing, so a view can be a scoped service.
+    /// </summary>
+    public ValueTask DisposeAsync() => isView ? ValueTask.CompletedTask : session.DisposeAsync();
+
+    /// <summary>Like <see cref="DisposeAsync"/>, but blocks.</summary>
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    private static TimeSpan CheckTimeout(TimeSpan timeout) =>
+        timeout == Timeout.InfiniteTimeSpan || timeout.TotalDays is > 0 and <= 24
+            ? timeout
+            : throw new InvalidException("a timeout must be positive and at most 24 days, or Timeout.InfiniteTimeSpan");
+
+    // For a read, or another call that is harmless to apply twice.
+    private Task<Message> CallAsync(string path, Action<Fields> request, CancellationToken token) =>
+        session.RunAsync(new Call(path, Fields.Encode(request), timeout) { Headers = attribution }, token);
+
+    private async Task<T> WriteAsync<T>(string path, Action<Fields> request, Func<Message, T> decode, RequestId? repeat,
+        CancellationToken token)
+    {
+        var call = new Call(path, Fields.Encode(request), timeout)
+        {
+            Headers = attribution,
+            Id = repeat ?? new RequestId(session.Identity),
+            IsOutcomeUnknown = repeat is not null,
+        };
+        Message response = await session.WriteAsync(call, token).ConfigureAwait(false);
+        try
+        {
+            return decode(response);
+        }
+        catch (ProtocolException error) // which would state that the write had no effect
+        {
+            throw new ResponseLostException("the write took effect, but " + error.Message);
+        }
+    }
+}

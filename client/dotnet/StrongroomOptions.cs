@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Defines the configuration. It is not a record, because the ToString of a record would print the password.
+
+using System.Security.Cryptography.X509Certificates;
+
+namespace Strongroom;
+
+/// <summary>The configuration of a <see cref="StrongroomClient"/>, which copies it.</summary>
+public sealed class StrongroomOptions
+{
+    /// <summary>The nodes, such as "https://n1:2379,https://n2:2379". The client starts with the first, and uses no others.</summary>
+    public string Endpoints { get; set; } = "";
+
+    /// <summary>The path of a PEM file with the cluster's root CA, and any intermediates. Null: the system's CAs.</summary>
+    public string? CaFile { get; set; }
+
+    /// <summary>The path of a PEM file with the client's certificate, followed by any intermediates.</summary>
+    public string? CertificateFile { get; set; }
+
+    /// <summary>The path of a PEM file with its unencrypted key, in PKCS #8, SEC 1, or PKCS #1.</summary>
+    public string? PrivateKeyFile { get; set; }
+
+    /// <summary>A certificate with its key, instead of the two files. Dispose of it only after the client.</summary>
+    public X509Certificate2? Certificate { get; set; }
+
+    /// <summary>The user to log in as. Null: the certificate identifies the user.</summary>
+    public string? User { get; set; }
+
+    /// <summary>That user's password.</summary>
+    public string? Password { get; set; }
+
+    /// <summary>The limit for each call, page, or chunk, with its retries. The default is 10 seconds. It may be infinite.</summary>
+    public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>How long an attempt may make no progress before the call moves to another node. The default is 2 seconds.</summary>
+    public TimeSpan Silence { get; set; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>
+    /// Reads STRONGROOM_ENDPOINTS, STRONGROOM_CACERT, STRONGROOM_CERT, STRONGROOM_KEY, STRONGROOM_USER, and STRONGROOM_PASSWORD.
+    /// </summary>
+    public static StrongroomOptions FromEnvironment() => new()
+    {
+        Endpoints = Variable("ENDPOINTS") ?? "",
+        CaFile = Variable("CACERT"),
+        CertificateFile = Variable("CERT"),
+        PrivateKeyFile = Variable("KEY"),
+        User = Variable("USER"),
+        Password = Variable("USER") is null ? null : Variable("PASSWORD"),
+    };
+
+    private static string? Variable(string name) =>
+        Environment.GetEnvironmentVariable("STRONGROOM_" + name) is { Length: > 0 } value ? value : null;
+}
