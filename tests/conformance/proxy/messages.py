@@ -49,7 +49,7 @@ class Request(Message):
     @property
     def method(self):
         """The name of the method in lowercase, such as "deleterange". "blobs" stands for a transfer with plain HTTP."""
-        path = self.headers[":path"]
+        path = self.headers[":path"].replace("/member/", "/member")  # as in gRPC, so that "list" is only that of the history
         return "blobs" if path.startswith("/v3/blobs/") else path.rpartition("/")[2].replace("-", "").lower()
 
     def metadata(self, name):
