@@ -35,6 +35,7 @@ nav:
       - docs/generated-clients.md
       - Python: client/python/README.md
       - Go: client/go/README.md
+      - TypeScript: client/typescript/README.md
       - Java: client/java/README.md
       - C: docs/client.md
       - .NET: client/dotnet/README.md

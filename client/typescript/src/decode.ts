@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Converts the messages of wire.ts to the values of types.ts.
+
+import { ProtocolError } from "./errors.js";
+import type { Change, Erasure, FeedChange, FeedPage, KeyValue, OperationResult } from "./types.js";
+import type * as wire from "./wire.js";
+
+const BLOB_MARKER = "strongroom-blob:1 size=";
+
+export function bytes(base64 = ""): Buffer {
+  return Buffer.from(base64, "base64");
+}
+
+export function integer(decimal = "0"): bigint {
+  return BigInt(decimal);
+}
+
+function time(ms = "0"): Date {
+  return new Date(Number(ms));
+}
+
+export function record(kv: wire.KeyValue): KeyValue {
+  const value = bytes(kv.value);
+  return {
+    key: bytes(kv.key),
+    value,
+    createRevision: integer(kv.create_revision),
+    modRevision: integer(kv.mod_revision),
+    version: integer(kv.version),
+    lease: integer(kv.lease),
+    isBlob: value.toString("latin1", 0, BLOB_MARKER.length) === BLOB_MARKER,
+  };
+}
+
+export function change(version: wire.Version): Change {
+  return {
+    record: record(version.kv ?? {}),
+    deleted: version.deleted ?? false,
+    time: time(version.time_ms),
+    size: Number(version.size ?? 0),
+    author: version.author ?? "",
+    onBehalfOf: version.on_behalf_of ?? "",
+    purpose: version.purpose ?? "",
+  };
+}
+
+function feedChange(message: wire.Change): FeedChange {
+  const type = String(message.type).toLowerCase();
+  const place = { revision: integer(message.revision), time: time(message.time_ms) };
+  switch (type) {
+    case "put":
+    case "delete":
+      return { type, ...place, key: bytes(message.key), version: change(message.version ?? {}) };
+    case "hide":
+    case "restore":
+    case "erase":
+      return { type, ...place, subject: bytes(message.subject) };
+    case "purge":
+      return { type, ...place, key: bytes(message.key), beforeRevision: integer(message.before_revision) };
+    default: // a consumer that skipped it might keep records that it must delete
+      throw new ProtocolError(`a change has the unknown type ${type}`);
+  }
+}
+
+export function feedPage(page: wire.Response<"strongroom/history/changes">): FeedPage {
+  return {
+    changes: (page.changes ?? []).map(feedChange),
+    position: bytes(page.position),
+    more: page.more ?? false,
+    completeRevision: integer(page.complete_revision),
+    retained: page.retained ?? false,
+  };
+}
+
+export function operationResult(response: wire.ResponseOp): OperationResult {
+  const { response_range: range, response_put: put, response_delete_range: deletion } = response;
+  return {
+    records: (range?.kvs ?? deletion?.prev_kvs ?? (put?.prev_kv ? [put.prev_kv] : [])).map(record),
+    total: Number(range?.count ?? deletion?.deleted ?? 0),
+    more: range?.more ?? false,
+  };
+}
+
+export function erasure(state: string, entry: wire.ErasureEntry = {}, held = false): Erasure {
+  return {
+    state: state.toLowerCase() as Erasure["state"],
+    time: entry.time_ms ? time(entry.time_ms) : undefined,
+    due: entry.due_ms ? time(entry.due_ms) : undefined,
+    records: Number(entry.records ?? 0),
+    held,
+  };
+}
