@@ -511,6 +511,12 @@ enum sr_retry_class {
       "strongroom: the grpc-encoding is not supported")                                            \
     X(METADATA_INVALID, INVALID_ARGUMENT, NEVER,                                                   \
       "strongroom: a value in the metadata is not valid")                                          \
+    X(TXN_WROTE_NOTHING, ABORTED, SETTLED,                                                         \
+      "strongroom: the transaction wrote nothing, and its response is not available: run it "      \
+      "again "                                                                                     \
+      "with a new request ID")                                                                     \
+    X(NOT_CANCELABLE, INVALID_ARGUMENT, NEVER,                                                     \
+      "strongroom: strongroom-request-cancel: a call of this method cannot be canceled")           \
     X(KEY_NOT_ENCODED, INVALID_ARGUMENT, NEVER,                                                    \
       "strongroom: key: its text matches a subject pattern, so it is not encoded: use base64")     \
     X(COMPARE_TARGET, INVALID_ARGUMENT, NEVER,                                                     \

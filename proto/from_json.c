@@ -16,6 +16,7 @@ enum wire_type { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_BYTES = 2 };
 
 #define VARINT_BYTES_MAX 10
 #define PATH_FIELDS_MAX  12
+#define FIELDS_MAX       64 /* of one message */
 
 struct packer {
     struct sr_json_tree tree;
@@ -283,7 +284,7 @@ static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescript
 static bool is_duplicate_field(const ProtobufCMessageDescriptor *descriptor,
                                const ProtobufCFieldDescriptor *field, uint64_t *seen)
 {
-    sr_check(descriptor->n_fields <= 64);
+    sr_check(descriptor->n_fields <= FIELDS_MAX);
     uint64_t excluded = UINT64_C(1) << (field - descriptor->fields);
     for (unsigned i = 0; i < descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *other = &descriptor->fields[i];
@@ -330,6 +331,7 @@ static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor 
                           SR_MESSAGE_DEPTH_MAX);
     }
     uint64_t seen = 0;
+    json_t *values[FIELDS_MAX]; /* set for the fields in `seen` */
     for (void *at = json_object_iter(json); at != NULL; at = json_object_iter_next(json, at)) {
         const ProtobufCFieldDescriptor *field =
             find_field(descriptor, sr_bytes_of(json_object_iter_key(at)));
@@ -340,13 +342,21 @@ static int pack_message(struct packer *packer, const ProtobufCMessageDescriptor 
         if (field == NULL || json_is_null(value)) {
             continue;
         }
-        int status =
-            is_duplicate_field(descriptor, field, &seen)
-                ? sr_err_set(packer->err, SR_INVALID,
-                             "duplicate field, or conflicts with another field of its oneof")
-                : pack_field(packer, field, value);
+        if (is_duplicate_field(descriptor, field, &seen)) {
+            return name_field(
+                packer, field,
+                sr_err_set(packer->err, SR_INVALID,
+                           "duplicate field, or conflicts with another field of its oneof"));
+        }
+        values[field - descriptor->fields] = value;
+    }
+    /* A retry is recognized by its packed bytes, so those must not depend on the order of members.
+     */
+    for (; seen != 0; seen &= seen - 1) {
+        int number = __builtin_ctzll(seen);
+        int status = pack_field(packer, &descriptor->fields[number], values[number]);
         if (status != SR_OK) {
-            return name_field(packer, field, status);
+            return name_field(packer, &descriptor->fields[number], status);
         }
     }
     return SR_OK;

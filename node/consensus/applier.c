@@ -116,6 +116,7 @@ static void deliver(void *arg, struct sr_outcome *outcome)
     result->sequence = outcome->sequence;
     result->error = outcome->error;
     result->is_stored = outcome->is_stored;
+    result->wrote_nothing = outcome->wrote_nothing;
     result->revision = outcome->revision;
     result->term = outcome->term;
     result->body = outcome->body;

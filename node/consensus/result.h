@@ -24,7 +24,8 @@ struct sr_result {
     struct sr_msg msg;
     uint64_t sequence;
     enum sr_api_error error;
-    bool is_stored; /* commands: as in struct sr_outcome */
+    bool is_stored;     /* commands: as in struct sr_outcome */
+    bool wrote_nothing; /* likewise */
     /* For commands: the revision and the term for the response's header, which the client loop
      * adds. They are those of the command, because the store may have advanced by then. */
     int64_t revision;

@@ -49,6 +49,7 @@ struct rpc_call {
     bool timeout_malformed;
     bool request_id_malformed;
     bool strict_malformed;
+    bool has_ignored_metadata; /* such as a misspelled request ID, which strict mode rejects */
     bool number_malformed;
     bool attribution_malformed;
     bool has_origin; /* browsers add it to every POST (Fetch Standard, "Origin header") */

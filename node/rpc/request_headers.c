@@ -145,6 +145,7 @@ static void parse_request_cancel(struct rpc_call *call, struct sr_bytes value)
 static uint64_t parse_number(struct rpc_call *call, struct sr_bytes value)
 {
     uint64_t number = 0;
+    call->number_malformed |= value.size == 0;
     for (size_t i = 0; i < value.size; i++) {
         unsigned digit = value.data[i] - (unsigned)'0';
         call->number_malformed |= digit > 9 || __builtin_mul_overflow(number, 10, &number) ||
@@ -165,7 +166,8 @@ static void parse_page_bytes(struct rpc_call *call, struct sr_bytes value)
 
 static void parse_retained(struct rpc_call *call, struct sr_bytes value)
 {
-    call->call.reads_retained = sr_bytes_equal(value, sr_bytes_of("true"));
+    call->call.reads_retained = is(value, "true");
+    call->has_ignored_metadata |= !call->call.reads_retained && !is(value, "false");
 }
 
 /* A misspelled value must not silently turn the checks off. */
@@ -259,12 +261,17 @@ static const struct known_header {
     {"strongroom-strict", parse_strict, true},
 };
 
+static bool starts_with(struct sr_bytes name, const char *prefix)
+{
+    return name.size >= strlen(prefix) && memcmp(name.data, prefix, strlen(prefix)) == 0;
+}
+
 /* Accepts the prefix that etcd's gateway uses for metadata. */
 static const struct known_header *find_header(struct sr_bytes name)
 {
     static const char prefix[] = "grpc-metadata-";
     size_t size = sizeof(prefix) - 1;
-    bool has_prefix = name.size > size && memcmp(name.data, prefix, size) == 0;
+    bool has_prefix = starts_with(name, prefix);
     if (has_prefix) {
         name = (struct sr_bytes){name.data + size, name.size - size};
     }
@@ -296,6 +303,9 @@ int rpc_request_header(nghttp2_session *session, const nghttp2_frame *frame, con
     const struct known_header *known = find_header((struct sr_bytes){name, name_size});
     if (known != NULL) {
         known->parse(call, (struct sr_bytes){value, value_size});
+    } else if (starts_with((struct sr_bytes){name, name_size}, "strongroom-") ||
+               starts_with((struct sr_bytes){name, name_size}, "grpc-metadata-strongroom-")) {
+        call->has_ignored_metadata = true;
     } else if (call->method != RPC_POST) {
         rpc_transfer_add_header(call, (const char *)name, (const char *)value);
     }
@@ -327,14 +337,19 @@ bool rpc_request_reject_headers(struct rpc_call *call)
     } else if (call->timeout_malformed) {
         reject_with_status(call, "400", SR_API_REQUEST_MALFORMED, "malformed grpc-timeout");
     } else if (call->request_id_malformed ||
-               (call->call.cancels_request && !call->call.has_request_id)) {
+               ((call->call.cancels_request || call->call.has_request_tag) &&
+                !call->call.has_request_id)) {
         rpc_call_reject(
             call, SR_API_METADATA_INVALID,
             "strongroom: strongroom-request-id and -tag must be 32 hexadecimal digits, or a UUID; "
-            "-cancel must be true, and needs an ID");
+            "-cancel must be true; -tag and -cancel need an ID");
     } else if (call->strict_malformed) {
         rpc_call_reject(call, SR_API_METADATA_INVALID,
                         "strongroom: strongroom-strict must be true or false");
+    } else if (call->call.is_strict && call->has_ignored_metadata) {
+        rpc_call_reject(
+            call, SR_API_METADATA_INVALID,
+            "strongroom: metadata that starts with strongroom- has an unknown name or value");
     } else if (call->number_malformed) {
         rpc_call_reject(
             call, SR_API_METADATA_INVALID,

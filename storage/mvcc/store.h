@@ -90,6 +90,9 @@ struct sr_outcome {
     enum sr_api_error error;
     /* The result is stored under the request ID, so no other attempt can have another. */
     bool is_stored;
+    /* It is a transaction that changed no record, usually because a compare failed. If its response
+     * is lost, the client must not conclude that its writes took effect. */
+    bool wrote_nothing;
     int64_t revision; /* for the response header */
     /* The Raft term of the batch, also for the response header. */
     uint64_t term;

@@ -424,6 +424,8 @@ static int execute_and_store(struct sr_store *store, const Strongroom__Command *
     /* After a rejection, the buffer can describe it (sr_api_error_has_body). */
     SR_AUTO(sr_buf_close) struct sr_buf description = SR_TAKE(reply.buf);
     SR_TRY(set_outcome(store, status, outcome, err));
+    outcome->wrote_nothing = command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN &&
+                             outcome->revision == before;
     /* After these errors, the receiving node builds the command again, possibly with the same ID.
      * If this outcome were stored, each new attempt would only get the same error. */
     outcome->is_stored = has_id && outcome->error != SR_API_MEMBERSHIP_CHANGED &&

@@ -347,9 +347,9 @@ static void close_blobs(void *state)
 
 static const struct api_method methods[] = {
     {SR_METHOD_BLOB_READ, handle_read, .flags = 0, .flags_for = read_flags},
-    {SR_METHOD_BLOB_WRITE, handle_write, .flags = 0},
-    {SR_METHOD_BLOB_CREATE, handle_create, .flags = 0},
-    {SR_METHOD_BLOB_ABORT, handle_abort, .flags = 0},
+    {SR_METHOD_BLOB_WRITE, handle_write, .flags = IGNORES_REQUEST_ID},
+    {SR_METHOD_BLOB_CREATE, handle_create, .flags = IGNORES_REQUEST_ID},
+    {SR_METHOD_BLOB_ABORT, handle_abort, .flags = IGNORES_REQUEST_ID},
     /* Its subrequests are authorized. */
     {SR_METHOD_BLOB_HTTP, api_blob_http, .flags = OPEN},
     {0},

@@ -6,6 +6,7 @@
  * - GET: Blob.Read for the size, and then for each chunk at that version.
  * - DELETE: KV.Txn.
  */
+#include "base/base64.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/secret.h"
@@ -15,6 +16,7 @@
 #include "proto/blob.pb-c.h"
 #include "proto/command.h"
 #include "proto/message.h"
+#include "proto/subject.h"
 #include "storage/encryption/aead.h"
 #include "storage/encryption/evp.h"
 
@@ -364,11 +366,41 @@ static void close_transfer(struct api_subrequest *subrequest)
     sr_secret_wipe(transfer->upload, sizeof(transfer->upload));
 }
 
+static bool has_subject(const struct sr_policy *policy, struct sr_bytes key)
+{
+    for (unsigned i = 0; i < policy->erasure.subjects_count; i++) {
+        if (sr_subject_size(policy->erasure.subjects[i], key) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether @key is that of a subject, but has a leading slash, or is in base64 as the rest of the
+ * JSON API requires. Such a blob would survive the erasure of its person. */
+static bool misses_its_subject(const struct sr_policy *policy, struct sr_bytes key)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf decoded = {0};
+    if (key.size == 0 || has_subject(policy, key)) {
+        return false;
+    }
+    return key.data[0] == '/'
+               ? has_subject(policy, (struct sr_bytes){key.data + 1, key.size - 1})
+               : sr_base64_decode(key, &decoded) && has_subject(policy, sr_buf_bytes(&decoded));
+}
+
 void api_blob_http(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     (void)message;
     if (call->http == NULL) {
         sr_call_fail_api(call, SR_API_HTTP_ONLY);
+        return;
+    }
+    if (call->http->kind == SR_HTTP_UPLOAD &&
+        misses_its_subject(api_policy(api), sr_buf_bytes(&call->http->key))) {
+        sr_call_fail(call, SR_API_TRANSFER_INVALID,
+                     "strongroom: the key is outside its subject: write it in the URL without "
+                     "base64 or a leading slash");
         return;
     }
     struct transfer *transfer = sr_zalloc(sizeof(*transfer));

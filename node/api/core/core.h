@@ -87,6 +87,8 @@ enum api_method_flags {
     /* Also for a revoked administrator, so that a thief does not win by revoking the others first.
      * Apply limits what such a caller can do. */
     FOR_REVOKED = 1 << 29,
+    /* It changes something, but not under the call's request ID, so it cannot be canceled. */
+    IGNORES_REQUEST_ID = 1 << 30,
 };
 
 /* Responds to @call, suspends it, or opens a stream. @message is valid until it returns. */

@@ -62,6 +62,13 @@ static void fail_unmarshalling(struct sr_call *call, const struct sr_err *err)
     sr_call_fail(call, SR_API_REQUEST_MALFORMED, text);
 }
 
+/* Only apply recognizes a cancellation, so any other method would execute it as a new call. */
+static bool is_cancelable(const struct api_method *method, unsigned flags)
+{
+    return (flags & (IGNORES_REQUEST_ID | LOGIN)) == 0 &&
+           (sr_method(method->id)->audit == SR_AUDITED_AS_CHANGE || method->id == SR_METHOD_KV_TXN);
+}
+
 /* Counts the call as activity of its identity, which tightens the limits of the others. This runs
  * once the call is authorized, so that a denied client cannot make others yield to it. */
 static void count_call(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
@@ -122,6 +129,8 @@ static void run_pipeline(struct sr_api *api, struct sr_call *call, unsigned trie
     enum sr_api_error error = SR_API_NONE;
     if (message == NULL) {
         fail_unmarshalling(call, &err);
+    } else if (call->cancels_request && !is_cancelable(method, flags)) {
+        sr_call_fail_api(call, SR_API_NOT_CANCELABLE);
     } else if ((error = api_admit(api, call, flags)) != SR_API_NONE) {
         sr_call_fail_api(call, error);
     } else if (hooks->authorize(api, call, message, flags)) {

@@ -172,6 +172,13 @@ static void fail_with_body(struct sr_call *call, const struct sr_result *result)
     sr_call_fail_with(call, failure);
 }
 
+/* Fails @call, whose command was executed, because its response is not available. */
+static void fail_without_response(struct sr_call *call, const struct sr_result *result)
+{
+    sr_call_fail_api(call,
+                     result->wrote_nothing ? SR_API_TXN_WROTE_NOTHING : SR_API_RESULT_NOT_STORED);
+}
+
 static void on_applied(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
     unsigned tries = pending->tries + 1;
@@ -186,13 +193,13 @@ static void on_applied(struct sr_api *api, struct api_pending *pending, struct s
         api_dispatch(api, call, tries);
     } else if (sr_api_error_has_body(result->error)) {
         fail_with_body(call, result);
-    } else if (result->error != SR_API_NONE) {
+    } else if (result->error != SR_API_NONE && result->error != SR_API_RESULT_NOT_STORED) {
         sr_call_fail_api(call, result->error);
-    } else if (result->body.size > API_COPIED_BYTES_MAX &&
-               !sr_call_reserve(call, result->body.size)) {
-        /* There is no memory for the response, and unlike a read, a write cannot start over. This
-         * error shows the client that the write has taken effect. */
-        sr_call_fail_api(call, SR_API_RESULT_NOT_STORED);
+    } else if (result->error == SR_API_RESULT_NOT_STORED ||
+               (result->body.size > API_COPIED_BYTES_MAX &&
+                !sr_call_reserve(call, result->body.size))) {
+        /* Unlike a read, a write cannot start over if there is no memory for its response. */
+        fail_without_response(call, result);
     } else {
         api_reply_with(api, call, result->revision, result->term, &result->body);
     }

@@ -256,7 +256,10 @@ static void handle_txn(struct sr_api *api, struct sr_call *call, ProtobufCMessag
         error = api_mistake_of_txn(api_policy(api), call, request);
     }
     if (error != SR_API_NONE) {
-        sr_call_fail_api(call, error);
+        struct sr_failure failure = sr_failure_of(error, NULL);
+        /* An earlier attempt with this tag may have been a different, valid transaction. */
+        failure.is_settled &= !call->has_request_tag;
+        sr_call_fail_with(call, failure);
         return;
     }
     if (!sr_txn_is_read_only(request)) {

@@ -171,7 +171,7 @@ static void handle_reload(struct sr_api *api, struct sr_call *call, ProtobufCMes
 }
 
 static const struct api_method methods[] = {
-    {SR_METHOD_NODE_SEAL, handle_seal, .flags = OPEN | ALWAYS},
+    {SR_METHOD_NODE_SEAL, handle_seal, .flags = IGNORES_REQUEST_ID | OPEN | ALWAYS},
     {SR_METHOD_NODE_RELOAD, handle_reload, .flags = ON_ANY | ADMIN_ONLY},
     {SR_METHOD_NODE_TLS_STATUS, handle_tls_status, .flags = ON_ANY | ADMIN_ONLY | READS_AUDIT},
     {0},

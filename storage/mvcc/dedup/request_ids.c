@@ -91,6 +91,7 @@ static void copy_result(const struct sr_dedup_entry *item, uint64_t digest, stru
      * was executed, but that its response is not available. */
     ret->error = item->without_body ? SR_API_RESULT_NOT_STORED : item->error;
     ret->revision = item->revision;
+    ret->wrote_nothing = item->wrote_nothing;
     sr_buf_append(&ret->body, item->body, item->size);
 }
 
@@ -182,6 +183,7 @@ void sr_requests_add(struct sr_store *store, const struct sr_request_name *name,
                                     .error = outcome->error,
                                     .revision = outcome->revision,
                                     .without_body = without_body,
+                                    .wrote_nothing = outcome->wrote_nothing,
                                     .size = size};
     /* One reference is the ring's, and the other is that of the memtable's list. */
     atomic_init(&item->references, 2);

@@ -42,7 +42,8 @@ struct sr_dedup_entry {
     uint64_t digest; /* Command.request_digest, a keyed hash of the client's request */
     enum sr_api_error error;
     int64_t revision;
-    bool without_body; /* it was larger than SR_DEDUP_RESULT_BYTES_MAX */
+    bool without_body;  /* it was larger than SR_DEDUP_RESULT_BYTES_MAX */
+    bool wrote_nothing; /* as in struct sr_outcome */
     size_t size;
     uint8_t body[];
 };

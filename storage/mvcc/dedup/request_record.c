@@ -16,8 +16,9 @@
 #include "base/alloc.h"
 #include "base/secret.h"
 
-#define RECORD_FORMAT     1
-#define FLAG_WITHOUT_BODY 1 /* the response was too large to keep, as opposed to empty */
+#define RECORD_FORMAT      1
+#define FLAG_WITHOUT_BODY  1 /* the response was too large to keep, as opposed to empty */
+#define FLAG_WROTE_NOTHING 2
 /* The format, flags, revision, name, digest, and size of the error name. The entry's number is the
  * row's key, and is not repeated here. */
 #define RECORD_HEADER_BYTES (1 + 1 + 8 + sizeof(struct sr_request_name) + 8 + 2)
@@ -46,7 +47,8 @@ void sr_request_record_pack(const struct sr_dedup_entry *item, struct sr_buf *ou
 {
     struct sr_bytes error_name = name_of_error(item->error);
     sr_buf_append_u8(out, RECORD_FORMAT);
-    sr_buf_append_u8(out, item->without_body ? FLAG_WITHOUT_BODY : 0);
+    sr_buf_append_u8(out, (uint8_t)((item->without_body ? FLAG_WITHOUT_BODY : 0) |
+                                    (item->wrote_nothing ? FLAG_WROTE_NOTHING : 0)));
     sr_buf_append_u64(out, (uint64_t)item->revision);
     sr_buf_append(out, item->name.bytes, sizeof(item->name));
     sr_buf_append_u64(out, item->digest);
@@ -87,7 +89,8 @@ int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_de
     /* The bytes are authenticated, so anything unknown is taken for another version's format, and
      * not for corruption. Ignoring an unknown flag or error could give a retry a different result
      * than the original. */
-    if (reader.failed || format != RECORD_FORMAT || flags > FLAG_WITHOUT_BODY ||
+    if (reader.failed || format != RECORD_FORMAT ||
+        flags > (FLAG_WITHOUT_BODY | FLAG_WROTE_NOTHING) ||
         error_of_name(error_name, &error) != SR_OK) {
         return sr_err_set(err, SR_FORMAT, "deduplication entry %llu: unknown format %u",
                           (unsigned long long)number, format);
@@ -101,7 +104,8 @@ int sr_request_record_parse(uint64_t number, struct sr_bytes plain, struct sr_de
                                     .digest = digest,
                                     .error = error,
                                     .revision = revision,
-                                    .without_body = flags == FLAG_WITHOUT_BODY,
+                                    .without_body = (flags & FLAG_WITHOUT_BODY) != 0,
+                                    .wrote_nothing = (flags & FLAG_WROTE_NOTHING) != 0,
                                     .size = size};
     sr_read_copy(&reader, item->body, size);
     *ret = item;

@@ -2,12 +2,12 @@
  *
  * Defines the rows of the `request` table. Each is encrypted and bound to its number.
  *
- *    format u8 = 1, flags u8 (1: without body), revision u64, name 16, request digest u64,
- *    size of error name u16, error name, body
+ *    format u8 = 1, flags u8 (1: without body, 2: wrote nothing), revision u64, name 16,
+ *    request digest u64, size of error name u16, error name, body
  *
  * The error name is that of sr_api_error_name, or empty for a success. Errors are stored by name
- * because their numbers may change between versions. The flag distinguishes an omitted body from an
- * empty one. The revision is that of the original response, which a retry must report too.
+ * because their numbers may change between versions. The first flag distinguishes an omitted body
+ * from an empty one. The revision is that of the original response, which a retry must report too.
  *
  * A row is the stored result of a write with a request ID, which a retry gets instead of a
  * second execution. The name is a hash of that ID and its caller. The digest reveals a different

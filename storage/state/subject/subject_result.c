@@ -103,7 +103,9 @@ int sr_subject_result_store(struct sr_store *store, const struct sr_request_name
         return SR_OK;
     }
     /* This is a copy, because the waiting client still gets @outcome as plaintext. */
-    struct sr_outcome encrypted = {.error = outcome->error, .revision = outcome->revision};
+    struct sr_outcome encrypted = {.error = outcome->error,
+                                   .revision = outcome->revision,
+                                   .wrote_nothing = outcome->wrote_nothing};
     int status = encrypt_result(store, result, subjects, &encrypted.body, err);
     if (status == SR_OK) {
         sr_requests_add(store, name, digest, &encrypted, without_body);

@@ -5,6 +5,7 @@ import base64
 import http.client
 import json
 import ssl
+import uuid
 from contextlib import closing
 
 import pytest
@@ -31,9 +32,9 @@ def post(environment):
     context.load_cert_chain(environment["STRONGROOM_CERT"], environment["STRONGROOM_KEY"])
     address = environment["STRONGROOM_ENDPOINTS"].removeprefix("https://")
 
-    def call(path, body, headers=None):
+    def call(path, body, headers=None, method="POST"):
         with closing(http.client.HTTPSConnection(address, context=context, timeout=WAIT_TIMEOUT_S)) as connection:
-            connection.request("POST", f"/v3/{path}", body if isinstance(body, str) else json.dumps(body), headers or {})
+            connection.request(method, f"/v3/{path}", body if isinstance(body, str) else json.dumps(body), headers or {})
             return json.load(connection.getresponse())
 
     return call
@@ -73,6 +74,51 @@ def test_strict_mode_accepts_each_target(post):
     values = {"VERSION": "version", "CREATE": "create_revision", "MOD": "mod_revision", "LEASE": "lease", "VALUE": "value"}
     compares = [{"key": b64("a"), "target": target, field: "0000"} for target, field in values.items()]
     assert "error" not in post("kv/txn", json.dumps({"compare": [*compares, {"key": b64("a"), "target": "MOD"}]}) + "\n", STRICT)
+
+
+def new_id():
+    return {"Strongroom-Request-Id": uuid.uuid4().hex}
+
+
+def verdict(response):
+    [info] = response["details"]
+    return info["reason"], info["metadata"]["outcome"], "settled" in info["metadata"]
+
+
+@pytest.mark.parametrize("metadata", [{"Strongroom-RequestId": "0" * 32}, {"Grpc-Metadata-Strongroom-Cancel": "true"}, {"Strongroom-Retained": "True"},
+                                      {"Strongroom-Request-Tag": "0" * 32}, {"Strongroom-Cluster-Id": ""}])
+def test_strict_mode_rejects_metadata_that_would_have_no_effect(post, metadata):
+    assert verdict(post("kv/txn", PUT, STRICT | metadata))[0] == "METADATA_INVALID"
+
+
+@pytest.mark.parametrize("key", ["/person/1/scan", b64("person/1/scan")])
+def test_a_blob_is_not_uploaded_next_to_its_subject(post, key):
+    assert "outside its subject" in post(f"blobs/{key}", "scan", method="PUT")["message"]
+
+
+@pytest.mark.parametrize("subject, size, is_hidden", [("person/large/", 70_000, False), ("person/hidden/", 10, True)])
+def test_a_failed_compare_is_not_reported_as_applied_if_its_response_is_lost(post, subject, size, is_hidden):
+    key, metadata = b64(f"{subject}plan"), new_id()
+    post("kv/put", {"key": key, "value": b64("x" * size)})
+    txn = {"compare": [{"key": key, "version": 7}], **PUT, "failure": [{"request_range": {"key": key}}]}
+    assert post("kv/txn", txn, metadata).keys() == {"header", "responses"}
+    if is_hidden:
+        post("strongroom/erasure/erase", {"subject": b64(subject), "reason": "requested"})
+    assert verdict(post("kv/txn", txn, metadata)) == ("TXN_WROTE_NOTHING", "not_applied", True)
+
+
+def test_no_retry_of_an_applied_write_is_settled_as_not_applied(post):
+    metadata, put = new_id(), {"key": b64("ordered"), "value": b64("1")}
+    assert post("kv/put", put, metadata) == post("kv/put", dict(reversed(put.items())), metadata)
+    tagged = new_id() | {"Strongroom-Request-Tag": "1" * 32}
+    assert post("kv/txn", PUT, tagged)["succeeded"]
+    assert verdict(post("kv/txn", {"success": PUT["success"] * 2}, tagged)) == ("DUPLICATE_KEY", "not_applied", False)
+
+
+@pytest.mark.parametrize("path, body", [("lock/unlock", {"key": b64("written")}), ("strongroom/blob/create", {"key": b64("scan")}),
+                                        ("maintenance/defragment", {})])
+def test_a_cancellation_is_not_executed_by_a_method_without_request_ids(post, path, body):
+    assert verdict(post(path, body, new_id() | {"Strongroom-Request-Cancel": "true"}))[0] == "NOT_CANCELABLE"
 
 
 LARGE = {"key": b64("large/"), "range_end": b64("large0")}

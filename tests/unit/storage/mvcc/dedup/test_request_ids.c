@@ -103,9 +103,14 @@ static void large_results_are_stored_without_a_body(void **state)
         uint64_t id = 300 + (uint64_t)stage;
         int64_t first = applied(fixture, with_id(put(request), id));
         assert_true(outcomes.list[0].body.size > SR_DEDUP_RESULT_BYTES_MAX);
+        const Strongroom__Command *only_read =
+            with_id(txn(then(txn_request(), op_range(range_request("k", "")))), id);
+        applied(fixture, only_read);
         advance_to(fixture, stage);
         int64_t now = sr_store_revision(fixture->store);
+        assert_true(apply(fixture, only_read)->wrote_nothing);
         const struct sr_outcome *outcome = apply(fixture, with_id(put(request), id));
+        assert_false(outcome->wrote_nothing);
         assert_int_equal(outcome->error, SR_API_RESULT_NOT_STORED);
         assert_int_equal(outcome->revision, first);
         assert_int_equal(outcome->body.size, 0);
