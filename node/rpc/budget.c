@@ -324,8 +324,8 @@ static bool is_body_too_slow(const struct rpc_call *call, uint64_t now_ns)
     uint64_t connection_bytes = call->connection->received_bytes - call->received_before;
     uint64_t rate = call->connection->loop->bodies.rate;
     bool has_started = !call->is_stream || call->body.size > 0;
-    bool is_awaited =
-        call->state == RPC_CALL_BODY || (call->state == RPC_CALL_DISPATCHED && call->awaits_chunk);
+    bool is_awaited = call->state == RPC_CALL_BODY || call->is_discarding ||
+                      (call->state == RPC_CALL_DISPATCHED && call->awaits_chunk);
     return is_awaited && has_started && !call->unadmitted &&
            (is_slower(connection_bytes, elapsed_ns, BODY_GRACE_NS, SR_BODY_RATE_MIN) ||
             (rate > 0 && is_slower(call->body.size, elapsed_ns, PRESSURE_GRACE_NS, rate)));
@@ -369,6 +369,11 @@ void rpc_budget_check(struct rpc_connection *connection, uint64_t now_ns)
         enum sr_api_error error = idle_stream_error(call, now_ns);
         if (error != SR_API_NONE) {
             rpc_call_reject(call, error, NULL);
+        } else if (call->is_discarding && is_body_too_slow(call, now_ns)) {
+            call->is_discarding = false;
+            nghttp2_submit_rst_stream(connection->session, NGHTTP2_FLAG_NONE, call->stream_id,
+                                      NGHTTP2_NO_ERROR);
+            rpc_connection_mark_dirty(connection);
         } else if (is_body_too_slow(call, now_ns) || rpc_stream_is_timed_out(call, now_ns)) {
             rpc_call_reject(call, SR_API_REQUEST_TOO_SLOW, NULL);
         } else if (is_response_too_slow(call, now_ns)) {

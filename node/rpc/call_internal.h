@@ -90,6 +90,7 @@ struct rpc_call {
     uint64_t received_before;       /* received_bytes of the connection at transfer_started_ns */
     bool awaits_chunk;              /* the service waits for the body of an upload (transfer.c) */
     bool unadmitted;                /* waiting for the rest of its window */
+    bool is_discarding;             /* the response is sent, but the body is still arriving */
     size_t call_bytes;              /* the call itself */
     size_t large_bytes;     /* a message larger than the initial window, until the response */
     size_t arriving_bytes;  /* the message before dispatch */

@@ -130,7 +130,7 @@ void rpc_respond_status(struct rpc_call *call, const char *http_status,
 /* Resets the stream with @error_code instead of responding. The metrics count @code. */
 void rpc_response_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc_code code);
 /* Called for each sent frame. If it completes a response while the client is still sending, resets
- * the stream. */
+ * the stream, or lets the client finish a JSON request. */
 void rpc_response_sent(struct rpc_connection *connection, const nghttp2_frame *frame);
 
 /* ---- A connection ---- */

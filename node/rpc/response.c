@@ -13,6 +13,8 @@
 /* Smaller responses are copied into the call's reused buffer; larger ones are moved. */
 #define COPIED_REPLY_BYTES_MAX 4096
 #define TRAILERS_MAX           3
+/* The largest rejected body that a client may finish. It exceeds the largest request as JSON. */
+#define DISCARDED_BYTES_MAX ((size_t)2 * SR_REQUEST_BYTES_CEILING)
 
 static const char *const code_texts[SR_RPC_CODES] = {
     "0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11", "12", "13", "14", "15", "16"};
@@ -220,6 +222,28 @@ void rpc_response_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc
                                                      call->stream_id, error_code));
 }
 
+/* Lets the request complete normally, so that every client delivers the rejection to its caller.
+ * Calls through the HttpClient of JDK 17 have timed out instead. */
+static bool should_discard_body(const struct rpc_call *call)
+{
+    return call->json != NULL && !call->is_stream && call->connection->http1 == NULL &&
+           call->content_length <= DISCARDED_BYTES_MAX;
+}
+
+/* Lets the client send the rest of its body, which request.c ignores. The window limits the bytes,
+ * and budget.c the time. The call counts as open until then. */
+static void discard_body(struct rpc_call *call)
+{
+    struct rpc_connection *connection = call->connection;
+    call->is_discarding = true;
+    call->transfer_started_ns = sr_clock_monotonic_ns();
+    call->received_before = connection->received_bytes;
+    sr_buf_close(&call->reply);
+    rpc_budget_set_response(call, 0);
+    nghttp2_submit_window_update(connection->session, NGHTTP2_FLAG_NONE, call->stream_id,
+                                 (int32_t)call->content_length);
+}
+
 void rpc_response_sent(struct rpc_connection *connection, const nghttp2_frame *frame)
 {
     if ((frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) ||
@@ -227,7 +251,13 @@ void rpc_response_sent(struct rpc_connection *connection, const nghttp2_frame *f
         return;
     }
     int32_t stream_id = frame->hd.stream_id;
-    if (nghttp2_session_get_stream_remote_close(connection->session, stream_id) == 0) {
+    if (nghttp2_session_get_stream_remote_close(connection->session, stream_id) != 0) {
+        return;
+    }
+    struct rpc_call *call = nghttp2_session_get_stream_user_data(connection->session, stream_id);
+    if (call != NULL && should_discard_body(call)) {
+        discard_body(call);
+    } else {
         nghttp2_submit_rst_stream(connection->session, NGHTTP2_FLAG_NONE, stream_id,
                                   NGHTTP2_NO_ERROR);
     }

@@ -326,6 +326,53 @@ static void slow_body(void **state)
     assert_int_equal(sr_gauge_read(&rpc.metrics.arriving_bytes), 0);
 }
 
+/* Stream 1: a JSON call that is rejected at its first bytes for its @length of seven digits. */
+static void begin_oversized_json(const char *length)
+{
+    static const uint8_t headers[] = "\x83\x87\x04\x0a/v3/kv/put\x0f\x0d\x07";
+    uint8_t frame[9 + sizeof(headers) - 1 + 7] = {
+        [2] = sizeof(headers) - 1 + 7, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, [8] = 1};
+    memcpy(frame + 9, headers, sizeof(headers) - 1);
+    memcpy(frame + sizeof(frame) - 7, length, 7);
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    receive(preface, sizeof(preface));
+    receive(frame, sizeof(frame));
+    begin_message(0, 0);
+    assert_false(is_body_open());
+}
+
+static void rejected_json_is_discarded(void **state)
+{
+    static const uint8_t end[9] = {[4] = NGHTTP2_FLAG_END_STREAM, [8] = 1};
+    (void)state;
+    begin_oversized_json("3000010");
+    begin_message(0, 3000000);
+    assert_int_equal(loop->open_calls, 1);
+    assert_int_equal(sr_gauge_read(&rpc.metrics.arriving_bytes), 0);
+    receive(end, sizeof(end));
+    assert_int_equal(loop->open_calls, 0);
+    assert_false(fake_stream.closed);
+}
+
+static void discarding_is_bounded_in_time(void **state)
+{
+    (void)state;
+    begin_oversized_json("3000000");
+    tick_at(29);
+    assert_int_equal(loop->open_calls, 1);
+    tick_at(31);
+    assert_int_equal(loop->open_calls, 0);
+    assert_false(fake_stream.closed);
+}
+
+static void discarding_is_bounded_in_size(void **state)
+{
+    (void)state;
+    begin_oversized_json("8000000");
+    assert_int_equal(loop->open_calls, 0);
+    assert_false(fake_stream.closed);
+}
+
 /* Under memory pressure, the slowest bodies are aborted first. */
 static void stalled_bodies_are_aborted(void **state)
 {
@@ -453,6 +500,9 @@ int main(void)
         TEST(slow_head),
         TEST(slow_head_of_http1),
         TEST(slow_body),
+        TEST(rejected_json_is_discarded),
+        TEST(discarding_is_bounded_in_time),
+        TEST(discarding_is_bounded_in_size),
         TEST(stalled_bodies_are_aborted),
         TEST(bodies_have_a_hard_limit),
         TEST(unauthenticated_requests_leave_half_of_the_served_bytes),
