@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import com.google.gson.JsonParser;
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
+import java.io.PrintWriter;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -29,6 +31,9 @@ public final class Checks {
             lookupsAndHistory(client);
             subjects(client);
             blobs(client);
+            truncatedBlobs(client);
+            mistakes(client);
+            earlyRejections(client);
             blockingCallbacks(client);
             racingCancellations(client);
         }
@@ -92,6 +97,7 @@ public final class Checks {
             client.put("numbered/" + n, "{\"n\":" + n + "}").await();
         }
         equal("{\"n\":3}{\"n\":2}", values(client.find(FindQuery.of("n").range("2", "").prefix("numbered/").descending().pageSize(1))));
+        equal(true, client.find(FindQuery.of("n").range("", "").pageSize(1)).await().cursor().orElseThrow().matches("[0-9a-f]+"));
         List<Long> revisions = Stream.of("1", "2", "3").map(value -> client.put("plan", value).await()).toList();
         Instant future = Instant.parse("2200-01-01T00:00:00Z");
         HistoryQuery query = HistoryQuery.of(Keys.of("plan")).oldestFirst().revisions(revisions.get(1), 0).until(future).pageSize(1);
@@ -103,6 +109,7 @@ public final class Checks {
 
     private static void subjects(Client client) throws Exception {
         client.withCorrelationId("trace-1").put("person/1/plan", "rest").await();
+        client.withCorrelationId("trace-2").onBehalfOf("ann", "").put("person/1/plan", "swim").await();
         client.put("person/2/plan", "walk").await();
         LocalDate until = LocalDate.now().plusYears(30);
         equal(0L, client.setRetention("person/1/", until, "a child").await());
@@ -110,7 +117,8 @@ public final class Checks {
         long pending = client.removeRetention("person/1/", "a mistake").await();
         equal(new Retention(pending == 0 ? Optional.empty() : Optional.of(until), pending), client.retention("person/1/").await());
         List<String> lines = client.exportSubject("person/1/", true).await().stream().toList();
-        equal(1, JsonParser.parseString(lines.get(lines.size() - 1)).getAsJsonObject().get("versions").getAsInt());
+        equal(2, JsonParser.parseString(lines.get(lines.size() - 1)).getAsJsonObject().get("versions").getAsInt());
+        equal(List.of(true, true, false), Stream.of("trace-1", "\"ann\"", "trace-2").map(lines.toString()::contains).toList());
 
         Page<KeyValue> first = client.list(ListQuery.of(Keys.prefix("person/")).pageSize(1)).await();
         client.erase("person/2/", "requested").await();
@@ -119,13 +127,16 @@ public final class Checks {
 
     private static void blobs(Client client) throws Exception {
         try (BlobWriter abandoned = client.createBlob("scan").await(); BlobWriter cut = client.createBlob(Bytes.of("scan"), 2, "").await()) {
-            abandoned.write(1);
-            cut.write(1);
+            abandoned.stream().write(1);
+            abandoned.stream().close();
+            cut.stream().write(1);
+            cut.stream().close();
             fails(IOException.class, cut::commit);
         }
         fails(StrongroomException.NotFound.class, () -> client.openBlob("scan").await());
         try (BlobWriter blob = client.createBlob("scan").await()) {
-            blob.write(new byte[] {0, 1, 2, (byte) 255});
+            blob.stream().write(new byte[] {0, 1, 2, (byte) 255});
+            blob.stream().close();
             client.transaction(List.of(), List.of(blob.finish())).await();
         }
         client.transaction(List.of(), List.of(Txn.copyBlob(Bytes.of("scan"), Bytes.of("moved")), Txn.delete("scan"))).await();
@@ -136,6 +147,43 @@ public final class Checks {
             blob.seek(1);
             equal(List.of(1, 1L, 255), List.of(blob.read(), blob.skip(1), blob.read()));
         }
+    }
+
+    private static void truncatedBlobs(Client client) throws Exception {
+        try (BlobWriter blob = client.createBlob("report").await()) {
+            try (PrintWriter text = new PrintWriter(blob.stream())) {
+                text.print("x".repeat(20_000));
+                fails(IllegalStateException.class, blob::commit);
+            }
+            blob.commit();
+        }
+        var source = new ByteArrayInputStream(new byte[3]);
+        fails(IOException.class, () -> client.putBlob(Bytes.of("report"), source, 4, ""));
+        fails(StrongroomException.Invalid.class, () -> client.putBlob("report", source));
+        try (BlobReader blob = client.openBlob("report").await()) {
+            equal(20_000L, blob.info().size());
+        }
+    }
+
+    private static void mistakes(Client client) throws Exception {
+        fails(StrongroomException.Invalid.class, () -> client.delete(Keys.prefix("")));
+        fails(StrongroomException.Invalid.class, () -> Txn.delete(Keys.prefix(Bytes.EMPTY)));
+        fails(StrongroomException.Invalid.class, () -> client.put(Bytes.of("plan") + "/note", ""));
+        fails(StrongroomException.Invalid.class, () -> client.find("n", "" + Bytes.of("1")));
+        fails(StrongroomException.Invalid.class, () -> client.put("large", "x".repeat(5 << 20)));
+        for (String user : List.of("ann ", " ann", "a\nn", "a\u202en")) {
+            fails(StrongroomException.Invalid.class, () -> client.onBehalfOf(user, ""));
+        }
+        client.put("real (10 bytes)", "").await();
+        var second = (CallFuture<Long>) client.put("composed", "1").thenCompose(revision -> client.put("composed", "2"));
+        second.await();
+        equal(Optional.empty(), second.requestId());
+    }
+
+    /** The library sends a value of this size, and the node rejects it at its first bytes. */
+    private static void earlyRejections(Client client) throws Exception {
+        var rejected = fails(StrongroomException.class, () -> client.put("large", "x".repeat(4_400_000)).await());
+        equal(List.of("MESSAGE_TOO_LARGE", Outcome.NOT_APPLIED), List.of(rejected.reason(), rejected.outcome()));
     }
 
     /** All callbacks block at the same time, and each then needs the client's only slot. */

@@ -104,7 +104,7 @@ public final class Driver {
             case "find" -> records(client.find(text("index"), Lines.texts(operation, "values")));
             case "history" -> Map.of("changes", client.history(text("key")).await().stream().map(Driver::version).toList());
             case "changes" -> feed(client.changes(text("keys"), bytes(operation, "position")).await());
-            case "put_blob" -> putBlob(client, key, Path.of(text("path")));
+            case "put_blob" -> Map.of("revision", client.putBlob(key, Path.of(text("path")), text("media_type")));
             case "get_blob" -> getBlob(client, Path.of(text("path")));
             case "erase" -> erasure(client.erase(text("subject"), text("reason")).await());
             case "erasure" -> erasure(client.erasure(text("subject")).await());
@@ -143,13 +143,6 @@ public final class Driver {
             case "put" -> Txn.put(Bytes.of(key), bytes(fields, "value"));
             default -> Txn.delete(key);
         };
-    }
-
-    private Object putBlob(Client client, Bytes key, Path path) throws IOException {
-        try (BlobWriter blob = client.createBlob(key, Files.size(path), text("media_type")).await()) {
-            Files.copy(path, blob);
-            return Map.of("revision", blob.commit());
-        }
     }
 
     private Object getBlob(Client client, Path path) throws IOException {

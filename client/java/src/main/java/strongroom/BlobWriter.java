@@ -11,13 +11,14 @@ import java.util.Objects;
 import java.util.concurrent.CancellationException;
 
 /**
- * Uploads a blob with constant memory. The key changes only with {@link #commit}. <b>Closing the writer before that aborts the
- * upload</b>, so that an exception in a try-with-resources block never publishes a part of a blob. It is for one thread at a time.
+ * Uploads a blob that the application generates, with constant memory. Write to {@link #stream}, close that, and call
+ * {@link #commit}, which alone changes the key. <b>Closing the writer before that aborts the upload</b>, so that an exception in a
+ * try-with-resources block never publishes a part of a blob. It is for one thread at a time.
  *
  * <p>A write blocks while two chunks of 1 MiB are in flight, each of which has the client's timeout. If one fails, the upload is
  * aborted, and the cause of the IOException is a {@link StrongroomException}.
  */
-public final class BlobWriter extends OutputStream {
+public final class BlobWriter implements AutoCloseable {
     static final int CHUNK_BYTES = 1 << 20;
     private static final int CHUNKS_IN_FLIGHT = 2;
 
@@ -27,6 +28,7 @@ public final class BlobWriter extends OutputStream {
     private final long declaredSize;
     private final Deque<CallFuture<?>> inFlight = new ArrayDeque<>();
     private final ByteArrayOutputStream chunk = new ByteArrayOutputStream();
+    private final Content content = new Content();
     private long sent;
     private boolean isOpen = true;
     private Txn.Operation publication;
@@ -38,13 +40,36 @@ public final class BlobWriter extends OutputStream {
         this.declaredSize = declaredSize;
     }
 
-    @Override
-    public void write(int value) throws IOException {
-        write(new byte[] {(byte) value}, 0, 1);
+    /** Returns the stream for the content. Close it, through its outermost wrapper if it has any, before the commit. */
+    public OutputStream stream() {
+        return content;
     }
 
-    @Override
-    public void write(byte[] data, int offset, int length) throws IOException {
+    /** Only its close shows that no wrapper, such as a PrintWriter or a GZIPOutputStream, still holds a part of the content. */
+    private final class Content extends OutputStream {
+        private boolean isClosed;
+
+        @Override
+        public void write(int value) throws IOException {
+            write(new byte[] {(byte) value}, 0, 1);
+        }
+
+        @Override
+        public void write(byte[] data, int offset, int length) throws IOException {
+            if (isClosed) {
+                BlobWriter.this.close(); // the content is incomplete, and a PrintWriter would hide the exception
+                throw new IOException("the stream of the blob is closed");
+            }
+            append(data, offset, length);
+        }
+
+        @Override
+        public void close() {
+            isClosed = true;
+        }
+    }
+
+    private void append(byte[] data, int offset, int length) throws IOException {
         Objects.checkFromIndexSize(offset, length, data.length);
         checkOpen();
         for (int done = 0; done < length; ) {
@@ -60,10 +85,15 @@ public final class BlobWriter extends OutputStream {
     /**
      * Waits until all data is stored, and returns the operation that publishes the blob, for a transaction within ten minutes.
      * Closing the writer then no longer aborts the upload. A second call returns the same operation.
+     *
+     * @throws IllegalStateException if the {@link #stream} is not closed
      */
     public Txn.Operation finish() throws IOException {
         if (publication == null) {
             checkOpen();
+            if (!content.isClosed) {
+                throw new IllegalStateException("close the stream of the blob first, because a wrapper may still buffer data");
+            }
             if (declaredSize != 0 && sent + chunk.size() != declaredSize) {
                 close();
                 throw new IOException(StrongroomException.invalid("the blob does not have the size that its upload declared"));

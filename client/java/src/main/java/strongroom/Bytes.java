@@ -5,10 +5,16 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 
-/** An immutable key, value, or position. Its {@link #toString} has only the size, so that logging a result reveals no record. */
+/**
+ * An immutable key, value, or position. Its {@link #toString} is a placeholder with only the size, so that logging a result reveals
+ * no record. Use {@link #text} for the content: the library rejects a string with the placeholder, such as {@code key + "/note"}.
+ */
 public final class Bytes implements Comparable<Bytes> {
     /** No bytes. */
     public static final Bytes EMPTY = new Bytes(new byte[0]);
+
+    // U+FDD0 is a noncharacter, which Unicode reserves for internal use, so real text does not match.
+    private static final String PLACEHOLDER_END = " bytes\uFDD0)";
 
     final byte[] data;
 
@@ -25,7 +31,7 @@ public final class Bytes implements Comparable<Bytes> {
     /**
      * Returns the text in UTF-8.
      *
-     * @throws StrongroomException.Invalid if it has half of a surrogate pair
+     * @throws StrongroomException.Invalid if it has half of a surrogate pair, or the placeholder of {@link #toString}
      */
     public static Bytes of(String text) {
         return new Bytes(wellFormed(text).getBytes(StandardCharsets.UTF_8));
@@ -33,6 +39,9 @@ public final class Bytes implements Comparable<Bytes> {
 
     /** Java would encode half of a surrogate pair as "?", so that different keys would name the same record. */
     static String wellFormed(String text) {
+        if (text.contains(PLACEHOLDER_END)) {
+            throw StrongroomException.invalid("a string has the placeholder of Bytes.toString(); use Bytes.text() for the content");
+        }
         for (int i = 0; i < text.length(); i++) {
             char unit = text.charAt(i);
             if (Character.isSurrogate(unit) && (++i == text.length() || !Character.isSurrogatePair(unit, text.charAt(i)))) {
@@ -84,6 +93,6 @@ public final class Bytes implements Comparable<Bytes> {
 
     @Override
     public String toString() {
-        return "(" + size() + " bytes)";
+        return "(" + size() + PLACEHOLDER_END;
     }
 }

@@ -31,12 +31,12 @@ public final class CallFuture<T> extends CompletableFuture<T> {
 
     private CallFuture(CallFuture<?> source) {
         this.source = source;
-        this.requestId = source.requestId;
+        this.requestId = null;
     }
 
     /**
      * Returns, for a write, the ID with which {@link Client#repeating} reveals its outcome after a cancellation. A repeat with
-     * this ID never executes the write.
+     * this ID never executes the write. A dependent future has no ID, because it may stand for another write, as with {@code thenCompose}.
      */
     public Optional<String> requestId() {
         return Optional.ofNullable(requestId).map(RequestIds::markCanceled);

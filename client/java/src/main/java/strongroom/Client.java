@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 package strongroom;
 
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.LocalDate;
@@ -14,7 +18,7 @@ import java.util.stream.Stream;
  * <p>Create one client for the process; any number of threads can share it. Methods such as {@link #onBehalfOf} return a
  * <i>view</i>: a cheap client that shares the connections, and need not be closed.
  *
- * <p>No call blocks. Its future fails with a {@link StrongroomException}, except that an argument that the library itself finds
+ * <p>Only {@code putBlob} blocks. A future fails with a {@link StrongroomException}, except that an argument that the library itself finds
  * invalid throws {@link StrongroomException.Invalid} at once. Strings are stored as UTF-8. The audit log stores each
  * {@code reason}, which must therefore not identify the person.
  */
@@ -58,15 +62,16 @@ public final class Client implements AutoCloseable {
     /**
      * Returns a view whose calls name an end user and a purpose in the audit log, including later pages, retries, and cleanup.
      * Each has at most 255 bytes in any script, without control characters or a space at either end. The purpose may be empty.
+     * The view has no correlation ID, since that of this client may belong to another person's request.
      */
     public Client onBehalfOf(String user, String purpose) {
         if (user.isEmpty()) {
             throw StrongroomException.invalid("the end user is empty");
         }
-        return new Client(caller.withText("On-Behalf-Of", user).withText("Purpose", purpose), false);
+        return new Client(caller.withText("On-Behalf-Of", user).withText("Purpose", purpose).withText("Correlation-Id", ""), false);
     }
 
-    /** Returns a view whose audit entries have this ID, which links them to the application's own logs. */
+    /** Returns a view whose audit entries have this ID, which links them to the application's own logs. Call it after onBehalfOf. */
     public Client withCorrelationId(String id) {
         return new Client(caller.withText("Correlation-Id", id), false);
     }
@@ -129,7 +134,7 @@ public final class Client implements AutoCloseable {
 
     /** Deletes records. The result is their number. */
     public CallFuture<Long> delete(Keys keys) {
-        return caller.write("kv/deleterange", keys.request(), response -> response.number("deleted"));
+        return caller.write("kv/deleterange", keys.deleteRequest(), response -> response.number("deleted"));
     }
 
     /** Counts records. */
@@ -216,6 +221,37 @@ public final class Client implements AutoCloseable {
     }
 
     // ---- Blobs ----
+
+    /** Stores a file as a blob, as {@link #putBlob(Bytes, InputStream, long, String)} does. */
+    public long putBlob(String key, Path file) throws IOException {
+        return putBlob(Bytes.of(key), file, "");
+    }
+
+    /** Like {@link #putBlob(String, Path)}, for any key and with a media type. */
+    public long putBlob(Bytes key, Path file, String mediaType) throws IOException {
+        try (InputStream source = Files.newInputStream(file)) {
+            return putBlob(key, source, Files.size(file), mediaType);
+        }
+    }
+
+    /** Like {@link #putBlob(Bytes, InputStream, long, String)}, with an unknown size and media type. */
+    public long putBlob(String key, InputStream source) throws IOException {
+        return putBlob(Bytes.of(key), source, 0, "");
+    }
+
+    /**
+     * Stores the rest of a stream as a blob, waits for that, and returns the revision. The other arguments are those of
+     * {@link #createBlob(Bytes, long, String)}. A failure closes the stream, and it is not accepted again: open a new one to retry.
+     *
+     * @throws IOException if the stream or a chunk fails, so that nothing is published
+     * @throws StrongroomException if the start or the publication fails. Only a {@link BlobWriter} can repeat the latter
+     */
+    public long putBlob(Bytes key, InputStream source, long size, String mediaType) throws IOException {
+        if (caller.repeatedId() != null) {
+            throw StrongroomException.invalid("a new upload cannot repeat an earlier one; use createBlob and repeatCommit");
+        }
+        return BlobSources.upload(source, () -> createBlob(key, size, mediaType).await());
+    }
 
     /** Starts the upload of a blob whose size and media type are unknown. */
     public CallFuture<BlobWriter> createBlob(String key) {

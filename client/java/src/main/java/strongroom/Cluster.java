@@ -108,7 +108,7 @@ final class Cluster {
             if (node.isUnlisted && node.attempts == 0) {
                 node.disconnect("not a member");
                 nodes.remove(node);
-            } else if (node.isSilentFor(Node.DEAD_MS)) {
+            } else if (node.isDead()) {
                 node.disconnect("not responding");
             } else if (node.hasOldCredentials()) {
                 node.disconnect("reconnecting with the renewed certificate");

@@ -32,7 +32,6 @@ final class Dispatcher {
     private static final long TICK_IDLE_MS = 1000;
     private static final long SLOW_MS = 200; // an attempt that takes this long causes probes
     private static final long STALL_MS = 2000;
-    private static final long UPLOAD_BYTES_PER_MS = 8; // the lowest rate that a node accepts
     private static final long CLOSE_MS = 1000;
     private static final Failure CLOSED = Failure.local(StrongroomException.Closed::new, "the client is closed");
     private static final Failure CANCELED = Failure.local(StrongroomException.Closed::new, "the call was canceled");
@@ -207,7 +206,7 @@ final class Dispatcher {
             }
             sendReady();
         });
-        call.attempt.uploadAllowanceMs = node.requestBytes / UPLOAD_BYTES_PER_MS;
+        call.attempt.uploadAllowanceMs = node.requestBytes / Node.UPLOAD_BYTES_PER_MS;
         node.send(call.attempt, request);
     }
 

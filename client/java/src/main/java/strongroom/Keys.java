@@ -7,6 +7,7 @@ import java.util.Arrays;
 public final class Keys {
     /** The lowest key. As the end of a range, it means that there is no end. */
     static final Bytes ZERO = new Bytes(new byte[1]);
+    private static final Keys EMPTY_PREFIX = new Keys(ZERO, ZERO, Bytes.EMPTY);
 
     final Bytes start;
     final Bytes end; // empty: only the start
@@ -28,12 +29,12 @@ public final class Keys {
         return new Keys(key, Bytes.EMPTY, key);
     }
 
-    /** Selects the keys that begin with the prefix. An empty prefix selects all keys. */
+    /** Selects the keys that begin with the prefix. An empty prefix selects all keys, but a delete rejects it. */
     public static Keys prefix(String prefix) {
         return prefix(Bytes.of(prefix));
     }
 
-    /** Selects the keys that begin with the prefix. An empty prefix selects all keys. */
+    /** Selects the keys that begin with the prefix. An empty prefix selects all keys, but a delete rejects it. */
     public static Keys prefix(Bytes prefix) {
         for (int i = prefix.size() - 1; i >= 0; i--) {
             if (prefix.data[i] != (byte) 0xff) {
@@ -42,7 +43,7 @@ public final class Keys {
                 return new Keys(prefix, new Bytes(end), prefix);
             }
         }
-        return new Keys(prefix, ZERO, prefix);
+        return prefix.size() == 0 ? EMPTY_PREFIX : new Keys(prefix, ZERO, prefix);
     }
 
     /** Selects the keys from start up to, but not including, end. */
@@ -55,6 +56,14 @@ public final class Keys {
 
     boolean rangeContains(Bytes key) {
         return key.compareTo(start) >= 0 && (end.equals(ZERO) || key.compareTo(end) < 0);
+    }
+
+    /** An empty prefix is usually a variable that was not set. */
+    Message deleteRequest() {
+        if (this == EMPTY_PREFIX) {
+            throw StrongroomException.invalid("an empty prefix would delete every record");
+        }
+        return request();
     }
 
     Message request() {

@@ -2,6 +2,7 @@
 package strongroom;
 
 import java.util.Arrays;
+import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 
@@ -78,7 +79,8 @@ public final class ListQuery {
 
     /** A cursor has no revision, because a forged one would reveal deleted records. */
     private String cursorAfter(Bytes key) {
-        return (isDescending() ? "d" : "a") + Paging.encodeCursor(Arrays.copyOfRange(key.data, keys.prefix.size(), key.size()));
+        byte[] suffix = Arrays.copyOfRange(key.data, keys.prefix.size(), key.size());
+        return (isDescending() ? "d" : "a") + Base64.getUrlEncoder().withoutPadding().encodeToString(suffix);
     }
 
     private Message request() {
@@ -86,7 +88,7 @@ public final class ListQuery {
         if (paging.cursor().isEmpty()) {
             return request;
         }
-        Bytes last = keys.prefix.concat(Paging.decodeCursor(paging.cursor().substring(1)));
+        Bytes last = keys.prefix.concat(Paging.decodeCursor(paging.cursor().substring(1), Base64.getUrlDecoder()::decode));
         // No page follows the lowest key in descending order. As the end of a range, it would select all keys.
         if (!keys.rangeContains(last) || !cursorAfter(last).equals(paging.cursor()) || isDescending() && last.equals(Keys.ZERO)) {
             throw StrongroomException.invalid("the cursor is not from this query");

@@ -16,6 +16,8 @@ import java.util.concurrent.Executor;
 final class Node {
     static final long SILENCE_MS = 1000; // without any data during a probe: calls fail over
     static final long DEAD_MS = 10_000; // likewise: the connection is replaced
+    static final long UPLOAD_BYTES_PER_MS = 8; // the lowest rate that a node accepts
+    private static final long DEAD_ESTABLISHED_MS = 5000;
 
     final URI address;
     final boolean isConfigured;
@@ -91,6 +93,14 @@ final class Node {
     /** Data for any call counts, because the response to the probe may be queued behind a large one. */
     boolean isSilentFor(long ms) {
         return probe != null && Loop.nowMs() - Math.max(probe.startedMs, heardMs) >= ms;
+    }
+
+    /**
+     * A connection that has worked is replaced sooner, so that a call outlasts a firewall that drops it silently. A new one needs
+     * time for its handshake, and a probe may be queued behind requests on a slow link.
+     */
+    boolean isDead() {
+        return isSilentFor(DEAD_MS) || problem == null && isSilentFor(DEAD_ESTABLISHED_MS + requestBytes / UPLOAD_BYTES_PER_MS);
     }
 
     boolean isResponsive() {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package strongroom;
 
-import java.util.Base64;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.function.Function;
 
@@ -41,20 +41,17 @@ record Paging(long limit, int pageSize, String cursor) {
 
     /** Reads the page at the cursor. The function request builds a new message for a page size. */
     <T> CallFuture<Page<T>> read(Caller caller, String path, Function<Long, Message> request, Function<Message, List<T>> decode) {
-        return caller.read(path, request.apply(nextSize()).set("page_token", decodeCursor(cursor)), response -> {
+        Bytes start = decodeCursor(cursor, HexFormat.of()::parseHex);
+        return caller.read(path, request.apply(nextSize()).set("page_token", start), response -> {
             Bytes token = response.bytes("next_page_token");
-            return page(decode.apply(response), token.size() == 0 ? null : encodeCursor(token.data),
+            return page(decode.apply(response), token.size() == 0 ? null : HexFormat.of().formatHex(token.data),
                     rest -> rest.read(caller, path, request, decode));
         });
     }
 
-    static String encodeCursor(byte[] data) {
-        return Base64.getUrlEncoder().withoutPadding().encodeToString(data);
-    }
-
-    static Bytes decodeCursor(String text) {
+    static Bytes decodeCursor(String text, Function<String, byte[]> decoder) {
         try {
-            return new Bytes(Base64.getUrlDecoder().decode(text));
+            return new Bytes(decoder.apply(text));
         } catch (IllegalArgumentException malformed) {
             throw StrongroomException.invalid("the cursor is not from this query");
         }

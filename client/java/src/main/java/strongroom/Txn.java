@@ -176,7 +176,7 @@ public final class Txn {
 
     /** Deletes records. */
     public static Operation delete(Keys keys) {
-        return new Operation("request_delete_range", keys.request());
+        return new Operation("request_delete_range", keys.deleteRequest());
     }
 
     /** Puts the blob that source had before the transaction, without copying its data. To move it, also delete source. */
