@@ -26,8 +26,17 @@ def client(request, monkeypatch):
     else:
         request.getfixturevalue("strongroom_dev")
     with Client(timeout=60) as client:
-        client.delete("", prefix=True)
+        for first_byte in {record.key[:1] for record in client.list("", keys_only=True)}:
+            client.delete(first_byte, prefix=True)
         yield client
+
+
+def test_an_empty_prefix_deletes_nothing(client):
+    client.put("kept", "v")
+    for delete in client.delete, txn.delete:
+        with pytest.raises(errors.Invalid):
+            delete("", prefix=True)
+    assert client.count("") == 1
 
 
 def test_keys_and_transactions(client):

@@ -113,7 +113,8 @@ class AsyncClient(AsyncDriver):
 
     async def delete(self, key: Data, *, prefix: bool = False, fence: Fence | None = None, repeat: bytes | None = None,
                      timeout: float | None = None) -> int:
-        """Returns the number of deleted keys."""
+        """Returns the number of deleted keys. A prefix must not be empty."""
+        txn._check_deleted_prefix(key, prefix)
         return int(await self._call(_native.DELETE, key, b"", prefix and _native.PREFIX, timeout, 0, 0, fence, repeat))
 
     async def count(self, prefix: Data, *, timeout: float | None = None) -> int:

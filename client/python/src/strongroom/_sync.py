@@ -113,7 +113,8 @@ class Client(SyncDriver):
 
     def delete(self, key: Data, *, prefix: bool = False, fence: Fence | None = None, repeat: bytes | None = None,
                      timeout: float | None = None) -> int:
-        """Returns the number of deleted keys."""
+        """Returns the number of deleted keys. A prefix must not be empty."""
+        txn._check_deleted_prefix(key, prefix)
         return int(self._call(_native.DELETE, key, b"", prefix and _native.PREFIX, timeout, 0, 0, fence, repeat))
 
     def count(self, prefix: Data, *, timeout: float | None = None) -> int:

@@ -7,7 +7,7 @@
 from collections.abc import Iterable
 from typing import Generic, NoReturn, TypeVar
 
-from . import _native
+from . import _native, errors
 from ._types import Data
 
 
@@ -97,7 +97,14 @@ def put(key: Data, value: Data, *, lease: int = 0, previous: bool = False) -> Op
     return Operation(("p", key, value, lease, previous * _native.PREVIOUS, 0))
 
 
+def _check_deleted_prefix(key: Data, prefix: bool) -> None:
+    """An empty prefix is far more likely an unset variable than the wish to delete every record."""
+    if prefix and len(key) == 0:
+        raise errors.Invalid("an empty prefix would delete every record")
+
+
 def delete(key: Data, *, prefix: bool = False, previous: bool = False) -> Operation:
+    _check_deleted_prefix(key, prefix)
     return Operation(("d", key, b"", 0, prefix * _native.PREFIX | previous * _native.PREVIOUS, 0))
 
 
