@@ -20,7 +20,7 @@ from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import cancel_erasure, erase, method, put, restore_new_cluster, send, start_with_subjects
 
 MIB = 1 << 20
-# A page has about 4 MiB. So the first has people 0 to 2 and a part of person 3, and the last starts after person 7.
+# Each person has more than a page, which is about 1 MiB.
 PEOPLE = {f"person/{person}/{record:02}": json.dumps({"text": f"{person}{record:02}" * 35_000})
           for person in range(10) for record in range(12)}
 
@@ -69,7 +69,9 @@ def interrupt(sr, size, *words, is_killed=True):
 
 @pytest.mark.parametrize("grace_period_ms, reason", [(0, "erased"), (None, "hidden")])
 def test_subjects_are_named_wherever_the_export_is(one_node, tmp_path, grace_period_ms, reason):
-    sr = start(one_node, grace_period_ms)
+    # With shorter values, the first page has people 0 to 2 and a part of person 3.
+    people = {key: value[:26_000] for key, value in PEOPLE.items()}
+    sr = start(one_node, grace_period_ms, people)
     subjects = "person/0/", "person/3/", "person/8/"  # written, written in part, and not reached
     with sr.start("export", "person/") as export:
         first = next_line(export)
@@ -81,7 +83,7 @@ def test_subjects_are_named_wherever_the_export_is(one_node, tmp_path, grace_per
     lines = parse(text)
     assert omitted(lines) == [("person/0/", reason, True), ("person/3/", reason, True), ("person/8/", reason, False)]
     assert 0 < sum(line.get("key", "").startswith("person/3/") for line in lines) < 12 and b"person/8/0" not in text
-    assert receive(lines) == without(*subjects)
+    assert receive(lines) == {key: people[key] for key in without(*subjects)}
 
     text = text.replace(b'"person/', b'"copy/')
     (tmp_path / "copy").write_bytes(text)
@@ -93,7 +95,7 @@ def test_subjects_are_named_wherever_the_export_is(one_node, tmp_path, grace_per
 
 def test_a_canceled_erasure_leaves_no_part_of_a_subject(one_node):
     """The subject has more keys than a page can pass, and is visible again for the next page."""
-    sr = start(one_node, None, {"person/1/a": "x" * MIB, **{f"person/2/{i:04}": "v" for i in range(6000)}, "person/3/a": "v"})
+    sr = start(one_node, None, {"person/1/a": "x" * (MIB // 2), **{f"person/2/{i:04}": "v" for i in range(6000)}, "person/3/a": "v"})
     erase(one_node, "person/2/")
     with sr.start("export") as export:
         first = export.stdout.read(1)
