@@ -16,6 +16,12 @@
 #define REVISIONS_MAX 1000
 /* The maximum size of a fragment that has more than one event. */
 #define FRAGMENT_BYTES ((size_t)SR_MESSAGE_BYTES_MAX)
+/* The limit for a message with the events of a hidden or restored subject. With its header, it fits
+ * the 4 MiB that gRPC clients accept by default. */
+#define SUBJECT_BYTES_MAX ((size_t)4 * 1024 * 1024 - 1024)
+
+#define TOO_MANY_EVENTS                                                                            \
+    "strongroom: one revision has more events than a message can hold: request fragments"
 
 struct batch {
     struct api_watches *watches;
@@ -26,6 +32,7 @@ struct batch {
     size_t complete_bytes;           /* the prefix of the body that holds complete revisions */
     struct sr_event_position resume; /* where the watcher continues after that prefix */
     size_t events;
+    bool is_subject_too_large; /* the events of `revision` exceed SUBJECT_BYTES_MAX */
 };
 
 /* Removes the first @size bytes from the body, and sends them. False: the client cannot receive
@@ -92,6 +99,11 @@ static int read_events(struct batch *batch, struct sr_event_iter *iter, struct s
             batch->revision = event.revision;
         }
         SR_TRY(add_event(batch, iter, &event, before, err));
+        if (event.is_of_marker && !batch->watcher->fragments &&
+            batch->body.size > SUBJECT_BYTES_MAX) {
+            batch->is_subject_too_large = true;
+            return SR_OK;
+        }
     }
 }
 
@@ -102,11 +114,7 @@ static void save_partial(struct batch *batch, struct sr_event_position next,
     struct api_watches *watches = batch->watches;
     struct watcher *watcher = batch->watcher;
     if (batch->body.size > sr_budget(SR_BUDGET_RESPONSES) / 2) {
-        /* No client has caused the events of a subject, whose size has no limit. Reporting them as
-         * compacted makes every client list the keys again, and continue after this revision. */
-        watcher_abort(
-            watches, watcher, next_key.size > 0 ? next.revision + 1 : 0,
-            "strongroom: one revision has more events than a message can hold: request fragments");
+        watcher_abort(watches, watcher, 0, TOO_MANY_EVENTS);
         return;
     }
     if (!sr_call_reserve(watcher->stream->stream.call, batch->body.size)) {
@@ -175,7 +183,11 @@ static void read_alone(struct api_watches *watches, struct watcher *watcher, str
     sr_event_iter_limit(iter, &interval);
     sr_event_iter_resume(iter, next_key != NULL ? sr_buf_bytes(next_key) : (struct sr_bytes){0});
     int status = read_events(&batch, iter, &err);
-    if (status == SR_OK || status == SR_AGAIN || status == SR_NOT_FOUND) {
+    if (batch.is_subject_too_large) {
+        /* No client has caused the events of a subject, whose size has no limit. Reporting them as
+         * compacted makes every client list the keys again, and continue after this revision. */
+        watcher_abort(watches, watcher, batch.revision + 1, TOO_MANY_EVENTS);
+    } else if (status == SR_OK || status == SR_AGAIN || status == SR_NOT_FOUND) {
         finish_batch(&batch, status, sr_event_position(iter), sr_event_iter_next_key(iter));
     } else if (status == SR_LIMIT) {
         watcher_set_unsynced(watches, watcher); /* it waits for its client */

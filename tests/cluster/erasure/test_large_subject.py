@@ -67,8 +67,7 @@ def test_watchers_get_an_event_for_each_record(one_node):
 
 
 def test_a_watcher_must_list_again_if_the_records_exceed_a_message(one_node):
-    one_node.top_level["memory_limit_bytes"] = 256 << 20
-    node = start(one_node, [b"person/1/%d" % i for i in range(40)], bytes(1 << 20), batch=1)
+    node = start(one_node, [b"person/1/%d" % i for i in range(5)], bytes(1 << 20), batch=1)
     erase(one_node, SUBJECT)
     restored = cancel_erasure(one_node, SUBJECT)["revision"]
     with node.channel() as channel:
