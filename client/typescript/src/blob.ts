@@ -3,6 +3,8 @@
 // Streams blobs with constant memory (docs/blobs.md). Each chunk is a call of its own, so a transfer continues on
 // another node without reading its source again.
 
+import { Readable } from "node:stream";
+
 import type { Caller } from "./caller.js";
 import * as decode from "./decode.js";
 import * as encode from "./encode.js";
@@ -60,12 +62,27 @@ export class BlobReader implements AsyncIterable<Buffer> {
   }
 }
 
+/** The sources that an upload has taken, and that may not start over. */
+const usedSources = new WeakSet<object>();
+
+/** Rejects a source that has been read. It would yield only its rest, which would then replace a complete blob. */
+function claim(source: Iterable<Data> | AsyncIterable<Data>): void {
+  if (typeof source !== "object" || !source) throw new InvalidError("expected a string, a Uint8Array, or an iterable");
+  if (Array.isArray(source) || source instanceof BlobReader) return;
+  const stream = source as Readable;
+  stream.on?.("error", () => {}); // without a listener, the error of a rejected stream would crash the process
+  if (usedSources.has(source) || Readable.isDisturbed(stream)) {
+    throw new InvalidError("the source of the blob was already used or closed: open it again");
+  }
+  usedSources.add(source);
+}
+
 /** Yields full chunks, and then the rest. Each is valid only until the next is requested. */
-async function* chunksOf(pieces: Iterable<Data> | AsyncIterable<Data>, scope: Scope): AsyncGenerator<Buffer, void> {
+async function* chunksOf(pieces: Iterable<Data> | AsyncIterable<Data>, stop: AbortSignal): AsyncGenerator<Buffer, void> {
   const chunk = Buffer.alloc(CHUNK_BYTES);
   let size = 0;
   for await (const piece of pieces) {
-    scope.throwIfEnded();
+    stop.throwIfAborted();
     for (let rest = encode.bytes(piece); rest.length > 0; ) {
       const copied = rest.copy(chunk, size);
       rest = rest.subarray(copied);
@@ -94,29 +111,30 @@ async function writeChunks(
   return size;
 }
 
-/** Returns the operation that publishes the blob. `scope` interrupts the upload even while its source is blocked. */
-export async function upload(
-  caller: Caller,
-  key: string,
-  source: BlobSource,
-  options: UploadOptions,
-  scope: Scope,
-): Promise<Operation> {
+/** Returns the operation that publishes the blob. */
+export async function upload(caller: Caller, name: Data, source: BlobSource, options: UploadOptions): Promise<Operation> {
   const whole = typeof source === "string" || ArrayBuffer.isView(source) ? encode.bytes(source as Data) : undefined;
-  const declared = options.size ?? whole?.length;
-  const chunks = chunksOf(whole ? [whole] : (source as Iterable<Data> | AsyncIterable<Data>), scope);
-  // Reading starts at once. A stream that fails without a reader, as for a missing file, would crash the process.
+  const pieces = whole ? [whole] : (source as Iterable<Data> | AsyncIterable<Data>);
+  claim(pieces);
+  const stop = new AbortController();
+  const chunks = chunksOf(pieces, stop.signal);
+  // Reading starts before anything else can fail, because only an iteration that has started closes its source.
   const first = chunks.next();
   first.catch(() => {});
-  const stop = new AbortController();
-  const each = { signal: stop.signal, timeoutMs: options.timeoutMs };
+  let key: string | undefined;
   let token: string | undefined;
   try {
+    key = encode.base64(name);
+    const declared = options.size ?? whole?.length;
     const request = { key, size: encode.optionalInteger(declared), media_type: options.mediaType };
-    token = (await caller.call("strongroom/blob/create", request, options)).upload;
-    const size = await writeChunks(chunks, first, scope, (offset, chunk) =>
-      caller.call("strongroom/blob/write", { key, upload: token, offset: `${offset}`, data: encode.base64(chunk) }, each),
-    );
+    const each = { signal: stop.signal, timeoutMs: options.timeoutMs };
+    // The scope interrupts the upload even while its source is blocked.
+    const size = await caller.channel.withScope({ signal: options.signal, timeoutMs: Infinity }, async (scope) => {
+      token = (await caller.call("strongroom/blob/create", request, options)).upload;
+      return writeChunks(chunks, first, scope, (offset, chunk) =>
+        caller.call("strongroom/blob/write", { key, upload: token, offset: `${offset}`, data: encode.base64(chunk) }, each),
+      );
+    });
     if (size !== (declared ?? size)) throw new InvalidError(`the blob has ${size} bytes instead of ${declared}`);
     return new Operation({ request_put: { key, blob: { upload: token, size: `${size}` } } });
   } catch (error) {

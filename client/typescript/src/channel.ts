@@ -100,7 +100,8 @@ export class Channel {
       return await this.withScope(options, async (scope) => {
         // The application may start its next write right after abort(), before this call has resumed.
         scope.onAbort = () => this.#cancellations.add((cancellation ??= new Latch()));
-        // It may even have started this one in a listener of that signal, which runs before the library's.
+        if (options.signal?.aborted) scope.onAbort(); // an earlier attempt of a repeat still needs its cancellation
+        // The application may even have started this one in an abort listener, which runs before the library's.
         await undefined;
         for (const earlier of [...this.#cancellations]) await earlier.wait(scope);
         return this.#retry(message, scope, write);

@@ -33,9 +33,14 @@ export class ClientView {
   /**
    * Returns a view whose calls name this end user in the audit log, including their later pages and retries. It shares
    * the client's connections, so create one for each request. It inherits no attribution from this view.
+   *
+   * @throws InvalidError unless each field is a string of at most 255 bytes.
    */
   onBehalfOf(user: string, attribution: Attribution = {}): ClientView {
     if (!user) throw new InvalidError("the end user must not be empty");
+    if (typeof attribution !== "object" || !attribution || Array.isArray(attribution)) {
+      throw new InvalidError('the attribution must be an object, such as { purpose: "direct-care" }');
+    }
     const headers = {
       ...encode.attribution("on-behalf-of", user),
       ...encode.attribution("purpose", attribution.purpose),
@@ -60,7 +65,7 @@ export class ClientView {
 
   /** Returns the number of deleted keys. Their history remains: to remove a person, use {@link erase}. */
   async delete(key: Data, options: DeleteOptions = {}): Promise<number> {
-    return Number((await this.#caller.write("kv/deleterange", encode.keys(key, options.prefix), options)).deleted ?? 0);
+    return Number((await this.#caller.write("kv/deleterange", encode.keysToDelete(key, options.prefix), options)).deleted ?? 0);
   }
 
   /** Returns the number of keys with the prefix. */
@@ -79,7 +84,7 @@ export class ClientView {
 
   /**
    * Yields the records that have the values in the first fields of an index, in the order of their values. An empty
-   * array selects all within the bounds. Each page shows the current state.
+   * array needs a bound, or the option `all`. Each page shows the current state.
    */
   find(index: string, values: string | readonly string[], options: FindOptions = {}): Listing {
     return new Listing(() => find(this.#caller, index, typeof values === "string" ? [values] : values, options));
@@ -176,9 +181,7 @@ export class ClientView {
 
   /** Uploads a blob, and returns the operation that publishes it, for a transaction within ten minutes. */
   async uploadBlob(key: Data, source: BlobSource, options: UploadOptions = {}): Promise<Operation> {
-    return this.#caller.channel.withScope({ signal: options.signal, timeoutMs: Infinity }, (scope) =>
-      upload(this.#caller, encode.base64(key), source, options, scope),
-    );
+    return upload(this.#caller, key, source, options);
   }
 
   /**

@@ -11,10 +11,14 @@ import { positive } from "./encode.js";
 import { InvalidError } from "./errors.js";
 import type { ClientOptions } from "./types.js";
 
+const DEFAULT_PORT = "2379";
+
 /** Returns the URL in its normal form, or undefined if it is invalid. */
 export function parseEndpoint(text: string): string | undefined {
   const full = text.includes("://") ? text : `https://${text}`;
   const url = URL.canParse(full) ? new URL(full) : undefined;
+  // URL omits the ports 443 and 80, so only the text shows whether one was given.
+  if (url?.port === "" && !/:\d+\/?\s*$/.test(text)) url.port = DEFAULT_PORT;
   return url && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/` ? url.origin : undefined;
 }
 

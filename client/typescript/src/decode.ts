@@ -9,7 +9,9 @@ import type * as wire from "./wire.js";
 const BLOB_MARKER = "strongroom-blob:1 size=";
 
 export function bytes(base64 = ""): Buffer {
-  return Buffer.from(base64, "base64");
+  // Buffer.from would use Node's shared pool, so `value.buffer` and structuredClone would expose other records.
+  const buffer = Buffer.alloc(Buffer.byteLength(base64, "base64"));
+  return buffer.subarray(0, buffer.write(base64, "base64"));
 }
 
 export function integer(decimal = "0"): bigint {

@@ -9,6 +9,8 @@ import type { Data } from "./types.js";
 /** As the start of a range, the lowest key. As its end, no bound. */
 export const ZERO_BYTE = Buffer.of(0);
 
+const ATTRIBUTION_BYTES_MAX = 255;
+
 export function bytes(data: Data): Buffer {
   if (ArrayBuffer.isView(data)) return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
   // UTF-8 has no unpaired surrogates. Node would replace them, and so map different strings to one key.
@@ -55,9 +57,19 @@ export function keys(key: Data, isPrefix: boolean | undefined): { key: string; r
   return isPrefix ? range(bytes(key), prefixEnd(bytes(key))) : { key: base64(key) };
 }
 
+/** An empty prefix, as from a blank form field, would delete every record. */
+export function keysToDelete(key: Data, isPrefix: boolean | undefined): { key: string; range_end?: string } {
+  if (isPrefix && bytes(key).length === 0) throw new InvalidError("the prefix of a delete must not be empty");
+  return keys(key, isPrefix);
+}
+
 /** Returns the header for a field of the attribution. Text that HTTP could alter or reject goes in base64. */
 export function attribution(name: string, text: string | undefined): Record<string, string> {
   if (text === undefined || text === "") return {};
-  const isPlain = typeof text === "string" && /^[!-~]+$/.test(text);
+  // The server has the same limit, but a huge header would first break the connection that other calls share.
+  if (typeof text !== "string" || Buffer.byteLength(text) > ATTRIBUTION_BYTES_MAX) {
+    throw new InvalidError(`${name} must be a string of at most ${ATTRIBUTION_BYTES_MAX} bytes`);
+  }
+  const isPlain = /^[!-~]+$/.test(text);
   return isPlain ? { [`grpc-metadata-${name}`]: text } : { [`grpc-metadata-${name}-bin`]: base64(text) };
 }

@@ -99,9 +99,9 @@ export function put(key: Data, value: Data, options: { lease?: bigint; previous?
   return new Operation({ request_put: { ...record, prev_kv: options.previous } });
 }
 
-/** Deletes a record, or all with a prefix. With `previous`, the result has them. */
+/** Deletes a record, or all with a prefix, which must not be empty. With `previous`, the result has them. */
 function remove(key: Data, options: { prefix?: boolean; previous?: boolean } = {}): Operation {
-  return new Operation({ request_delete_range: { ...encode.keys(key, options.prefix), prev_kv: options.previous } });
+  return new Operation({ request_delete_range: { ...encode.keysToDelete(key, options.prefix), prev_kv: options.previous } });
 }
 export { remove as delete };
 

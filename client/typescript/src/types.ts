@@ -5,7 +5,10 @@
 /** A key or a value. A string is encoded as UTF-8. */
 export type Data = string | Uint8Array;
 
-/** The content of a blob: all of it, or its pieces, as from a Node or web stream. */
+/**
+ * The content of a blob: all of it, or its pieces, as from a Node or web stream. A stream must be unread. An iterable
+ * other than an array or a `BlobReader` serves only one upload, even if that fails.
+ */
 export type BlobSource = Data | Iterable<Data> | AsyncIterable<Data>;
 
 /**
@@ -77,7 +80,7 @@ export interface PutOptions extends WriteOptions {
 
 /** The options of `delete`. */
 export interface DeleteOptions extends WriteOptions {
-  /** Delete all keys that begin with the key. */
+  /** Delete all keys that begin with the key, which must not be empty. */
   prefix?: boolean | undefined;
 }
 
@@ -117,6 +120,8 @@ export interface FindOptions extends PageOptions {
   start?: string | undefined;
   /** The exclusive bound of that field. */
   end?: string | undefined;
+  /** Allow a lookup without values and bounds, which finds all indexed records. */
+  all?: boolean | undefined;
   /** Only the keys that begin with it. */
   prefix?: Data | undefined;
 }

@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { constants } from "node:http2";
 import { test } from "node:test";
+import tls from "node:tls";
 import { inspect } from "node:util";
 
 import { Client } from "strongroom";
@@ -85,6 +86,28 @@ test("a write from an abort listener waits for the cancellation, which needs a l
   await assert.rejects(client.put("a", "old", { signal: controller.signal }), { outcome: "unknown" });
   await newer;
   assert.deepEqual(names(node), ["authenticate", "put", "cancel", "authenticate", "cancel", "put"]);
+});
+
+test("a write that is aborted before it is sent has no request ID, and such a repeat is canceled", async (t) => {
+  const node = await FakeNode.start();
+  const [client, signal] = [connect(t, [node]), AbortSignal.abort()];
+  await assert.rejects(client.put("a", "old", { signal }), (error) => error.name === "AbortError" && !error.requestId);
+  node.serve = (call) => (node.calls.length === 1 ? call.send(400, "") : call.reply());
+  const repeat = await client.put("a", "old").catch((error) => error.requestId);
+  await assert.rejects(client.put("a", "old", { signal, repeat }), { outcome: "unknown" });
+  await client.put("a", "new");
+  assert.deepEqual(names(node), ["put", "cancel", "put"]);
+});
+
+test("the default port is 2379", async (t) => {
+  const ports = {};
+  t.mock.method(tls, "connect", ({ host, port }) => {
+    ports[host] = port;
+    throw new Error("unreachable");
+  });
+  connect(t, [], { endpoints: "a,https://b/,c:443,d:7,[::1]" }).get("a").catch(() => {});
+  await until(() => Object.keys(ports).length === 5);
+  assert.deepEqual(ports, { a: 2379, b: 2379, c: 443, d: 7, "::1": 2379 });
 });
 
 test("calls share a login, which survives the abort of the first", async (t) => {

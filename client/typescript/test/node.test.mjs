@@ -34,6 +34,8 @@ test("cursors continue lists and lookups", async () => {
   assert.deepEqual(await pages((cursor) => client.list("list/", { limit: 2, descending: true, cursor })), ["ed", "cb", "a"]);
   assert.deepEqual(await pages((cursor) => client.list("list/b", { end: "list/d", limit: 2, stale: true, cursor })), ["bc"]);
   assert.deepEqual(await pages((cursor) => client.find("n", [], { start: "1", limit: 3, pageSize: 2, cursor })), ["bcd", "e"]);
+  assert.equal((await client.find("n", [], { all: true }).toArray()).length, 5);
+  await assert.rejects(client.find("n", []).toArray(), { code: "INVALID" });
   assert.equal(await client.count("list/"), 5);
   await assert.rejects(client.list("list/b", { end: "list/d", cursor: "aYQ" }).toArray(), { code: "INVALID" });
 });
@@ -44,6 +46,18 @@ test("mistakes in arguments are errors", async () => {
   await assert.rejects(client.put("\ud800", ""), { code: "INVALID" });
   await assert.rejects(client.transaction([txn.version("a") === 0n], [txn.put("a", "")]), { code: "INVALID" });
   await assert.rejects(client.onBehalfOf("a\r\nb: c").get("a"), { code: "INVALID" });
+  await assert.rejects(client.delete("", { prefix: true }), { code: "INVALID" });
+  assert.throws(() => txn.delete(Buffer.of(), { prefix: true }), { code: "INVALID" });
+  for (const attribution of ["direct-care", null, { purpose: 7 }, { correlationId: "é".repeat(128) }]) {
+    assert.throws(() => client.onBehalfOf("a", attribution), { code: "INVALID" });
+  }
+  await client.onBehalfOf("a".repeat(255)).get("a");
+});
+
+test("a record shares no memory with others", async () => {
+  await client.put("own", "rest");
+  const { key, value } = await client.get("own");
+  assert.deepEqual([key.buffer.byteLength, value.buffer.byteLength], [3, 4]);
 });
 
 test("history has bounds, and a feed follows it", async () => {
@@ -83,6 +97,31 @@ test("a failed upload publishes nothing", async () => {
   await assert.rejects(client.putBlob("failed", Buffer.alloc(2 ** 20), { size: 2 ** 21 }), { code: "INVALID" });
   await assert.rejects(client.putBlob("failed", "long", { size: 1 }), { reason: "UPLOAD_SIZE" });
   assert.equal(await client.get("failed"), undefined);
+});
+
+test("a used source does not replace a blob", async () => {
+  const pieces = ["a", "b"];
+  await client.putBlob("used", pieces);
+  await client.putBlob("used", pieces);
+  const [stream, web, failed] = [Readable.from(pieces), new Response("ab").body, pieces.values()];
+  await stream.iterator().next();
+  await buffer(web);
+  await assert.rejects(client.putBlob("used", failed, { timeoutMs: 0 }), { code: "TIMEOUT" });
+  for (const source of [stream, web, failed]) {
+    await assert.rejects(client.putBlob("used", source), { code: "INVALID" });
+  }
+  assert.equal((await client.openBlob("used")).size, 2);
+});
+
+test("an upload that fails early closes its source, and handles its error", async () => {
+  const closed = new Client();
+  await closed.close();
+  for (const path of ["missing", process.execPath]) {
+    for (const put of [(source) => client.putBlob(undefined, source), (source) => closed.putBlob("a", source)]) {
+      const source = createReadStream(path);
+      await Promise.all([assert.rejects(put(source)), new Promise((resolve) => source.on("close", resolve))]);
+    }
+  }
 });
 
 test("a subject has a retain-until date and an export", async () => {
