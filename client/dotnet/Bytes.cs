@@ -12,6 +12,10 @@ public readonly struct Bytes : IEquatable<Bytes>
     // The default encoding replaces what it cannot convert, so two different strings could name the same record.
     private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
+    // Ends the result of ToString. Otherwise `record.Key + "/note"` would be one valid key for all records whose keys have the
+    // same length. The invisible word joiner distinguishes it from ordinary text.
+    private const string PlaceholderEnd = " bytes\u2060)";
+
     private Bytes(ReadOnlyMemory<byte> memory) => Memory = memory;
 
     /// <summary>The content.</summary>
@@ -35,12 +39,17 @@ public readonly struct Bytes : IEquatable<Bytes>
     public byte[] ToArray() => Memory.ToArray();
 
     /// <summary>Returns only the size, so that logging a record does not reveal it. See <see cref="ToText"/>.</summary>
-    public override string ToString() => $"({Length} bytes)";
+    public override string ToString() => $"({Length}{PlaceholderEnd}";
 
     /// <summary>Encodes text as UTF-8.</summary>
-    /// <exception cref="InvalidException">It has an unpaired surrogate.</exception>
+    /// <exception cref="InvalidException">It has an unpaired surrogate, or contains a result of <see cref="ToString"/>.</exception>
     public static implicit operator Bytes(string text)
     {
+        ArgumentNullException.ThrowIfNull(text);
+        if (text.Contains(PlaceholderEnd, StringComparison.Ordinal))
+        {
+            throw new InvalidException("a string contains the result of Bytes.ToString(), which is only a size: use ToText()");
+        }
         try
         {
             return new Bytes(StrictUtf8.GetBytes(text));

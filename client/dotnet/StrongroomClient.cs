@@ -18,6 +18,8 @@ namespace Strongroom;
 /// </remarks>
 public sealed partial class StrongroomClient : IAsyncDisposable, IDisposable
 {
+    private const int AttributionBytesMax = 255;
+
     private readonly Session session;
     private readonly bool isView;
     private readonly TimeSpan timeout;
@@ -40,7 +42,7 @@ public sealed partial class StrongroomClient : IAsyncDisposable, IDisposable
     /// <summary>
     /// Returns a view that shares the connections. The audit log names the end user for all of its calls, including later
     /// pages, retries, and cleanup. Each text has at most 255 bytes of UTF-8, without control characters or a space at
-    /// either end; otherwise the calls throw <see cref="InvalidException"/>.
+    /// either end; otherwise this method or the calls throw <see cref="InvalidException"/>.
     /// </summary>
     /// <param name="user">The end user, in any script.</param>
     /// <param name="purpose">Why the calls are made, such as "direct-care".</param>
@@ -51,7 +53,7 @@ public sealed partial class StrongroomClient : IAsyncDisposable, IDisposable
         (string Name, string? Text)[] fields = [("On-Behalf-Of", user), ("Purpose", purpose), ("Correlation-Id", correlationId)];
         // In base64, any script survives, and a line break cannot add a header.
         var headers = fields.Where(field => !string.IsNullOrEmpty(field.Text))
-            .Select(field => ($"Grpc-Metadata-{field.Name}-Bin", Convert.ToBase64String(((Bytes)field.Text!).Span)));
+            .Select(field => ($"Grpc-Metadata-{field.Name}-Bin", EncodeAttribution(field.Name, field.Text!)));
         return new StrongroomClient(session, timeout, headers.ToArray());
     }
 
@@ -70,6 +72,11 @@ public sealed partial class StrongroomClient : IAsyncDisposable, IDisposable
 
     /// <summary>Like <see cref="DisposeAsync"/>, but blocks.</summary>
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    // The server has the same limit, but rejects a huge header without an ErrorInfo, which would leave the outcome unknown.
+    private static string EncodeAttribution(string name, Bytes text) => text.Length <= AttributionBytesMax
+        ? Convert.ToBase64String(text.Span)
+        : throw new InvalidException($"{name} must have at most {AttributionBytesMax} bytes");
 
     private static TimeSpan CheckTimeout(TimeSpan timeout) =>
         timeout == Timeout.InfiniteTimeSpan || timeout.TotalDays is > 0 and <= 24

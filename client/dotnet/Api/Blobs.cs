@@ -30,10 +30,43 @@ public sealed partial class StrongroomClient
     /// Calls <see cref="UploadBlobAsync"/> and <see cref="PublishBlobAsync"/>, and returns the revision. Call those yourself
     /// to be able to repeat the write.
     /// </summary>
-    public async Task<long> PutBlobAsync(Bytes key, Stream data, string mediaType = "", long? size = null,
-        CancellationToken cancellationToken = default)
+    public Task<long> PutBlobAsync(Bytes key, Stream data, string mediaType = "", long? size = null,
+        CancellationToken cancellationToken = default) =>
+        BlobSource.UseAsync(data, () => UploadAndPublishAsync(key, data, mediaType, size, cancellationToken));
+
+    /// <summary>Uploads up to 32 GiB with constant memory, without changing the key yet. Any exception aborts the upload.</summary>
+    /// <param name="data">
+    /// It is read from its position to its end, and stays open. A seekable stream must not be at its end unless it is empty, and
+    /// returns to its position after a failure. Any other stream serves only one upload, even if that fails.
+    /// </param>
+    /// <param name="mediaType">Such as "application/pdf".</param>
+    /// <param name="size">
+    /// In bytes; by default, what is left of a seekable stream. With a size, a blob that cannot fit fails at once, and more
+    /// or less data throws <see cref="InvalidException"/>.
+    /// </param>
+    public Task<BlobUpload> UploadBlobAsync(Bytes key, Stream data, string mediaType = "", long? size = null,
+        CancellationToken cancellationToken = default) =>
+        BlobSource.UseAsync(data, () => UploadAsync(key, data, mediaType, size, cancellationToken));
+
+    /// <summary>Puts an upload at its key, and returns the revision. In a transaction, use <see cref="Operation.PublishBlob"/>.</summary>
+    public Task<long> PublishBlobAsync(BlobUpload upload, RequestId? repeat = null, CancellationToken cancellationToken = default) =>
+        WriteAsync("kv/put", Operation.PublishBlob(upload).WriteRequest, response => response.Revision, repeat, cancellationToken);
+
+    /// <summary>Opens a blob for reading. Later changes to the key do not affect it, until the history is compacted.</summary>
+    /// <exception cref="NotFoundException">The key does not exist.</exception>
+    public async Task<BlobStream> OpenBlobAsync(Bytes key, long revision = 0, CancellationToken cancellationToken = default)
     {
-        BlobUpload upload = await UploadBlobAsync(key, data, mediaType, size, cancellationToken).ConfigureAwait(false);
+        key = key.ToArray(); // the stream outlives this call
+        Task<Message> ReadAsync(long at, long offset, int limit, CancellationToken token) => CallAsync("strongroom/blob/read",
+            request => request.Bytes("key", key).Number("revision", at).Number("offset", offset).Number("limit", limit), token);
+
+        Message info = await ReadAsync(revision, offset: 0, limit: 0, cancellationToken).ConfigureAwait(false);
+        return new BlobStream(info, (offset, token) => ReadAsync(info.Number("mod_revision"), offset, ChunkBytes, token));
+    }
+
+    private async Task<long> UploadAndPublishAsync(Bytes key, Stream data, string mediaType, long? size, CancellationToken cancellationToken)
+    {
+        BlobUpload upload = await UploadAsync(key, data, mediaType, size, cancellationToken).ConfigureAwait(false);
         try
         {
             return await PublishBlobAsync(upload, cancellationToken: cancellationToken).ConfigureAwait(false);
@@ -45,15 +78,7 @@ public sealed partial class StrongroomClient
         }
     }
 
-    /// <summary>Uploads up to 32 GiB with constant memory, without changing the key yet. Any exception aborts the upload.</summary>
-    /// <param name="data">It is read from its position to its end, and stays open.</param>
-    /// <param name="mediaType">Such as "application/pdf".</param>
-    /// <param name="size">
-    /// In bytes; by default, what is left of a seekable stream. With a size, a blob that cannot fit fails at once, and more
-    /// or less data throws <see cref="InvalidException"/>.
-    /// </param>
-    public async Task<BlobUpload> UploadBlobAsync(Bytes key, Stream data, string mediaType = "", long? size = null,
-        CancellationToken cancellationToken = default)
+    private async Task<BlobUpload> UploadAsync(Bytes key, Stream data, string mediaType, long? size, CancellationToken cancellationToken)
     {
         size ??= data.CanSeek ? Math.Max(data.Length - data.Position, 0) : null;
         Message created = await CallAsync("strongroom/blob/create",
@@ -71,22 +96,6 @@ public sealed partial class StrongroomClient
             await AbortUploadAsync(key, upload).ConfigureAwait(false);
             throw;
         }
-    }
-
-    /// <summary>Puts an upload at its key, and returns the revision. In a transaction, use <see cref="Operation.PublishBlob"/>.</summary>
-    public Task<long> PublishBlobAsync(BlobUpload upload, RequestId? repeat = null, CancellationToken cancellationToken = default) =>
-        WriteAsync("kv/put", Operation.PublishBlob(upload).WriteRequest, response => response.Revision, repeat, cancellationToken);
-
-    /// <summary>Opens a blob for reading. Later changes to the key do not affect it, until the history is compacted.</summary>
-    /// <exception cref="NotFoundException">The key does not exist.</exception>
-    public async Task<BlobStream> OpenBlobAsync(Bytes key, long revision = 0, CancellationToken cancellationToken = default)
-    {
-        key = key.ToArray(); // the stream outlives this call
-        Task<Message> ReadAsync(long at, long offset, int limit, CancellationToken token) => CallAsync("strongroom/blob/read",
-            request => request.Bytes("key", key).Number("revision", at).Number("offset", offset).Number("limit", limit), token);
-
-        Message info = await ReadAsync(revision, offset: 0, limit: 0, cancellationToken).ConfigureAwait(false);
-        return new BlobStream(info, (offset, token) => ReadAsync(info.Number("mod_revision"), offset, ChunkBytes, token));
     }
 
     // Returns the size once all chunks are acknowledged. Even after a failure, no chunk is still being retried.

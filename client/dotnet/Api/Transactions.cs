@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Builds and runs transactions. Each kind of condition sets its target and its value together, so they cannot disagree.
+// Conditions and operations copy their arguments, because the caller may reuse a buffer before it runs the transaction.
 
 namespace Strongroom;
 
@@ -33,6 +34,7 @@ public sealed class Condition
             Relation.Greater => "GREATER",
             _ => throw new ArgumentOutOfRangeException(nameof(relation)),
         };
+        key = key.ToArray();
         Write = compare => writeValue(compare.Bytes("key", key).Text("target", target).Text("result", result));
     }
 
@@ -57,8 +59,11 @@ public sealed class Condition
         new(key, "VERSION", relation, compare => compare.Number("version", version));
 
     /// <summary>Compares the key's value. It never holds for a missing key.</summary>
-    public static Condition Value(Bytes key, Relation relation, Bytes value) =>
-        new(key, "VALUE", relation, compare => compare.Bytes("value", value));
+    public static Condition Value(Bytes key, Relation relation, Bytes value)
+    {
+        value = value.ToArray();
+        return new(key, "VALUE", relation, compare => compare.Bytes("value", value));
+    }
 }
 
 /// <summary>An operation of a transaction. With <c>previous</c>, its response has the records that it replaced or deleted.</summary>
@@ -75,28 +80,46 @@ public sealed class Operation
     internal bool IsRead => kind == "request_range";
 
     /// <summary>Reads a record, or with <paramref name="prefix"/> up to <paramref name="limit"/> records; 0 is no limit.</summary>
-    public static Operation Get(Bytes key, bool prefix = false, int limit = 0) =>
-        new("request_range", request => KeyRange.Of(key, prefix).Write(request).Number("limit", limit));
+    public static Operation Get(Bytes key, bool prefix = false, int limit = 0)
+    {
+        key = key.ToArray();
+        return new("request_range", request => KeyRange.Of(key, prefix).Write(request).Number("limit", limit));
+    }
 
     /// <summary>Writes a record.</summary>
-    public static Operation Put(Bytes key, Bytes value, bool previous = false) =>
-        new("request_put", request => request.Bytes("key", key).Bytes("value", value).Flag("prev_kv", previous));
+    public static Operation Put(Bytes key, Bytes value, bool previous = false)
+    {
+        key = key.ToArray();
+        value = value.ToArray();
+        return new("request_put", request => request.Bytes("key", key).Bytes("value", value).Flag("prev_kv", previous));
+    }
 
     /// <summary>Deletes a record, or all with a prefix. An empty prefix is rejected, because it would delete every record.</summary>
-    public static Operation Delete(Bytes key, bool prefix = false, bool previous = false) =>
-        new("request_delete_range", request => KeyRange.Of(key, prefix && !key.IsEmpty).Write(request).Flag("prev_kv", previous));
+    public static Operation Delete(Bytes key, bool prefix = false, bool previous = false)
+    {
+        key = key.ToArray();
+        return new("request_delete_range", request => KeyRange.Of(key, prefix && !key.IsEmpty).Write(request).Flag("prev_kv", previous));
+    }
 
     /// <summary>Puts the result of <see cref="StrongroomClient.UploadBlobAsync"/> at its key.</summary>
     public static Operation PublishBlob(BlobUpload upload) => new("request_put",
         request => request.Bytes("key", upload.Key).Child("blob", blob => blob.Bytes("upload", upload.Token).Number("size", upload.Size)));
 
     /// <summary>Puts the blob that <paramref name="source"/> had before the transaction, within its subject. No data is copied.</summary>
-    public static Operation CopyBlob(Bytes source, Bytes key) =>
-        new("request_put", request => request.Bytes("key", key).Child("blob", blob => blob.Bytes("copy", source)));
+    public static Operation CopyBlob(Bytes source, Bytes key)
+    {
+        source = source.ToArray();
+        key = key.ToArray();
+        return new("request_put", request => request.Bytes("key", key).Child("blob", blob => blob.Bytes("copy", source)));
+    }
 
     /// <summary>Copies a blob, and deletes <paramref name="source"/>.</summary>
-    public static Operation MoveBlob(Bytes source, Bytes key) =>
-        new("request_txn", request => request.Children("success", [CopyBlob(source, key).Write, Delete(source).Write]));
+    public static Operation MoveBlob(Bytes source, Bytes key)
+    {
+        source = source.ToArray();
+        key = key.ToArray();
+        return new("request_txn", request => request.Children("success", [CopyBlob(source, key).Write, Delete(source).Write]));
+    }
 }
 
 /// <summary>The result of one operation.</summary>

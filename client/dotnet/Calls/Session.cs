@@ -44,13 +44,13 @@ internal sealed class Session : IAsyncDisposable
         }
         credentials = new Credentials(options);
         routing = new Routing(endpoints.Select(endpoint => new Node(endpoint, credentials)));
-        Identity = $"{credentials.Identity}\n{options.User}";
+        Identity = RequestId.HashIdentity($"{credentials.Identity}\n{options.User}");
         disposal = new Lazy<Task>(CloseAsync);
     }
 
     public Login? Login { get; }
 
-    /// <summary>The certificate and the user, within which the cluster recognizes a request ID.</summary>
+    /// <summary>A hash of the certificate's names and the user, within which the cluster recognizes a request ID.</summary>
     public string Identity { get; }
 
     /// <summary>Runs a call that is harmless to apply twice. WriteAsync adds what the others need.</summary>

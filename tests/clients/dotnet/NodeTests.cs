@@ -2,6 +2,8 @@
 //
 // Tests the calls and options that the conformance suite lacks, and races, on the node of `strongroom dev`.
 
+using System.IO.Compression;
+
 internal static class NodeTests
 {
     private static readonly StrongroomClient Client = Open();
@@ -73,6 +75,39 @@ internal static class NodeTests
         That(await Client.GetAsync("short") is null);
         // The node rejects this before it has received all of it.
         That((await Throws<StrongroomException>(Client.PutAsync("large", data))).Outcome == Outcome.NotApplied);
+    }
+
+    public static async Task AUsedStreamDoesNotReplaceABlob()
+    {
+        var data = new MemoryStream();
+        using (var packer = new GZipStream(data, CompressionMode.Compress, leaveOpen: true))
+        {
+            packer.Write("scan"u8);
+        }
+        await Throws<InvalidException>(Client.PutBlobAsync("used", data));
+        data.Position = 1;
+        await Throws<StrongroomException>(Client.UploadBlobAsync("used", data, size: 1));
+        await Client.PutBlobAsync("used", data);
+        data.Position = 0;
+        var unseekable = new GZipStream(data, CompressionMode.Decompress);
+        await Throws<StrongroomException>(Client.PutBlobAsync("used", unseekable, size: 1));
+        await Throws<InvalidException>(Client.PutBlobAsync("used", unseekable));
+        That((await Client.OpenBlobAsync("used")).Length == data.Length - 1);
+    }
+
+    public static async Task ArgumentsAreCopiedAndChecked()
+    {
+        byte[] buffer = "a"u8.ToArray();
+        Operation[] operations = [Operation.Put(buffer, buffer), Operation.Get(buffer)];
+        var (condition, delete) = (Condition.Value(buffer, Relation.Equal, buffer), Operation.Delete(buffer));
+        buffer[0]++;
+        Record record = (await Client.TransactionAsync([], operations)).Responses[1].Records[0];
+        That(record.Key == "a" && record.Value == "a");
+        That((await Client.TransactionAsync([condition], [delete])).Responses is [{ Total: 1 }]);
+
+        await Throws<InvalidException>(Task.Run(() => Client.PutAsync(record.Key + "/note", "")));
+        await Throws<InvalidException>(Task.Run(() => Client.OnBehalfOf("a", correlationId: new string('é', 128))));
+        await Client.OnBehalfOf(new string('a', 255)).PutAsync("note", "(10 bytes)");
     }
 
     public static async Task WritesRaceWithCancellationAndDisposal()

@@ -22,6 +22,34 @@ internal static class TransportTests
         }
     }
 
+    public static async Task AParsedRequestIdKeepsItsAgeAndIdentity()
+    {
+        int puts = 0;
+        using var node = new FakeNode(_ => ++puts == 1 ? Http("400 Bad Request", "") : Ok());
+        await using StrongroomClient first = Open(node.Url), second = Open(node.Url), otherUser = Open(node.Url, WithLogin);
+        string id = (await Throws<OutcomeUnknownException>(first.PutAsync("k", "v"))).RequestId.ToString();
+        await second.PutAsync("k", "v", RequestId.Parse(id));
+        await Throws<OutcomeUnknownException>(otherUser.PutAsync("k", "v", RequestId.Parse(id)));
+        foreach (int minutes in new[] { -10, 60 })
+        {
+            var shifted = RequestId.Parse($"{DateTimeOffset.UtcNow.AddMinutes(minutes).ToUnixTimeMilliseconds():x12}{id[12..]}");
+            await Throws<OutcomeUnknownException>(second.PutAsync("k", "v", shifted));
+        }
+        That(node.Count("/put") == 2 && node.Count(id) == 2);
+        await Throws<InvalidException>(Task.Run(() => RequestId.Parse(id[1..] + "\n")));
+    }
+
+    public static async Task ARepeatThatIsCanceledBeforeItIsSentCancelsTheWrite()
+    {
+        int puts = 0;
+        using var node = new FakeNode(_ => ++puts == 1 ? Http("400 Bad Request", "") : Ok());
+        await using var client = Open(node.Url);
+        RequestId id = (await Throws<OutcomeUnknownException>(client.PutAsync("k", "older"))).RequestId;
+        await Throws<WriteCanceledException>(client.PutAsync("k", "older", id, new CancellationToken(canceled: true)));
+        await client.PutAsync("k", "newer");
+        That(node.Requests.Skip(1).Select(request => request.Has("Request-Cancel")).SequenceEqual([false, true, false]));
+    }
+
     public static async Task ARedirectIsNotFollowedOrQuoted()
     {
         using var other = new FakeNode(_ => Ok("t"));
