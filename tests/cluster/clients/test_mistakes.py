@@ -80,7 +80,7 @@ def new_id():
     return {"Strongroom-Request-Id": uuid.uuid4().hex}
 
 
-def verdict(response):
+def error_of(response):
     [info] = response["details"]
     return info["reason"], info["metadata"]["outcome"], "settled" in info["metadata"]
 
@@ -88,7 +88,7 @@ def verdict(response):
 @pytest.mark.parametrize("metadata", [{"Strongroom-RequestId": "0" * 32}, {"Grpc-Metadata-Strongroom-Cancel": "true"}, {"Strongroom-Retained": "True"},
                                       {"Strongroom-Request-Tag": "0" * 32}, {"Strongroom-Cluster-Id": ""}])
 def test_strict_mode_rejects_metadata_that_would_have_no_effect(post, metadata):
-    assert verdict(post("kv/txn", PUT, STRICT | metadata))[0] == "METADATA_INVALID"
+    assert error_of(post("kv/txn", PUT, STRICT | metadata))[0] == "METADATA_INVALID"
 
 
 @pytest.mark.parametrize("key", ["/person/1/scan", b64("person/1/scan")])
@@ -104,7 +104,7 @@ def test_a_failed_compare_is_not_reported_as_applied_if_its_response_is_lost(pos
     assert post("kv/txn", txn, metadata).keys() == {"header", "responses"}
     if is_hidden:
         post("strongroom/erasure/erase", {"subject": b64(subject), "reason": "requested"})
-    assert verdict(post("kv/txn", txn, metadata)) == ("TXN_WROTE_NOTHING", "not_applied", True)
+    assert error_of(post("kv/txn", txn, metadata)) == ("TXN_WROTE_NOTHING", "not_applied", True)
 
 
 def test_no_retry_of_an_applied_write_is_settled_as_not_applied(post):
@@ -112,13 +112,13 @@ def test_no_retry_of_an_applied_write_is_settled_as_not_applied(post):
     assert post("kv/put", put, metadata) == post("kv/put", dict(reversed(put.items())), metadata)
     tagged = new_id() | {"Strongroom-Request-Tag": "1" * 32}
     assert post("kv/txn", PUT, tagged)["succeeded"]
-    assert verdict(post("kv/txn", {"success": PUT["success"] * 2}, tagged)) == ("DUPLICATE_KEY", "not_applied", False)
+    assert error_of(post("kv/txn", {"success": PUT["success"] * 2}, tagged)) == ("DUPLICATE_KEY", "not_applied", False)
 
 
 @pytest.mark.parametrize("path, body", [("lock/unlock", {"key": b64("written")}), ("strongroom/blob/create", {"key": b64("scan")}),
                                         ("maintenance/defragment", {})])
 def test_a_cancellation_is_not_executed_by_a_method_without_request_ids(post, path, body):
-    assert verdict(post(path, body, new_id() | {"Strongroom-Request-Cancel": "true"}))[0] == "NOT_CANCELABLE"
+    assert error_of(post(path, body, new_id() | {"Strongroom-Request-Cancel": "true"}))[0] == "NOT_CANCELABLE"
 
 
 LARGE = {"key": b64("large/"), "range_end": b64("large0")}

@@ -98,7 +98,7 @@ def put(key: Data, value: Data, *, lease: int = 0, previous: bool = False) -> Op
 
 
 def _check_deleted_prefix(key: Data, prefix: bool) -> None:
-    """An empty prefix is far more likely an unset variable than the wish to delete every record."""
+    """An empty prefix is far more likely an unset variable than a request to delete every record."""
     if prefix and len(key) == 0:
         raise errors.Invalid("an empty prefix would delete every record")
 
