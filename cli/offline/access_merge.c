@@ -259,14 +259,15 @@ typedef void add_change_fn(struct merge_changes *changes, struct sr_bytes subjec
 /* Calls @add for those of the @count subjects in @packed_ids that have records here. The row of a
  * completed erasure or of a retain-until date has only a hash of the person's key prefix, so the
  * cluster must find the prefix that a request needs. */
-static void resolve_batch(struct merge *merge, uint8_t *packed_ids, size_t count,
+static void resolve_batch(struct merge *merge, const uint8_t *packed_ids, size_t count,
                           add_change_fn *add)
 {
     SR_AUTO_PTR(sr_free) ProtobufCBinaryData *ids = sr_zalloc(count * sizeof(*ids));
     SR_AUTO(sr_buf_close) struct sr_buf token = {0};
     Strongroom__V1__ResolveRequest request = STRONGROOM__V1__RESOLVE_REQUEST__INIT;
     for (size_t i = 0; i < count; i++) {
-        ids[i] = (ProtobufCBinaryData){SUBJECT_ID_BYTES, packed_ids + i * SUBJECT_ID_BYTES};
+        ids[i] =
+            sr_binary_from((struct sr_bytes){packed_ids + i * SUBJECT_ID_BYTES, SUBJECT_ID_BYTES});
     }
     request.ids = ids;
     request.n_ids = count;

@@ -294,7 +294,8 @@ struct strongroom_result {
     int64_t count; /* keys in the range, ignoring the limit; or keys deleted */
     bool more;     /* the range has records after these */
 
-    bool succeeded; /* all conditions of the transaction held */
+    bool succeeded;                  /* all conditions of the transaction held */
+    enum strongroom_outcome outcome; /* set by every call */
     const struct strongroom_response *responses;
     size_t response_count;
 
@@ -322,7 +323,6 @@ struct strongroom_result {
     /* Why the server rejected the last attempt, such as "SUBJECT_HIDDEN"; "" if it did not. Unlike
      * messages, reasons never change. docs/reference/errors.md lists them with their details. */
     const char *reason;
-    enum strongroom_outcome outcome; /* set by every call */
     const struct strongroom_detail *details;
     size_t detail_count;
 };

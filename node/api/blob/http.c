@@ -139,6 +139,7 @@ static void set_conditions(struct conditions *conditions, const struct sr_http *
          * example, sort between those that end in "a~" and "b!". */
         struct sr_buf *lower = &conditions->bounds[0];
         sr_buf_append_text(lower, http->descriptor);
+        sr_check(lower->data != NULL); /* a descriptor is never empty */
         lower->data[lower->size - 1]--;
         sr_buf_append_u8(lower, '~');
         sr_buf_append_text(&conditions->bounds[1], http->descriptor);

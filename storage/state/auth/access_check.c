@@ -229,6 +229,19 @@ enum sr_api_error sr_access_identify(const struct sr_access *access,
     return SR_API_NONE;
 }
 
+/* A user who may write a subject can already extend its retention period, with any put. Reading is
+ * required too, because the response shows whether the new date is earlier than the stored one,
+ * which a few requests would thus reveal. */
+static bool may_set_date(struct sr_access *access, const Strongroom__Command *command)
+{
+    if (!sr_command_sets_retention(command)) {
+        return false;
+    }
+    ProtobufCBinaryData subject = command->policy->set_retention->subject;
+    return sr_access_permits_subject(access, command->user, SR_RIGHT_READ, subject) &&
+           sr_access_permits_subject(access, command->user, SR_RIGHT_WRITE, subject);
+}
+
 enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom__Command *command)
 {
     const Strongroom__Caller *caller = command->user;
@@ -288,15 +301,7 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
              sr_access_permits_subject(access, caller, SR_RIGHT_ERASE,
                                        sr_erasure_change_request(command->erasure)->subject)));
     case STRONGROOM__COMMAND__OPERATION_POLICY:
-        /* A user who may write a subject can already extend its retention period, with any put.
-         * Reading is required too, because the response shows whether the new date is earlier than
-         * the stored one, which a few requests would thus reveal. */
-        return permitted(sr_access_is_root(access, caller->user) ||
-                         (sr_command_sets_retention(command) &&
-                          sr_access_permits_subject(access, caller, SR_RIGHT_READ,
-                                                    command->policy->set_retention->subject) &&
-                          sr_access_permits_subject(access, caller, SR_RIGHT_WRITE,
-                                                    command->policy->set_retention->subject)));
+        return permitted(sr_access_is_root(access, caller->user) || may_set_date(access, command));
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         /* Any user passes here. What a lease command may do depends on the keys that are attached
          * to the lease, which are in the store and not in the command. lease_access.h checks
