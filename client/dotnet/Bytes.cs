@@ -60,10 +60,10 @@ public readonly struct Bytes : IEquatable<Bytes>
         }
     }
 
-    /// <summary>Refers to an array, which must not change until the call that uses it has ended.</summary>
+    /// <summary>Refers to an array, which must not change until the call that uses it has finished.</summary>
     public static implicit operator Bytes(byte[] array) => new(array ?? throw new ArgumentNullException(nameof(array)));
 
-    /// <summary>Refers to memory, which must not change until the call that uses it has ended.</summary>
+    /// <summary>Refers to memory, which must not change until the call that uses it has finished.</summary>
     public static implicit operator Bytes(ReadOnlyMemory<byte> memory) => new(memory);
 
     /// <summary>Compares the contents.</summary>

@@ -11,7 +11,7 @@ internal sealed class OpenWrites
 {
     private readonly Dictionary<TaskCompletionSource, CancellationToken> writes = [];
 
-    /// <summary>Returns a task that completes when the writes that have been canceled so far have ended.</summary>
+    /// <summary>Returns a task that completes when the writes that have been canceled so far have finished.</summary>
     public Task WhenCanceledHaveEnded()
     {
         lock (writes)
@@ -20,7 +20,7 @@ internal sealed class OpenWrites
         }
     }
 
-    /// <summary>Registers a write. Call the result when the write has ended, and its cancellation if it needs one.</summary>
+    /// <summary>Registers a write. Call the result when the write has finished, and its cancellation if it needs one.</summary>
     public Action Begin(CancellationToken token)
     {
         if (!token.CanBeCanceled)

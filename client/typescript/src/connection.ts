@@ -134,7 +134,7 @@ export class Connection {
     });
   }
 
-  /** Closes the connection once the attempts that were sent have ended. */
+  /** Closes the connection once the attempts that were sent have finished. */
   drain(): void {
     if (!this.acceptsAttempts) return;
     this.state = "draining";
@@ -188,7 +188,7 @@ export class Connection {
         ...headers,
       });
     } catch {
-      return this.drain(); // the session has ended, and its event is still to come
+      return this.drain(); // the session is closed, and its event is still to come
     }
     this.#queued.delete(attempt);
     this.#active.add(attempt);

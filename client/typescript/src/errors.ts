@@ -43,7 +43,7 @@ export class OutcomeUnknownError extends StrongroomError {
   override readonly name = "OutcomeUnknownError";
   readonly code = "OUTCOME_UNKNOWN";
   override readonly outcome = "unknown";
-  /** What has ended the call, such as a {@link TimeoutError} or an {@link AbortError}. */
+  /** What interrupted the call, such as a {@link TimeoutError} or an {@link AbortError}. */
   declare readonly cause: StrongroomError;
   /** Valid for nine minutes from the first attempt, in any client with the same certificate name and user. */
   readonly requestId: string;

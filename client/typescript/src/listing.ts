@@ -29,7 +29,7 @@ export class Listing implements AsyncIterable<KeyValue> {
   }
 
   /**
-   * Continues a listing that `limit` has ended, and is undefined if nothing is left. It is safe in a URL, and valid in
+   * Continues a listing that `limit` has stopped, and is undefined if nothing is left. It is safe in a URL, and valid in
    * any process. It reveals the last key without the prefix; for a lookup, its subject or its indexed value.
    *
    * @throws InvalidError until an iteration is complete.

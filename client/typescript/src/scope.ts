@@ -30,7 +30,7 @@ function abortScopes(this: AbortSignal): void {
 }
 
 export class Scope {
-  /** Why it has ended. */
+  /** Why it was interrupted. */
   error: StrongroomError | undefined;
   /** Ends the current wait. */
   interrupt: ((error: StrongroomError) => void) | undefined;

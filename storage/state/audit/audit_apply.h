@@ -27,7 +27,7 @@ struct sr_audit_destruction {
      * log outlives an erasure, so it gets only whether that date has passed. */
     uint64_t own_date_ms;
     bool is_continued;        /* an earlier step of this erasure has deleted records */
-    uint64_t dropped_actions; /* pending ones that have ended with the subject */
+    uint64_t dropped_actions; /* pending ones that were removed with the subject */
 };
 
 /* Adds the detail `records`, and `retained_until` if that is after @now_ms. The compliance report

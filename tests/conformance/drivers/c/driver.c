@@ -115,7 +115,7 @@ static json_t *error_json(const struct strongroom_result *result)
 
 /* ---- Calls. Each returns its result, or NULL if task->result is an error. ---- */
 
-/* Returns @body if the last call has ended with @code. Otherwise frees it. */
+/* Returns @body if the last call returned @code. Otherwise frees it. */
 static json_t *if_code(const struct task *task, enum strongroom_code code, json_t *body)
 {
     if (task->result->code != code) {

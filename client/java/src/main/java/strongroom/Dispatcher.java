@@ -132,7 +132,7 @@ final class Dispatcher {
         }
     }
 
-    /** The call may just have ended with an unknown outcome. The application sees only the cancellation, so that must hold. */
+    /** The call may just have finished with an unknown outcome. The application sees only the cancellation, so that must hold. */
     private void cancel(Call call) {
         end(call, null, CANCELED);
         if (call.outcome == Outcome.UNKNOWN && !call.isCanceled && !stopped.isDone()) {

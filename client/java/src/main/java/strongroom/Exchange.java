@@ -56,7 +56,7 @@ final class Exchange {
         }
     }
 
-    /** How often the body was released to a connection. It is final once the exchange has ended. */
+    /** How often the body was released to a connection. It is final once the exchange has finished. */
     synchronized int transmissions() {
         return transmissions;
     }
