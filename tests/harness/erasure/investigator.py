@@ -9,6 +9,7 @@ import functools
 import hashlib
 import hmac
 import itertools
+import mmap
 import struct
 import subprocess
 import tempfile
@@ -48,6 +49,24 @@ def decapsulate(seed, ciphertext):
         subprocess.run(["openssl", "genpkey", "-algorithm", "ML-KEM-768", "-pkeyopt", f"hexseed:{seed.hex()}"],
                        stdout=key, check=True)
         return subprocess.check_output(["openssl", "pkeyutl", "-decap", "-inkey", key.name], input=ciphertext)
+
+
+def decrypt_subject_file(node, path):
+    """Returns the content of a subject key file, or None if the node's data keys do not decrypt it."""
+    file = path.read_bytes()
+    data_key = search.data_keys(node).get(u32(file)) if len(file) > 52 else None
+    with contextlib.suppress(InvalidTag):
+        if data_key:
+            return decrypt(search.hkdf(data_key, "subjects", file[4:36]), 16, file[36:], struct.pack(">Q", int(path.suffix[1:])))
+    return None
+
+
+def may_be_unreadable(path):
+    """Whether a killed node can leave this subject key file. Any other must decrypt, or a search would miss keys."""
+    file = path.read_bytes()
+    is_incomplete = len(file) % mmap.PAGESIZE == 0  # a kill interrupts a write between two pages
+    is_overwritten = not any(file[:4])
+    return is_incomplete or is_overwritten or "restore-test" in path.parts  # a restore test has keys of its own
 
 
 class Investigator:
@@ -145,10 +164,10 @@ class Investigator:
     def read_node(self, node):
         """Reads a stopped node. The subject key files come first, because opening the state cleans them up."""
         for path in node.data_dir.rglob("subjects.*"):
-            file = path.read_bytes()
-            if len(file) > 52 and u32(file) != 0:  # else the node was killed while it created or overwrote the file
-                key = search.hkdf(search.data_keys(node)[u32(file)], "subjects", file[4:36])
-                self.take_part(decrypt(key, 16, file[36:], struct.pack(">Q", int(path.suffix[1:]))))
+            if part := decrypt_subject_file(node, path):
+                self.take_part(part)
+            else:
+                assert may_be_unreadable(path), f"{path} cannot be decrypted"
         self.take_chunks(subprocess.run([BUILD / "tests" / "harness" / "programs" / "dump_datadir",
                                          node.config_path], check=True, capture_output=True).stdout)
         return self
