@@ -69,6 +69,9 @@ def parse(case):
         # The first line of a gRPC error names only its class.
         if status := re.search(r"status = StatusCode\.(\w+)\s+details = (.*)", message + "\n".join(errors)):
             reason = f"{status[1]}: {status[2]}" if reason.endswith("terminated with:") else reason
+        # The summary may be all that is left of a run, and an exception's text alone rarely identifies the statement.
+        if places := re.findall(r"^tests/\S*?([\w-]+\.py:\d+): in ", problem.text or "", re.M):
+            reason = f"{', '.join(dict.fromkeys(places[:2] + places[-1:]))}: {reason}"
         return Result("failed", name, reason, seconds), problem.text or ""
     if problem is not None:
         return Result("failed", name, reason_in(output), seconds), output
