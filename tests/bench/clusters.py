@@ -79,14 +79,20 @@ def evict_from_cache(path, pid):
     require(pages.raw.count(1) <= len(pages) / 20 + 256, f"{path} is still in the page cache")
 
 
+def load_words(op, **options):
+    """Returns the command of the load generator. Each keyword is one of its options."""
+    words = [str(LOAD), "--op", op, "--seed", str(time.monotonic_ns())]
+    for name, value in options.items():
+        words += [f"--{name.replace('_', '-')}", str(int(value))]
+    return words
+
+
 class Load:
     """A running load generator. Each keyword is one of its options."""
 
     def __init__(self, cluster, op, nodes=None, user="root", **options):
-        words = [LOAD, "--endpoints", ",".join(map(cluster.address, nodes or cluster.voters)), *cluster.credentials_of(user),
-                 "--op", op, "--seed", time.monotonic_ns()]
-        for name, value in options.items():
-            words += [f"--{name.replace('_', '-')}", int(value)]
+        words = [*load_words(op, **options), "--endpoints", ",".join(map(cluster.address, nodes or cluster.voters)),
+                 *cluster.credentials_of(user)]
         if "rate" in options and os.geteuid() == 0:  # or it could not keep its rate on a saturated machine
             words = ["nice", "-n", -10, *words]
         self.op = op
@@ -149,8 +155,8 @@ class Cluster:
             self.start_node(i)
         self.wait_until_serving()
 
-    def start_node(self, i):
-        command = self.command(i)
+    def start_node(self, i, wrapper=()):
+        command = [*wrapper, *self.command(i)]
         if self.delays_us:
             command = [DELAY, *self.delays_us, *self.address(i, PEER).split(":"),
                        self.peer_listen_address(i).split(":")[1], *command]
@@ -364,8 +370,17 @@ class Strongroom(Cluster):
     def audit_entries(self):
         return json.loads(self.call("audit", "status", "--json"))["log"]["last"]
 
+    def index_field(self, field, is_unique=False, waits=True):
+        """Creates the index of a top-level @field, unless it exists, and returns its status."""
+        if "--time-field" in run(self.tool, "index", "create", "--help"):
+            words = ["--time-field" if field == "date" else "--field", f"$.{field}"]
+        else:  # an older build has neither JSONPath nor times
+            words = ["--field", field]
+        words += ["--unique"] * is_unique + ["--no-wait"] * (not waits)
+        return json.loads(self.call("index", "create", field, "--keys", "person/*/", "--json", *words))
+
     def create_index(self):
-        index = json.loads(self.call(*"index create id --keys person/*/ --field $.id --unique --json".split()))
+        index = self.index_field("id", is_unique=True)
         require(index["records"] > 0 and index["skipped"] == 0, "a record was not indexed")
 
     def metrics(self, i, pattern):

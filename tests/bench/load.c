@@ -258,6 +258,10 @@ static void on_terminate(int number)
 int main(int argc, char **argv)
 {
     load_parse(argc, argv);
+    if (load_options.op == LOAD_PRINT) {
+        load_print_rows();
+        return fflush(stdout) == 0 ? 0 : 1;
+    }
     signal(SIGTERM, on_terminate);
     signal(SIGPIPE, SIG_IGN);
     run.tls = make_tls();

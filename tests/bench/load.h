@@ -37,6 +37,7 @@ enum load_op {
     LOAD_RENEW,
     LOAD_COMPACT,
     LOAD_STATUS,
+    LOAD_PRINT,
     LOAD_OPS
 };
 
@@ -81,6 +82,9 @@ void load_uuid(uint8_t out[LOAD_UUID_BYTES], uint64_t number);
 #define LOAD_RECORD_BYTES_MIN 128
 #define LOAD_RECORD_ID_AT     7 /* where the UUID of its field "id" starts */
 void load_record(uint8_t *out, size_t size);
+/* Prints the records that --op fill would put, as rows for PostgreSQL's COPY: the subject, the
+ * number within it, the version 0, and the value. */
+void load_print_rows(void);
 
 /* ---- Calls ---- */
 

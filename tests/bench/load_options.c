@@ -36,6 +36,7 @@ static const struct {
     [LOAD_RENEW] = {"renew", "renew them in turn"},
     [LOAD_COMPACT] = {"compact", "compact at --revision"},
     [LOAD_STATUS] = {"status", "report whether the node is the leader"},
+    [LOAD_PRINT] = {"print", "print the records of a fill for PostgreSQL; needs no server"},
 };
 
 static const struct {
@@ -120,8 +121,9 @@ void load_parse(int argc, char **argv)
     while (all->op < LOAD_OPS && strcmp(ops[all->op].name, op_name) != 0) {
         all->op++;
     }
-    if (all->op == LOAD_OPS || all->endpoints == NULL || all->ca == NULL ||
-        all->certificate == NULL || all->key == NULL) {
+    bool has_server =
+        all->endpoints != NULL && all->ca != NULL && all->certificate != NULL && all->key != NULL;
+    if (all->op == LOAD_OPS || (all->op != LOAD_PRINT && !has_server)) {
         usage("a required option is missing");
     }
     if (all->connections == 0) {
@@ -129,7 +131,7 @@ void load_parse(int argc, char **argv)
     }
     if (all->keys == 0 || all->connections == 0 || all->connections > LOAD_CONNECTIONS_MAX ||
         all->value_bytes < LOAD_RECORD_BYTES_MIN ||
-        (all->op == LOAD_LIST && all->per_subject == 0) ||
+        ((all->op == LOAD_LIST || all->op == LOAD_PRINT) && all->per_subject == 0) ||
         (all->reconnect && (all->connections != all->clients || all->rate > 0))) {
         usage("a number is out of range");
     }

@@ -4,6 +4,8 @@
  * measurements, and notes vary, so that records compress about as real ones do. Each record is new,
  * because a pool of records would let a backup compress across them.
  */
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "tests/bench/load.h"
@@ -123,10 +125,27 @@ void load_record(uint8_t *out, size_t size)
     uint8_t *end = out + size;
     uint8_t *at = vary(APPEND(out, "{\"id\":\""), "xxxxxxxx-xxxx-4xxx-axxx-xxxxxxxxxxxx");
     at = vary(APPEND(at, "\",\"subject\":\"Patient/"), "IIIIIIII");
+    at = vary(APPEND(at, "\",\"date\":\""), "202E-0I-BGT1I:EI:EIZ");
     at = APPEND(at, "\",\"entry\":[");
     while (end - at > OBSERVATION_BYTES_MAX) {
         at = observation(at);
     }
     at = APPEND(at - (at[-1] == ','), "],\"summary\":\"");
     (void)APPEND(note(at, (size_t)(end - at) - 2), "\"}");
+}
+
+void load_print_rows(void)
+{
+    struct sr_buf record = {0};
+    uint8_t subject[LOAD_UUID_BYTES + 1] = {0};
+    (void)sr_buf_extend(&record, load_options.value_bytes);
+    for (uint64_t i = 0; i < load_options.keys; i++) {
+        uint64_t number = load_options.first_key + i;
+        load_uuid(subject, number / load_options.per_subject);
+        load_record(record.data, record.size);
+        load_uuid(record.data + LOAD_RECORD_ID_AT, number);
+        printf("%s\t%" PRIu64 "\t0\t%.*s\n", (const char *)subject,
+               number % load_options.per_subject, (int)record.size, (const char *)record.data);
+    }
+    sr_buf_close(&record);
 }

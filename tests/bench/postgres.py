@@ -10,9 +10,10 @@ import math
 import os
 import pathlib
 import secrets
+import shutil
 import signal
 
-from clusters import Cluster, require, run
+from clusters import RESTORED, Cluster, load_words, require, run
 
 SETTINGS = {"synchronous_standby_names": "ANY 1 (n2, n3)", "synchronous_commit": "on", "shared_buffers": "1GB",
             "max_wal_size": "16GB", "checkpoint_timeout": "30min", "random_page_cost": 1.1, "jit": "off",
@@ -72,14 +73,14 @@ class Postgres(Cluster):
     def version(self):
         return "PostgreSQL " + run(*self.wrapper, self.programs / "postgres", "--version").split()[2]
 
-    def connection(self, name="bench"):
-        host, port = self.address(1).split(":")
+    def connection(self, name="bench", node=1):
+        host, port = self.address(node).split(":")
         return (f"host={host} port={port} user=root dbname=postgres application_name={name} sslmode=verify-ca "
                 f"sslrootcert={self.operator}/ca.crt sslcert={self.operator}/root.crt sslkey={self.operator}/root.key")
 
-    def sql(self, *statements):
+    def sql(self, *statements, node=1):
         return run(self.programs / "psql", "-XAtq", "-vON_ERROR_STOP=1", *(f"-c{text}" for text in statements),
-                   self.connection()).strip()
+                   self.connection(node=node)).strip()
 
     def command(self, i):
         tls, (host, port) = self.dir / f"n{i}" / "tls", self.address(i).split(":")
@@ -137,6 +138,23 @@ class Postgres(Cluster):
         self.sql("UPDATE records SET value = " + WITH_ID % (OWN_ID, "value"),
                  "ALTER TABLE records ADD uid text GENERATED ALWAYS AS (value::json ->> 'id') STORED UNIQUE",
                  "VACUUM ANALYZE records")
+
+    def row_printer(self, **shape):
+        """Returns the command that prints the load generator's records for `COPY records`."""
+        return load_words("print", **shape)
+
+    def index_field(self, field, is_unique=False):
+        """Builds the index of a top-level @field without blocking writes, and waits for it."""
+        self.sql(f"CREATE {'UNIQUE' * is_unique} INDEX CONCURRENTLY by_{field} ON records ((value::json ->> '{field}'))")
+
+    def back_up(self):
+        shutil.rmtree(self.dir / "backups")
+        run(self.programs / "pg_basebackup", "--checkpoint=fast", "--pgdata", self.dir / "backups", "--dbname", self.connection())
+
+    def restorer(self):
+        """Copies and verifies the backup. The server syncs the copy when it starts."""
+        return ["sh", "-c", 'cp -a --reflink=never "$1" "$2" && "$0" --quiet "$2"', self.programs / "pg_verifybackup",
+                self.dir / "backups", self.data(RESTORED)]
 
     def bench(self, op, clients, seconds, shape):
         """The rate is that of the @seconds before the first client ends, when the new server processes have warmed up."""

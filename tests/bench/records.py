@@ -34,9 +34,13 @@ def call_postgres(cluster, options, op, clients, shape):
     return cluster.bench(op, clients, options.seconds, shape)
 
 
+def records_shape(options):
+    return {"keys": max(int(SUBJECTS * options.scale), 20) * PER_SUBJECT, "per_subject": PER_SUBJECT,
+            "end_users": END_USERS, "value_bytes": VALUE_BYTES}
+
+
 def records(cluster, options, op, clients):
-    shape = {"keys": max(int(SUBJECTS * options.scale), 20) * PER_SUBJECT, "per_subject": PER_SUBJECT,
-             "end_users": END_USERS, "value_bytes": VALUE_BYTES}
+    shape = records_shape(options)
     audits = isinstance(cluster, (Strongroom, Postgres))
     entries = audits and cluster.audit_entries()
     result = (call_postgres if isinstance(cluster, Postgres) else call_etcd_api)(cluster, options, op, clients, shape)

@@ -55,12 +55,12 @@ def ratio_cell(values):
 
 
 def cpu_cell(result, systems):
-    passes = [result["passes"][system] for system in systems if result["passes"].get(system)]
-    if not passes or "cpu_us" not in passes[0][0]:
+    passes = [[one["cpu_us"] for one in result["passes"].get(system, []) if "cpu_us" in one] for system in systems]
+    if not any(passes):
         return ""
-    times = [statistics.median(one["cpu_us"] for one in each) for each in passes]
+    times = [statistics.median(each or [0]) for each in passes]
     divisor, unit = next(pair for pair in ((1e6, "s"), (1e3, "ms"), (1, "µs")) if max(times) >= pair[0] or pair[0] == 1)
-    return " / ".join(number(time / divisor) for time in times) + f" {unit}"
+    return " / ".join(number(time / divisor) if time else "–" for time in times) + f" {unit}"
 
 
 def table_cells(results, compared):
@@ -171,9 +171,9 @@ def write(results, root):
         group = ROWS[name].group
         if group not in OWN_TABLES:
             (records if group == "records" else scale if group in SCALE_GROUPS else plain)[name] = results[name]
-    for group, peer in OWN_TABLES.items():
+    for group, peers in OWN_TABLES.items():
         if own := {name: results[name] for name in filter(results.get, ROWS) if ROWS[name].group == group}:
-            replace(page, group, table(own, [peer]))
+            replace(page, group, table(own, peers))
     if all(len(advantages(records, peer)) == sum(row.group == "records" for row in ROWS.values()) for peer in PEERS):
         image = "![Strongroom's advantage over PostgreSQL and etcd for audited records]"
         text = "\n".join(summary(records, peer) for peer in PEERS)

@@ -14,8 +14,11 @@ import statistics
 import time
 import typing
 
+import people
 from bulk import NODE_MIB, export, revert
 from clusters import BUILD, NEW, RESTORED, VOTERS, Load, Strongroom, evict_from_cache, read_into_cache, require, run
+from index_builds import idle_build, latency_during_build
+from patients import patients
 from python_clients import python_calls
 from record_size import record_bytes
 from records import indexed, records
@@ -27,6 +30,8 @@ RECORD = 2 * KB
 # The options of each group's clusters.
 GROUPS = {"records": {"subjects": True, "backups": "scheduled"}, "erasure": {"subjects": True, "backups": "on request"},
           "indexes": {"subjects": True, "backups": "scheduled"}, "blobs": {},
+          "patients": {"subjects": True, "backups": "scheduled"},
+          "people": {"subjects": True, "voters": (1,), "backups": "on request"},
           "bulk": {"subjects": True, "voters": (1,), "settings": {"memory_limit_bytes": NODE_MIB * MB}},
           "audit": {"subjects": True, "voters": (1,)},
           "fhir": {"subjects": True, "voters": (1,), "backups": "on request"},
@@ -34,8 +39,12 @@ GROUPS = {"records": {"subjects": True, "backups": "scheduled"}, "erasure": {"su
           "large": {"backups": "on request"}, "cloud": {"delays_us": (2000, 500)}, "overload": {},
           "steady": {"backups": "scheduled"}, "steady-2k": {"backups": "scheduled"}}
 SCALE_GROUPS = {"erasure", "audit", "fhir"}  # compared only with an older build
-OWN_TABLES = {"indexes": "PostgreSQL", "bulk": "PostgreSQL", "blobs": "before"}  # and what each of these groups is compared with
-NOT_IN_ETCD = {"get-at", "shares"}
+# The groups that have a table of their own, and what that compares them with.
+OWN_TABLES = {"indexes": ("PostgreSQL", "before"), "patients": ("PostgreSQL", "before"), "people": ("PostgreSQL", "before"),
+              "bulk": ("PostgreSQL",), "blobs": ("before",)}
+# The rows that a system does not run.
+OMITTED = {"etcd": {"get-at", "shares"}, "before": {"get-at", "shares", "people-small", "build-p99-1", "build-p99"},
+           "PostgreSQL": {"people-small", "people-test", "people-rotation", "people-member", "build", "build-p99-1", "build-p99"}}
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
 STEADY_RATE, COMPACTION_INTERVAL_S = 6000, 15
 
@@ -381,6 +390,19 @@ ROWS = {
     **{f"index-{op}{suffix}": row("indexes", f"{title}, {who}", "/s", indexed, op=op, clients=clients)
        for op, title in (("find", "audited unique lookup"), ("put", "indexed put"), ("change", "put that changes the indexed value"))
        for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
+    "build": row("indexes", "online index build on an idle cluster, records", "/s", idle_build, once=True),
+    **{f"build-p99{suffix}": row("indexes", f"p99 of audited gets during a build, {who}", "times normal", latency_during_build,
+                                 clients=clients)
+       for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
+    "patient-1": row("patients", "a patient of 250 resources, 1 client", "/s", patients, clients=1),
+    "patient": row("patients", "a patient of 250 resources, 4 clients", "/s", patients, clients=4),
+    "people-backup": row("people", "full backup", "s", people.backup, once=True),
+    "people-restore": row("people", "restore, until a lookup succeeds", "s", people.restore, once=True),
+    "people-small": row("people", f"the same with {people.SMALL_NODE_MIB} MiB", "s", people.restore_on_small_node, once=True),
+    "people-test": row("people", "`backup test`", "s", people.restore_test, once=True),
+    "people-member": row("people", "new member, until a lookup succeeds", "s", people.new_member, once=True),
+    "people-rotation": row("people", "data key rotation", "s", people.rotation, once=True),
+    "people-build": row("people", "online build of a third index, records", "/s", people.build, once=True),
     "blob-put": row("blobs", "blob upload, 1 client", "MiB/s", blobs, verb="put"),
     "blob-get": row("blobs", "blob download, 1 client", "MiB/s", blobs, verb="get"),
     "export": row("bulk", "export of 1 million records", "/s", export, once=True),
