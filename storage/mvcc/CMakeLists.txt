@@ -12,4 +12,4 @@ strongroom_library(sr_mvcc
         scrub.c erasure/hidden.c lmdb/encrypted_value.c space.c state_hash.c store.c
         erasure/subject_file.c erasure/subject_value.c timeline.c view.c writer.c compression.c gaps.c
         shares/read_volume.c shares/share_limits.c shares/share_store.c shares/shares.c
-    LINK sr_audit sr_erasure PkgConfig::lmdb PkgConfig::libzstd m)
+    LINK sr_audit sr_erasure sr_sort PkgConfig::lmdb PkgConfig::libzstd m)
