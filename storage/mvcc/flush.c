@@ -18,6 +18,8 @@
  * a snapshot or backup holds a pin (pin.c), a transaction removes no old versions, request IDs, or
  * audit blocks.
  */
+#include "storage/mvcc/flush.h"
+
 #include <string.h>
 
 #include "base/check.h"
@@ -49,6 +51,9 @@ struct flush {
     bool may_remove;     /* no pin is held */
     int64_t limit;       /* how far compaction may go */
     int64_t purge_limit; /* likewise, for purges */
+    /* Optional. It writes the rows of a bulk load. */
+    sr_store_write_cb *write_cb;
+    void *write_arg;
 };
 
 static int put_record(struct flush *flush, MDB_cursor *cursor,
@@ -124,6 +129,7 @@ static int fill(struct flush *flush, struct sr_err *err)
     struct sr_store *store = flush->store;
     uint8_t packed[SR_STATE_BYTES];
 
+    SR_TRY(flush->write_cb != NULL ? flush->write_cb(flush->write_arg, flush->txn, err) : SR_OK);
     if (flush->memtable != NULL) {
         /* Memtables are flushed in order, and none is skipped. */
         sr_check(flush->memtable->after == flush->state.revision);
@@ -328,6 +334,22 @@ int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err)
         /* Continue with the headers buffered in the meantime. */
         (void)sr_index_buffer_rotate(store, &store->index_buffer, true);
     }
+    return SR_OK;
+}
+
+int sr_store_write_direct(struct sr_store *store, sr_store_write_cb *write_cb, void *arg,
+                          struct sr_err *err)
+{
+    SR_TRY(sr_store_failure(store, err));
+    struct flush flush = {.store = store,
+                          .state = store->durable,
+                          .compaction = store->compaction,
+                          .index_buffer = store->index_buffer,
+                          .write_cb = write_cb,
+                          .write_arg = arg};
+    SR_TRY(flush_once(&flush, err));
+    finish_flush(&flush);
+    sr_store_refresh(store);
     return SR_OK;
 }
 
