@@ -18,7 +18,7 @@
 #define DIGITS "0123456789"
 /* An index of this many digits fits into int32_t. */
 #define INDEX_DIGITS_MAX 9
-/* Each search for a member hashes its name. */
+/* Each search for a member compares its name. */
 #define NAME_BYTES_PER_STEP 32
 
 _Static_assert(SR_INDEX_PATH_BYTES_MAX == 255 && SR_INDEX_PATH_SEGMENTS_MAX == 16,
@@ -69,10 +69,8 @@ static void add_byte(struct parser *parser, uint32_t byte)
 static bool copy_character(struct parser *parser)
 {
     const unsigned char *at = (const unsigned char *)parser->at;
-    size_t size = sr_utf8_size(parser->at);
-    /* sr_utf8_size admits overlong forms, surrogates, and code points beyond U+10FFFF. */
-    if (size == 0 || (at[0] == 0xe0 && at[1] < 0xa0) || (at[0] == 0xed && at[1] >= 0xa0) ||
-        (at[0] == 0xf0 && at[1] < 0x90) || (at[0] == 0xf4 && at[1] >= 0x90)) {
+    size_t size = sr_utf8_strict_size(parser->at);
+    if (size == 0) {
         return expect(parser, "valid UTF-8");
     }
     for (size_t i = 0; i < size; i++) {
@@ -80,16 +78,6 @@ static bool copy_character(struct parser *parser)
     }
     parser->at += size;
     return true;
-}
-
-static void add_code_point(struct parser *parser, uint32_t code)
-{
-    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
-    int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-    add_byte(parser, leads[more] | code >> (6 * more));
-    while (more-- > 0) {
-        add_byte(parser, 0x80 | (code >> (6 * more) & 0x3f));
-    }
 }
 
 static bool parse_hex(struct parser *parser, uint32_t *ret)
@@ -121,7 +109,7 @@ static bool parse_code_point(struct parser *parser)
         }
         code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
     }
-    add_code_point(parser, code);
+    parser->path->text_size += sr_utf8_encode(code, parser->path->text + parser->path->text_size);
     return true;
 }
 
@@ -437,15 +425,20 @@ size_t sr_json_path_shared(const struct sr_json_path *a, const struct sr_json_pa
 
 /* ---- Evaluating ---- */
 
-/* Applies a name or an index. Jansson's getters return NULL for NULL and for another type. */
-static json_t *child_of(const struct sr_json_path *path, const struct sr_path_segment *segment,
-                        const json_t *parent)
+/* Applies a name or an index. Returns NULL if @parent is NULL, or has no such child. */
+static const struct sr_json_value *child_of(const struct sr_json_path *path,
+                                            const struct sr_path_segment *segment,
+                                            const struct sr_json_value *parent)
 {
     if (segment->kind == SR_SEGMENT_NAME) {
-        return json_object_getn(parent, path->text + segment->text_offset, segment->text_size);
+        return sr_json_member(parent, path->text + segment->text_offset, segment->text_size);
     }
-    int64_t index = segment->index + (segment->index < 0 ? (int64_t)json_array_size(parent) : 0);
-    return index >= 0 ? json_array_get(parent, (size_t)index) : NULL;
+    if (parent == NULL || parent->type != JSON_ARRAY) {
+        return NULL;
+    }
+    int64_t count = (int64_t)parent->size;
+    int64_t index = segment->index + (segment->index < 0 ? count : 0);
+    return index >= 0 && index < count ? &parent->children[index] : NULL;
 }
 
 /* The cost of child_of. */
@@ -456,31 +449,28 @@ static size_t steps_of(const struct sr_path_segment *segment)
 
 /* A missing value equals no literal, not even null (RFC 9535, section 2.3.5.2.2). */
 static bool passes(const struct sr_json_path *path, const struct sr_path_segment *filter,
-                   const json_t *value)
+                   const struct sr_json_value *value)
 {
     for (size_t i = 0; i < filter->operand_count; i++) {
         value = child_of(path, &path->operands[filter->first_operand + i], value);
     }
     if (filter->literal == JSON_REAL) {
-        return json_is_number(value) && json_number_value(value) == filter->number;
+        return value != NULL && sr_json_is_number(value) &&
+               sr_json_nearest(value) == filter->number;
     }
-    return value != NULL && json_typeof(value) == filter->literal &&
-           (filter->literal != JSON_STRING ||
-            has_text(path, filter, json_string_value(value), json_string_length(value)));
+    return value != NULL && value->type == filter->literal &&
+           (filter->literal != JSON_STRING || has_text(path, filter, value->string, value->size));
 }
 
-static json_t *next_child(struct sr_path_cursor *cursor)
+static const struct sr_json_value *next_child(struct sr_path_cursor *cursor)
 {
-    size_t at = cursor->visited++;
-    if (!json_is_object(cursor->parent)) {
-        return json_array_get(cursor->parent, at);
-    }
-    cursor->member = at == 0 ? json_object_iter(cursor->parent)
-                             : json_object_iter_next(cursor->parent, cursor->member);
-    return json_object_iter_value(cursor->member);
+    const struct sr_json_value *parent = cursor->parent;
+    bool is_container = parent->type == JSON_OBJECT || parent->type == JSON_ARRAY;
+    return is_container && cursor->visited < parent->size ? &parent->children[cursor->visited++]
+                                                          : NULL;
 }
 
-json_t *sr_json_path_next(struct sr_path_cursor *cursor, size_t *steps)
+const struct sr_json_value *sr_json_path_next(struct sr_path_cursor *cursor, size_t *steps)
 {
     const struct sr_path_segment *segment = &cursor->path->segments[cursor->depth];
     if (segment->kind == SR_SEGMENT_NAME || segment->kind == SR_SEGMENT_INDEX) {
@@ -490,7 +480,7 @@ json_t *sr_json_path_next(struct sr_path_cursor *cursor, size_t *steps)
         *steps += steps_of(segment);
         return child_of(cursor->path, segment, cursor->parent);
     }
-    for (json_t *child; (child = next_child(cursor)) != NULL;) {
+    for (const struct sr_json_value *child; (child = next_child(cursor)) != NULL;) {
         ++*steps;
         for (size_t i = 0; i < segment->operand_count; i++) {
             *steps += steps_of(&cursor->path->operands[segment->first_operand + i]);

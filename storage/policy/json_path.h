@@ -14,10 +14,10 @@
 #ifndef SR_STORAGE_POLICY_JSON_PATH_H
 #define SR_STORAGE_POLICY_JSON_PATH_H
 
-#include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/json/record.h"
 #include "proto/limits.h"
 
 enum sr_segment_kind { SR_SEGMENT_NAME, SR_SEGMENT_INDEX, SR_SEGMENT_WILDCARD, SR_SEGMENT_FILTER };
@@ -60,13 +60,12 @@ size_t sr_json_path_shared(const struct sr_json_path *a, const struct sr_json_pa
 struct sr_path_cursor {
     const struct sr_json_path *path;
     size_t depth; /* the number of the segment */
-    json_t *parent;
+    const struct sr_json_value *parent;
     size_t visited; /* children so far */
-    void *member;   /* of an object, the last one visited */
 };
 
-/* Returns the next value, which the parent owns, or NULL after the last. Adds the number of values
+/* Returns the next value, which the record owns, or NULL after the last. Adds the number of values
  * that it has examined to *@steps, and more for long names. */
-json_t *sr_json_path_next(struct sr_path_cursor *cursor, size_t *steps);
+const struct sr_json_value *sr_json_path_next(struct sr_path_cursor *cursor, size_t *steps);
 
 #endif

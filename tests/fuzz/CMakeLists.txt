@@ -84,3 +84,7 @@ target_link_options(fuzz_index PRIVATE -fsanitize=fuzzer)
 add_executable(fuzz_json_path fuzz_json_path.c)
 target_link_libraries(fuzz_json_path PRIVATE sr_policy)
 target_link_options(fuzz_json_path PRIVATE -fsanitize=fuzzer)
+
+add_executable(fuzz_json_record fuzz_json_record.c)
+target_link_libraries(fuzz_json_record PRIVATE sr_state)
+target_link_options(fuzz_json_record PRIVATE -fsanitize=fuzzer)

@@ -16,7 +16,7 @@
  */
 #include "storage/state/index/extract.h"
 
-#include "base/json/reader.h"
+#include "base/json/record.h"
 #include "base/secret.h"
 #include "proto/subject.h"
 
@@ -232,8 +232,10 @@ void sr_index_extract(const Strongroom__V1__IndexStatus *const *indexes, size_t 
     struct sr_index_tuples tuples; /* its list needs no initial value */
     tuples.bytes = (struct sr_buf){0};
     struct extraction extraction = {.key = key, .names = ret, .tuples = &tuples};
-    extraction.is_malformed =
-        !sr_json_parse_record(value, &extraction.document.root, &extraction.document.is_rounded);
+    SR_AUTO(sr_json_record_close) struct sr_json_record record = {0};
+    extraction.is_malformed = !sr_json_record_parse(value, &record);
+    extraction.document.root = record.root;
+    extraction.document.is_rounded = record.is_rounded;
     /* The buffer must not grow later, which could leave a copy of a value in freed memory. */
     sr_buf_reserve(&extraction.name, UINT8_MAX);
     for (size_t i = 0; i < count && ret->cause == SR_INDEX_CAUSE(NONE); i++) {
@@ -242,7 +244,6 @@ void sr_index_extract(const Strongroom__V1__IndexStatus *const *indexes, size_t 
         ret->failed = ret->cause != SR_INDEX_CAUSE(NONE) ? indexes[i] : NULL;
     }
     ret->steps = extraction.document.steps;
-    json_decref(extraction.document.root);
     sr_buf_wipe(&extraction.name);
     sr_buf_wipe(&tuples.bytes);
 }

@@ -33,8 +33,9 @@ _Static_assert(SR_INDEX_TUPLE_BYTES_MAX <= UINT32_MAX / SR_INDEX_ENTRIES_MAX, "a
 struct field {
     struct sr_json_path paths[SR_INDEX_PATHS_MAX];
     const struct sr_json_path *path; /* that is being followed; NULL: the field is missing */
-    json_t *trail[SR_INDEX_PATH_SEGMENTS_MAX + 1]; /* what its first N segments have selected */
-    bool has_value;                                /* `path` has selected one */
+    /* What its first N segments have selected. */
+    const struct sr_json_value *trail[SR_INDEX_PATH_SEGMENTS_MAX + 1];
+    bool has_value; /* `path` has selected one */
 };
 
 struct search {
@@ -96,18 +97,18 @@ static bool search_field(struct search *search, size_t number);
 
 /* Continues with the next field, after @value of the field @number. Objects, arrays, booleans, and
  * null count as missing, because a lookup can request only strings and numbers. */
-static bool use_value(struct search *search, size_t number, const json_t *value)
+static bool use_value(struct search *search, size_t number, const struct sr_json_value *value)
 {
-    if (!json_is_string(value) && !json_is_number(value)) {
+    if (value->type != JSON_STRING && !sr_json_is_number(value)) {
         return true;
     }
     search->fields[number].has_value = true;
-    size_t size = json_string_length(value);
+    size_t size = value->size;
     search->document->steps +=
         ENCODING_STEPS + size / STRING_BYTES_PER_STEP + (size > search->ordered ? HASH_STEPS : 0);
     /* From 2^53 on, a rounded number may differ from the one in the record. A lookup would then
      * miss the record, and a unique index would compare the wrong value. */
-    double real = json_real_value(value);
+    double real = sr_json_is_number(value) ? sr_json_nearest(value) : 0;
     if (search->document->is_rounded && (real <= -0x1p53 || real >= 0x1p53)) {
         return fail(search, SR_INDEX_CAUSE(INVALID_JSON));
     }
@@ -131,7 +132,8 @@ static bool follow(struct search *search, size_t number, size_t depth)
     }
     struct sr_path_cursor cursor = {
         .path = field->path, .depth = depth, .parent = field->trail[depth]};
-    for (json_t *child; (child = sr_json_path_next(&cursor, &search->document->steps)) != NULL;) {
+    for (const struct sr_json_value *child;
+         (child = sr_json_path_next(&cursor, &search->document->steps)) != NULL;) {
         field->trail[depth + 1] = child;
         if (!is_within_steps(search) || !follow(search, number, depth + 1)) {
             return false;

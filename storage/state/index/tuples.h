@@ -12,8 +12,8 @@
 #define SR_INDEX_CAUSE(name) STRONGROOM__V1__INDEX_CONFLICT__CAUSE__##name
 
 struct sr_index_document {
-    json_t *root; /* NULL: the record is not JSON */
-    /* It has an integer beyond 64 bits, so all of its numbers were parsed as doubles. */
+    const struct sr_json_value *root; /* NULL: the record is not JSON */
+    /* It has an integer beyond 64 bits, which was rounded to a double. */
     bool is_rounded;
     size_t steps; /* the work so far, in all indexes; at most about SR_INDEX_STEPS_MAX */
 };

@@ -9,14 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/json/reader.h"
 #include "base/rfc3339.h"
 #include "base/secret.h"
 #include "storage/mvcc/index/entries.h"
 
 /* The sign, the 19 digits, and the NUL of a 64-bit integer. */
 #define INTEGER_CHARS 21
-#define DIGITS        "0123456789"
 
 /* The sizes of encoded values, including their types. A truncated string adds its end and a hash
  * to the ordered bytes. */
@@ -61,16 +59,15 @@ static void append_string(struct sr_buf *out, struct sr_bytes text, size_t order
 /* Encodes the nearest double, so that integers and reals sort together, and 1 equals 1.0. The
  * distance from that double follows, because integers beyond 2^53 would otherwise collide. Doubles
  * below 2^63 are at most 1,024 apart, so 16 bits suffice for it. */
-static void append_number(struct sr_buf *out, const json_t *number)
+static void append_number(struct sr_buf *out, const struct sr_json_value *number)
 {
     const uint64_t sign = UINT64_C(1) << 63;
-    double nearest = json_number_value(number);
+    double nearest = sr_json_nearest(number);
     uint64_t rest = 0;
     uint64_t bits = 0;
-    if (json_is_integer(number)) {
+    if (number->type == JSON_INTEGER) {
         /* The largest integers round to 2^63, whose conversion to int64_t is undefined. */
-        rest = (uint64_t)json_integer_value(number) -
-               (nearest >= 0x1p63 ? sign : (uint64_t)(int64_t)nearest);
+        rest = (uint64_t)number->integer - (nearest >= 0x1p63 ? sign : (uint64_t)(int64_t)nearest);
     }
     memcpy(&bits, &nearest, sizeof(bits));
     sr_buf_append_u8(out, SR_INDEX_NUMBER);
@@ -94,16 +91,16 @@ static bool append_time(struct sr_buf *out, const char *text)
     return true;
 }
 
-bool sr_index_append_json(struct sr_buf *out, const json_t *value, bool is_time, size_t ordered)
+bool sr_index_append_json(struct sr_buf *out, const struct sr_json_value *value, bool is_time,
+                          size_t ordered)
 {
     if (is_time) {
         /* The parser would stop at a NUL, and accept a time that other text follows. */
-        return json_is_string(value) &&
-               strlen(json_string_value(value)) == json_string_length(value) &&
-               append_time(out, json_string_value(value));
+        return value->type == JSON_STRING && strlen(value->string) == value->size &&
+               append_time(out, value->string);
     }
-    if (json_is_string(value)) {
-        append_string(out, sr_json_utf8(value), ordered);
+    if (value->type == JSON_STRING) {
+        append_string(out, (struct sr_bytes){(const uint8_t *)value->string, value->size}, ordered);
     } else {
         append_number(out, value);
     }
@@ -121,19 +118,12 @@ bool sr_index_append_text(struct sr_buf *out, enum sr_index_type type, const cha
         /* The byte 0xff would be encoded as 0, which marks the end. No JSON string contains it. */
         return strchr(text, 0xff) == NULL;
     }
-    /* The parser would also accept JSON that is not a number. */
-    if (text[strspn(text, DIGITS "+-.eE")] != 0) {
+    struct sr_json_value number;
+    if (!sr_json_number_parse(text, &number)) {
         return false;
     }
-    json_auto_t *number = json_loads(text, JSON_DECODE_ANY, NULL);
-    /* An integer beyond 64 bits can be parsed only as a real. */
-    if (number == NULL) {
-        number = json_loads(text, JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL, NULL);
-    }
-    if (number != NULL) {
-        append_number(out, number);
-    }
-    return number != NULL;
+    append_number(out, &number);
+    return true;
 }
 
 /* False: the encoded @value is neither a 64-bit integer nor a short string. @out must be zeroed. */

@@ -10,9 +10,8 @@
 #ifndef SR_STORAGE_STATE_INDEX_VALUE_H
 #define SR_STORAGE_STATE_INDEX_VALUE_H
 
-#include <jansson.h>
-
 #include "base/buf.h"
+#include "base/json/record.h"
 #include "proto/index.pb-c.h"
 
 /* The first byte of an encoded value. It is stored, and orders the types. A missing value consists
@@ -29,7 +28,8 @@ size_t sr_index_ordered_bytes(const Strongroom__V1__IndexStatus *index);
 
 /* Appends the string or number @value of a record to @out. With @is_time, returns false unless it
  * is a string with a time. @ordered is the result of sr_index_ordered_bytes. */
-bool sr_index_append_json(struct sr_buf *out, const json_t *value, bool is_time, size_t ordered);
+bool sr_index_append_json(struct sr_buf *out, const struct sr_json_value *value, bool is_time,
+                          size_t ordered);
 /* Appends @text as a value of @type. False: @text is no such value, and @out must not be used. A
  * lookup has only text, so it calls this once for each type of a field. */
 bool sr_index_append_text(struct sr_buf *out, enum sr_index_type type, const char *text,

@@ -10,24 +10,28 @@
 
 #include "base/check.h"
 #include "base/hex.h"
+#include "base/json/object.h"
 #include "storage/policy/index_definition.h"
 #include "storage/policy/json_path.h"
 #include "storage/state/index/tuples.h"
+#include "tests/json_check.h"
 
-static void add_nodes(const struct sr_json_path *path, size_t depth, json_t *value, json_t *nodes)
+static void add_nodes(const struct sr_json_path *path, size_t depth,
+                      const struct sr_json_value *value, json_t *nodes)
 {
     if (depth == path->count) {
-        json_array_append(nodes, value);
+        json_array_append_new(nodes, to_jansson(value, false));
         return;
     }
     struct sr_path_cursor cursor = {.path = path, .depth = depth, .parent = value};
     size_t steps = 0;
-    for (json_t *child; (child = sr_json_path_next(&cursor, &steps)) != NULL;) {
+    for (const struct sr_json_value *child; (child = sr_json_path_next(&cursor, &steps)) != NULL;) {
         add_nodes(path, depth + 1, child, nodes);
     }
 }
 
-static json_t *find_tuples(const Strongroom__V1__IndexCreateRequest *definition, json_t *record)
+static json_t *find_tuples(const Strongroom__V1__IndexCreateRequest *definition,
+                           const struct sr_json_value *record)
 {
     const Strongroom__V1__IndexStatus index = sr_index_defined(definition);
     struct sr_index_document document = {.root = record};
@@ -64,7 +68,12 @@ static json_t *evaluate(const json_t *question)
     }
     struct sr_json_path path;
     struct sr_path_error error;
-    json_t *record = json_array_get(question, 0);
+    /* The scanner takes only objects with members, so the record becomes a member of one. */
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    SR_AUTO(sr_json_record_close) struct sr_json_record outer = {0};
+    sr_json_dump(json_pack("{sO}", "record", json_array_get(question, 0)), &text);
+    sr_check(sr_json_record_parse(sr_buf_bytes(&text), &outer) && outer.root != NULL);
+    const struct sr_json_value *record = &outer.root->children[0];
     json_t *nodes = json_array();
     sr_check(sr_json_path_parse(paths[0], &path, &error));
     add_nodes(&path, 0, record, nodes);

@@ -2,7 +2,7 @@
  *
  * Tests what indexes extract, what unique ones reject, and that all stay equal to the records.
  */
-#include "base/json/reader.h"
+#include "base/json/record.h"
 #include "storage/mvcc/scrub.h"
 #include "tests/unit/storage/state/index/index_commands.h"
 
