@@ -1,8 +1,8 @@
 strongroom_library(sr_mvcc
     SOURCES audit/audit_index.c audit/audit_table.c compaction.c control/control_table.c control/rows.c
         count/count_index.c count/key_counter.c
-        events.c flush.c lmdb/event_reader.c lmdb/header.c index/entries.c index/name_set.c history/retention.c
-        history/hold_rows.c history/hold_set.c history/marker.c
+        events.c flush.c lmdb/event_reader.c lmdb/header.c index/entries.c index/loader.c index/name_set.c
+        history/retention.c history/hold_rows.c history/hold_set.c history/marker.c
         lmdb/index_buffer.c lmdb/index_check.c lmdb/index_lookup.c lease/lease_keys.c
         lease/lease_table.c lease/leases.c lmdb/links.c lmdb/lmdb.c lmdb/lmdb_format.c
         memtable/memtable.c memtable/memtable_arena.c memtable/memtable_leases.c meta.c

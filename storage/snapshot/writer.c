@@ -24,7 +24,7 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
-#include "storage/state/index/build.h"
+#include "storage/state/index/rebuild.h"
 #include "storage/state/state.h"
 
 /* The size of a transaction, and thus the most work that a crash can lose. */
@@ -584,8 +584,11 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
     status = sr_snapshot_writer_verify(writer, writer->position.versions, read_back, writer, err);
     writer->failed = status != SR_OK;
     SR_TRY_PREFIX(status, err, "stage snapshot");
-    status = sr_indexes_rebuild(writer->store, false, writer->options.throttle, writer->options.arg,
-                                err);
+    const struct sr_indexes_rebuild_options rebuild = {.uses_all_cores =
+                                                           writer->options.throttle == NULL,
+                                                       .proceed = writer->options.throttle,
+                                                       .arg = writer->options.arg};
+    status = sr_indexes_rebuild(writer->store, &rebuild, err);
     writer->failed = status != SR_OK && status != SR_NO_SPACE;
     SR_TRY_PREFIX(status, err, "stage snapshot: build indexes");
     return SR_OK;

@@ -36,7 +36,7 @@
 #include "storage/mvcc/lease/lease_keys.h"
 #include "storage/snapshot/pipeline.h"
 #include "storage/state/auth/users.h"
-#include "storage/state/index/build.h"
+#include "storage/state/index/rebuild.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy/retention_edit.h"
 #include "storage/state/takeover/from_keys.h"
@@ -523,9 +523,10 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
      * the control rows correct them. */
     SR_TRY(sr_control_install_override_keys(install, writer->store, options->keys_doubts, err));
     /* Archives have only the definitions of indexes. The entries come from decrypted values. In a
-     * restore (the argument true), records that violate an index fail only that index. */
-    SR_TRY_PREFIX(sr_indexes_rebuild(writer->store, true, may_proceed, options, err), err,
-                  "build indexes");
+     * restore, records that violate an index fail only that index. */
+    const struct sr_indexes_rebuild_options rebuild = {
+        .is_restore = true, .uses_all_cores = true, .proceed = may_proceed, .arg = options};
+    SR_TRY_PREFIX(sr_indexes_rebuild(writer->store, &rebuild, err), err, "build indexes");
     SR_TRY(sr_control_install_finish(install, writer->store, options->keys_point, &staged->merged,
                                      err));
     /* The keys can show an erasure that no backup has. Without a row for it, a later recovery from

@@ -22,7 +22,9 @@
 #include "storage/mvcc/index/entries.h"
 
 #include "base/check.h"
-#include "storage/encryption/curves.h"
+#include "storage/encryption/evp.h"
+#include "storage/mvcc/flush.h"
+#include "storage/mvcc/index/entries_impl.h"
 #include "storage/mvcc/index/name_set.h"
 #include "storage/mvcc/lmdb/index_lookup.h"
 
@@ -81,12 +83,12 @@ static bool is_mark(struct sr_bytes name)
 
 void sr_entry_append_hash(struct sr_buf *out, struct sr_bytes data)
 {
-    uint8_t digest[SR_SHA256_BYTES];
-    sr_check(sr_sha256(data, digest, NULL) == SR_OK);
+    uint8_t digest[SR_DIGEST_BYTES];
+    sr_check(sr_digest_of(data, digest));
     sr_buf_append(out, digest, SR_ENTRY_HASH_BYTES);
 }
 
-static struct sr_bytes name_list(struct sr_bytes key, struct sr_buf *out)
+struct sr_bytes sr_entries_list_name(struct sr_bytes key, struct sr_buf *out)
 {
     sr_buf_append_u8(out, LIST_ID);
     sr_buf_append(out, key.data, key.size < LIST_KEY_BYTES_MAX ? key.size : LIST_KEY_BYTES_MAX);
@@ -263,7 +265,7 @@ int sr_entries_seek(struct sr_view *view, struct sr_bytes name, bool is_before,
     }
     SR_AUTO(sr_buf_wipe) struct sr_buf list_name = {0};
     const struct sr_memtable_entry *list =
-        get_recent(view, name_list(sr_buf_bytes(&ret->key), &list_name));
+        get_recent(view, sr_entries_list_name(sr_buf_bytes(&ret->key), &list_name));
     if (list == NULL) {
         SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
         SR_TRY(get_tombstone(view, sr_buf_bytes(&list_name), &tombstone, err));
@@ -281,7 +283,7 @@ static int read_set(struct sr_view *view, struct sr_bytes key, struct sr_buf *re
                     struct sr_err *err)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
-    const struct sr_memtable_entry *recent = get_recent(view, name_list(key, &name));
+    const struct sr_memtable_entry *recent = get_recent(view, sr_entries_list_name(key, &name));
     if (recent != NULL) {
         sr_buf_append(ret, recent->value, recent->version.value_size);
         return SR_OK;
@@ -355,7 +357,7 @@ int sr_entries_set(struct sr_view *writer, struct sr_bytes key, struct sr_bytes 
     SR_AUTO(sr_buf_wipe) struct sr_buf buffer = {0};
     SR_AUTO(sr_entry_close) struct sr_entry stored = {0};
     SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
-    struct sr_bytes name = name_list(key, &buffer);
+    struct sr_bytes name = sr_entries_list_name(key, &buffer);
     struct sr_bytes old = {0};
     /* Unlike get_stored, seek_stored verifies that a missing list is really absent. If corruption
      * hid the old list, its marks would be counted twice. A tombstone exists only beside a stored
@@ -410,7 +412,7 @@ void sr_entries_note_erasure(struct sr_store *store, struct sr_bytes subject, ui
         store->entries.erased_ms = wall_ms;
         /* A flush stores the counts only if it has a row. This empty list has no other effect,
          * because the subject's records are deleted. */
-        add_row(store, name_list(subject, &name), (struct sr_bytes){0});
+        add_row(store, sr_entries_list_name(subject, &name), (struct sr_bytes){0});
     }
 }
 
@@ -438,6 +440,18 @@ int sr_entries_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
     }
     store->entries.erased_ms = sr_get_u64(packed.erased_ms);
     return SR_OK;
+}
+
+static int put_counts(struct sr_lmdb *lmdb, MDB_txn *txn, const uint64_t counts[SR_ENTRY_COUNTS],
+                      uint64_t erased_ms, struct sr_err *err)
+{
+    struct packed_counts packed;
+    for (size_t i = 0; i < SR_ENTRY_COUNTS; i++) {
+        sr_put_u64(packed.counts[i], counts[i]);
+    }
+    sr_put_u64(packed.erased_ms, erased_ms);
+    return sr_meta_put_encrypted(lmdb, txn, COUNTS_NAME,
+                                 (struct sr_bytes){(const uint8_t *)&packed, sizeof(packed)}, err);
 }
 
 /* An empty @value deletes the row, if it exists. */
@@ -473,7 +487,7 @@ static int delete_entry(struct flush *flush, struct sr_bytes list_name, struct s
     SR_AUTO(sr_buf_wipe) struct sr_buf owner = {0};
     sr_work_spend(&flush->deletions, 1);
     SR_TRY(get_stored(&flush->store->decryptor, flush->txn, name, &key, err));
-    return sr_bytes_equal(name_list(sr_buf_bytes(&key), &owner), list_name)
+    return sr_bytes_equal(sr_entries_list_name(sr_buf_bytes(&key), &owner), list_name)
                ? write_row(&flush->store->lmdb, flush->txn, name, (struct sr_bytes){0}, err)
                : SR_OK;
 }
@@ -567,7 +581,7 @@ static bool is_listed(const struct sr_memtable *rows, const struct sr_memtable_e
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
     const struct sr_memtable_entry *list =
-        sr_memtable_get(rows, name_list(sr_memtable_value(entry), &name), INT64_MAX);
+        sr_memtable_get(rows, sr_entries_list_name(sr_memtable_value(entry), &name), INT64_MAX);
     return sr_name_set_has(sr_memtable_value(list), sr_memtable_key(entry));
 }
 
@@ -593,14 +607,39 @@ int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memta
             SR_TRY(write_row(&store->lmdb, txn, sr_memtable_key(row), sr_memtable_value(row), err));
         }
     }
-    struct packed_counts packed;
-    for (size_t i = 0; i < SR_ENTRY_COUNTS; i++) {
-        /* These are the counts as of the freeze. The store's include later changes, which a replay
-         * of the Raft log would count again. */
-        sr_put_u64(packed.counts[i], memtable->entry_counts[i]);
-    }
-    sr_put_u64(packed.erased_ms, memtable->entries_erased_ms);
     SR_TRY(remove_deferred(&flush, err));
-    return sr_meta_put_encrypted(&store->lmdb, txn, COUNTS_NAME,
-                                 (struct sr_bytes){(const uint8_t *)&packed, sizeof(packed)}, err);
+    /* These are the counts as of the freeze. The store's include later changes, which a replay of
+     * the Raft log would count again. */
+    return put_counts(&store->lmdb, txn, memtable->entry_counts, memtable->entries_erased_ms, err);
+}
+
+/* ---- Loading in bulk ---- */
+
+int sr_entries_append(struct sr_store *store, MDB_cursor *cursor, struct sr_bytes name,
+                      struct sr_bytes value, struct sr_buf *scratch, struct sr_err *err)
+{
+    struct sr_lmdb *lmdb = &store->lmdb;
+    struct sr_reader list = names_in(name.data[0] == LIST_ID ? value : (struct sr_bytes){0});
+    for (struct sr_bytes listed; sr_entry_list_next(&list, &listed);) {
+        if (is_mark(listed)) {
+            ++*count_of(store, listed);
+        }
+    }
+    struct sr_idx_key buffer;
+    MDB_val row = encrypt_name(lmdb, name, &buffer);
+    sr_buf_clear(scratch);
+    SR_TRY(sr_value_encrypt(lmdb, mdb_cursor_txn(cursor), SR_DOMAIN_ENTRIES, bytes_of(row), value,
+                            scratch, err));
+    int code = sr_table_digest_append(&lmdb->digests, SR_DIGEST_ENTRIES, cursor, row,
+                                      sr_lmdb_val(sr_buf_bytes(scratch)));
+    return code == 0 ? SR_OK : sr_lmdb_failed(code, "write entries", err);
+}
+
+int sr_entries_write_counts(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+{
+    uint64_t counts[SR_ENTRY_COUNTS];
+    for (size_t i = 0; i < SR_ENTRY_COUNTS; i++) {
+        counts[i] = store->entries.counts[i];
+    }
+    return put_counts(&store->lmdb, txn, counts, sr_entries_erased_ms(store), err);
 }

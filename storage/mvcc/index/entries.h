@@ -39,6 +39,13 @@ enum sr_entry_kind {
 
 #define SR_ENTRY_HASH_BYTES 16
 
+/* Returns the bit of the index @id in a set of indexes. */
+static inline uint64_t sr_index_bit(unsigned id)
+{
+    _Static_assert(SR_INDEXES_MAX <= 64, "each index has a bit");
+    return UINT64_C(1) << (id - 1);
+}
+
 struct sr_entry {
     struct sr_buf name; /* empty: there is no such entry */
     struct sr_buf key;

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "storage/mvcc/flush.h"
 #include "storage/mvcc/lmdb/record.h"
 
 static uint64_t hash_bytes(const struct sr_table_digests *digests, const void *data, size_t size)
@@ -96,6 +97,13 @@ int sr_table_digest_put(struct sr_table_digests *digests, enum sr_digest_table t
     }
     digests->sums[table] -= hash_row(digests, table, key, existing);
     return mdb_put(txn, dbi, &key, &value, 0);
+}
+
+int sr_table_digest_append(struct sr_table_digests *digests, enum sr_digest_table table,
+                           MDB_cursor *cursor, MDB_val key, MDB_val value)
+{
+    digests->sums[table] += hash_row(digests, table, key, value);
+    return mdb_cursor_put(cursor, &key, &value, MDB_APPEND);
 }
 
 int sr_table_digest_delete(struct sr_table_digests *digests, enum sr_digest_table table,

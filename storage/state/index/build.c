@@ -23,7 +23,6 @@
 #include "storage/audit/key_list.h"
 #include "storage/policy/index_definition.h"
 #include "storage/state/audit/audit_apply.h"
-#include "storage/state/audit/audit_offline.h"
 #include "storage/state/cluster/membership.h"
 #include "storage/state/core/context.h"
 #include "storage/state/index/conflicts.h"
@@ -272,12 +271,19 @@ int sr_index_editor_note_records(struct sr_index_editor *editor, struct sr_err *
 
 /* ---- Scanning the records ---- */
 
+void sr_index_start_listing(struct sr_index_editor *editor, unsigned id)
+{
+    enter_state(&editor->by_id[id], BUILDING);
+    editor->by_id[id].failure = FAILURE(CONFLICTS);
+    editor->has_failure = true;
+}
+
 static void conflict_close(struct sr_index_conflict *conflict)
 {
     sr_buf_wipe(&conflict->duplicate);
 }
 
-/* Refreshes a record for the scan of @scanned, or with NULL for a rebuild.
+/* Refreshes a record for the scan of @scanned.
  *
  * An index that meets its first conflict returns to the start, and so no longer covers the record.
  * All indexes share the limits on a record's entries. But they are built from the oldest, and
@@ -293,7 +299,7 @@ static int refresh(struct sr_index_editor *editor, const Strongroom__V1__IndexSt
         SR_TRY(sr_index_refresh(editor->store->writer, editor->state, key, version, work, &conflict,
                                 err));
         Strongroom__V1__IndexStatus *index = &editor->by_id[conflict.id];
-        /* A drop or a rebuild also passes records whose conflicts have been counted already. */
+        /* A drop also passes records whose conflicts have been counted already. */
         if (conflict.is_stored && index == scanned) {
             sr_conflicts_add(&editor->conflicts, editor->state, index, key, conflict.cause,
                              sr_buf_bytes(&conflict.duplicate));
@@ -301,9 +307,7 @@ static int refresh(struct sr_index_editor *editor, const Strongroom__V1__IndexSt
         if (conflict.id == 0 || conflict.is_stored) {
             return SR_OK;
         }
-        enter_state(index, BUILDING);
-        index->failure = FAILURE(CONFLICTS);
-        editor->has_failure = true;
+        sr_index_start_listing(editor, conflict.id);
     }
 }
 
@@ -312,23 +316,20 @@ static int refresh_some(struct sr_index_editor *editor, struct sr_scan *scan,
 {
     /* Starting a scan has a fixed cost, which could otherwise use up a small step. */
     struct sr_work work = {.left = SR_SCAN_COST + cost};
-    /* A step ends at a first conflict. A rebuild of all indexes continues, because the others still
-     * need their entries. */
-    while (index == NULL || !editor->has_failure) {
+    /* A step ends at a first conflict. */
+    while (!editor->has_failure) {
         struct sr_bytes key;
         struct sr_version version;
         SR_TRY(sr_scan_step(scan, &work, &key, &version, err));
-        if (index != NULL) {
-            index->position = sr_binary_from(key); /* so that a build covers it */
-        }
-        if (index == NULL || sr_index_matches(index, key)) {
+        index->position = sr_binary_from(key); /* so that a build covers it */
+        if (sr_index_matches(index, key)) {
             SR_TRY(refresh(editor, index, key, &version, &work, err));
         }
     }
     return SR_OK;
 }
 
-/* Refreshes the records of @index, or all with NULL, after editor->position, and advances that.
+/* Refreshes the records of @index after editor->position, and advances that.
  * SR_AGAIN: there are more. SR_NOT_FOUND: these were the last. SR_OK: an index has met its first
  * conflict. */
 static int run_step(struct sr_index_editor *editor, Strongroom__V1__IndexStatus *index, size_t cost,
@@ -336,9 +337,7 @@ static int run_step(struct sr_index_editor *editor, Strongroom__V1__IndexStatus 
 {
     struct sr_view *view = sr_writer_view(editor->store);
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
-    const struct sr_interval keys = index != NULL
-                                        ? sr_index_interval(index, (struct sr_bytes){0}, &end)
-                                        : (struct sr_interval){SR_SMALLEST_KEY, SR_NO_END};
+    const struct sr_interval keys = sr_index_interval(index, (struct sr_bytes){0}, &end);
     struct sr_bytes after = sr_buf_bytes(&editor->position);
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     SR_TRY(sr_scan_open(view, &keys, INT64_MAX, after.size > 0 ? &after : NULL, &scan, err));
@@ -406,38 +405,4 @@ int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err 
         remove_index(editor->state, index);
     }
     return status == SR_AGAIN || status == SR_NOT_FOUND ? SR_OK : status;
-}
-
-/* Snapshots and backups have no entries, so this derives them for all indexes in one scan. The
- * store has no flush thread yet, so each full memtable is flushed here. */
-int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
-                       bool (*proceed)(void *arg, size_t bytes), void *arg, struct sr_err *err)
-{
-    SR_SHARED const Strongroom__V1__PolicyState *old =
-        sr_system_record_current(store, SR_SYSTEM_POLICY);
-    if (old->n_indexes == 0) {
-        return SR_OK;
-    }
-    Strongroom__V1__PolicyState next = *old;
-    SR_AUTO_PTR(sr_index_editor_free)
-    struct sr_index_editor *editor = sr_index_editor_new(store, &next);
-    for (int status = SR_AGAIN; status == SR_AGAIN;) {
-        /* The callback lets the caller cancel or throttle a long rebuild. It takes bytes, so it
-         * gets a rough estimate for one step. */
-        if (proceed != NULL && !proceed(arg, (size_t)SR_INDEX_STEP_COST * 32)) {
-            return sr_err_set(err, SR_CLOSED, "canceled");
-        }
-        status = run_step(editor, NULL, SR_INDEX_STEP_COST, err);
-        SR_TRY(status == SR_AGAIN || status == SR_NOT_FOUND ? sr_store_flush_if_full(store, err)
-                                                            : status);
-    }
-    /* A restore creates a new cluster, whose leader can list the conflicts. A member that did so
-     * after a snapshot would diverge from the others, which have indexed the same records. */
-    if (editor->has_failure && !is_restore) {
-        return sr_err_set(err, SR_CORRUPT, "the records violate an index");
-    }
-    if (editor->has_failure) {
-        SR_TRY(sr_policy_state_install(store, next, err));
-    }
-    return sr_store_flush_offline(store, err);
 }

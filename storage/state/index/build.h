@@ -67,18 +67,11 @@ enum sr_api_error sr_index_drop(struct sr_index_editor *editor, const char *name
  * conflict is no error, and only makes the index FAILED. Fails only if the store fails. */
 int sr_index_advance(struct sr_index_editor *editor, size_t cost, struct sr_err *err);
 
+/* Makes the index @id, which has met a conflict, start its scan again to list all of them. */
+void sr_index_start_listing(struct sr_index_editor *editor, unsigned id);
+
 /* ---- A store without threads ---- */
 
-/* Derives all entries of a state that came from a snapshot or a backup, and flushes them. It may be
- * repeated after a crash or SR_NO_SPACE, because it replaces each record's entries instead of
- * adding to them. An index that conflicts with the records starts to list them with @is_restore,
- * and is SR_CORRUPT otherwise. SR_CLOSED if the optional @proceed, which gets the approximate bytes
- * of each step, returns false. That lets the caller throttle or cancel a long rebuild.
- *
- * A conflict is tolerated only in a restore because that starts a new cluster, whereas a member
- * that changed a definition on its own would diverge from the others. */
-int sr_indexes_rebuild(struct sr_store *store, bool is_restore,
-                       bool (*proceed)(void *arg, size_t bytes), void *arg, struct sr_err *err);
 /* Removes each conflict that names a record which @filter selects. Its other record would otherwise
  * reveal an erased or purged value. The apply thread calls this too. Fails only if the store fails.
  */

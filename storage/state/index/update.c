@@ -97,15 +97,15 @@ static struct sr_reader list_reader(const struct sr_buf *list)
 /* Decodes @value, which is as stored, and fills the names of @record. A value that
  * cannot be decoded is skipped, on all members alike. A failure would stop all of them, since they
  * have the same bytes. */
-static void extract(struct sr_view *writer, const struct coverage *coverage,
+static void extract(struct sr_view *view, const struct coverage *coverage,
                     const struct sr_version *version, struct sr_buf *value, struct record *record,
                     struct sr_work *work)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf plain = {0};
     struct sr_err ignored;
-    int status = version->encrypted ? sr_view_decrypt(writer, record->key, value, &ignored) : SR_OK;
+    int status = version->encrypted ? sr_view_decrypt(view, record->key, value, &ignored) : SR_OK;
     if (status == SR_OK && version->plain_size > 0) {
-        status = sr_view_decompress(writer, version, sr_buf_bytes(value), &plain, &ignored);
+        status = sr_view_decompress(view, version, sr_buf_bytes(value), &plain, &ignored);
         value = &plain;
     }
     value->size = status == SR_OK ? value->size : 0;
@@ -239,6 +239,46 @@ int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *
     return ret->id != 0 && !ret->is_stored
                ? SR_OK
                : sr_entries_set(writer, key, sr_buf_bytes(&record.names.list), &(size_t){0}, err);
+}
+
+bool sr_indexes_cover(const Strongroom__V1__PolicyState *state, struct sr_bytes key)
+{
+    struct coverage coverage;
+    return find_coverage(state, key, &coverage) && coverage.count > 0;
+}
+
+static void remove_coverage(struct coverage *coverage, const Strongroom__V1__IndexStatus *index)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < coverage->count; i++) {
+        if (coverage->indexes[i] != index) {
+            coverage->indexes[kept++] = coverage->indexes[i];
+        }
+    }
+    coverage->count = kept;
+}
+
+int sr_index_derive(struct sr_view *view, const Strongroom__V1__PolicyState *state,
+                    struct sr_bytes key, const struct sr_version *version, uint64_t *conflicting,
+                    struct sr_index_names *ret, struct sr_err *err)
+{
+    struct coverage coverage;
+    (void)find_coverage(state, key, &coverage);
+    /* An extraction stops at the first index that fails, so the later ones need another. */
+    while (coverage.count > 0) {
+        SR_AUTO(record_close) struct record record = {.key = key};
+        SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
+        SR_TRY(sr_view_value(view, key, version, &value, err));
+        extract(view, &coverage, version, &value, &record, &(struct sr_work){.left = SIZE_MAX});
+        const Strongroom__V1__IndexStatus *failed = record.names.failed;
+        if (failed == NULL || sr_index_lists_conflicts(failed)) {
+            *ret = SR_TAKE(record.names);
+            break;
+        }
+        *conflicting |= sr_index_bit(failed->id);
+        remove_coverage(&coverage, failed);
+    }
+    return SR_OK;
 }
 
 /* This spends none of the budget, because some deletes, such as those of an expired lease, must not

@@ -20,6 +20,7 @@
 
 #include "proto/policy.pb-c.h"
 #include "storage/state/core/change.h"
+#include "storage/state/index/extract.h"
 
 /* What one command will do to the indexes. Set @change, which needs a cost budget, and zero the
  * rest. It borrows the keys. Single keys are kept apart from ranges so that the check can bisect
@@ -73,5 +74,16 @@ struct sr_index_conflict {
 int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *state,
                      struct sr_bytes key, const struct sr_version *version, struct sr_work *work,
                      struct sr_index_conflict *ret, struct sr_err *err);
+
+/* ---- Any thread, for a rebuild (rebuild.h) ---- */
+
+/* Whether an index in @state covers @key. */
+bool sr_indexes_cover(const Strongroom__V1__PolicyState *state, struct sr_bytes key);
+/* Fills the zeroed @ret with the names of the live @version of @key, in the indexes that cover it.
+ * An index that cannot take the record is left out. Unless it is listing its conflicts already,
+ * its sr_index_bit is added to *@conflicting. Nothing is stored, or compared with other records. */
+int sr_index_derive(struct sr_view *view, const Strongroom__V1__PolicyState *state,
+                    struct sr_bytes key, const struct sr_version *version, uint64_t *conflicting,
+                    struct sr_index_names *ret, struct sr_err *err);
 
 #endif

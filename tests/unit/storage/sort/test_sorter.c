@@ -14,6 +14,7 @@
 
 #include "storage/sort/run.h"
 #include "storage/sort/sorter.h"
+#include "tests/unit/environment.h"
 #include "tests/wrap.h"
 
 #define ITEMS  2000
@@ -25,7 +26,7 @@ struct item {
     struct sr_bytes value;
 };
 
-static char dir[] = "/tmp/strongroom-sorter-XXXXXX";
+static char dir[TEST_PATH_BYTES];
 static uint8_t key_bytes[4096];
 static uint8_t value_bytes[3 * SR_RUN_BLOCK_BYTES];
 static struct item items[ITEMS];
@@ -35,7 +36,7 @@ static enum fault { NONE, FULL, FLIPPED, LOST, REPEATED } fault;
 static unsigned faulty_write;
 static unsigned writes;
 
-WRAP(int, sr_file_pwrite, int fd, const void *data, size_t size, uint64_t offset)
+WRAP(int, sr_file_pwrite, (int fd, const void *data, size_t size, uint64_t offset))
 {
     static uint8_t block[SR_RUN_BLOCK_BYTES];
     enum fault now = ++writes == faulty_write ? fault : NONE;
@@ -77,7 +78,8 @@ static int setup(void **state)
         items[i].value.data = value_bytes + rand_r(&seed) % 10;
         items[i].value.size = i % 1000 == 999 ? 70000 : (size_t)rand_r(&seed) % 400;
     }
-    return mkdtemp(dir) != NULL ? 0 : -1;
+    test_directory_create(dir);
+    return 0;
 }
 
 static int teardown(void **state)

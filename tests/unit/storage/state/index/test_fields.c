@@ -3,6 +3,7 @@
  * Tests indexes with several fields, alternatives, times, and uniqueness within a prefix, and the
  * builds that fail.
  */
+#include "storage/state/index/rebuild.h"
 #include "tests/unit/storage/state/index/index_commands.h"
 
 #define FAILURE(name) STRONGROOM__V1__INDEX_STATUS__FAILURE__##name
@@ -395,14 +396,10 @@ static void build_while_writing(struct fixture *fixture, bool rebuilds, struct s
             (void)apply(fixture, number < 10 ? put(record(key, text("%d", number)))
                                              : del(delete_request(key, "")));
         }
-        for (int i = 100; rebuilds && i < 200; i++) {
-            assert_int_equal(sr_entries_set(sr_writer_view(fixture->store),
-                                            sr_bytes_of(text("%d", i)), (struct sr_bytes){0},
-                                            &(size_t){0}, NULL),
-                             SR_OK);
+        if (rebuilds) {
+            const struct sr_indexes_rebuild_options options = {0};
+            assert_int_equal(sr_indexes_rebuild(fixture->store, &options, NULL), SR_OK);
         }
-        assert_int_equal(
-            rebuilds ? sr_indexes_rebuild(fixture->store, false, NULL, NULL, NULL) : SR_OK, SR_OK);
         commands_reset();
     }
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(fixture->store);

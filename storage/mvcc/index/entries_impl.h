@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Shares the format of the table `entries` between entries.c, which implements it, and loader.c.
+ */
+#ifndef SR_STORAGE_MVCC_INDEX_ENTRIES_IMPL_H
+#define SR_STORAGE_MVCC_INDEX_ENTRIES_IMPL_H
+
+#include "storage/mvcc/index/entries.h"
+
+/* Fills the empty @out with the name of the list of the record @key, and returns that. */
+struct sr_bytes sr_entries_list_name(struct sr_bytes key, struct sr_buf *out);
+/* Writes a list or an entry through @cursor, and counts the marks of a list in @store. @name must
+ * follow all that the table has. @scratch gets only ciphertext. */
+int sr_entries_append(struct sr_store *store, MDB_cursor *cursor, struct sr_bytes name,
+                      struct sr_bytes value, struct sr_buf *scratch, struct sr_err *err);
+/* Stores the current counts of @store, which has no unflushed changes. */
+int sr_entries_write_counts(struct sr_store *store, MDB_txn *txn, struct sr_err *err);
+
+#endif
