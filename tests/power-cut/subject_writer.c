@@ -8,67 +8,22 @@
  *   subject_writer verify DIR            prints "before" or "after", and the number of replaced
  *                                        files that the cut has left
  */
-#include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "base/file.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/state.h"
+#include "tests/power-cut/steps.h"
 
-#define SHUTDOWN _IOR('X', 125, uint32_t)
 #define SUBJECTS (2 * SR_SUBJECT_PAGE_ROWS + 1)
 #define FILES    4
 
 static const uint8_t secret[SR_KEY_BYTES + 1] = "the power may go, the key stays.";
 static const char *dir;
-static long steps_left = -1;
-static uint32_t flag;
-
-static void cut(const char *name)
-{
-    sr_check(ioctl(open(dir, O_RDONLY | O_CLOEXEC), SHUTDOWN, &flag) == 0);
-    puts(name);
-    fflush(stdout);
-    _exit(0);
-}
-
-static void step(const char *name)
-{
-    if (steps_left-- == 0) {
-        cut(name);
-    }
-}
-
-ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset)
-{
-    step("pwrite");
-    return syscall(SYS_pwrite64, fd, buf, n, offset);
-}
-
-int fsync(int fd)
-{
-    step("fsync");
-    return (int)syscall(SYS_fsync, fd);
-}
-
-int fdatasync(int fildes)
-{
-    step("fdatasync");
-    return (int)syscall(SYS_fdatasync, fildes);
-}
-
-int unlinkat(int fd, const char *name, int flags)
-{
-    step("unlinkat");
-    return (int)syscall(SYS_unlinkat, fd, name, flags);
-}
 
 static void must(int status, const struct sr_err *err)
 {
@@ -166,8 +121,7 @@ int main(int argc, char **argv)
     fill(store->subjects);
     flush(store);
     erase(store->subjects);
-    steps_left = strtol(argv[3], NULL, 10);
-    flag = (uint32_t)strtoul(argv[4], NULL, 10);
+    cut_after(dir, argv[3], argv[4]);
     flush(store);
     cut("done");
 }
