@@ -113,8 +113,8 @@ static struct sr_bytes bytes_of(MDB_val val)
 }
 
 /* A row's key has the form of the table `idx`, whose comparator it shares. */
-static MDB_val encrypt_name(const struct sr_lmdb *lmdb, struct sr_bytes name,
-                            struct sr_idx_key *row)
+MDB_val sr_entries_encrypt_name(const struct sr_lmdb *lmdb, struct sr_bytes name,
+                                struct sr_idx_key *row)
 {
     row->encrypted_name_size = sr_name_encrypt(lmdb->codec, name.data, name.size, row->bytes);
     sr_idx_key_set_revision(row, 0);
@@ -142,7 +142,7 @@ static int get_stored(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_by
                       struct sr_buf *ret, struct sr_err *err)
 {
     struct sr_idx_key buffer;
-    MDB_val row = encrypt_name(decryptor->lmdb, name, &buffer);
+    MDB_val row = sr_entries_encrypt_name(decryptor->lmdb, name, &buffer);
     MDB_val value = {0};
     int code = mdb_get(txn, decryptor->lmdb->entries, &row, &value);
     if (code != 0) {
@@ -176,7 +176,7 @@ static int read_neighbor(struct sr_view *view, MDB_cursor *cursor, struct sr_byt
 {
     const struct sr_lmdb *lmdb = &view->store->lmdb;
     struct sr_idx_key sought;
-    MDB_val row = encrypt_name(lmdb, name, &sought);
+    MDB_val row = sr_entries_encrypt_name(lmdb, name, &sought);
     MDB_val value = {0};
     sr_buf_clear(&ret->name);
     int code = mdb_cursor_get(cursor, &row, &value, move);
@@ -188,7 +188,7 @@ static int read_neighbor(struct sr_view *view, MDB_cursor *cursor, struct sr_byt
     }
     SR_TRY(sr_entries_decrypt(&view->decryptor, view->txn, bytes_of(row), bytes_of(value),
                               &ret->key, &view->err));
-    /* Drop the unused revision that encrypt_name has appended. */
+    /* Drop the unused revision that sr_entries_encrypt_name has appended. */
     row.mv_size -= sizeof(int64_t);
     SR_TRY(
         sr_name_decrypt(lmdb->codec, (struct sr_bytes){0}, bytes_of(row), &ret->name, &view->err));
@@ -460,7 +460,7 @@ static int write_row(struct sr_lmdb *lmdb, MDB_txn *txn, struct sr_bytes name,
 {
     SR_AUTO(sr_buf_close) struct sr_buf encrypted = {0};
     struct sr_idx_key buffer;
-    MDB_val row = encrypt_name(lmdb, name, &buffer);
+    MDB_val row = sr_entries_encrypt_name(lmdb, name, &buffer);
     int code = 0;
     if (value.size == 0) {
         code = sr_table_digest_delete(&lmdb->digests, SR_DIGEST_ENTRIES, txn, lmdb->entries, row);
@@ -548,8 +548,8 @@ static int remove_deferred(struct flush *flush, struct sr_err *err)
      * round seeks the first tombstone again, because write_list has deleted the previous one. */
     for (;; sr_work_spend(&flush->deletions, 1)) {
         struct sr_idx_key buffer;
-        MDB_val row =
-            encrypt_name(&store->lmdb, (struct sr_bytes){&(uint8_t){TOMBSTONE_ID}, 1}, &buffer);
+        MDB_val row = sr_entries_encrypt_name(
+            &store->lmdb, (struct sr_bytes){&(uint8_t){TOMBSTONE_ID}, 1}, &buffer);
         MDB_val value = {0};
         MDB_cursor *cursor = NULL;
         int code = mdb_cursor_open(flush->txn, store->lmdb.entries, &cursor);
@@ -615,24 +615,25 @@ int sr_entries_write(struct sr_store *store, MDB_txn *txn, const struct sr_memta
 
 /* ---- Loading in bulk ---- */
 
-int sr_entries_append(struct sr_store *store, MDB_cursor *cursor, struct sr_bytes name,
+int sr_entries_append(struct sr_lmdb *lmdb, MDB_cursor *cursor, struct sr_bytes row,
                       struct sr_bytes value, struct sr_buf *scratch, struct sr_err *err)
 {
-    struct sr_lmdb *lmdb = &store->lmdb;
-    struct sr_reader list = names_in(name.data[0] == LIST_ID ? value : (struct sr_bytes){0});
-    for (struct sr_bytes listed; sr_entry_list_next(&list, &listed);) {
-        if (is_mark(listed)) {
-            ++*count_of(store, listed);
-        }
-    }
-    struct sr_idx_key buffer;
-    MDB_val row = encrypt_name(lmdb, name, &buffer);
     sr_buf_clear(scratch);
-    SR_TRY(sr_value_encrypt(lmdb, mdb_cursor_txn(cursor), SR_DOMAIN_ENTRIES, bytes_of(row), value,
-                            scratch, err));
-    int code = sr_table_digest_append(&lmdb->digests, SR_DIGEST_ENTRIES, cursor, row,
+    SR_TRY(sr_value_encrypt(lmdb, mdb_cursor_txn(cursor), SR_DOMAIN_ENTRIES, row, value, scratch,
+                            err));
+    int code = sr_table_digest_append(&lmdb->digests, SR_DIGEST_ENTRIES, cursor, sr_lmdb_val(row),
                                       sr_lmdb_val(sr_buf_bytes(scratch)));
     return code == 0 ? SR_OK : sr_lmdb_failed(code, "write entries", err);
+}
+
+void sr_entries_count_marks(struct sr_store *store, struct sr_bytes set)
+{
+    struct sr_reader list = names_in(set);
+    for (struct sr_bytes name; sr_entry_list_next(&list, &name);) {
+        if (is_mark(name)) {
+            ++*count_of(store, name);
+        }
+    }
 }
 
 int sr_entries_write_counts(struct sr_store *store, MDB_txn *txn, struct sr_err *err)

@@ -7,14 +7,23 @@
  * Sorting makes duplicates adjacent, so finding them needs no lookup. But a unique index also
  * treats 1 and "1" as equal, whose names differ. A record with one of them therefore *claims* the
  * other name, with an item that is not written. It sorts directly after any entry of that name.
+ *
+ * LMDB has only one writer. So all work that needs no transaction is done beforehand, for a batch
+ * of rows, and can overlap with writing the previous batch. In a batch, a row is its kind u8, the
+ * sizes of its encrypted name and its value, each u32, and then those two.
  */
 #include "storage/mvcc/index/loader.h"
 
 #include "base/check.h"
+#include "base/thread.h"
 #include "storage/mvcc/flush.h"
 #include "storage/mvcc/index/entries_impl.h"
 #include "storage/mvcc/index/name_set.h"
 #include "storage/mvcc/store_internal.h"
+
+#define ROW_HEADER_BYTES 9
+/* What encryption and LMDB add to the name and the value of a row in a full page, roughly. */
+#define ROW_OVERHEAD_BYTES 56
 
 enum item_kind { ITEM_LIST, ITEM_ENTRY, ITEM_CLAIM };
 
@@ -84,12 +93,7 @@ int sr_entries_sort_record(struct sr_sorter *rows, size_t input, struct sr_bytes
     return SR_OK;
 }
 
-/* ---- Appending ---- */
-
-void sr_entry_loader_close(struct sr_entry_loader *loader)
-{
-    sr_entry_close(&loader->last);
-}
+/* ---- Preparing a batch ---- */
 
 static void replace(struct sr_buf *buf, struct sr_bytes content)
 {
@@ -115,30 +119,59 @@ static bool check_item(struct sr_entry_loader *loader, enum item_kind kind, stru
     return kind != ITEM_CLAIM;
 }
 
-/* Reads the items of one step. @cursor may be NULL if there is a conflict already. */
-static int read_items(struct sr_entry_loader *loader, MDB_cursor *cursor, struct sr_err *err)
+static void add_row(struct sr_entry_loader *loader, enum item_kind kind, struct sr_bytes name,
+                    struct sr_bytes value)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf scratch = {0};
-    while (loader->rows_read < sr_sorter_count(loader->rows) &&
-           loader->step_bytes < loader->store->options.memtable_bytes_max) {
+    struct sr_buf *rows = &loader->next.rows;
+    struct sr_idx_key buffer;
+    MDB_val key = sr_entries_encrypt_name(&loader->store->lmdb, name, &buffer);
+    sr_buf_reserve_wiping(rows, ROW_HEADER_BYTES + key.mv_size + value.size);
+    sr_buf_append_u8(rows, (uint8_t)kind);
+    sr_buf_append_u32(rows, (uint32_t)key.mv_size);
+    sr_buf_append_u32(rows, (uint32_t)value.size);
+    sr_buf_append(rows, key.mv_data, key.mv_size);
+    sr_buf_append(rows, value.data, value.size);
+}
+
+/* Fills the empty loader->next. It changes only that, the sorter, `last`, and `conflicting`. */
+static int prepare_batch(struct sr_entry_loader *loader, struct sr_err *err)
+{
+    struct sr_entry_batch *batch = &loader->next;
+    const uint64_t left = sr_sorter_count(loader->rows) - loader->items_done;
+    const size_t bytes_max = loader->store->options.memtable_bytes_max;
+    for (; batch->items < left && batch->bytes < bytes_max; batch->items++) {
         struct sr_bytes name;
         struct sr_bytes item;
         SR_TRY(sr_sorter_next(loader->rows, &name, &item, err));
+        enum item_kind kind = (enum item_kind)item.data[0];
         struct sr_bytes value = {item.data + 1, item.size - 1};
-        loader->rows_read++;
-        loader->step_bytes += name.size + value.size + SR_ENCRYPTED_OVERHEAD_BYTES;
-        if (check_item(loader, (enum item_kind)item.data[0], name, value) &&
-            loader->conflicting == 0) {
-            SR_TRY(sr_entries_append(loader->store, cursor, name, value, &scratch, err));
+        batch->bytes += name.size + value.size + ROW_OVERHEAD_BYTES;
+        if (check_item(loader, kind, name, value) && loader->conflicting == 0) {
+            add_row(loader, kind, name, value);
         }
     }
     return SR_OK;
 }
 
+struct preparation {
+    struct sr_entry_loader *loader;
+    struct sr_err err;
+};
+
+static void *run_preparation(void *arg)
+{
+    struct preparation *preparation = arg;
+    preparation->err.status = prepare_batch(preparation->loader, &preparation->err);
+    return NULL;
+}
+
+/* ---- Writing a batch ---- */
+
 static int append_rows(void *arg, MDB_txn *txn, struct sr_err *err)
 {
-    struct sr_entry_loader *loader = arg;
+    const struct sr_entry_loader *loader = arg;
     struct sr_store *store = loader->store;
+    SR_AUTO(sr_buf_close) struct sr_buf scratch = {0};
     SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
     int code = mdb_cursor_open(txn, store->lmdb.entries, &cursor);
     if (code != 0) {
@@ -147,20 +180,63 @@ static int append_rows(void *arg, MDB_txn *txn, struct sr_err *err)
     /* From here on, a clear has work to do, and an erasure must schedule a rotation of the data
      * key. After a restart, the stored counts show that, so each transaction has them. */
     store->entries.was_used = true;
-    SR_TRY(read_items(loader, cursor, err));
+    struct sr_reader rows = sr_reader_of(loader->current.rows.data, loader->current.rows.size);
+    while (sr_reader_left(&rows) > 0) {
+        bool is_list = sr_read_u8(&rows) == ITEM_LIST;
+        uint32_t key_size = sr_read_u32(&rows);
+        uint32_t value_size = sr_read_u32(&rows);
+        struct sr_bytes key = sr_read_bytes(&rows, key_size);
+        struct sr_bytes value = sr_read_bytes(&rows, value_size);
+        if (is_list) {
+            sr_entries_count_marks(store, value);
+        }
+        SR_TRY(sr_entries_append(&store->lmdb, cursor, key, value, &scratch, err));
+    }
     return sr_entries_write_counts(store, txn, err);
 }
 
-int sr_entry_loader_step(struct sr_entry_loader *loader, struct sr_err *err)
+static int write_batch(struct sr_entry_loader *loader, struct sr_err *err)
 {
-    sr_check(loader->rows_read < sr_sorter_count(loader->rows));
-    loader->step_bytes = 0;
-    if (loader->conflicting != 0) {
-        return read_items(loader, NULL, err);
-    }
     sr_store_refresh(loader->store);
     if (!sr_store_has_space(loader->store)) {
         return sr_err_set(err, SR_NO_SPACE, "free disk space is below the reserve");
     }
     return sr_store_write_direct(loader->store, append_rows, loader, err);
+}
+
+/* Without a second thread, the next step prepares its batch itself. */
+static int write_and_prepare(struct sr_entry_loader *loader, struct sr_err *err)
+{
+    struct preparation preparation = {.loader = loader};
+    pthread_t thread;
+    if (!loader->uses_thread ||
+        sr_thread_start(&thread, "sr-merge", run_preparation, &preparation) != 0) {
+        return write_batch(loader, err);
+    }
+    int status = write_batch(loader, err);
+    sr_check(pthread_join(thread, NULL) == 0);
+    SR_TRY(status);
+    if (preparation.err.status != SR_OK && err != NULL) {
+        *err = preparation.err;
+    }
+    return preparation.err.status;
+}
+
+int sr_entry_loader_step(struct sr_entry_loader *loader, struct sr_err *err)
+{
+    sr_check(loader->items_done < sr_sorter_count(loader->rows));
+    SR_TRY(loader->next.items == 0 ? prepare_batch(loader, err) : SR_OK);
+    struct sr_buf spare = loader->current.rows;
+    sr_buf_clear(&spare);
+    loader->current = loader->next;
+    loader->next = (struct sr_entry_batch){.rows = spare};
+    loader->items_done += loader->current.items;
+    return loader->conflicting == 0 ? write_and_prepare(loader, err) : SR_OK;
+}
+
+void sr_entry_loader_close(struct sr_entry_loader *loader)
+{
+    sr_buf_wipe(&loader->current.rows);
+    sr_buf_wipe(&loader->next.rows);
+    sr_entry_close(&loader->last);
 }

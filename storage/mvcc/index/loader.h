@@ -24,16 +24,25 @@ int sr_entries_clear(struct sr_store *store, struct sr_err *err);
 int sr_entries_sort_record(struct sr_sorter *rows, size_t input, struct sr_bytes key,
                            struct sr_bytes list, struct sr_bytes claims, struct sr_err *err);
 
-/* Set the first three fields, and zero the rest. The pointers are borrowed. */
+/* The rows of one transaction. */
+struct sr_entry_batch {
+    struct sr_buf rows;
+    uint64_t items; /* of the sorter, including those that are not written */
+    size_t bytes;   /* about what those would take in the table */
+};
+
+/* Set the first four fields, and zero the rest. The pointers are borrowed. */
 struct sr_entry_loader {
     struct sr_store *store;
     struct sr_sorter *rows; /* finished */
+    bool uses_thread;       /* during a step, a second thread prepares the next one */
     /* The sr_index_bit of each index that has a conflict. The loader adds those with duplicates.
      * Unless this is 0, it writes nothing, and only looks for further duplicates. */
     uint64_t conflicting;
-    uint64_t rows_read;   /* the load is complete once this equals sr_sorter_count */
-    size_t step_bytes;    /* the size of the rows that the last step has read */
-    struct sr_entry last; /* the last entry that was read */
+    uint64_t items_done;           /* the load is complete once this equals sr_sorter_count */
+    struct sr_entry_batch current; /* of the last step */
+    struct sr_entry_batch next;    /* without items: it is not prepared yet */
+    struct sr_entry last;          /* the last entry that was read */
 };
 void sr_entry_loader_close(struct sr_entry_loader *loader);
 

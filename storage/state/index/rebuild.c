@@ -46,6 +46,7 @@ struct rebuild {
     const struct sr_indexes_rebuild_options *options;
     const Strongroom__V1__PolicyState *state;
     size_t memory_bytes;
+    size_t threads;
     uint64_t progress;
     uint64_t selected_count;
     uint64_t selected_bytes; /* of their keys and values */
@@ -163,13 +164,13 @@ static int sort_rows(struct rebuild *rebuild, struct sr_sorter **rows, struct sr
     size_t batch_bytes = 1 + rebuild->memory_bytes / BATCH_DIVISOR;
     SR_AUTO_PTR(sr_sorter_free) struct sr_sorter *records = new_sorter(rebuild, records_bytes, 1);
     SR_TRY(select_records(rebuild, records, err));
-    size_t threads = count_threads(rebuild, batch_bytes);
-    *rows = new_sorter(rebuild, rebuild->memory_bytes - records_bytes, threads);
+    rebuild->threads = count_threads(rebuild, batch_bytes);
+    *rows = new_sorter(rebuild, rebuild->memory_bytes - records_bytes, rebuild->threads);
     const struct sr_derive_options options = {.store = rebuild->store,
                                               .state = rebuild->state,
                                               .records = records,
                                               .rows = *rows,
-                                              .threads = threads,
+                                              .threads = rebuild->threads,
                                               .batch_bytes = batch_bytes,
                                               .report = report_derived,
                                               .arg = rebuild};
@@ -182,12 +183,14 @@ static int sort_rows(struct rebuild *rebuild, struct sr_sorter **rows, struct sr
 static int append_rows(struct rebuild *rebuild, struct sr_sorter *rows, struct sr_err *err)
 {
     SR_AUTO(sr_entry_loader_close)
-    struct sr_entry_loader loader = {
-        .store = rebuild->store, .rows = rows, .conflicting = rebuild->conflicting};
+    struct sr_entry_loader loader = {.store = rebuild->store,
+                                     .rows = rows,
+                                     .uses_thread = rebuild->threads > 1,
+                                     .conflicting = rebuild->conflicting};
     uint64_t count = sr_sorter_count(rows);
-    while (loader.rows_read < count) {
+    while (loader.items_done < count) {
         SR_TRY(sr_entry_loader_step(&loader, err));
-        SR_TRY(report(rebuild, APPEND, loader.rows_read, count, loader.step_bytes, err));
+        SR_TRY(report(rebuild, APPEND, loader.items_done, count, loader.current.bytes, err));
     }
     rebuild->conflicting = loader.conflicting;
     return SR_OK;

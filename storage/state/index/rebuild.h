@@ -14,7 +14,7 @@ struct sr_indexes_rebuild_options {
      * SR_CORRUPT. Only a restore may do that, because it starts a new cluster. A member that
      * changed a definition on its own would diverge from the others. */
     bool is_restore;
-    /* Further threads derive entries if there are many records. `proceed` cannot slow them down,
+    /* Further threads share the work if there are many records. `proceed` cannot slow them down,
      * so this is not for the background work of a node that serves clients. */
     bool uses_all_cores;
     /* For sorting. 0: 32 MiB, or less on a node with less than 1 GiB. */

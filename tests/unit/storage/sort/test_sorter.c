@@ -3,6 +3,7 @@
  * Compares the sorter with qsort, and tests what it writes, and how it handles a faulty disk.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -35,6 +36,7 @@ static struct item sorted[ITEMS];
 static enum fault { NONE, FULL, FLIPPED, LOST, REPEATED } fault;
 static unsigned faulty_write;
 static unsigned writes;
+static off_t freed_bytes;
 
 WRAP(int, sr_file_pwrite, (int fd, const void *data, size_t size, uint64_t offset))
 {
@@ -50,6 +52,18 @@ WRAP(int, sr_file_pwrite, (int fd, const void *data, size_t size, uint64_t offse
     }
     block[100] ^= now == FLIPPED;
     return __real_sr_file_pwrite(fd, block, size, offset);
+}
+
+/* Replaces that of libc, whose effect depends on the file system. A freed block reads as zeros. */
+int fallocate(int fd, int mode, off_t offset, off_t len)
+{
+    static const uint8_t zeros[SR_RUN_BLOCK_BYTES];
+    assert_int_equal(mode, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE);
+    for (off_t at = offset; at < offset + len; at += (off_t)sizeof(zeros)) {
+        assert_int_equal(pwrite(fd, zeros, sizeof(zeros), at), sizeof(zeros));
+    }
+    freed_bytes += len;
+    return 0;
 }
 
 static int compare_items(const void *first, const void *second)
@@ -94,6 +108,7 @@ static int sort(struct sr_sorter_options options, size_t count)
     options.dir = dir;
     options.inputs = INPUTS;
     writes = 0;
+    freed_bytes = 0;
     memcpy(sorted, items, sizeof(sorted));
     qsort(sorted, count, sizeof(*sorted), compare_items);
     SR_AUTO_PTR(sr_sorter_free) struct sr_sorter *sorter = sr_sorter_new(&options);
@@ -109,6 +124,7 @@ static int sort(struct sr_sorter_options options, size_t count)
     }
     assert_int_equal(sr_sorter_next(sorter, &item.key, &item.value, NULL), SR_NOT_FOUND);
     assert_int_equal(sr_sorter_next(sorter, &item.key, &item.value, NULL), SR_NOT_FOUND);
+    assert_int_equal(freed_bytes, writes * SR_RUN_BLOCK_BYTES);
     return SR_OK;
 }
 
