@@ -57,6 +57,15 @@ public sealed partial class StrongroomClient : IAsyncDisposable, IDisposable
         return new StrongroomClient(session, timeout, headers.ToArray());
     }
 
+    /// <summary>Returns a view with the same end user, if any, and this correlation ID, such as a W3C traceparent.</summary>
+    public StrongroomClient WithCorrelationId(string id)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(id);
+        const string name = "Grpc-Metadata-Correlation-Id-Bin";
+        var headers = attribution.Where(header => header.Item1 != name).Append((name, EncodeAttribution("Correlation-Id", id)));
+        return new StrongroomClient(session, timeout, headers.ToArray());
+    }
+
     /// <summary>Returns a view with the same end user, and another <see cref="StrongroomOptions.Timeout"/>.</summary>
     public StrongroomClient WithTimeout(TimeSpan timeout) => new(session, CheckTimeout(timeout), attribution);
 

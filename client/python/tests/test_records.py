@@ -156,6 +156,14 @@ def test_a_call_has_the_end_user_for_whom_it_was_made(strongroom_client):
     assert [change.on_behalf_of == change.record.value.decode() for change in client.history("k")] == [True] * 4
     with pytest.raises(errors.Invalid, match="control characters"):
         client.on_behalf_of("two\nlines").get("k")
+    with pytest.raises(errors.Invalid, match="control characters"):
+        client.with_correlation_id("two\nlines").get("k")
+    traced = client.with_correlation_id("request 7")
+    traced.put("k", "")
+    with on_behalf_of("ann"):
+        traced.put("k", "ann")
+        client.on_behalf_of("bob").with_correlation_id("request 8").put("k", "bob")
+    assert [change.on_behalf_of == change.record.value.decode() for change in client.history("k")] == [True] * 7
     with pytest.raises(TypeError), client.on_behalf_of("ann"):
         pass
 

@@ -49,6 +49,17 @@ export class ClientView {
     return new ClientView(new Caller(this.#caller.channel, headers));
   }
 
+  /**
+   * Returns a view with the same end user, if any, whose calls have this correlation ID, such as a W3C traceparent.
+   *
+   * @throws InvalidError unless it is a string of at most 255 bytes.
+   */
+  withCorrelationId(id: string): ClientView {
+    const kept = Object.entries(this.#caller.headers).filter(([name]) => !name.includes("correlation-id"));
+    const headers = { ...Object.fromEntries(kept), ...encode.attribution("correlation-id", id) };
+    return new ClientView(new Caller(this.#caller.channel, headers));
+  }
+
   // ---- Records ----
 
   /** Returns the record, or undefined if the key does not exist. */

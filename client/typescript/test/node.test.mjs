@@ -52,6 +52,9 @@ test("mistakes in arguments are errors", async () => {
     assert.throws(() => client.onBehalfOf("a", attribution), { code: "INVALID" });
   }
   await client.onBehalfOf("a".repeat(255)).get("a");
+  await assert.rejects(client.withCorrelationId("a\nb").get("a"), { code: "INVALID" });
+  await assert.rejects(client.onBehalfOf("a\nb").withCorrelationId("c").get("a"), { code: "INVALID" });
+  await client.withCorrelationId("a\nb").withCorrelationId("replaced").get("a");
 });
 
 test("a record shares no memory with others", async () => {

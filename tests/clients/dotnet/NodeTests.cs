@@ -107,7 +107,8 @@ internal static class NodeTests
 
         await Throws<InvalidException>(Task.Run(() => Client.PutAsync(record.Key + "/note", "")));
         await Throws<InvalidException>(Task.Run(() => Client.OnBehalfOf("a", correlationId: new string('é', 128))));
-        await Client.OnBehalfOf(new string('a', 255)).PutAsync("note", "(10 bytes)");
+        await Throws<InvalidException>(Client.WithCorrelationId("a\nb").PutAsync("note", "rejected"));
+        await Client.OnBehalfOf(new string('a', 255), correlationId: "a\nb").WithCorrelationId("replaced").PutAsync("note", "(10 bytes)");
     }
 
     public static async Task WritesRaceWithCancellationAndDisposal()

@@ -59,6 +59,8 @@ def captures_caller(client: type[_T]) -> type[_T]:
         def wrapper(self: Any, /, *arguments: Any, **options: Any) -> Any:
             if self._caller is None and (caller := _caller.get()) is not None:
                 self = self._view(caller)
+            elif self._caller is not None and self._caller[0] is None and (caller := _caller.get()) is not None:
+                self = self._view((caller[0], caller[1], self._caller[2]))  # this view has only a correlation ID
             return method(self, *arguments, **options)
 
         if inspect.iscoroutinefunction(method):  # for unittest.mock
@@ -165,6 +167,11 @@ class _Driver(Generic[_L]):
         It shares this client's connections, so make one for each request. Closing it does nothing.
         """
         return self._view(_make_caller(user, purpose, correlation_id))
+
+    def with_correlation_id(self, correlation_id: str) -> Self:
+        """Returns a view with the same end user, if any, whose calls have this ID, such as a W3C traceparent."""
+        user, purpose, _ = self._caller or (None, None, None)
+        return self._view((user, purpose, correlation_id))
 
     def _view(self, caller: Caller) -> Self:
         view = object.__new__(type(self))

@@ -17,7 +17,7 @@ from typing import Any, ClassVar, TypeAlias
 
 from . import _native, errors
 
-Caller: TypeAlias = tuple[str, str | None, str | None]
+Caller: TypeAlias = tuple[str | None, str | None, str | None]
 
 _open: set[_native.Connection] = set()
 _HUBS = {"gevent.select": "gevent.hub", "eventlet.green.select": "eventlet.hubs"}  # by the module of select.select
