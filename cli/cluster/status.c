@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/thread.h"
+#include "cli/cluster/busiest.h"
 #include "cli/core/command.h"
 #include "cli/rpc/members.h"
 #include "cli/util/progress.h"
@@ -27,6 +28,7 @@ struct visit {
     struct sr_remote remote;
     pthread_t thread;
     bool has_thread;
+    bool with_busiest;
 };
 
 struct status {
@@ -35,6 +37,8 @@ struct status {
     size_t count;
     json_t *findings; /* the most severe first */
     bool is_healthy;
+    bool with_busiest;
+    struct busiest busiest;
 };
 
 /* ---- Calls ---- */
@@ -47,7 +51,7 @@ static uint64_t responder(const Members *response)
 static void *run_visit(void *arg)
 {
     struct visit *visit = arg;
-    visit->response = members_fetch_findings(&visit->remote, &visit->err);
+    visit->response = members_fetch_findings(&visit->remote, visit->with_busiest, &visit->err);
     if (visit->response != NULL && responder(visit->response) != visit->member->id) {
         sr_err_set(&visit->err, SR_REJECTED, "%s: a different node responded",
                    visit->remote.last_endpoint);
@@ -61,7 +65,7 @@ static void visit_members(struct status *status, const struct sr_remote *remote)
     for (size_t i = 0; i < status->first->n_members && i < SR_MEMBERS_MAX; i++) {
         const Member *member = status->first->members[i];
         struct visit *visit = &status->visits[status->count++];
-        *visit = (struct visit){.member = member};
+        *visit = (struct visit){.member = member, .with_busiest = status->with_busiest};
         if (member->id == responder(status->first)) {
             visit->response = status->first;
         } else if (member->started && member->n_client_urls > 0) {
@@ -171,7 +175,8 @@ static const Members *best_response(const struct status *status)
 
 static void status_open(struct status *status, struct command_context *ctx)
 {
-    *status = (struct status){.first = members_fetch_findings(&ctx->remote, &ctx->err)};
+    *status = (struct status){.with_busiest = option_is_set(ctx, "--busiest")};
+    status->first = members_fetch_findings(&ctx->remote, status->with_busiest, &ctx->err);
     if (status->first == NULL) {
         return;
     }
@@ -185,6 +190,9 @@ static void status_open(struct status *status, struct command_context *ctx)
     }
     for (size_t i = 0; i < status->count; i++) {
         note_if_silent(status, &status->visits[i]);
+        if (status->visits[i].response != NULL) {
+            busiest_add(&status->busiest, status->visits[i].response);
+        }
     }
 }
 
@@ -227,6 +235,10 @@ static void print_text(const struct status *status)
     printf("revision          %" PRId64 "\nhealth            %s\n\n", revision_of(members),
            status->is_healthy ? "healthy" : "needs attention");
     members_print_table(members, own_state, status);
+    if (status->with_busiest) {
+        putchar('\n');
+        busiest_print(&status->busiest);
+    }
     for (size_t i = 0; i < json_array_size(status->findings); i++) {
         const json_t *finding = json_array_get(status->findings, i);
         const char *severity = field(finding, "severity");
@@ -254,6 +266,9 @@ static void print_json(const struct status *status)
         }
     }
     json_object_set(json, "findings", status->findings);
+    if (status->with_busiest) {
+        json_object_set_new(json, "busiest", busiest_json(&status->busiest));
+    }
     progress_clear();
     output_object(json);
 }
@@ -292,6 +307,7 @@ const struct command status_commands[] = {
         "can lose, the state of each member, and each finding with its remedy. It needs no "
         "quorum. Exits with 0 if the cluster is healthy, with 8 if there is a finding other "
         "than a notice, and with 1 if no endpoint responds.",
-        OPTIONS(WAIT_TIMEOUT_OPTION("first wait up to this long for the cluster to be healthy")),
+        OPTIONS(WAIT_TIMEOUT_OPTION("first wait up to this long for the cluster to be healthy"),
+                OPTION("--busiest", "also list the ten busiest identities; for administrators")),
         REMOTE_OPTIONS),
     {0}};

@@ -13,22 +13,25 @@
 #include "base/rfc3339.h"
 #include "cli/util/output.h"
 
-static const Members *fetch(struct sr_remote *remote, bool with_findings, struct sr_err *err)
+static const Members *fetch(struct sr_remote *remote, bool with_findings, bool with_busiest,
+                            struct sr_err *err)
 {
     Strongroom__V1__MemberStatusRequest request = STRONGROOM__V1__MEMBER_STATUS_REQUEST__INIT;
     request.findings = with_findings;
+    request.busiest = with_busiest;
     return (const Members *)sr_remote_call(remote, SR_METHOD_CLUSTER_MEMBER_STATUS, REMOTE_READ,
                                            &request.base, NULL, err);
 }
 
 const Members *members_fetch(struct sr_remote *remote, struct sr_err *err)
 {
-    return fetch(remote, false, err);
+    return fetch(remote, false, false, err);
 }
 
-const Members *members_fetch_findings(struct sr_remote *remote, struct sr_err *err)
+const Members *members_fetch_findings(struct sr_remote *remote, bool with_busiest,
+                                      struct sr_err *err)
 {
-    return fetch(remote, true, err);
+    return fetch(remote, true, with_busiest, err);
 }
 
 const Member *members_by_id(const Members *members, uint64_t id)

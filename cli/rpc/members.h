@@ -14,8 +14,9 @@ typedef Strongroom__V1__Member Member;
 /* Fetches the members, sorted by name, into the remote's arena. Returns NULL and sets @err if no
  * endpoint responds. */
 const Members *members_fetch(struct sr_remote *remote, struct sr_err *err);
-/* The same, with the findings of the node that responds. */
-const Members *members_fetch_findings(struct sr_remote *remote, struct sr_err *err);
+/* The same, with the findings of the node that responds, and optionally its busiest identities. */
+const Members *members_fetch_findings(struct sr_remote *remote, bool with_busiest,
+                                      struct sr_err *err);
 /* Returns the member with this name or hexadecimal ID, or NULL. */
 const Member *members_find(const Members *members, const char *name_or_id);
 /* The same. If there is none, @err lists the existing members. */

@@ -26,8 +26,41 @@
 #include "proto/member.h"
 #include "proto/strongroom.pb-c.h"
 #include "storage/encryption/aead.h"
+#include "storage/mvcc/shares/shares.h"
 
 /* ---- MemberStatus ---- */
+
+/* This exceeds what the command shows, because it adds up the lists of all members. */
+#define BUSIEST_MAX 32
+
+struct busiest {
+    Strongroom__V1__IdentityLoad all[BUSIEST_MAX];
+    Strongroom__V1__IdentityLoad *pointers[BUSIEST_MAX];
+};
+
+/* Returns the number of identities. Their names belong to @store. */
+static size_t list_busiest(const struct sr_store *store, struct busiest *out)
+{
+    struct sr_busy_share found[BUSIEST_MAX];
+    size_t count = sr_shares_busiest(sr_store_shares(store), found, BUSIEST_MAX);
+    for (size_t i = 0; i < count; i++) {
+        Strongroom__V1__IdentityLoad *to = out->pointers[i] = &out->all[i];
+        strongroom__v1__identity_load__init(to);
+        to->name = sr_unconst(found[i].share->name);
+        to->calls_per_minute = (uint64_t)(found[i].load.calls * 60);
+        to->apply_us_per_second = (uint64_t)(found[i].load.time_ns[0] / 1000);
+        to->loop_us_per_second = (uint64_t)(found[i].load.time_ns[1] / 1000);
+        to->delayed_calls = (uint64_t)found[i].share->delayed_count;
+    }
+    return count;
+}
+
+/* Every user may see the members, but not the names and the activity of the other users. */
+static unsigned member_status_flags(unsigned flags, const ProtobufCMessage *message)
+{
+    return ((const Strongroom__V1__MemberStatusRequest *)message)->busiest ? ON_ANY | ADMIN_ONLY
+                                                                           : flags;
+}
 
 static void handle_member_status(struct sr_api *api, struct sr_call *call,
                                  ProtobufCMessage *message)
@@ -66,6 +99,11 @@ static void handle_member_status(struct sr_api *api, struct sr_call *call,
     sr_arena_init(&arena, SIZE_MAX / 2);
     if (((const Strongroom__V1__MemberStatusRequest *)message)->findings && env->findings != NULL) {
         status.response.n_findings = env->findings(env->arg, &arena, &status.response.findings);
+    }
+    struct busiest busiest;
+    if (((const Strongroom__V1__MemberStatusRequest *)message)->busiest) {
+        status.response.n_busiest = list_busiest(env->store, &busiest);
+        status.response.busiest = busiest.pointers;
     }
     api_reply(api, call, sr_store_revision(api->env->store), &status.response.base);
 }
@@ -348,7 +386,8 @@ static void close_admin(void *secret)
 }
 
 static const struct api_method methods[] = {
-    {SR_METHOD_CLUSTER_MEMBER_STATUS, handle_member_status, .flags = ON_ANY | DIAGNOSTIC},
+    {SR_METHOD_CLUSTER_MEMBER_STATUS, handle_member_status, .flags = ON_ANY | DIAGNOSTIC,
+     .flags_for = member_status_flags},
     {SR_METHOD_CLUSTER_MEMBER_ADD, handle_member_add, .flags = ADMIN_ONLY},
     {SR_METHOD_CLUSTER_MEMBER_REMOVE, handle_member_remove, .flags = ADMIN_ONLY},
     {SR_METHOD_CLUSTER_MEMBER_UPDATE, handle_member_update, .flags = ADMIN_ONLY},

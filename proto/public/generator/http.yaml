@@ -231,7 +231,7 @@ components:
     Traceparent:
       name: traceparent
       in: header
-      description: The W3C trace context, for the audit log. An invalid one is ignored.
+      description: The W3C trace context, for the audit log and the slow-call log. An invalid one is ignored.
       schema: {type: string}
     PageBytes:
       name: Grpc-Metadata-Strongroom-Page-Bytes

@@ -26,6 +26,8 @@
 /* Losing this fraction every hour halves an amount in a day. */
 #define DECAY_NS      (3600000 * MS_NS)
 #define DECAY_DIVISOR 35
+/* The time constant of the averages in struct sr_share_load. */
+#define LOAD_NS (10000 * MS_NS)
 
 /* An identity with this many recent calls turns on the limits of the others, even if it has no
  * permissions for keys. Otherwise applications that have only certificates would not be protected
@@ -288,6 +290,26 @@ int64_t sr_share_byte_ns(const struct sr_share *share)
     return smaller(BYTE_NS_MIN + share->demand / CALLS_PER_BYTE_NS, BYTE_NS_MAX);
 }
 
+/* Returns the moving average @per_second after @amount was used in @elapsed_ns. A negligible one
+ * becomes 0, because it would otherwise decay to a subnormal number, which is slow to compute with.
+ */
+static double average(double per_second, int64_t amount, int64_t elapsed_ns)
+{
+    double next =
+        (per_second * (double)LOAD_NS + (double)amount * 1e9) / (double)(LOAD_NS + elapsed_ns);
+    return next < 1e-6 ? 0 : next;
+}
+
+/* This must precede limit_rates, which resets the times. */
+static void update_load(struct sr_share *share, int64_t elapsed_ns)
+{
+    struct sr_share_load *load = &share->load;
+    load->calls = average(load->calls, atomic_exchange(&share->received_calls, 0), elapsed_ns);
+    for (size_t i = 0; i < 2; i++) {
+        load->time_ns[i] = average(load->time_ns[i], share->time_ns[i], elapsed_ns);
+    }
+}
+
 static void limit_rates(struct sr_share *share, const struct activity *all, int64_t elapsed_ns)
 {
     int64_t calls = atomic_exchange(&share->calls, 0);
@@ -346,6 +368,7 @@ void sr_shares_refresh(struct sr_shares *shares, struct sr_space space, uint64_t
         }
         for (size_t i = 1; i < shares->count; i++) {
             struct sr_share *share = shares->list[i];
+            update_load(share, elapsed_ns);
             limit_rates(share, &all, elapsed_ns);
             limit_space(share);
         }

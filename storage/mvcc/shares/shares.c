@@ -176,3 +176,30 @@ bool sr_share_admit_expiry(struct sr_share *share, uint32_t keys)
     share->expiring_keys += LEASE_KEYS + (int64_t)keys;
     return true;
 }
+
+static double total_time_ns(const struct sr_share_load *load)
+{
+    return load->time_ns[0] + load->time_ns[1];
+}
+
+size_t sr_shares_busiest(struct sr_shares *shares, struct sr_busy_share *out, size_t max)
+{
+    const double idle_ns = 1000; /* in a second */
+    size_t count = 0;
+    pthread_mutex_lock(&shares->mutex);
+    for (size_t i = 0; i < shares->count; i++) {
+        const struct sr_share *share = shares->list[i];
+        double time_ns = total_time_ns(&share->load);
+        size_t at = count;
+        while (at > 0 && total_time_ns(&out[at - 1].load) < time_ns) {
+            at--;
+        }
+        if (time_ns >= idle_ns && at < max) {
+            count += count < max;
+            memmove(&out[at + 1], &out[at], (count - 1 - at) * sizeof(*out));
+            out[at] = (struct sr_busy_share){.share = share, .load = share->load};
+        }
+    }
+    pthread_mutex_unlock(&shares->mutex);
+    return count;
+}

@@ -66,6 +66,12 @@ enum sr_identity_kind {
     SR_IDENTITY_ADMINISTRATOR /* is never limited */
 };
 
+/* What an identity uses in a second, as moving averages over about ten seconds. */
+struct sr_share_load {
+    double calls;      /* that this node has received */
+    double time_ns[2]; /* apply time and loop time */
+};
+
 /* The account of one identity. It is valid until its store closes. */
 struct sr_share {
     struct sr_shares *shares;
@@ -84,6 +90,10 @@ struct sr_share {
      * limits of the other identities, which earn as much time as this one has used. */
     _Atomic int64_t calls;
     _Atomic int64_t time_ns[2]; /* apply time and loop time */
+    /* These two are only reported. Unlike calls, the count omits the commands of other nodes, so it
+     * can be summed over a cluster. The mutex of the table guards the load. */
+    _Atomic int64_t received_calls;
+    struct sr_share_load load;
     /* The keys of the leases that were allowed to expire. Refreshes reduce this count, and further
      * expiries wait while it is at its maximum. */
     _Atomic int64_t expiring_keys;
@@ -177,6 +187,14 @@ void sr_share_report(struct sr_share *share, enum sr_resource resource);
 /* Whether a lease of @share with about @keys keys may expire now. If so, it is counted. An
  * expiry takes apply time without any call that could be delayed, so it has its own admission. */
 bool sr_share_admit_expiry(struct sr_share *share, uint32_t keys);
+
+struct sr_busy_share {
+    const struct sr_share *share;
+    struct sr_share_load load;
+};
+/* Fills @out with the at most @max accounts that use the most time, the busiest first, and returns
+ * their number. Idle accounts are omitted. */
+size_t sr_shares_busiest(struct sr_shares *shares, struct sr_busy_share *out, size_t max);
 
 /* ---- share_limits.c ---- */
 
