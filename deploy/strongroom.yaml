@@ -194,6 +194,9 @@ storage:
 log:
   level: info # the lowest level that is logged: debug, info, warn, or error
   format: logfmt # the format of each line: logfmt or json
+  # A call that takes at least this long is logged as a warning, with the time in each stage, 0 to 10m.
+  # 0 turns that off (docs/operations/slow-calls.md).
+  slow_call_threshold: 250ms
 
 # Internal tuning, which few nodes need. Any minor release may change or remove these keys: see docs/compatibility.md.
 # unstable:

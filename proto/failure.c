@@ -114,3 +114,28 @@ void sr_failure_put_details(const struct sr_failure *failure, struct sr_json *js
     sr_json_end(json, '}');
     sr_json_end(json, ']');
 }
+
+const char *sr_grpc_code_name(enum sr_grpc_code code)
+{
+    static const char *const names[] = {
+        "OK",
+        "Canceled",
+        "Unknown",
+        "InvalidArgument",
+        "DeadlineExceeded",
+        "NotFound",
+        "AlreadyExists",
+        "PermissionDenied",
+        "ResourceExhausted",
+        "FailedPrecondition",
+        "Aborted",
+        "OutOfRange",
+        "Unimplemented",
+        "Internal",
+        "Unavailable",
+        "DataLoss",
+        "Unauthenticated",
+    };
+    sr_check((size_t)code < sizeof(names) / sizeof(names[0]));
+    return names[code];
+}

@@ -43,4 +43,7 @@ void sr_failure_pack(const struct sr_failure *failure, struct sr_buf *out);
 /* Adds the member `details` of that message to the open object of @json. */
 void sr_failure_put_details(const struct sr_failure *failure, struct sr_json *json);
 
+/* Returns the name that gRPC uses for @code in its own metrics, such as "DeadlineExceeded". */
+const char *sr_grpc_code_name(enum sr_grpc_code code);
+
 #endif

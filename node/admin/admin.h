@@ -47,6 +47,7 @@ struct sr_admin_options {
     const struct sr_raftlog *log;
     const struct sr_rpc *rpc;
     const struct sr_watch_metrics *watches;
+    const struct sr_stage_metrics *stages;
     void (*overview)(void *arg, struct sr_cluster_overview *ret); /* any thread */
     struct sr_key_list *(*list_keys)(void *arg); /* like sr_rotation_list; may be NULL */
     /* Reports the backup state, on any thread. NULL if backups are not configured. */

@@ -24,14 +24,6 @@ static const struct sr_family rpc_families[] = {
         "Connections closed before the TLS and HTTP handshakes completed."),
 };
 
-/* The names that gRPC uses in its own metrics. */
-static const char *const code_names[SR_RPC_CODES] = {
-    "OK",       "Canceled",        "Unknown",          "InvalidArgument",   "DeadlineExceeded",
-    "NotFound", "AlreadyExists",   "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
-    "Aborted",  "OutOfRange",      "Unimplemented",    "Internal",          "Unavailable",
-    "DataLoss", "Unauthenticated",
-};
-
 #define CALLS "grpc_calls_total"
 
 /* Omits codes that have not occurred, except OK. */
@@ -45,7 +37,7 @@ static void put_codes(const struct sr_rpc_method_metrics *method, const char *pa
         }
         SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
         sr_labels_add(&labels, "method", path);
-        sr_labels_add(&labels, "code", code_names[code]);
+        sr_labels_add(&labels, "code", sr_grpc_code_name((enum sr_grpc_code)code));
         sr_exposition_integer(page, CALLS, (const char *)labels.data, (long long)count);
     }
 }
@@ -79,7 +71,7 @@ static void put_grpc_server(const struct sr_rpc_metrics *metrics, const char *na
             SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
             add_grpc_labels(&labels, path, streams > 0);
             if (by_code) {
-                sr_labels_add(&labels, "grpc_code", code_names[code]);
+                sr_labels_add(&labels, "grpc_code", sr_grpc_code_name((enum sr_grpc_code)code));
             }
             count = by_code ? count : streams > 0 ? streams : sum;
             sr_exposition_integer(page, name, (const char *)labels.data, (long long)count);
@@ -115,6 +107,19 @@ static void put_methods(const struct sr_rpc_metrics *metrics, struct sr_buf *pag
     }
 }
 
+static void put_slow_calls(const struct sr_stage_metrics *metrics, struct sr_buf *page)
+{
+    sr_exposition_header(page, "slow_calls_total",
+                         "Calls that reached log.slow_call_threshold, by their slowest stage.",
+                         SR_FAMILY_COUNTER);
+    for (enum sr_stage stage = 0; stage < SR_STAGES; stage++) {
+        SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
+        sr_labels_add(&labels, "stage", sr_stage_name(stage));
+        sr_exposition_integer(page, "slow_calls_total", (const char *)labels.data,
+                              (long long)sr_counter_read(&metrics->slow_calls[stage]));
+    }
+}
+
 const struct sr_rpc_method_metrics *sr_admin_method(const struct sr_admin_options *node,
                                                     enum sr_method_id id)
 {
@@ -134,6 +139,7 @@ void sr_client_metrics(const struct sr_admin_options *node, struct sr_buf *page)
     struct sr_series series = {.object = metrics, .labels = ""};
     sr_exposition_families(page, rpc_families, COUNT(rpc_families), &series, 1);
     put_methods(metrics, page);
+    put_slow_calls(node->stages, page);
     sr_exposition_header(page, "grpc_server_started_total",
                          "Streaming calls started and unary calls completed.", SR_FAMILY_COUNTER);
     put_grpc_server(metrics, "grpc_server_started_total", false, page);

@@ -122,6 +122,7 @@ struct sr_config {
     struct {
         enum sr_log_level level;
         enum sr_log_format format;
+        unsigned slow_call_threshold_ms; /* 0: no call is logged as slow */
     } log;
 
     /* Not from the node's file. The policy is that of cluster.initial_policy, or else the defaults,

@@ -154,6 +154,7 @@ static const struct sr_config_key config_keys[] = {
 
     CHOICE("log.level", log.level, log_levels, .fallback = SR_LOG_INFO, RELOAD),
     CHOICE("log.format", log.format, log_formats, RELOAD),
+    DURATION("log.slow_call_threshold", log.slow_call_threshold_ms, 0, 10 * MINUTE, 250, RELOAD),
 
     DURATION("unstable.tick_interval", unstable.tick_interval_ms, 5, SECOND, 50),
     DURATION("unstable.commit_delay", unstable.commit_delay_ms, 0, 20, 1),

@@ -135,9 +135,13 @@ static void deliver(void *arg, struct sr_outcome *outcome)
 static void post_results(struct sr_applier *applier)
 {
     const struct sr_origins *origins = applier->options.origins;
+    const struct sr_wait_reading now = sr_wait_clocks_now(applier->options.wait_clocks);
     for (size_t i = 0; i < origins->count; i++) {
         struct sr_msg *oldest = applier->outboxes[i].oldest;
         applier->outboxes[i] = (struct outbox){0};
+        for (struct sr_msg *msg = oldest; msg != NULL; msg = msg->next) {
+            sr_container(msg, struct sr_result, msg)->finished = now;
+        }
         sr_mailbox_post_list(origins->entries[i].mailbox, oldest);
     }
 }
@@ -219,6 +223,13 @@ static void apply_list(struct sr_applier *applier, struct sr_msg *list)
     }
 }
 
+static void time_apply(struct sr_applier *applier, bool is_busy)
+{
+    if (applier->options.wait_clocks != NULL) {
+        sr_stopwatch_set(&applier->options.wait_clocks->apply, is_busy, sr_clock_monotonic_ns());
+    }
+}
+
 static void *storage_main(void *arg)
 {
     struct sr_applier *applier = arg;
@@ -229,7 +240,9 @@ static void *storage_main(void *arg)
         bool stopping = atomic_load(&applier->stop_storage);
         struct sr_msg *list = sr_mailbox_take(&applier->entries);
         if (list != NULL) {
+            time_apply(applier, true);
             apply_list(applier, list);
+            time_apply(applier, false);
             if (!atomic_load(&applier->failed)) {
                 applier->options.on_applied(applier->options.arg);
             }

@@ -30,6 +30,7 @@ struct sr_applier_options {
     /* The store, and the mailboxes that receive results. Both must outlive the applier. */
     struct sr_store *store;
     const struct sr_origins *origins;
+    struct sr_wait_clocks *wait_clocks; /* likewise; may be NULL */
     /* Called on the storage thread after each batch of entries, when sr_store_applied_index may
      * have advanced. Must be cheap: it should only notify waiters. Those are linearizable reads,
      * and proposals that wait for the backlog to shrink. */

@@ -109,6 +109,7 @@ static int start_core(struct sr_consensus *consensus, const struct sr_consensus_
         .standbys = standbys,
         .member_count = options->member_count,
         .joins = options->joins,
+        .wait_clocks = options->wait_clocks,
         .promotion = sr_log_promotion(options->lineage),
         .is_detached = options->is_detached,
         .rollback_timeout_ms = options->rollback_timeout_ms,
@@ -181,6 +182,7 @@ static void start_threads(struct sr_consensus *consensus)
     struct sr_applier_options applier = {
         .store = consensus->options.store,
         .origins = consensus->options.origins,
+        .wait_clocks = consensus->options.wait_clocks,
         .on_applied = sr_consensus_applied,
         .on_durable = sr_consensus_wake,
         .load = sr_loop_load,

@@ -79,6 +79,7 @@ struct sr_consensus_options {
     struct sr_raftlog_state log_state; /* as found on disk; Raft resumes from it */
     struct sr_store *store;
     struct sr_origins *origins;
+    struct sr_wait_clocks *wait_clocks; /* borrowed likewise; may be NULL */
     /* The highest version of the replicated commands and formats that this node supports. Peers are
      * informed, because the cluster may use only what all members can apply. */
     uint32_t feature_level;

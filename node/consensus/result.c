@@ -82,6 +82,7 @@ void sr_origins_complete_read(const struct sr_origins *origins, struct sr_read *
         result->sequence = read->sequence;
         result->error = error;
         result->index = read->index;
+        result->finished = read->finished;
         result->leases = read->leases;
         result->lease_count = read->lease_count;
         /* The result owns the leases now, so sr_read_free must not free them. */

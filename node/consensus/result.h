@@ -38,6 +38,8 @@ struct sr_result {
      * such a result, whereas it can commit a command with any sequence number. A call that waits
      * for local work therefore accepts no other result. */
     bool is_local;
+    /* When a command was applied, or a read index was reached. Other results have no reading. */
+    struct sr_wait_reading finished;
 };
 
 void sr_result_free(struct sr_result *result); /* accepts NULL */

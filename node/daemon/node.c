@@ -174,6 +174,7 @@ static int start_consensus(struct sr_node *node, struct sr_err *err)
         .log_state = node->log_state,
         .store = node->store,
         .origins = &node->origins,
+        .wait_clocks = &node->wait_clocks,
         .feature_level = config->cluster.max_feature_level,
         .incarnation = node->dir.incarnation,
         .initial_incarnations = node->dir.initial.values,
@@ -434,6 +435,7 @@ void sr_node_stop(struct sr_node *node)
     for (unsigned i = 0; i < node->loop_count; i++) {
         sr_api_free(node->services[i]);
     }
+    sr_slow_log_free(node->slow_log);
     sr_node_close_tls(node);
     sr_rotation_free(node->rotation, atomic_load(&node->failure) == FAILURE_NONE);
     sr_raftlog_close(node->log);

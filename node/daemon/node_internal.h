@@ -12,6 +12,7 @@
 #include "node/admin/admin.h"
 #include "node/admin/port_tls.h"
 #include "node/api/api.h"
+#include "node/api/core/slow_log.h"
 #include "node/backup/last_backup.h"
 #include "node/backup/manager.h"
 #include "node/cluster/controller_loop.h"
@@ -60,6 +61,8 @@ struct sr_node {
     struct sr_passwords *passwords;
     struct sr_api_env api_env;
     struct sr_watch_metrics watch_metrics;
+    struct sr_wait_clocks wait_clocks;
+    struct sr_slow_log *slow_log;
     struct sr_api *services[LOOPS_MAX];
     struct sr_admin_options pages;
     struct sr_admin *admin;

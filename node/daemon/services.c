@@ -101,6 +101,7 @@ static void describe_node(struct sr_node *node)
         .log = node->log,
         .rpc = node->rpc,
         .watches = &node->watch_metrics,
+        .stages = sr_slow_log_metrics(node->slow_log),
         .overview = get_overview,
         .list_keys = get_keys,
         .backup_status = get_backup_view,
@@ -159,6 +160,9 @@ static void describe_services(struct sr_node *node, struct sr_api_env *ret)
         .passwords = node->passwords,
         .policy = &config->policy,
         .request_timeout_ms = config->client.request_timeout_ms,
+        .slow_call_threshold_ms = config->log.slow_call_threshold_ms,
+        .slow_log = node->slow_log,
+        .wait_clocks = &node->wait_clocks,
         .has_joined = config->cluster.joined,
         .progress = sr_node_progress,
         .hash_reports = get_hash_reports,
@@ -207,6 +211,7 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
         .origins = &node->origins};
     node->probes = sr_probes_new(&probes);
     node->passwords = sr_passwords_new(&node->origins);
+    node->slow_log = sr_slow_log_new();
     sr_initial_members_describe(config, &node->initial_members);
     describe_services(node, &node->api_env);
     describe_node(node);

@@ -110,6 +110,7 @@ enum rpc_call_state rpc_call_finish(struct rpc_call *call)
     if (call->call.is_secret) {
         sr_secret_wipe(call->body.data, call->body.size);
     }
+    call->call.request_size = call->body.size;
     recycle_buf(&call->body);
     call->call.message = (struct sr_bytes){0};
     return state;
@@ -138,8 +139,7 @@ void rpc_call_free(struct rpc_call *call)
     }
     enum rpc_call_state old_state = rpc_call_finish(call);
     if (old_state != RPC_CALL_RESPONDED) {
-        rpc_metrics_record(&loop->rpc->metrics, &call->call, SR_GRPC_CANCELLED,
-                           old_state == RPC_CALL_DISPATCHED);
+        rpc_metrics_record(call, SR_GRPC_CANCELLED, old_state == RPC_CALL_DISPATCHED);
     }
     rpc_budget_set_response(call, 0);
     rpc_budget_close_call(call);

@@ -14,6 +14,7 @@
 
 #include "base/buf.h"
 #include "base/quota.h"
+#include "node/rpc/stages.h"
 #include "proto/failure.h"
 
 struct sr_call;
@@ -106,7 +107,20 @@ struct sr_call {
     struct sr_quota *responses; /* counts the response bytes; NULL, or it outlives the call */
     bool is_admitted;           /* it counts as in progress while it is suspended */
     unsigned weight;
+
+    /* For the slow-call log. The sizes are those of unary messages, once the call has finished. */
+    bool is_long_running; /* set by the service: it waits by design, and is never slow */
+    struct sr_stages stages;
+    size_t request_size;
+    size_t response_size;
 };
+
+/* Moves @call to @stage at the monotonic time @now_ns. */
+static inline void sr_call_enter(struct sr_call *call, enum sr_stage stage, uint64_t now_ns)
+{
+    sr_stages_enter(&call->stages, stage,
+                    now_ns > call->started_ns ? now_ns - call->started_ns : 0);
+}
 
 /* ---- Completion: call exactly one of these, unless on_cancel was called ---- */
 
@@ -116,6 +130,7 @@ static inline void sr_call_reply(struct sr_call *call, struct sr_buf *message)
     if (call->on_response != NULL) {
         call->on_response(call, sr_buf_bytes(message));
     }
+    call->response_size = message->size;
     call->operations->reply(call, message);
 }
 

@@ -318,9 +318,9 @@ void rpc_acceptor_close(struct rpc_acceptor *acceptor); /* on loop 0, or while i
 
 /* Counts the start of a call to the known streaming method @path. */
 void rpc_metrics_start_stream(struct sr_rpc_metrics *metrics, const char *path);
-/* Counts a completed call. Only methods that are @known to the service get their own series. */
-void rpc_metrics_record(struct sr_rpc_metrics *metrics, const struct sr_call *call,
-                        enum sr_grpc_code code, bool known);
+/* Counts a completed call, and passes it to on_finish. Only methods that are @known to the service
+ * get their own series. */
+void rpc_metrics_record(struct rpc_call *call, enum sr_grpc_code code, bool known);
 void rpc_metrics_close(struct sr_rpc_metrics *metrics);
 
 /* ---- The server ---- */

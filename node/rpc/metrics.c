@@ -57,15 +57,19 @@ void rpc_metrics_start_stream(struct sr_rpc_metrics *metrics, const char *path)
     sr_count(&method_of(metrics, path, true)->streams_started, 1);
 }
 
-void rpc_metrics_record(struct sr_rpc_metrics *metrics, const struct sr_call *call,
-                        enum sr_grpc_code code, bool known)
+void rpc_metrics_record(struct rpc_call *call, enum sr_grpc_code code, bool known)
 {
     sr_check((unsigned)code < SR_RPC_CODES);
-    struct sr_rpc_method_metrics *method = method_of(metrics, call->path, known);
+    struct rpc_loop *loop = call->connection->loop;
+    struct sr_rpc_method_metrics *method = method_of(&loop->rpc->metrics, call->call.path, known);
     sr_count(&method->by_code[code], 1);
-    uint64_t duration_ns = sr_clock_monotonic_ns() - call->started_ns;
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    uint64_t duration_ns = now_ns - call->call.started_ns;
     sr_histogram_observe(&method->duration, duration_ns);
     sr_histogram_observe(&method->duration_by_success[code == SR_GRPC_OK], duration_ns);
+    if (loop->handler.on_finish != NULL) {
+        loop->handler.on_finish(loop->handler.arg, &call->call, code, now_ns);
+    }
 }
 
 void rpc_metrics_close(struct sr_rpc_metrics *metrics)

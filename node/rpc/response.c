@@ -127,7 +127,7 @@ static void reply_once(struct sr_call *public_call, struct sr_buf *message)
         *message = (struct sr_buf){0};
     }
     rpc_call_finish(call);
-    rpc_metrics_record(&call->connection->loop->rpc->metrics, public_call, SR_GRPC_OK, true);
+    rpc_metrics_record(call, SR_GRPC_OK, true);
     rpc_response_queued(call, GRPC_PREFIX_BYTES + call->reply.size);
     rpc_response_begin(call, read_reply);
 }
@@ -175,7 +175,7 @@ void rpc_respond_status(struct rpc_call *call, const char *http_status,
     }
     rpc_call_finish(call);
     rpc_budget_set_response(call, 0);
-    rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, failure->code, known);
+    rpc_metrics_record(call, failure->code, known);
     if (call->is_web) {
         rpc_web_fail(call, http_status, failure);
         return;
@@ -216,7 +216,7 @@ void rpc_response_reset(struct rpc_call *call, uint32_t error_code, enum sr_grpc
 {
     sr_check(call->state != RPC_CALL_RESPONDED && !call->streams);
     rpc_call_finish(call);
-    rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, code, false);
+    rpc_metrics_record(call, code, false);
     rpc_response_submitted(call,
                            nghttp2_submit_rst_stream(call->connection->session, NGHTTP2_FLAG_NONE,
                                                      call->stream_id, error_code));
@@ -395,6 +395,6 @@ void rpc_stream_end(struct rpc_call *call, const struct sr_failure *failure)
     }
     set_status(call, failure);
     rpc_call_finish(call);
-    rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, failure->code, true);
+    rpc_metrics_record(call, failure->code, true);
     resume_stream(call);
 }

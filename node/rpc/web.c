@@ -148,7 +148,7 @@ static void respond(struct rpc_call *call, const char *status, const char *type,
 {
     sr_check(call->state != RPC_CALL_RESPONDED && !call->streams);
     rpc_call_finish(call);
-    rpc_metrics_record(&call->connection->loop->rpc->metrics, &call->call, SR_GRPC_OK, false);
+    rpc_metrics_record(call, SR_GRPC_OK, false);
     sr_buf_close(&call->reply);
     call->reply = *body;
     *body = (struct sr_buf){0};
@@ -333,7 +333,7 @@ static void reply_json(struct sr_call *public_call, struct sr_buf *message)
     struct sr_bytes packed = {message->data, message->size};
     sr_check(call->state == RPC_CALL_DISPATCHED && !call->streams);
     rpc_call_finish(call);
-    rpc_metrics_record(&call->connection->loop->rpc->metrics, public_call, SR_GRPC_OK, true);
+    rpc_metrics_record(call, SR_GRPC_OK, true);
     if (message->size <= FRAGMENT_BYTES) {
         sr_to_json(call->json != NULL ? call->json->response
                                       : &etcdserverpb__put_response__descriptor,

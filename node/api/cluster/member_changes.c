@@ -251,8 +251,12 @@ static bool check_address(struct sr_api *api, struct sr_call *call,
                                                .timeout_error = SR_API_MEMBER_UNREACHABLE,
                                                .resume = on_probed};
     struct api_pending *pending = api_suspend(api, call, &ops);
-    if (pending != NULL && !sr_probes_start(env->probes, api->origin, pending->sequence, member,
-                                            known->name, address)) {
+    if (pending == NULL) {
+        return false;
+    }
+    call->stages.current = SR_STAGE_REPLICATION;
+    if (!sr_probes_start(env->probes, api->origin, pending->sequence, member, known->name,
+                         address)) {
         api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
     }
     return false;

@@ -186,6 +186,7 @@ static void handle_move_leader(struct sr_api *api, struct sr_call *call, Protobu
     if (pending == NULL) {
         return;
     }
+    call->stages.current = SR_STAGE_REPLICATION;
     pending->tag = target;
     sr_list_append(&api_cluster(api)->transfers, &pending->link);
     sr_consensus_move_leader(env->consensus, target);

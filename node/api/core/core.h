@@ -217,6 +217,7 @@ struct api_pending {
     bool is_anonymous;
     uint64_t tag;                          /* for the service */
     _Alignas(uint64_t) uint8_t state[272]; /* likewise; inline, so that a get allocates nothing */
+    struct sr_wait_mark mark;              /* the consensus loop writes it */
 };
 
 /* The state of @pending as a @type. It is uninitialized at first. Fails to compile if too large. */

@@ -84,6 +84,7 @@ static void count_call(struct sr_api *api, struct sr_call *call, const ProtobufC
      * and gets no second one. */
     if (!api->is_caught_up) {
         sr_share_credit_call(share, SR_RESOURCE_LOOP_TIME);
+        share->received_calls++;
         /* Probes, administration, and streams have further flags. They do not count as activity
          * here, or a health check would put limits on a cluster's only application. */
         share->calls += (flags & ~(unsigned)(ON_LEARNER | ON_STANDBY | LINEARIZABLE)) == 0;
@@ -139,6 +140,8 @@ static void run_pipeline(struct sr_api *api, struct sr_call *call, unsigned trie
          * rerun adds no second entry. */
         if (hooks->audit(api, call, message, declared->audit) &&
             ((flags & LINEARIZABLE) == 0 || api_is_caught_up(api, call))) {
+            /* Some handlers read the state without suspending their call. */
+            call->stages.current = SR_STAGE_READ;
             method->handle(api, call, message);
         }
     }
@@ -163,6 +166,7 @@ void api_dispatch(struct sr_api *api, struct sr_call *call, unsigned tries)
     /* The time of the pipeline is charged to the caller. This can run within work for another
      * identity, whose time resumes afterward. */
     struct api_identity *previous = api_work_for(api, call->identity);
+    sr_call_enter(call, SR_STAGE_QUEUE, api->payer_since_ns);
     run_pipeline(api, call, tries);
     api_work_for(api, previous);
 }

@@ -23,6 +23,7 @@ struct sr_config_changes;
 struct sr_failover_call;
 struct sr_policy;
 struct sr_rpc_page;
+struct sr_slow_log;
 
 /* An environment is shared by all client loops, and must outlive them. It is immutable, so they
  * read it without a lock. Callbacks are thread-safe. One that blocks must run on a worker
@@ -43,6 +44,12 @@ struct sr_api_env {
     struct sr_consensus *consensus;
     /* How long a suspended call waits for its result, which may never arrive without a quorum. */
     unsigned request_timeout_ms;
+    /* Calls that take this long go to slow_log. With 0, none does, and the next two may be NULL. */
+    unsigned slow_call_threshold_ms;
+    struct sr_slow_log *slow_log;
+    /* Those of consensus. If they are set, consensus writes to the slots of pending calls, and so
+     * must stop before the API is freed. */
+    const struct sr_wait_clocks *wait_clocks;
     /* The policy that the node follows, which is the initial one until the state has one. It can
      * lag behind the state by one round of the controller, so administrators and login rules come
      * from api_policy. */

@@ -57,6 +57,19 @@ void api_reads_tick(struct sr_api *api);
  * because such reads are in no queue of the loop, and do not time out. */
 void api_reads_resume_prefetched(struct sr_api *api);
 
+/* Returns the mark for a request to consensus, or NULL if it is not timed. @pending may be NULL. */
+static inline struct sr_wait_mark *api_timing_mark(const struct sr_api *api,
+                                                   struct api_pending *pending)
+{
+    return pending != NULL && api->env->wait_clocks != NULL ? &pending->mark : NULL;
+}
+/* Accounts for the time that @pending has waited for consensus, if it has. @result is NULL if the
+ * call ends without one. */
+void api_timing_end_wait(const struct sr_api *api, struct api_pending *pending,
+                         const struct sr_result *result);
+/* Reports @call if it was slow. This is sr_rpc_handler.on_finish, and @arg the struct sr_api. */
+void api_timing_finish(void *arg, struct sr_call *call, enum sr_grpc_code code, uint64_t now_ns);
+
 /* Fails the open streams with @error. Those with ignores_node_state, such as a health watch, must
  * outlast a failure of the store, and fail only for SR_API_STOPPED. */
 void api_streams_fail_all(struct sr_api *api, enum sr_api_error error);

@@ -17,6 +17,7 @@
 #include "node/api/core/internal.h"
 #include "node/api/core/prefetch.h"
 #include "node/api/core/shares.h"
+#include "node/api/core/slow_log.h"
 #include "storage/encryption/aead.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
@@ -58,6 +59,7 @@ static void handle_result(struct sr_api *api, struct sr_result *result)
         return;
     }
     pending->has_result = true;
+    api_timing_end_wait(api, pending, result);
     /* After a success, a later error of the call would not be the stored result. */
     pending->call->is_settled = result->is_stored && result->error != SR_API_NONE;
     confirm(api, result, pending->read_index_ms);
@@ -165,6 +167,9 @@ static void on_tick(void *arg, uint64_t now_ns)
 {
     struct sr_api *api = arg;
     refresh_env(api);
+    if (api->env->slow_log != NULL) {
+        sr_slow_log_tick(api->env->slow_log, now_ns);
+    }
     if (api_store_failed(api)) {
         /* A failed store applies nothing more, so no call waits for its timeout. The streams that
          * ignore the node's state, such as health watches, remain, and still need their tick. */
@@ -280,6 +285,7 @@ struct sr_rpc_handler api_rpc_handler(struct sr_api *api)
                                    .on_half_close = on_half_close,
                                    .on_drain = on_drain,
                                    .on_cancel = on_cancel,
+                                   .on_finish = api_timing_finish,
                                    .on_page = on_page,
                                    .on_msg = on_msg,
                                    .on_wake = on_wake,

@@ -134,6 +134,7 @@ bool api_pace(struct sr_api *api, struct sr_call *call, unsigned flags)
     if (pending == NULL) {
         return false;
     }
+    call->stages.current = SR_STAGE_SHARE;
     /* Without an obstacle, the call waits only behind earlier calls, so those are recorded as the
      * cause. */
     *delayed_of(pending) =

@@ -146,8 +146,9 @@ struct api_pending *api_pending_add(struct sr_api *api, struct sr_call *call,
     pending->tries = api->tries;
     pending->has_result = false;
     pending->read_index_ms = 0;
-    pending->expires_ns =
-        sr_clock_monotonic_ns() + (uint64_t)api->env->request_timeout_ms * UINT64_C(1000000);
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    sr_call_enter(call, SR_STAGE_QUEUE, now_ns);
+    pending->expires_ns = now_ns + (uint64_t)api->env->request_timeout_ms * UINT64_C(1000000);
     limit_older_deadlines(api, pending);
     call->state = pending;
     return pending;
@@ -185,6 +186,7 @@ struct sr_call *api_pending_drop(struct sr_api *api, struct api_pending *pending
 {
     struct sr_call *call = pending->call;
     sr_check(call != NULL);
+    api_timing_end_wait(api, pending, NULL);
     api_pending_restart(pending);
     if (pending->ops->destroy != NULL) {
         pending->ops->destroy(pending);

@@ -69,6 +69,11 @@ static enum sr_api_error submit(struct sr_api *api, Strongroom__Command *command
     proposal->origin = command->origin;
     proposal->sequence = command->sequence;
     enum sr_api_error error = sr_command_pack(command, &proposal->command);
+    proposal->mark = api_timing_mark(api, pending);
+    if (pending != NULL && proposal->mark != NULL) {
+        /* The time of the suspension is too early, because the values were encoded since. */
+        sr_call_enter(pending->call, SR_STAGE_REPLICATION, sr_clock_monotonic_ns());
+    }
     /* Consensus owns the proposal from now on, unless its queue is full. */
     if (error == SR_API_NONE && sr_consensus_propose(api->env->consensus, proposal)) {
         if (pending != NULL) {
@@ -103,6 +108,7 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
      * command may still be committed. */
     sr_check(command->operation_case != STRONGROOM__COMMAND__OPERATION__NOT_SET &&
              ops->source == API_FROM_APPLY);
+    call->stages.current = SR_STAGE_QUEUE; /* its handler has only built a command */
     bool is_write = is_plain_write(call, command);
     bool is_busy = (is_write && is_overloaded(api)) || is_apply_lagging(api);
     struct api_pending *pending = is_busy ? NULL : api_pending_add(api, call, ops);

@@ -52,6 +52,11 @@ static bool request_read_index(struct sr_api *api, uint64_t sequence, const int6
     read->origin = api->origin;
     read->sequence = sequence;
     read->renews = renews;
+    struct api_pending *pending = api_pending_find(api, sequence); /* NULL for a confirmation */
+    read->mark = api_timing_mark(api, pending);
+    if (pending != NULL) {
+        pending->call->stages.current = SR_STAGE_REPLICATION;
+    }
     read->lease_count = count;
     read->leases = count > 0 ? sr_calloc(count, sizeof(*read->leases)) : NULL;
     for (size_t i = 0; i < count; i++) {
@@ -119,6 +124,7 @@ void api_schedule_read(struct sr_api *api, struct api_pending *pending)
     if (api->prefetcher != NULL && pending->ops->range_request != NULL &&
         api_prefetcher_start(api->prefetcher, pending->ops->range_request(pending),
                              pending->sequence)) {
+        sr_call_enter(pending->call, SR_STAGE_READ, sr_clock_monotonic_ns());
         return;
     }
     sr_list_append(&api->ready, &pending->link);
@@ -175,9 +181,10 @@ void api_fail_read(struct sr_api *api, struct sr_call *call, const struct sr_err
 }
 
 /* Discards the progress of a read, and restarts it later. If waiting reads kept their memory, they
- * could fill the budget, and none would ever finish. */
-static void stall_read(struct sr_api *api, struct api_pending *pending)
+ * could fill the budget, and none would ever finish. The wait counts as @stage. */
+static void stall_read(struct sr_api *api, struct api_pending *pending, enum sr_stage stage)
 {
+    sr_call_enter(pending->call, stage, sr_clock_monotonic_ns());
     api_pending_restart(pending);
     (void)sr_call_reserve(pending->call, 0);
     sr_list_append(&pending->identity->stalled, &pending->link);
@@ -201,8 +208,9 @@ static void read_batch(struct sr_api *api, struct api_pending *pending, struct s
     } else if (held > API_COPIED_BYTES_MAX && !sr_call_reserve(pending->call, held)) {
         /* A lack of the node's memory holds back all stalled reads until the next tick. An identity
          * that has only exceeded its own share must not hold back the others. */
-        api->responses_full |= !api_exceeds(pending->identity, SR_RESOURCE_RESPONSES);
-        stall_read(api, pending);
+        bool exceeds_share = api_exceeds(pending->identity, SR_RESOURCE_RESPONSES);
+        api->responses_full |= !exceeds_share;
+        stall_read(api, pending, exceeds_share ? SR_STAGE_SHARE : SR_STAGE_QUEUE);
     } else if (status == SR_OK) {
         pending->ops->finish(api, pending, term);
     } else if (pending->identity->running_count <= SR_LONG_READS_MAX) {
@@ -210,7 +218,7 @@ static void read_batch(struct sr_api *api, struct api_pending *pending, struct s
          * reads never wait for it. */
         sr_list_append(&api->running, &pending->link);
     } else {
-        stall_read(api, pending);
+        stall_read(api, pending, SR_STAGE_SHARE);
     }
 }
 
@@ -223,13 +231,15 @@ static void read_first(struct sr_api *api, struct sr_list *list, struct sr_view 
     sr_list_remove(&pending->link);
     api_work_for(api, pending->identity);
     if (!api_exceeds(pending->identity, SR_RESOURCE_LOOP_TIME)) {
+        sr_call_enter(pending->call, SR_STAGE_READ, api->payer_since_ns);
         read_batch(api, pending, view, term);
     } else if (pending->is_reading) {
         /* The read keeps its progress. If it started over whenever its identity ran out of time, it
          * might never finish. */
         sr_list_append(&api->paused, &pending->link);
+        sr_call_enter(pending->call, SR_STAGE_SHARE, api->payer_since_ns);
     } else {
-        stall_read(api, pending);
+        stall_read(api, pending, SR_STAGE_SHARE);
     }
 }
 

@@ -33,6 +33,7 @@ void api_stream_open(struct sr_api *api, struct api_stream *stream, struct sr_ca
         sr_list_append(&api->pollers, &stream->poller_link);
     }
     call->stream = stream;
+    call->is_long_running = true;
 }
 
 /* Frees the stream without completing its call. That suffices if the client has gone, and otherwise

@@ -169,10 +169,18 @@ static struct api_subrequest *subrequest_of(struct sr_call *call)
     return sr_container(call, struct api_subrequest, call);
 }
 
+/* The client's call may wait by design, as for a lock, so the slow-call log gets its steps. */
+static void finish_timing(struct api_subrequest *subrequest, enum sr_grpc_code code)
+{
+    subrequest->call.request_size = subrequest->request.size;
+    api_timing_finish(subrequest->api, &subrequest->call, code, sr_clock_monotonic_ns());
+}
+
 static void end_call(struct sr_call *call, const struct sr_failure *failure)
 {
     struct api_subrequest *subrequest = subrequest_of(call);
     subrequest->in_flight = false;
+    finish_timing(subrequest, failure->code);
     subrequest->failure = *failure;
     snprintf(subrequest->text, sizeof(subrequest->text), "%s", failure->text);
     subrequest->failure.text = subrequest->text;
@@ -303,6 +311,7 @@ void api_subrequest_cancel(struct api_subrequest *subrequest)
     if (subrequest->in_flight) {
         subrequest->in_flight = false;
         api_call_cancel(subrequest->api, &subrequest->call);
+        finish_timing(subrequest, SR_GRPC_CANCELLED);
     }
 }
 

@@ -75,7 +75,20 @@ void sr_core_propose(struct sr_core *core, struct sr_proposal *proposal)
     uint64_t now_ns = core->env.now_ns(core->env.arg);
     sr_group_commit_add(&core->batches.group_commit, 1, proposal->command.size, now_ns);
     proposal->deadline_ms = now_ns / 1000000u + SR_REQUEST_TIMEOUT_MS;
+    /* The leader's queue counts as a place in the log, because it waits for the earlier entries. */
+    if (sr_core_is_leader(core)) {
+        sr_wait_mark_set(proposal->mark, proposal->sequence,
+                         sr_wait_clocks_at(core->options.wait_clocks, now_ns));
+    }
     sr_core_list_push(&core->batches.own, &proposal->msg);
+}
+
+void sr_core_batch_mark(const struct sr_core *core, const struct sr_core_batch *batch)
+{
+    const struct sr_wait_reading now = sr_wait_clocks_now(core->options.wait_clocks);
+    for (struct sr_msg *msg = batch->proposals.head; msg != NULL; msg = msg->next) {
+        sr_wait_mark_set(proposal_of(msg)->mark, proposal_of(msg)->sequence, now);
+    }
 }
 
 /* ---- appending ---- */
@@ -199,6 +212,7 @@ static void propose_one(struct sr_core *core)
         add_waiting(core, batch, &taken, &entry);
     }
     submit(core, batch, &entry);
+    sr_core_batch_mark(core, batch); /* for the commands that arrived before the election */
     /* The replies name the entry's index, which is known only now. */
     for (struct sr_msg *msg = sr_core_list_pop(&taken); msg != NULL;
          msg = sr_core_list_pop(&taken)) {

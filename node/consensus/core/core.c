@@ -379,6 +379,16 @@ void sr_core_yield(struct sr_core *core)
     core->yielding = true;
 }
 
+/* A pending write holds up requests only once all durable entries are committed. Until then, they
+ * wait for other members, however busy this node's disk is. */
+static void time_sync(struct sr_core *core)
+{
+    if (core->options.wait_clocks != NULL) {
+        bool waits = core->log_last > core->persisted && core->applies.seen >= core->persisted;
+        sr_stopwatch_set(&core->options.wait_clocks->sync, waits, core->step_ns);
+    }
+}
+
 void sr_core_step(struct sr_core *core)
 {
     if (core->failed) {
@@ -411,6 +421,7 @@ void sr_core_step(struct sr_core *core)
     /* This follows the membership step, which decides whether this leader must retire. */
     sr_core_leadership_step(core);
     sr_core_batches_reap(core);
+    time_sync(core);
 }
 
 /* Returns the member that has recently acted as the leader, or 0. A leader without a quorum soon

@@ -205,6 +205,7 @@ struct sr_core_options {
     uint64_t snapshot_hold_bytes; /* of log held for a snapshot recipient; 0: see limits.h */
     unsigned entries_in_flight;   /* own entries not yet committed; 0: 2 */
     struct sr_consensus_metrics *metrics;
+    struct sr_wait_clocks *wait_clocks; /* may be NULL */
     struct sr_store *store; /* holds the leases that the leader renews and expires; may be NULL */
     struct sr_core_env env;
 };

@@ -141,6 +141,7 @@ void sr_core_forward_replied(struct sr_core *core, struct sr_core_peer *peer,
         batch->appended = true;
         batch->index = reply->index;
         batch->term = reply->term;
+        sr_core_batch_mark(core, batch);
         return;
     }
     /* A retry would add to the leader's overload, or repeat an invalid command. Any other rejection

@@ -311,6 +311,8 @@ void sr_core_reads_handle_probe_reply(struct sr_core *core, struct sr_core_peer 
 /* Frees any proposal. The environment must not get those of lease expiries, which it never
  * counted. */
 void sr_core_proposal_done(struct sr_core *core, struct sr_proposal *proposal);
+/* Records that the commands of @batch have their place in the log (wait_clocks.h). */
+void sr_core_batch_mark(const struct sr_core *core, const struct sr_core_batch *batch);
 /* On the leader, proposes the expiry of overdue leases. An expiry goes through the log, so that all
  * members delete the keys at the same point. */
 void sr_core_leases_tick(struct sr_core *core);

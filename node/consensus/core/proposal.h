@@ -3,7 +3,7 @@
  * Defines the two requests to consensus: a proposal and a read index request. Each is allocated by
  * its caller and owns its buffers, and its ownership moves with it from mailbox to list.
  *
- * A request holds no pointer to its caller, whose call may be canceled while consensus works on it.
+ * A request holds no pointer to its call, which may be canceled while consensus works on it.
  * Instead, its *origin* is the random ID of the mailbox that receives the result, and its
  * *sequence* identifies the call there (node/consensus/result.h). The embedded struct sr_msg links
  * it into one mailbox or list at a time.
@@ -17,6 +17,7 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/mailbox.h"
+#include "node/consensus/core/wait_clocks.h"
 
 /* A command to propose. Consensus takes ownership if the propose call succeeds. */
 struct sr_proposal {
@@ -33,6 +34,7 @@ struct sr_proposal {
      * proposal would keep its caller waiting, and its memory, for as long as there is no quorum. A
      * command that has timed out may still be committed. */
     uint64_t deadline_ms;
+    struct sr_wait_mark *mark; /* optional; it outlives both the call and consensus */
 };
 static inline void sr_proposal_free(struct sr_proposal *proposal) /* accepts NULL */
 {
@@ -69,6 +71,8 @@ struct sr_read {
     /* Set by consensus on a follower, which sends the leases of many reads in one message: the
      * offset of this read's first result in the leader's reply. */
     size_t position;
+    struct sr_wait_mark *mark;       /* as in a proposal */
+    struct sr_wait_reading finished; /* set by consensus if the read succeeds */
 };
 static inline void sr_read_free(struct sr_read *read) /* accepts NULL */
 {

@@ -60,7 +60,12 @@ void sr_core_read(struct sr_core *core, struct sr_read *read)
 void sr_core_reads_applied(struct sr_core *core)
 {
     struct sr_core_list *ready = &core->reads.ready;
+    if (ready->head == NULL) {
+        return;
+    }
+    const struct sr_wait_reading now = sr_wait_clocks_now(core->options.wait_clocks);
     while (ready->head != NULL && read_of(ready->head)->index <= core->applies.applied) {
+        read_of(ready->head)->finished = now;
         complete_read(core, read_of(sr_core_list_pop(ready)), SR_API_NONE);
     }
 }
@@ -73,9 +78,14 @@ static void set_index(struct sr_core *core, uint64_t index, const Strongroom__Re
     /* Never use a lower index than an earlier round of this term, so that ready stays sorted. A
      * higher index is always safe, because the read then only sees newer data. */
     reads->ready_index = index > reads->ready_index ? index : reads->ready_index;
+    const struct sr_wait_reading now = sr_wait_clocks_now(core->options.wait_clocks);
     for (struct sr_msg *msg = sr_core_list_pop(&reads->in_flight); msg != NULL;
          msg = sr_core_list_pop(&reads->in_flight)) {
         read_of(msg)->index = reads->ready_index;
+        /* Most reads complete below, and have waited only for the round. */
+        if (reads->ready_index > core->applies.applied) {
+            sr_wait_mark_set(read_of(msg)->mark, read_of(msg)->sequence, now);
+        }
         if (reply == NULL) {
             sr_core_leases_resolve(core, read_of(msg));
         } else {

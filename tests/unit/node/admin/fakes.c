@@ -46,6 +46,7 @@ struct sr_admin_options fake_options(void)
                                      .log = (void *)&fake,
                                      .rpc = (void *)&fake,
                                      .watches = &fake.watches,
+                                     .stages = &fake.stages,
                                      .overview = overview,
                                      .arg = &fake,
                                      .stopping = &fake.stopping,

@@ -17,6 +17,7 @@ struct fake_node {
     struct sr_peer_metrics peers[3];
     struct sr_rpc_metrics rpc;
     struct sr_watch_metrics watches;
+    struct sr_stage_metrics stages;
     struct sr_snapshot_sender_metrics snapshot_sender;
     struct sr_snapshot_receiver_metrics snapshot_receiver;
     struct sr_member_progress progress[3];
