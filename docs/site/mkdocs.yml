@@ -75,6 +75,7 @@ nav:
           - Replace the CA: docs/operations/change-ca.md
           - Manage disk space: docs/operations/space.md
           - Shares of identities: docs/operations/shares.md
+          - Slow calls: docs/operations/slow-calls.md
       - Incident runbooks:
           - Troubleshooting: docs/operations/troubleshooting.md
           - Alerts: docs/operations/alerts.md
