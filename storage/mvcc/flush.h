@@ -16,9 +16,4 @@ typedef int sr_store_write_cb(void *arg, MDB_txn *txn, struct sr_err *err);
 int sr_store_write_direct(struct sr_store *store, sr_store_write_cb *write_cb, void *arg,
                           struct sr_err *err);
 
-/* Like sr_table_digest_put, through @cursor, for a @key that follows all others. That needs no
- * search, and fills the pages. Any other key yields MDB_KEYEXIST. */
-int sr_table_digest_append(struct sr_table_digests *digests, enum sr_digest_table table,
-                           MDB_cursor *cursor, MDB_val key, MDB_val value);
-
 #endif

@@ -23,7 +23,6 @@
 
 #include "base/check.h"
 #include "storage/encryption/evp.h"
-#include "storage/mvcc/flush.h"
 #include "storage/mvcc/index/entries_impl.h"
 #include "storage/mvcc/index/name_set.h"
 #include "storage/mvcc/lmdb/index_lookup.h"

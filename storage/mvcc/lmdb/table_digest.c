@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "storage/mvcc/flush.h"
 #include "storage/mvcc/lmdb/record.h"
 
 static uint64_t hash_bytes(const struct sr_table_digests *digests, const void *data, size_t size)

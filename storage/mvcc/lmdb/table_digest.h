@@ -75,6 +75,10 @@ int sr_table_digest_put(struct sr_table_digests *digests, enum sr_digest_table t
 /* The same for deleting a row. A missing row yields MDB_NOTFOUND, and changes nothing. */
 int sr_table_digest_delete(struct sr_table_digests *digests, enum sr_digest_table table,
                            MDB_txn *txn, MDB_dbi dbi, MDB_val key);
+/* Like sr_table_digest_put, through @cursor, for a @key that follows all others. That needs no
+ * search, and fills the pages. Any other key yields MDB_KEYEXIST. */
+int sr_table_digest_append(struct sr_table_digests *digests, enum sr_digest_table table,
+                           MDB_cursor *cursor, MDB_val key, MDB_val value);
 /* Update @digests for the deletion of the row @key from @table, if the hash covers only the key.
  * The caller deletes the row itself, such as through a cursor, which saves the search for the old
  * value. The row must have existed, or the digest becomes wrong. */
