@@ -242,6 +242,10 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
     sr_node_stop(node);
     if (status == SR_OK) {
         sr_log(SR_LOG_INFO, "node", *ret_restart ? "stopped; restarting" : "stopped", "");
+    } else {
+        /* The cause was logged at once, because a failed disk can make the stop hang. Other lines
+         * follow, such as those of the slow calls that end now, and operators read the last one. */
+        (void)exit_code("stopped serving; exiting", &err);
     }
     return code;
 }
