@@ -268,9 +268,13 @@ static void read_streams(struct sr_api *api, struct sr_view *view, uint64_t term
         if (api_exceeds(identity, SR_RESOURCE_LOOP_TIME) ||
             api_exceeds(identity, SR_RESOURCE_RESPONSES)) {
             sr_list_remove(&stream->reader_link); /* until its next poll */
+            sr_call_enter(stream->call, SR_STAGE_SHARE, sr_clock_monotonic_ns());
         } else if (identity->stream_reads++ < SR_LONG_READS_MAX) {
             api_work_for(api, identity);
+            sr_call_enter(stream->call, SR_STAGE_READ, api->payer_since_ns);
             stream->kind->read(api, stream, view, term);
+        } else {
+            sr_call_enter(stream->call, SR_STAGE_SHARE, api->payer_since_ns);
         }
     }
 }

@@ -6,6 +6,8 @@
  * replication, and when the wait ends, the parts that this node has caused move to sync and apply
  * (node/consensus/core/wait_clocks.h).
  */
+#include "node/api/core/timing.h"
+
 #include "node/api/core/internal.h"
 #include "node/api/core/shares.h"
 #include "node/api/core/slow_log.h"
@@ -66,4 +68,19 @@ void api_timing_finish(void *arg, struct sr_call *call, enum sr_grpc_code code, 
         call->identity != NULL ? call->identity->share : api->hooks->share_of(api, call);
     sr_call_enter(call, SR_STAGE_QUEUE, now_ns);
     sr_slow_log_add(api->env->slow_log, call, method->id, share->name, code);
+}
+
+void api_timing_await_message(struct sr_call *call)
+{
+    call->is_long_running = false;
+    call->request_size = call->message.size;
+}
+
+void api_timing_message_sent(struct sr_api *api, struct sr_call *call, size_t size)
+{
+    if (!call->is_long_running) {
+        call->response_size = size;
+        api_timing_finish(api, call, SR_GRPC_OK, sr_clock_monotonic_ns());
+        call->is_long_running = true;
+    }
 }

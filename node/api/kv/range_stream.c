@@ -8,8 +8,10 @@
  * list only when it sends a message. So at most that many streams hold a partial message.
  */
 #include "base/check.h"
+#include "base/clock.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/shares.h"
+#include "node/api/core/timing.h"
 #include "node/api/kv/kv.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
@@ -49,8 +51,15 @@ static void range_free(struct sr_api *api, struct api_stream *stream)
 /* Schedules a batch if the client can receive more. */
 static void poll_range(struct sr_api *api, struct api_stream *stream)
 {
-    if (sr_list_is_empty(&stream->reader_link) && !api_must_pause(stream->call->identity) &&
-        sr_call_has_space(stream->call)) {
+    if (!sr_list_is_empty(&stream->reader_link)) {
+        return;
+    }
+    bool must_pause = api_must_pause(stream->call->identity);
+    if (!stream->call->is_long_running) {
+        sr_call_enter(stream->call, must_pause ? SR_STAGE_SHARE : SR_STAGE_QUEUE,
+                      sr_clock_monotonic_ns());
+    }
+    if (!must_pause && sr_call_has_space(stream->call)) {
         sr_list_append(&api->readers, &stream->reader_link);
         api_schedule_poll(api);
     }
@@ -86,14 +95,19 @@ static bool read_batch(struct sr_api *api, struct range_stream *range_stream, st
 
 static void send_message(struct sr_api *api, struct range_stream *range_stream)
 {
-    if (!sr_call_send(range_stream->stream.call, sr_range_chunk(range_stream->range))) {
+    struct sr_call *call = range_stream->stream.call;
+    struct sr_buf *message = sr_range_chunk(range_stream->range);
+    size_t size = message->size;
+    if (!sr_call_send(call, message)) {
         api->responses_full = true;
+        sr_call_enter(call, SR_STAGE_QUEUE, sr_clock_monotonic_ns());
         return;
     }
+    api_timing_message_sent(api, call, size);
     sr_list_remove(&range_stream->stream.reader_link);
     if (range_stream->is_last) {
         api_stream_end(api, &range_stream->stream);
-    } else if (sr_call_has_space(range_stream->stream.call)) {
+    } else if (sr_call_has_space(call)) {
         sr_list_append(&api->readers, &range_stream->stream.reader_link);
     }
 }
@@ -135,6 +149,7 @@ static void start_stream(struct sr_api *api, struct sr_call *call)
     range_stream->range = sr_range_new_chunked(request);
     sr_range_read_retained(range_stream->range, call->reads_retained);
     api_stream_open(api, &range_stream->stream, call, &kind);
+    api_timing_await_message(call);
     poll_range(api, &range_stream->stream);
 }
 
