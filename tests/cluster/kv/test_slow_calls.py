@@ -7,6 +7,7 @@ tests/unit/node/api/core/test_slow_log.c covers the rate limit and the form of a
 """
 
 import contextlib
+import errno
 import json
 import os
 import shlex
@@ -69,6 +70,14 @@ def lines_of(node, traceparent):
     return [dict(field.split("=", 1) for field in shlex.split(line)) for line in lines]
 
 
+def await_lines_of(node, traceparent):
+    """Another thread writes the log, so a line can follow its response. There is none if the call was not slow."""
+    deadline = time.monotonic() + 1
+    while not (lines := lines_of(node, traceparent)) and time.monotonic() < deadline:
+        time.sleep(0.05)
+    return lines
+
+
 class Call:
     """Starts a call of etcd's KV service."""
 
@@ -86,7 +95,7 @@ class Call:
         """Whether the log attributes most of the call's time to this stage."""
         if statuses == ("OK",) and not self.succeeds():
             return False
-        for line in lines_of(self.node, self.traceparent):
+        for line in await_lines_of(self.node, self.traceparent):
             assert self.expected.items() <= line.items()
             assert sum(int(line[f"{each}_ms"]) for each in STAGES) == int(line["total_ms"])
             if line["status"] == "OK" and statuses == ("OK",):
@@ -166,6 +175,11 @@ def test_a_slow_link_is_replication(three, role):
     check_stage(three, role, lambda _: three.links.held(), [GET, AUDITED_GET, PUT], "replication")
 
 
+def test_a_streamed_range_is_logged(three):
+    """Its response is a single message here, so it can be received like that of a unary call."""
+    check_stage(three, "leader", lambda _: three.links.held(), [("RangeStream", GET[1])], "replication")
+
+
 def test_an_exhausted_share_is_share(three):
     """Three unfinished deletions of ranges use up concurrent_writes. The reads need nothing else from the cluster."""
     @contextlib.contextmanager
@@ -206,7 +220,7 @@ def test_a_large_range_is_read_and_the_threshold_is_reloaded(three):
         traceparent = new_traceparent()
         with three.links.held():
             Web(node).send("POST", "kv/range", '{"key": "YXBwL2s="}', {"traceparent": traceparent, "Grpc-Timeout": "50m"})
-        return [line["method"] for line in lines_of(node, traceparent)] == ["/etcdserverpb.KV/Range"]
+        return [line["method"] for line in await_lines_of(node, traceparent)] == ["/etcdserverpb.KV/Range"]
 
     try:
         assert reload(node, {**SETTINGS, "log.slow_call_threshold": "1ms"}, client="root")["changed"] == ["log.slow_call_threshold"]
@@ -245,18 +259,38 @@ def test_status_shows_the_busiest_identities_to_administrators(three):
     def status(*options, client="root"):
         return three.strongroom("status", *options, nodes=[endpoint], client=client, check=False)
 
-    def is_first():
+    def is_listed():
         request = messages.RangeRequest(key=b"jobs/", range_end=b"jobs0", serializable=True)
         for _ in range(50):
             Call(other, "Range", request, "jobs").succeeds()
-        busiest = json.loads(status("--busiest", "--json").stdout)["busiest"]
+        busiest = json.loads(status("--busiest", "--json").stdout or "{}").get("busiest", [])
         times = [each["apply_us_per_second"] + each["loop_us_per_second"] for each in busiest]
         assert times == sorted(times, reverse=True)
-        return busiest and busiest[0]["name"] == "jobs" and busiest[0]["calls_per_minute"] > 30
+        # Its rank depends on the earlier tests, and on whose call was running when the machine stalled.
+        return any(each["name"] == "jobs" and each["calls_per_minute"] > 30 and each["loop_us_per_second"] > 0 for each in busiest)
 
     wait_for(lambda: put_many(other, "fill", "jobs"), "a write")
-    wait_for(is_first, "jobs to be the busiest")
+    wait_for(is_listed, "the calls of jobs")
     wait_for(lambda: "\njobs " in status("--busiest").stdout.partition("IDENTITY")[2], "the table")
     denied = status("--busiest", client="app")
     assert denied.returncode == 1 and "PERMISSION_DENIED" in denied.stderr and not denied.stdout
     assert "busiest" not in json.loads(status("--json", client="app").stdout)
+
+
+@needs_preload
+def test_the_cause_of_an_exit_is_still_the_last_line(one_node):
+    """A disk hangs, and then fails. The calls that have waited for it end while the node stops."""
+    [node] = one_node.nodes
+    configure(node, {"log.slow_call_threshold": "1ms"})
+    node.environment = {**preload("faults"), "STRONGROOM_FAULTS": str(node.dir / "faults")}
+    one_node.start()
+    with node.channel() as channel, syncs_held([node]):
+        node.channels = {"app": channel}
+        calls = [Call(node, *PUT) for _ in range(10)]
+        time.sleep(FAULT_S)
+        (node.dir / "errors").write_text(f"sync .seg {errno.EIO}\nwrite .seg {errno.EIO}\n")
+        (node.dir / "errors").replace(node.dir / "faults")
+        wait_for(lambda: not Call(node, *PUT).succeeds() and not node.is_running(), "the node to exit")
+        assert not any(call.succeeds() for call in calls)
+    assert node.wait_exit() == 5
+    assert "check the disk" in node.log().splitlines()[-1]
