@@ -13,7 +13,6 @@
 struct sr_archive_digest {
     struct sr_archive_sink sink;        /* to be written to */
     const struct sr_archive_sink *next; /* NULL: none */
-    EVP_MD_CTX *all;
     EVP_MD_CTX *group;
     size_t group_bytes; /* of the group that is being filled */
     uint64_t bytes;
@@ -43,9 +42,6 @@ static int hash_bytes(void *arg, const void *data, size_t size, struct sr_err *e
     struct sr_archive_digest *digest = arg;
     struct sr_reader reader = sr_reader_of(data, size);
 
-    if (EVP_DigestUpdate(digest->all, data, size) != 1) {
-        return failed(err);
-    }
     while (sr_reader_left(&reader) > 0) {
         size_t space = SR_ARCHIVE_GROUP_BYTES - digest->group_bytes;
         size_t left = sr_reader_left(&reader);
@@ -71,10 +67,8 @@ struct sr_archive_digest *sr_archive_digest_new(const struct sr_archive_sink *ne
 
     digest->sink = (struct sr_archive_sink){.put = hash_bytes, .arg = digest};
     digest->next = next;
-    digest->all = EVP_MD_CTX_new();
     digest->group = EVP_MD_CTX_new();
-    sr_check(digest->all != NULL && digest->group != NULL);
-    sr_check(EVP_DigestInit_ex2(digest->all, EVP_sha256(), NULL) == 1);
+    sr_check(digest->group != NULL);
     sr_check(EVP_DigestInit_ex2(digest->group, EVP_sha256(), NULL) == 1);
     return digest;
 }
@@ -84,7 +78,6 @@ void sr_archive_digest_free(struct sr_archive_digest *digest)
     if (digest == NULL) {
         return;
     }
-    EVP_MD_CTX_free(digest->all);
     EVP_MD_CTX_free(digest->group);
     sr_buf_close(&digest->groups);
     sr_free(digest);
@@ -100,9 +93,6 @@ int sr_archive_digest_end(struct sr_archive_digest *digest, struct sr_archive_di
 {
     if (digest->group_bytes > 0) {
         SR_TRY(end_group(digest, err));
-    }
-    if (EVP_DigestFinal_ex(digest->all, ret->sha256, NULL) != 1) {
-        return failed(err);
     }
     ret->bytes = digest->bytes;
     ret->groups = digest->groups.data;

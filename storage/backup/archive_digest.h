@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Computes the digests of an archive for its manifest: SHA-256 of the entire file, and of each
- * group of 8 MiB. The latter allow an interrupted download to resume.
+ * Computes the digests of an archive for its manifest: SHA-256 of each group of 8 MiB. Unlike one
+ * digest of the entire file, they allow an interrupted download to resume.
  */
 #ifndef SR_STORAGE_BACKUP_ARCHIVE_DIGEST_H
 #define SR_STORAGE_BACKUP_ARCHIVE_DIGEST_H
@@ -22,7 +22,6 @@ const struct sr_archive_sink *sr_archive_digest_sink(struct sr_archive_digest *d
 
 struct sr_archive_digests {
     uint64_t bytes;
-    uint8_t sha256[SR_ARCHIVE_DIGEST_BYTES];
     const uint8_t *groups; /* @group_count times SR_ARCHIVE_DIGEST_BYTES; the last may be short */
     size_t group_count;
 };

@@ -5,7 +5,7 @@
  *   source ──get──► block ──decrypt──► zstd ──pull──► size, chunk ──check──► caller
  *
  * The reader reads one chunk ahead, so it returns the last chunk only after verifying everything
- * that follows: the content hash, and the end of the zstd frame, the block, and the source.
+ * that follows: the content hash, and the end of the last frame, the block, and the source.
  */
 #include <string.h>
 #include <zstd.h>
@@ -28,7 +28,8 @@ struct sr_archive_reader {
     ZSTD_inBuffer in;  /* the rest of the block */
     bool last_block;
     bool frame_ended;
-    uint32_t next_size; /* size of the next chunk; 0: there is none */
+    uint64_t frame_bytes; /* how much of the current frame zstd has consumed */
+    uint32_t next_size;   /* size of the next chunk; 0: there is none */
     bool failed;
     uint8_t *chunk;
     size_t chunk_used; /* likewise */
@@ -176,13 +177,19 @@ static int read_block(struct sr_archive_reader *reader, struct sr_err *err)
 }
 
 /* The library also reads formats from before the standard. Their decoders are old and little
- * tested, and ignore the limit of the window. So accept the standard format only. */
-static int check_frame(const ZSTD_inBuffer *in, struct sr_err *err)
+ * tested, and ignore the limit of the window. So accept the standard format only. The magic
+ * number of a frame can span two blocks, so this checks the part of it that zstd would get next. */
+static int check_frame(const struct sr_archive_reader *reader, struct sr_err *err)
 {
     static const uint8_t magic[] = {0x28, 0xb5, 0x2f, 0xfd}; /* RFC 8878, 3.1.1 */
+    const uint8_t *input = reader->in.src;
+    size_t at = reader->in.pos;
 
-    if (in->size < sizeof(magic) || memcmp(in->src, magic, sizeof(magic)) != 0) {
-        return sr_err_set(err, SR_CORRUPT, "it does not start with a zstd frame");
+    for (uint64_t i = reader->frame_bytes; i < sizeof(magic) && at < reader->in.size; i++, at++) {
+        if (input[at] != magic[i]) {
+            return sr_err_set(err, SR_CORRUPT, "block %llu: a zstd frame was expected",
+                              (unsigned long long)reader->cipher.block - 1);
+        }
     }
     return SR_OK;
 }
@@ -195,9 +202,6 @@ static int next_block(struct sr_archive_reader *reader, struct sr_err *err)
         return sr_err_set(err, SR_CORRUPT, "its stream ends early");
     }
     SR_TRY_PREFIX(read_block(reader, err), err, "block %llu", (unsigned long long)number);
-    if (number == 0) {
-        SR_TRY_PREFIX(check_frame(&reader->in, err), err, "block %llu", (unsigned long long)number);
-    }
     return SR_OK;
 }
 
@@ -212,10 +216,12 @@ static int pull_some(struct sr_archive_reader *reader, uint8_t *out, size_t size
 
     while (to.pos == 0 && !reader->frame_ended) {
         size_t before = reader->in.pos;
+        SR_TRY(check_frame(reader, err));
         size_t left = ZSTD_decompressStream(reader->zstd, &to, &reader->in);
         if (ZSTD_isError(left)) {
             return sr_err_set(err, SR_CORRUPT, "zstd: %s", ZSTD_getErrorName(left));
         }
+        reader->frame_bytes += reader->in.pos - before;
         reader->frame_ended = left == 0;
         if (left > 0 && to.pos == 0 && reader->in.pos == before) {
             SR_TRY(next_block(reader, err));
@@ -232,8 +238,10 @@ static int pull(struct sr_archive_reader *reader, uint8_t *out, size_t size, str
     while (filled < size) {
         size_t got = 0;
         SR_TRY(pull_some(reader, out + filled, size - filled, &got, err));
+        /* Another frame must follow. If the input has ended instead, next_block fails. */
         if (got == 0) {
-            return sr_err_set(err, SR_CORRUPT, "its stream ends early");
+            reader->frame_ended = false;
+            reader->frame_bytes = 0;
         }
         filled += got;
     }

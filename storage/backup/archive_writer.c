@@ -3,6 +3,11 @@
  * Writes an archive: reads the store in chunks, compresses them, and encrypts the result in blocks.
  * Each chunk is first validated with the reader's rules, so no archive is stored that a restore
  * would reject.
+ *
+ * Values that are encrypted with their subjects' keys are incompressible.
+ * zstd skips such data by itself, but not if it finds a match in the header of every record. So
+ * chunks that consist mostly of such values get a level that only samples its input. A level is
+ * fixed for a frame, so a change of level starts a new one (decision 0292).
  */
 #include <string.h>
 #include <time.h>
@@ -15,10 +20,18 @@
 #include "storage/backup/archive_check.h"
 #include "storage/backup/archive_format.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/snapshot/format.h"
 #include "storage/snapshot/incremental.h"
 #include "storage/snapshot/pipeline.h"
 
 #define LEVEL_DEFAULT 1 /* level 3 takes 2.5 times as long, and saves an eighth */
+/* This level looks for a match only every 30 bytes, which still finds most repeated headers and
+ * authors, and copies the rest. */
+#define LEVEL_SAMPLING (-30)
+/* It is used if this share of a chunk is incompressible, which bounds what it can lose. */
+#define INCOMPRESSIBLE_PERCENT_MIN 80
+/* A smaller chunk would not save the time that two more frames take. */
+#define SAMPLED_CHUNK_BYTES_MIN ((size_t)64 * 1024)
 /* If all views are taken, try again for half a minute. */
 #define BUSY_PAUSE_MS  10
 #define BUSY_TIMES_MAX 3000
@@ -28,7 +41,9 @@ struct writer {
     struct sr_archive_cipher cipher;
     struct sr_archive_check check;
     ZSTD_CCtx *zstd;
-    uint8_t *block; /* word, SR_ARCHIVE_BLOCK_BYTES, tag */
+    int level;       /* for compressible chunks */
+    int frame_level; /* of the current frame */
+    uint8_t *block;  /* word, SR_ARCHIVE_BLOCK_BYTES, tag */
     size_t filled;
     uint64_t bytes;
 };
@@ -81,7 +96,8 @@ static int writer_init(struct writer *writer, const struct sr_archive_options *o
 {
     int level = options->level != 0 ? options->level : LEVEL_DEFAULT;
 
-    *writer = (struct writer){.sink = sink, .zstd = ZSTD_createCCtx()};
+    *writer = (struct writer){
+        .sink = sink, .zstd = ZSTD_createCCtx(), .level = level, .frame_level = level};
     if (writer->zstd == NULL ||
         ZSTD_isError(ZSTD_CCtx_setParameter(writer->zstd, ZSTD_c_compressionLevel, level)) ||
         ZSTD_isError(
@@ -115,7 +131,7 @@ static int put_block(struct writer *writer, bool last, struct sr_err *err)
                      err);
 }
 
-/* A full block is written as soon as more data follows. The end of the frame always follows, so the
+/* A full block is written as soon as more data follows. The end of a frame always follows, so the
  * last block is never empty. */
 static int compress(struct writer *writer, const void *data, size_t size, ZSTD_EndDirective how,
                     struct sr_err *err)
@@ -138,12 +154,45 @@ static int compress(struct writer *writer, const void *data, size_t size, ZSTD_E
     return SR_OK;
 }
 
+/* @chunk must have been validated. */
+static bool is_mostly_incompressible(struct sr_bytes chunk)
+{
+    struct sr_reader reader = sr_reader_of(chunk.data, chunk.size);
+    size_t bytes = 0;
+
+    if (chunk.size < SAMPLED_CHUNK_BYTES_MIN || sr_read_u8(&reader) != SR_SNAPSHOT_VERSIONS) {
+        return false;
+    }
+    while (sr_reader_left(&reader) > 0) {
+        struct sr_snapshot_version version = {0};
+        sr_check(sr_snapshot_version_read(&reader, &version, NULL) == SR_OK);
+        if (version.version.encrypted) {
+            bytes += version.value.size;
+        }
+    }
+    return bytes * 100 >= chunk.size * INCOMPRESSIBLE_PERCENT_MIN;
+}
+
+static int use_level(struct writer *writer, int level, struct sr_err *err)
+{
+    if (level == writer->frame_level) {
+        return SR_OK;
+    }
+    SR_TRY(compress(writer, "", 0, ZSTD_e_end, err));
+    if (ZSTD_isError(ZSTD_CCtx_setParameter(writer->zstd, ZSTD_c_compressionLevel, level))) {
+        return sr_err_set(err, SR_INTERNAL, "zstd does not support level %d", level);
+    }
+    writer->frame_level = level;
+    return SR_OK;
+}
+
 static int put_chunk(void *arg, const struct sr_snapshot_chunk *chunk, struct sr_err *err)
 {
     struct writer *writer = arg;
     struct sr_bytes data = chunk->data;
     uint8_t size[4];
     SR_TRY(sr_archive_check_hashed(&writer->check, chunk, err));
+    SR_TRY(use_level(writer, is_mostly_incompressible(data) ? LEVEL_SAMPLING : writer->level, err));
 
     sr_put_u32(size, (uint32_t)data.size);
     SR_TRY(compress(writer, size, sizeof(size), ZSTD_e_continue, err));

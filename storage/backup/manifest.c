@@ -149,8 +149,7 @@ static int check_hashes(const Strongroom__Manifest *manifest, struct sr_err *err
     if (manifest->archive_id.len != SR_ARCHIVE_ID_BYTES ||
         !is_id_or_none(&manifest->base_archive_id) || !is_hash_or_none(&manifest->state_hash) ||
         !is_hash(&manifest->content_hash) ||
-        manifest->audit_hash.len != (manifest->audit_until > 0 ? SR_AUDIT_HASH_BYTES : 0) ||
-        !is_hash(&manifest->sha256)) {
+        manifest->audit_hash.len != (manifest->audit_until > 0 ? SR_AUDIT_HASH_BYTES : 0)) {
         return invalid(err, "a hash or an ID is missing or has the wrong length");
     }
     if (manifest->wrapping_key_id.len + manifest->n_recovery_key_ids == 0 ||
@@ -268,7 +267,6 @@ static void add_digests(struct sr_manifest_builder *builder,
     manifest->groups = builder->groups;
     manifest->n_groups = digests->group_count;
     manifest->size = digests->bytes;
-    manifest->sha256 = unconst_bytes(digests->sha256, SR_ARCHIVE_DIGEST_BYTES);
 }
 
 static void add_info(struct sr_manifest_builder *builder)

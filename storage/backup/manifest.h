@@ -137,14 +137,13 @@ void sr_manifest_free(struct sr_manifest *manifest); /* accepts NULL */
 SR_DEFINE_AUTO_PTR(sr_manifest_free, struct sr_manifest *);
 
 /* Check that an archive is the one that @manifest describes: its header (from
- * sr_archive_reader_header or sr_archive_peek), its totals, and the digest of its bytes.
+ * sr_archive_reader_header or sr_archive_peek), its totals, and its size.
  * SR_REJECTED: swapped. SR_CORRUPT: truncated or edited. */
 int sr_manifest_check_header(const struct sr_manifest *manifest,
                              const struct sr_archive_header *header, struct sr_err *err);
 int sr_manifest_check_info(const struct sr_manifest *manifest, const struct sr_archive_info *info,
                            struct sr_err *err);
-int sr_manifest_check_object(const struct sr_manifest *manifest, uint64_t size,
-                             const uint8_t sha256[SR_MANIFEST_HASH_BYTES], struct sr_err *err);
+int sr_manifest_check_size(const struct sr_manifest *manifest, uint64_t size, struct sr_err *err);
 
 /* ---- The chain ---- */
 

@@ -60,8 +60,7 @@ int sr_manifest_check_info(const struct sr_manifest *manifest, const struct sr_a
     return SR_OK;
 }
 
-int sr_manifest_check_object(const struct sr_manifest *manifest, uint64_t size,
-                             const uint8_t sha256[SR_MANIFEST_HASH_BYTES], struct sr_err *err)
+int sr_manifest_check_size(const struct sr_manifest *manifest, uint64_t size, struct sr_err *err)
 {
     const Strongroom__Manifest *body = manifest->body;
     if (size < body->size) {
@@ -69,9 +68,8 @@ int sr_manifest_check_object(const struct sr_manifest *manifest, uint64_t size,
                           "truncated: %s has %" PRIu64 " bytes, but its manifest records %" PRIu64,
                           body->object, size, body->size);
     }
-    if (size > body->size || memcmp(sha256, body->sha256.data, SR_MANIFEST_HASH_BYTES) != 0) {
-        return sr_err_set(err, SR_CORRUPT,
-                          "edited: the digest or size of %s does not match its manifest",
+    if (size > body->size) {
+        return sr_err_set(err, SR_CORRUPT, "edited: the size of %s does not match its manifest",
                           body->object);
     }
     return SR_OK;

@@ -11,8 +11,7 @@
  *
  * The file is named NAME.part until all groups match. Nothing is synced, and no position is stored:
  * every attempt hashes what is on disk again, which also finds whatever a crash has lost. After an
- * error, the partial file therefore stays for the next attempt. The groups cover every byte, so the
- * digest of the whole archive is not computed.
+ * error, the partial file therefore stays for the next attempt.
  */
 #include "storage/backup/restore/fetch.h"
 
@@ -196,11 +195,9 @@ static int on_data(void *arg, const void *data, size_t size, struct sr_err *err)
     while (size > 0) {
         uint64_t space = group_end(download, group_at(download->offset)) - download->offset;
         size_t part = size < space ? size : (size_t)space;
-        /* The object is longer than its manifest records. Stop before it fills the disk. The check
-         * is called only for its error message, and fails on the size, so the digest is a dummy. */
+        /* The object is longer than its manifest records. Stop before it fills the disk. */
         if (download->offset == download->size) {
-            static const uint8_t none[SR_MANIFEST_HASH_BYTES];
-            return sr_manifest_check_object(download->manifest, download->size + 1, none, err);
+            return sr_manifest_check_size(download->manifest, download->size + 1, err);
         }
         SR_TRY(write_chunk(download, at, part, err));
         at += part;
@@ -217,12 +214,11 @@ static int on_data(void *arg, const void *data, size_t size, struct sr_err *err)
  * work. */
 static int diagnose_short_object(const struct download *download, struct sr_err *err)
 {
-    static const uint8_t none[SR_MANIFEST_HASH_BYTES];
     const char *name = download->manifest->body->object;
     struct sr_target_object object;
     SR_TRY(sr_target_head(download->fetch->target, name, &object, err));
     return object.size < download->size
-               ? sr_manifest_check_object(download->manifest, object.size, none, err)
+               ? sr_manifest_check_size(download->manifest, object.size, err)
                : sr_err_set(err, SR_AGAIN, "%s: it changed during the download", name);
 }
 
@@ -257,7 +253,6 @@ static int rewind_group(struct download *download, struct sr_err *err)
 
 static int download_rest(struct download *download, struct sr_err *err)
 {
-    static const uint8_t none[SR_MANIFEST_HASH_BYTES];
     struct sr_target *target = download->fetch->target;
     const char *name = download->manifest->body->object;
     /* A mismatch that a retry repairs must not leave an error in @err. */
@@ -279,7 +274,7 @@ static int download_rest(struct download *download, struct sr_err *err)
     }
     /* A truncated object ends without an error, and its last partial group was never compared. */
     if (status == SR_OK && download->offset < download->size) {
-        return sr_manifest_check_object(download->manifest, download->offset, none, err);
+        return sr_manifest_check_size(download->manifest, download->offset, err);
     }
     return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", local.text);
 }

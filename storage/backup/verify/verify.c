@@ -41,16 +41,13 @@ struct stream {
     struct sr_err err; /* why a group could not be read */
 };
 
-static const uint8_t no_hash[SR_MANIFEST_HASH_BYTES];
-
 /* ---- Groups ---- */
 
 static int on_data(void *arg, const void *data, size_t size, struct sr_err *err)
 {
     struct stream *stream = arg;
     if (size > stream->group_size - stream->filled) {
-        return sr_manifest_check_object(stream->manifest, stream->manifest->body->size + 1, no_hash,
-                                        err);
+        return sr_manifest_check_size(stream->manifest, stream->manifest->body->size + 1, err);
     }
     memcpy(stream->group + stream->filled, data, size);
     stream->filled += size;
@@ -66,7 +63,7 @@ static int diagnose_short_object(const struct stream *stream, struct sr_err *err
     struct sr_target_object object;
     SR_TRY(sr_target_head(stream->target, body->object, &object, err));
     return object.size < body->size
-               ? sr_manifest_check_object(stream->manifest, object.size, no_hash, err)
+               ? sr_manifest_check_size(stream->manifest, object.size, err)
                : sr_err_set(err, SR_AGAIN, "%s: it changed while it was read", body->object);
 }
 
@@ -91,8 +88,7 @@ static int get_group(struct stream *stream, struct sr_err *err)
     }
     return stream->filled == stream->group_size
                ? SR_OK
-               : sr_manifest_check_object(stream->manifest, stream->offset + stream->filled,
-                                          no_hash, err);
+               : sr_manifest_check_size(stream->manifest, stream->offset + stream->filled, err);
 }
 
 static int check_group(const struct stream *stream, struct sr_err *err)

@@ -15,6 +15,7 @@ target_compile_definitions(test_manifest PRIVATE
     CORPUS="${CMAKE_SOURCE_DIR}/tests/fuzz/corpus/manifest")
 strongroom_test(subject_keys_get test_subject_keys.c sr_restore LABELS single-threaded)
 strongroom_test(archive test_archive.c sr_archive LABELS bulky)
+target_link_options(test_archive PRIVATE LINKER:--wrap=ZSTD_compressStream2)
 strongroom_test(restore_staging restore/test_staging.c sr_archive LABELS single-threaded)
 strongroom_test(archive_memory test_archive_memory.c sr_archive LABELS bulky unsanitized)
 strongroom_test(backup_round_trip test_round_trip.c sr_archive LABELS single-threaded)

@@ -60,7 +60,6 @@ static int setup(void **state)
     memset(world.groups, 0x67, sizeof(world.groups));
     world.digests = (struct sr_archive_digests){
         .bytes = 2 * SR_ARCHIVE_GROUP_BYTES + 5, .groups = world.groups, .group_count = 3};
-    memset(world.digests.sha256, 0x5a, sizeof(world.digests.sha256));
     world.info = (struct sr_archive_info){.header = {.kind = SR_ARCHIVE_FULL,
                                                      .cluster_id = CLUSTER,
                                                      .revision = 70,
@@ -450,7 +449,7 @@ static void invalid_fields_are_rejected(void **state)
             manifest->groups[1].len--;
             break;
         case 5:
-            manifest->sha256.len--;
+            manifest->groups[0].len = 0;
             break;
         case 6:
             manifest->archive_id.len--;
@@ -556,17 +555,12 @@ static void an_archive_must_match_its_manifest(void **state)
     assert_int_equal(sr_manifest_check_info(manifest, &info, &err), SR_REJECTED);
     assert_text(err, "state hash mismatch");
 
-    uint8_t sha256[32];
     uint64_t size = world.digests.bytes;
-    memcpy(sha256, world.digests.sha256, 32);
-    assert_ok(sr_manifest_check_object(manifest, size, sha256, &err), &err);
-    assert_int_equal(sr_manifest_check_object(manifest, size - 1, sha256, &err), SR_CORRUPT);
+    assert_ok(sr_manifest_check_size(manifest, size, &err), &err);
+    assert_int_equal(sr_manifest_check_size(manifest, size - 1, &err), SR_CORRUPT);
     assert_text(err, "truncated: 1234abcd00000001/full/0000000007-70.sra has 16777220 bytes, "
                      "but its manifest records 16777221");
-    assert_int_equal(sr_manifest_check_object(manifest, size + 1, sha256, &err), SR_CORRUPT);
-    assert_text(err, "edited: ");
-    sha256[9] ^= 1;
-    assert_int_equal(sr_manifest_check_object(manifest, size, sha256, &err), SR_CORRUPT);
+    assert_int_equal(sr_manifest_check_size(manifest, size + 1, &err), SR_CORRUPT);
     assert_text(err, "edited: ");
     sr_manifest_free(manifest);
     sr_buf_close(&file.bytes);
