@@ -65,6 +65,8 @@ static int add_unindexed(struct index *index, struct sr_err *err)
 
     sr_log_key_pack(from, index->indexed + 1, 0, 0);
     while (code == 0 && (code = mdb_cursor_get(cursor, &key, &value, MDB_SET_RANGE)) == 0) {
+        /* In a partly staged snapshot, this is the whole table. */
+        sr_read_ahead(&index->decryptor.log_ahead, key.mv_data, index->lmdb->page_bytes);
         int64_t revision = (int64_t)sr_get_u64(key.mv_data);
         uint32_t sub = sr_get_u32((const uint8_t *)key.mv_data + 8);
         index->sum += sr_table_digest_version(&index->lmdb->digests, revision, sub);

@@ -139,8 +139,13 @@ int sr_table_digest_verify(const struct sr_table_digests *digests, enum sr_diges
     MDB_val key = {0};
     MDB_val value = {0};
     uint64_t sum = 0;
-    int code = mdb_cursor_open(txn, dbi, &cursor);
+    struct sr_read_ahead ahead = {0};
+    MDB_stat stat = {0};
+    int code = mdb_stat(txn, dbi, &stat);
+    code = code == 0 ? mdb_cursor_open(txn, dbi, &cursor) : code;
     while (code == 0 && (code = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) == 0) {
+        /* A table that exceeds the page cache would otherwise be read one page at a time. */
+        sr_read_ahead(&ahead, key.mv_data, stat.ms_psize);
         sum += hash_row(digests, table, key, value);
     }
     mdb_cursor_close(cursor);
