@@ -3,7 +3,7 @@ strongroom_library(sr_mvcc
         count/count_index.c count/key_counter.c
         events.c flush.c lmdb/event_reader.c lmdb/header.c index/entries.c index/loader.c index/name_set.c
         history/retention.c history/hold_rows.c history/hold_set.c history/marker.c
-        lmdb/index_buffer.c lmdb/index_check.c lmdb/index_lookup.c lease/lease_keys.c
+        lmdb/index_buffer.c lmdb/index_check.c lmdb/index_row.c lmdb/index_lookup.c lease/lease_keys.c
         lease/lease_table.c lease/leases.c lmdb/links.c lmdb/lmdb.c lmdb/lmdb_format.c
         memtable/memtable.c memtable/memtable_arena.c memtable/memtable_leases.c meta.c
         lmdb/meta_values.c lmdb/table_digest.c lmdb/pages.c lmdb/pages_live.c lmdb/pages_read.c

@@ -315,9 +315,8 @@ static int flush_once(struct flush *flush, struct sr_err *err)
     return classify_short_write(store, status, err);
 }
 
-/* No other thread uses the store yet, so the buffer is rotated without the mutex. An import or a
- * restore ends with this, so that the next open need not rebuild the buffer. The open calls it if
- * the rebuilt buffer is far above its limit. */
+/* No other thread uses the store yet, so the buffer is rotated without the mutex. The open calls
+ * this if the rebuilt buffer is far above its limit. */
 int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err)
 {
     (void)sr_index_buffer_rotate(store, &store->index_buffer, true); /* releases no table */

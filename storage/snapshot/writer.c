@@ -5,7 +5,7 @@
  * chunks since the last flush are resent, and none is stored twice.
  *
  *    put ──► memtable ──(when full, before a chunk that starts a revision)──► flush, position
- *    finish ──► last flush, with the point as its state ──► index ──► reopen ──► verify
+ *    finish ──► index by key ──► last flush, with the point as its state ──► reopen ──► verify
  *
  *    meta "incoming"   position (SR_SNAPSHOT_POSITION_BYTES), then the header's chunk
  *
@@ -24,6 +24,7 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
+#include "storage/sort/sorter.h"
 #include "storage/state/index/rebuild.h"
 #include "storage/state/state.h"
 
@@ -148,6 +149,7 @@ void sr_snapshot_writer_close(struct sr_snapshot_writer *writer)
         return;
     }
     sr_store_close(writer->store);
+    sr_sorter_free(writer->headers);
     sr_buf_wipe(&writer->header);
     sr_free(writer->dir);
     sr_free(writer);
@@ -165,6 +167,22 @@ bool sr_snapshot_writer_is_complete(const struct sr_snapshot_writer *writer, uin
     return writer->durable.revision == SR_SNAPSHOT_END;
 }
 
+bool sr_snapshot_writer_proceed(void *arg, size_t bytes)
+{
+    const struct sr_snapshot_writer *writer = arg;
+
+    return (writer->stopping == NULL || !atomic_load(writer->stopping)) &&
+           (writer->options.throttle == NULL ||
+            writer->options.throttle(writer->options.arg, bytes));
+}
+
+void sr_snapshot_writer_report_indexes(void *arg, uint64_t done, uint64_t total)
+{
+    const struct sr_snapshot_writer *writer = arg;
+
+    sr_staging_report(&writer->progress, SR_STAGING_INDEXES, done, total);
+}
+
 /* ---- Flushing ---- */
 
 static void save_position(struct sr_snapshot_writer *writer)
@@ -179,16 +197,45 @@ static void save_position(struct sr_snapshot_writer *writer)
 
 /* Waits until the disk has the previous transaction, and starts writing this one. The disk then
  * works while the next one is built, and dirty pages do not accumulate. */
-static int write_behind(struct sr_store *store, struct sr_err *err)
+int sr_snapshot_writer_write_behind(struct sr_snapshot_writer *writer, struct sr_err *err)
 {
     mdb_filehandle_t fd = -1;
 
-    sr_check(mdb_env_get_fd(store->lmdb.env, &fd) == MDB_SUCCESS);
+    if (!writer->options.defers_sync) {
+        return SR_OK;
+    }
+    sr_check(mdb_env_get_fd(writer->store->lmdb.env, &fd) == MDB_SUCCESS);
     if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) != 0 &&
         errno != ENOSYS) {
         /* Never SR_NO_SPACE: a retry would not write the lost pages again. */
         return sr_err_set(err, SR_IO, "write the database: %s", mdb_strerror(errno));
     }
+    return SR_OK;
+}
+
+int sr_snapshot_writer_check_space(struct sr_snapshot_writer *writer, struct sr_err *err)
+{
+    sr_store_refresh(writer->store);
+    return sr_store_has_space(writer->store)
+               ? SR_OK
+               : sr_err_set(err, SR_NO_SPACE, "free disk space is below the reserve");
+}
+
+static int flush_frozen(struct sr_snapshot_writer *writer, const struct sr_memtable *frozen,
+                        struct sr_err *err)
+{
+    SR_TRY(sr_snapshot_writer_check_space(writer, err));
+    save_position(writer);
+    int status = sr_store_flush(writer->store, err);
+    /* The cleanup after a commit can fail too. The sorter would then lack these headers. */
+    if (status != SR_OK && writer->store->frozen == NULL) {
+        sr_sorter_free(SR_TAKE(writer->headers));
+        writer->durable = writer->position;
+    }
+    SR_TRY(status);
+    SR_TRY(sr_snapshot_writer_write_behind(writer, err));
+    SR_TRY(sr_snapshot_writer_collect(writer, frozen, err));
+    writer->durable = writer->position;
     return SR_OK;
 }
 
@@ -199,17 +246,11 @@ int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, stru
     if (!sr_store_freeze(store, force)) {
         return SR_OK;
     }
-    sr_store_refresh(store);
-    if (!sr_store_has_space(store)) {
-        return sr_err_set(err, SR_NO_SPACE, "free disk space is below the reserve");
-    }
-    save_position(writer);
-    SR_TRY(sr_store_flush(store, err));
-    if (writer->options.defers_sync) {
-        SR_TRY(write_behind(store, err));
-    }
-    writer->durable = writer->position;
-    return SR_OK;
+    struct sr_memtable *frozen = store->frozen;
+    sr_memtable_ref(frozen);
+    int status = flush_frozen(writer, frozen, err);
+    sr_memtable_unref(frozen);
+    return status;
 }
 
 /* ---- Put ---- */
@@ -533,6 +574,9 @@ int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
         &store->compaction,
         sr_released_from((struct sr_retention){before, point_holds},
                          sr_retention_in(store->system_records[SR_SYSTEM_POLICY])));
+    /* All versions are flushed and indexed, so the revisions after the last flush have none. */
+    sr_check(sr_memtable_log(store->active, 0, 0) == NULL);
+    store->index_buffer.indexed = header->state.revision;
     store->apply = header->state;
     store->apply.purge_revision = last_purge; /* it comes from the markers, and not from a header */
     sr_store_publish(store, header->state.applied_index);
@@ -550,20 +594,35 @@ static int set_state(struct sr_snapshot_writer *writer, struct sr_err *err)
     return sr_snapshot_writer_set_state(writer, &header, NULL, err);
 }
 
-static int read_back(void *arg, struct sr_err *err)
-{
-    const struct sr_snapshot_writer *writer = arg;
+struct readback {
+    struct sr_snapshot_writer *writer;
+    uint64_t bytes;
+};
 
-    return sr_snapshot_verify(writer->store, writer->expected, writer->options.throttle,
-                              writer->options.arg, err);
+static bool on_chunk_read(void *arg, size_t bytes)
+{
+    struct readback *readback = arg;
+    struct sr_snapshot_writer *writer = readback->writer;
+
+    readback->bytes += bytes;
+    sr_staging_report(&writer->progress, SR_STAGING_VERIFY, readback->bytes,
+                      writer->position.bytes);
+    return sr_snapshot_writer_proceed(writer, bytes);
 }
 
-static int flush_all(struct sr_snapshot_writer *writer, struct sr_store *store, struct sr_err *err)
+static int read_back(void *arg, struct sr_err *err)
 {
-    SR_TRY(sr_snapshot_writer_flush(writer, false, err)); /* finish a flush that ran out of space */
+    struct readback readback = {.writer = arg};
+
+    return sr_snapshot_verify(readback.writer->store, readback.writer->expected, on_chunk_read,
+                              &readback, err);
+}
+
+static int flush_all(struct sr_snapshot_writer *writer, struct sr_err *err)
+{
+    SR_TRY(sr_snapshot_writer_build_index(writer, err));
     SR_TRY(set_state(writer, err));
-    SR_TRY(sr_snapshot_writer_flush(writer, true, err));
-    return sr_store_drain_index_buffer(store, err);
+    return sr_snapshot_writer_flush(writer, true, err);
 }
 
 int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *err)
@@ -576,7 +635,7 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
     if (writer->position.revision != SR_SNAPSHOT_END) {
         return sr_err_set(err, SR_AGAIN, "stage snapshot: chunks are missing");
     }
-    int status = flush_all(writer, store, err);
+    int status = flush_all(writer, err);
     if (status != SR_OK) {
         writer->failed = status != SR_NO_SPACE;
         return sr_err_prefix(err, "stage snapshot");
@@ -584,10 +643,11 @@ int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *
     status = sr_snapshot_writer_verify(writer, writer->position.versions, read_back, writer, err);
     writer->failed = status != SR_OK;
     SR_TRY_PREFIX(status, err, "stage snapshot");
-    const struct sr_indexes_rebuild_options rebuild = {.uses_all_cores =
-                                                           writer->options.throttle == NULL,
-                                                       .proceed = writer->options.throttle,
-                                                       .arg = writer->options.arg};
+    const struct sr_indexes_rebuild_options rebuild = {
+        .uses_all_cores = writer->options.throttle == NULL,
+        .proceed = sr_snapshot_writer_proceed,
+        .progress = sr_snapshot_writer_report_indexes,
+        .arg = writer};
     status = sr_indexes_rebuild(writer->store, &rebuild, err);
     writer->failed = status != SR_OK && status != SR_NO_SPACE;
     SR_TRY_PREFIX(status, err, "stage snapshot: build indexes");

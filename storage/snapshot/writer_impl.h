@@ -9,6 +9,9 @@
 #include "storage/mvcc/store_internal.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/new_cluster.h"
+#include "storage/snapshot/progress.h"
+
+struct sr_sorter;
 
 struct sr_snapshot_writer {
     struct sr_snapshot_writer_options options; /* dir is owned */
@@ -21,6 +24,11 @@ struct sr_snapshot_writer {
     struct sr_snapshot_header point;
     uint8_t expected[SR_SNAPSHOT_HASH_BYTES]; /* expected hash of the staged state */
     bool failed;
+    struct sr_sorter *headers;   /* of all flushed versions; NULL: they must be read from the log */
+    const atomic_bool *stopping; /* cancels the long steps of finishing; may be NULL */
+    struct sr_staging_progress progress;
+    const char *log_component; /* this and the next are for sr_snapshot_writer_log_progress */
+    uint64_t logged_ms;
 };
 
 /* Close the store and open it again, with @check_bytes_max as in struct sr_store_options. From then
@@ -30,6 +38,14 @@ int sr_snapshot_writer_reopen(struct sr_snapshot_writer *writer, uint64_t check_
 /* Flush what was put, if a flush is due or @force is set. If an earlier flush ran out of space, it
  * is finished first; nothing has been put since. Never call this in the middle of a revision. */
 int sr_snapshot_writer_flush(struct sr_snapshot_writer *writer, bool force, struct sr_err *err);
+/* Call these before and after each transaction. The first returns SR_NO_SPACE if the disk is below
+ * its reserve, and the second SR_IO. */
+int sr_snapshot_writer_check_space(struct sr_snapshot_writer *writer, struct sr_err *err);
+int sr_snapshot_writer_write_behind(struct sr_snapshot_writer *writer, struct sr_err *err);
+/* Throttles the writer @arg after it has processed @bytes. Returns false if it is canceled. */
+bool sr_snapshot_writer_proceed(void *arg, size_t bytes);
+/* Reports the progress of sr_indexes_rebuild for the writer @arg. */
+void sr_snapshot_writer_report_indexes(void *arg, uint64_t done, uint64_t total);
 /* As sr_snapshot_writer_put, for a caller that has verified the chunk's running hash, and that does
  * not use sr_snapshot_writer_finish. */
 int sr_snapshot_writer_put_hashed(struct sr_snapshot_writer *writer,
@@ -45,11 +61,19 @@ bool sr_snapshot_writer_is_duplicate(const struct sr_snapshot_writer *writer,
                                      const struct sr_snapshot_version *version);
 /* Take the point from @header: the next flush stores it with the state. The snapshot left out
  * superseded versions up to its compact revision, so the state counts as compacted up to there. A
- * second call changes nothing.
+ * second call changes nothing. sr_snapshot_writer_build_index must have succeeded.
  * If later rows were put, @point_holds are the legal holds of the snapshot itself; else NULL. */
 int sr_snapshot_writer_set_state(struct sr_snapshot_writer *writer,
                                  const struct sr_snapshot_header *header,
                                  struct sr_hold_set *point_holds, struct sr_err *err);
+
+/* writer_index.c: notes the headers of @memtable, which has just been flushed, before
+ * writer->durable advances. SR_IO. */
+int sr_snapshot_writer_collect(struct sr_snapshot_writer *writer,
+                               const struct sr_memtable *memtable, struct sr_err *err);
+/* Flushes all versions, and builds their index by key. None may be added afterward. It can be
+ * repeated after SR_NO_SPACE. SR_CLOSED: canceled. */
+int sr_snapshot_writer_build_index(struct sr_snapshot_writer *writer, struct sr_err *err);
 
 /* writer_check.c: syncs the flushed state, and opens it as a node would. Checks all its pages, and
  * that the index has @versions entries. Meanwhile it calls @read_back, which compares the content

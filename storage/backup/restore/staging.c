@@ -5,7 +5,8 @@
  * 1. A full backup has the format of a snapshot, so a snapshot writer stores it.
  * 2. Incremental backups continue in the memtable of that writer's store, up to the bound: the
  *    requested revision or time, if any (staging_incremental.c).
- * 3. Finish stores the final header, and reads everything back from disk (staging_verify.c).
+ * 3. Finish builds the index by key, stores the final header, and reads everything back from disk
+ *    (staging_verify.c).
  * 4. It then adds what the archives lack: later control rows, subject keys, and index entries. This
  *    comes last because it changes records, which then no longer match the archives.
  *
@@ -42,10 +43,8 @@
 #include "storage/state/takeover/from_keys.h"
 #include "storage/state/values/dictionaries.h"
 
-/* The entries of one database transaction, and those of the index buffer, which holds that many
- * while it fills and again while it flushes. Both are lower than on a node, to save memory. */
-#define STAGED_ENTRIES_MAX      20000
-#define STAGED_INDEX_BUFFER_MAX 40000
+/* The entries of one database transaction. That is fewer than on a node, to save memory. */
+#define STAGED_ENTRIES_MAX 20000
 
 /* ---- Open ---- */
 
@@ -89,7 +88,8 @@ int sr_staged_open(const struct sr_staged_options *options, struct sr_staged **r
         sr_staged_close(staged);
         return sr_err_prefix(err, "stage an archive");
     }
-    staged->writer->store->options.index_buffer_entries_max = STAGED_INDEX_BUFFER_MAX;
+    staged->writer->stopping = options->stopping;
+    staged->writer->progress = options->progress;
     *ret = staged;
     return SR_OK;
 }
@@ -393,8 +393,7 @@ static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
 {
     struct sr_snapshot_writer *writer = staged->writer;
     struct sr_snapshot_header header;
-    SR_TRY(sr_snapshot_writer_flush(writer, false, err)); /* finish a flush that ran out of
-                                                           * space */
+    SR_TRY(sr_snapshot_writer_build_index(writer, err));
 
     /* The full backup has the history that its own holds retained. The writer compares those with
      * the latest holds, so that the history of any that were released since is compacted. */
@@ -413,10 +412,7 @@ static int flush_final_state(struct sr_staged *staged, struct sr_err *err)
         staged->pinned = true;
     }
     SR_TRY(sr_snapshot_writer_set_state(writer, &header, full_holds, err));
-    SR_TRY(sr_snapshot_writer_flush(writer, true, err));
-    /* The verification expects one entry for each version in the database's index, so none may
-     * remain in the buffer. */
-    return sr_store_drain_index_buffer(writer->store, err);
+    return sr_snapshot_writer_flush(writer, true, err);
 }
 
 /* The expiry of a larger lease would exceed the cost of one command (decision 0125). */
@@ -478,16 +474,6 @@ static int complete_state(struct sr_staged *staged, struct sr_err *err)
     return finish_state(staged, err);
 }
 
-/* Building the indexes scans the records, so it calls this before each step to be canceled or
- * throttled. */
-static bool may_proceed(void *arg, size_t bytes)
-{
-    const struct sr_staged_options *options = arg;
-    return (options->stopping == NULL || !atomic_load(options->stopping)) &&
-           (options->writer.throttle == NULL ||
-            options->writer.throttle(options->writer.arg, bytes));
-}
-
 /* Adds what the archives lack to the verified state. Importing the subjects may reopen the store,
  * so writer->store is read again for each step. */
 static int update_state(struct sr_staged *staged, struct sr_err *err)
@@ -524,8 +510,12 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
     SR_TRY(sr_control_install_override_keys(install, writer->store, options->keys_doubts, err));
     /* Archives have only the definitions of indexes. The entries come from decrypted values. In a
      * restore, records that violate an index fail only that index. */
-    const struct sr_indexes_rebuild_options rebuild = {
-        .is_restore = true, .uses_all_cores = true, .proceed = may_proceed, .arg = options};
+    const struct sr_indexes_rebuild_options rebuild = {.is_restore = true,
+                                                       .uses_all_cores = options->uses_all_cores,
+                                                       .proceed = sr_snapshot_writer_proceed,
+                                                       .progress =
+                                                           sr_snapshot_writer_report_indexes,
+                                                       .arg = writer};
     SR_TRY_PREFIX(sr_indexes_rebuild(writer->store, &rebuild, err), err, "build indexes");
     SR_TRY(sr_control_install_finish(install, writer->store, options->keys_point, &staged->merged,
                                      err));

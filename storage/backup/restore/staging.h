@@ -11,8 +11,8 @@
  * overlap is skipped. finish completes the state, reads it back from disk, and compares it with
  * what was put. The directory must be empty at the start. After a failure, delete it.
  *
- * Blocks. Use it on one thread at a time. The records need only a few chunks and one memtable of
- * memory, but all subject keys and legal holds are kept in memory.
+ * Blocks. Use it on one thread at a time. The records need only a few chunks, one memtable, and a
+ * sort buffer, but all subject keys and legal holds are kept in memory.
  *
  * The bound selects only the records. Control rows, which are facts about access such as users,
  * legal holds, and erasures, must never go back in time, so finish also installs later ones. A
@@ -26,6 +26,7 @@
 
 #include "storage/backup/archive.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
+#include "storage/snapshot/progress.h"
 #include "storage/state/audit/audit_offline.h"
 #include "storage/state/takeover/install.h"
 
@@ -72,6 +73,8 @@ struct sr_staged_options {
     struct sr_audit_origin origin; /* for the audit entries of deleted records; zeros: none */
     /* Set it from any thread to make finish return SR_CLOSED soon. May be NULL. */
     const atomic_bool *stopping;
+    bool uses_all_cores;                 /* to build indexes; not for a node that serves clients */
+    struct sr_staging_progress progress; /* of sr_staged_finish */
 };
 
 /* Creates an empty store in options->writer.dir. Release @ret with sr_staged_close, which leaves

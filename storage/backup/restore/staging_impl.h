@@ -94,6 +94,7 @@ struct sr_staged {
      * on its way into the database. */
     EVP_CIPHER_CTX *sum;
     EVP_CIPHER_CTX *readback_sum; /* likewise, as they are read back */
+    uint64_t verified_digest;     /* of the log table, when it was read back */
 
     /* The incremental backup that is being put. */
     struct sr_incremental_info incremental;

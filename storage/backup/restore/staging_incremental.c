@@ -93,6 +93,14 @@ static void infer_compaction(struct sr_staged *staged, struct sr_bytes key, int6
     }
 }
 
+/* Whether apply_end_state is certain to replace the state hash with the archive's own. Hashing the
+ * versions would then be wasted. */
+static bool ends_with_its_hash(const struct sr_staged *staged)
+{
+    return staged->incremental.at_point && staged->options.until_revision == 0 &&
+           staged->options.until_ms == 0;
+}
+
 static int add_version(struct sr_staged *staged, const struct sr_snapshot_version *version,
                        struct sr_bytes packed, struct sr_err *err)
 {
@@ -113,7 +121,9 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
         infer_compaction(staged, version->key, header->mod_revision);
     }
     sr_writer_add(staged->writer->store, version->key, version->value, version->author, header);
-    sr_statehash_event(staged->hash, version->key, version->value, version->author, header);
+    if (!ends_with_its_hash(staged)) {
+        sr_statehash_event(staged->hash, version->key, version->value, version->author, header);
+    }
     /* The new cluster's commit times must not fall below the restored ones, because a time is
      * mapped to a revision by bisection. */
     (void)sr_timeline_commit(&staged->state.timeline, header->time_ms);

@@ -35,6 +35,8 @@
 /* How many versions to read in one view. Between two views, the sweep checks for a cancellation,
  * and writes its deletions if enough have accumulated. */
 #define BATCH_EVENTS 20000
+/* A database up to this size is always checked in full after the sweep. */
+#define RECHECK_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
 
 struct sweep {
     struct sr_staged *staged;
@@ -52,6 +54,7 @@ struct sweep {
 
     int64_t revision; /* the next version is at or after (revision, sub) */
     uint32_t sub;
+    uint64_t versions; /* before that position */
 };
 
 /* The erasure state that comes with the keys replaces that of the archive, which may be older. If
@@ -241,6 +244,7 @@ static int visit_versions(struct sweep *sweep, struct sr_events *events, struct 
     for (;;) {
         SR_TRY(sr_events_next(events, work, err));
         SR_TRY(visit_version(sweep, events, err));
+        sweep->versions++;
     }
 }
 
@@ -309,6 +313,8 @@ static int delete_pending(struct sweep *sweep, struct sr_err *err)
 static int sweep_versions(struct sweep *sweep, struct sr_err *err)
 {
     for (bool more = true; more;) {
+        sr_staging_report(&sweep->staged->options.progress, SR_STAGING_SUBJECTS, sweep->versions,
+                          sweep->staged->versions);
         int status = read_batch(sweep, err);
         more = status == SR_AGAIN;
         status = more ? SR_OK : status;
@@ -421,6 +427,8 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
     sr_pin_end(store, &staged->pin);
     staged->pinned = false;
     /* Reopening reads the keys back from the disk. The limit 0 makes it check every page of the
-     * database. */
-    return sr_snapshot_writer_reopen(staged->writer, 0, err);
+     * database again. If no version was added or removed, the records and their index are still the
+     * pages that were just verified, so a large database gets the short check of a node's start. */
+    bool is_unchanged = store->lmdb.digests.sums[SR_DIGEST_LOG] == staged->verified_digest;
+    return sr_snapshot_writer_reopen(staged->writer, is_unchanged ? RECHECK_BYTES_MAX : 0, err);
 }

@@ -169,6 +169,8 @@ int sr_staged_verify(void *arg, struct sr_err *err)
 
     while (status == SR_OK) {
         SR_TRY(check_stop(staged, err));
+        sr_staging_report(&staged->options.progress, SR_STAGING_VERIFY, readback.versions,
+                          staged->versions);
         status = read_batch(&readback, err);
     }
     /* This is the regular end of the versions. If it came too early, the sums differ. */
@@ -176,5 +178,6 @@ int sr_staged_verify(void *arg, struct sr_err *err)
         status = compare_sums(staged, &readback, err);
     }
     SR_TRY(status);
+    staged->verified_digest = readback.store->lmdb.digests.sums[SR_DIGEST_LOG];
     return read_other_tables(staged, err);
 }

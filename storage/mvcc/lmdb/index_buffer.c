@@ -12,13 +12,16 @@
  * and must decrypt their values for that. Its limits therefore include the bytes of those
  * values. A key that is too long for LMDB needs further index rows, called links. Flush thread,
  * or while the store opens.
+ *
+ * The buffer stays empty while a snapshot is staged in the store. Its writer builds the whole index
+ * at the end (storage/snapshot/writer_index.c), and no key can be found until then.
  */
 #include "storage/mvcc/lmdb/index_buffer.h"
 
 #include "base/check.h"
 #include "proto/budgets.h"
 #include "storage/mvcc/lmdb/event_reader.h"
-#include "storage/mvcc/lmdb/links.h"
+#include "storage/mvcc/lmdb/index_row.h"
 #include "storage/mvcc/store_internal.h"
 
 /* How many leaf pages of the index one transaction should change at most. LMDB holds them in memory
@@ -50,6 +53,15 @@ static int load_headers(struct sr_store *store, struct sr_event_reader *reader, 
     struct sr_event event;
     uint32_t sub = 0;
 
+    /* A snapshot writer stores its position, and sets the applied index only at its end. */
+    if (store->durable.applied_index == 0) {
+        size_t size = 0;
+        int status = sr_meta_plaintext_size(&store->lmdb, mdb_cursor_txn(reader->cursor),
+                                            "incoming", &size, err);
+        if (status != SR_NOT_FOUND) {
+            return status;
+        }
+    }
     for (;;) {
         int status = sr_event_read(reader, revision, sub, &event, err);
         if (status != SR_OK) {
@@ -131,6 +143,9 @@ void sr_index_buffer_fill(struct sr_store *store, const struct sr_memtable *memt
 {
     const struct sr_memtable_entry *entry = sr_memtable_log(memtable, 0, 0);
 
+    if (memtable->state.applied_index == 0 && store->incoming.size > 0) {
+        return; /* a snapshot is being staged */
+    }
     sr_memtable_add_headers(store->index_buffer.filling, memtable);
     for (; entry != NULL; entry = sr_memtable_log_next(entry)) {
         store->index_buffer.filling_value_bytes += cost_of(entry->key_size, &entry->version);
@@ -154,28 +169,13 @@ size_t sr_index_buffer_count(const struct sr_index_buffer *index_buffer)
 static int put_header(struct sr_store *store, MDB_cursor *cursor, struct sr_buf *scratch,
                       const struct sr_memtable_entry *entry, struct sr_err *err)
 {
-    struct sr_lmdb *lmdb = &store->lmdb;
-    int64_t revision = entry->version.mod_revision;
-    struct sr_idx_key idx_key;
-    MDB_val key;
-    MDB_val data;
-
-    sr_buf_clear(scratch);
-    idx_key.encrypted_name_size =
-        sr_name_encrypt_links(lmdb->codec, sr_memtable_key(entry), scratch, idx_key.bytes);
-    sr_idx_key_set_revision(&idx_key, revision);
-    SR_TRY(sr_links_add(lmdb, cursor, sr_buf_bytes(scratch), err));
-    SR_TRY(sr_header_encrypt(lmdb, mdb_cursor_txn(cursor),
-                             (struct sr_bytes){idx_key.bytes, idx_key.encrypted_name_size},
-                             &entry->version, scratch, err));
-    key = sr_idx_key_val(&idx_key);
-    data = (MDB_val){scratch->size, scratch->data};
     /* Each version is written once. If it is there already, the applied index cannot be trusted.
      * The exception is a version that startup has rebuilt. The position within `flushing` is not
      * stored, so the batches that were committed before a restart are written again. */
-    unsigned flags = revision <= store->index_buffer.rebuilt ? 0 : MDB_NOOVERWRITE;
-    int status = mdb_cursor_put(cursor, &key, &data, flags);
-    return status == 0 ? SR_OK : sr_lmdb_failed(status, "write index", err);
+    unsigned flags =
+        entry->version.mod_revision <= store->index_buffer.rebuilt ? 0 : MDB_NOOVERWRITE;
+    return sr_index_row_put(&store->lmdb, cursor, sr_memtable_key(entry), &entry->version, flags,
+                            scratch, err);
 }
 
 /* Returns how many entries of @flushing to write with @memtable, so that it is drained before

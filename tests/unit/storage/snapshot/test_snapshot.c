@@ -721,6 +721,13 @@ static void corrupt_index(struct sr_lmdb *lmdb)
     assert_int_equal(mdb_txn_commit(txn), 0);
 }
 
+static void corrupt_finished_index(void *lmdb, enum sr_staging_phase phase, double fraction)
+{
+    if (phase == SR_STAGING_KEY_INDEX && fraction >= 1) {
+        corrupt_index(lmdb);
+    }
+}
+
 static void a_large_state_is_checked_while_it_is_read_back(void **state)
 {
     struct fixture *source = *state;
@@ -738,7 +745,8 @@ static void a_large_state_is_checked_while_it_is_read_back(void **state)
         writer->options.check_first_bytes_max = 1;
         put_from(writer, stream, 0);
         if (is_corrupt) {
-            corrupt_index(&writer->store->lmdb);
+            writer->progress =
+                (struct sr_staging_progress){corrupt_finished_index, &writer->store->lmdb};
         }
         assert_int_equal(sr_snapshot_writer_finish(writer, &err), is_corrupt ? SR_CORRUPT : SR_OK);
         assert_true(writer->store->lmdb.fully_checked);
