@@ -10,7 +10,7 @@ add_executable(strongroom
     audit/report_signature.c audit/report_tls.c
     auth/access_rows.c auth/auth.c auth/role.c auth/user.c
     backup/backup.c backup/discard_losses.c backup/print.c backup/rehearsal.c backup/restore_print.c backup/restore_test.c
-    backup/source.c backup/verify.c
+    backup/restore_estimate.c backup/source.c backup/verify.c
     cluster/busiest.c cluster/drain.c cluster/init.c cluster/init_files.c cluster/member.c
     cluster/machine.c cluster/member_files.c cluster/promote.c cluster/promote_dry_run.c
     cluster/promote_losses.c cluster/survey.c cluster/switchover.c

@@ -10,12 +10,14 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/duration.h"
 #include "base/rfc3339.h"
 #include "cli/util/output.h"
 #include "cli/util/progress.h"
 
-#define SECOND_NS UINT64_C(1000000000)
-#define MIB       (1024.0 * 1024.0)
+#define SECOND_NS        UINT64_C(1000000000)
+#define LINE_INTERVAL_NS (10 * SECOND_NS)
+#define MIB              (1024.0 * 1024.0)
 
 /* ---- The plan ---- */
 
@@ -88,32 +90,51 @@ void restore_print_plan(const struct sr_plan *plan)
 
 /* ---- Progress ---- */
 
-void restore_progress_begin(struct restore_progress *progress, const char *command,
-                            const struct sr_plan *plan)
+void restore_progress_begin(struct restore_progress *progress, const struct sr_plan *plan)
 {
+    struct restore_work work = {.bytes = plan->bytes,
+                                .has_subjects = sr_plan_last(plan)->body->subject_keys[0] != '\0',
+                                .has_indexes = progress->has_indexes};
+    for (size_t i = 0; i < plan->step_count; i++) {
+        work.versions += plan->steps[i]->body->versions;
+    }
     *progress = (struct restore_progress){.plan = plan,
-                                          .command = command,
+                                          .has_indexes = work.has_indexes,
                                           .terminal = isatty(STDERR_FILENO) == 1,
-                                          .printed_ns = sr_clock_monotonic_ns()};
+                                          .estimate = restore_estimate_of(work)};
 }
 
-static void print_progress(struct restore_progress *progress, const char *phase, size_t number,
-                           uint64_t bytes)
+/* Rounds up to a unit that does not suggest more precision than the estimate has. */
+static const char *remaining_text(double seconds, char out[SR_DURATION_CHARS])
 {
+    uint64_t unit_s = seconds < 60 ? 1 : seconds < 600 ? 10 : 60;
+    return sr_duration_text(((uint64_t)seconds / unit_s + 1) * unit_s * 1000, out);
+}
+
+void restore_progress_phase(void *arg, enum sr_staging_phase phase, double fraction)
+{
+    struct restore_progress *progress = arg;
     uint64_t now_ns = sr_clock_monotonic_ns();
+    bool begins = phase != progress->estimate.phase;
+    double remaining_s =
+        restore_estimate_update(&progress->estimate, phase, fraction, (double)now_ns / 1e9);
+    char remaining[SR_DURATION_CHARS];
     char text[128];
-    snprintf(text, sizeof(text), "%s %zu of %zu, %.1f of %.1f MiB", phase, number,
-             progress->plan->step_count, (double)bytes / MIB, (double)progress->plan->bytes / MIB);
+    snprintf(text, sizeof(text), "%s: %d%%, about %s left in total", sr_staging_phase_name(phase),
+             (int)(100 * fraction), remaining_text(remaining_s, remaining));
     progress_show("%s", text);
-    if (!progress->terminal && now_ns - progress->printed_ns >= 30 * SECOND_NS) {
+    if (!progress->terminal && (begins || now_ns - progress->printed_ns >= LINE_INTERVAL_NS)) {
         progress->printed_ns = now_ns;
-        fprintf(stderr, "strongroom %s: %s\n", progress->command, text);
+        fprintf(stderr, "strongroom backup restore: %s\n", text);
     }
 }
 
 void restore_progress_fetch(void *arg, size_t completed, uint64_t bytes)
 {
-    print_progress(arg, "downloaded archives:", completed, bytes);
+    struct restore_progress *progress = arg;
+    (void)completed; /* archives differ too much in size for their number to show progress */
+    restore_progress_phase(progress, SR_STAGING_DOWNLOAD,
+                           sr_staging_fraction(bytes, progress->plan->bytes));
 }
 
 void restore_progress_stage(void *arg, size_t number, uint64_t bytes)
@@ -122,5 +143,7 @@ void restore_progress_stage(void *arg, size_t number, uint64_t bytes)
     for (; progress->step < number; progress->step++) {
         progress->previous_bytes += progress->plan->steps[progress->step]->body->size;
     }
-    print_progress(progress, "restoring archive", number + 1, progress->previous_bytes + bytes);
+    restore_progress_phase(
+        progress, SR_STAGING_RECORDS,
+        sr_staging_fraction(progress->previous_bytes + bytes, progress->plan->bytes));
 }

@@ -93,6 +93,7 @@ struct restore {
     int lock_fd;
     struct sr_plan_exclusion excluded[RESTORE_EXCLUDED_MAX]; /* corrupt archives to skip */
     struct sr_err corruption; /* the first reason for plan_options.salvage */
+    struct restore_progress progress;
     struct sr_err err;
 };
 
@@ -370,6 +371,7 @@ static const struct sr_manifest *read_old_policy(struct restore *restore)
     }
     SR_SHARED const Strongroom__V1__PolicyState *state =
         sr_shared_unpack(&strongroom__v1__policy_state__descriptor, sr_buf_bytes(&packed));
+    restore->progress.has_indexes = state != NULL && state->n_indexes > 0;
     bool has_policy = state != NULL && state->version > 0 &&
                       sr_policy_unpack(state->settings, state->n_settings, &restore->old_policy,
                                        &ignored) == SR_OK;
@@ -525,7 +527,7 @@ static int prepare_takeover(const struct command_context *ctx, struct restore *r
 static int fetch_plan(struct sr_restore *request, const struct sr_plan *plan, struct sr_err *err)
 {
     request->plan = plan;
-    restore_progress_begin(request->arg, "restore", plan);
+    restore_progress_begin(request->arg, plan);
     int status = sr_restore_fetch(request, err);
     progress_clear();
     return status;
@@ -649,7 +651,6 @@ static int confirm_losses(void *arg, const struct sr_stage_result *result, struc
 
 static int take_over(const struct command_context *ctx, struct restore *restore)
 {
-    struct restore_progress progress;
     struct sr_archive_keyring keys = {0};
     struct sr_fetch fetch = {.dir = restore->fetch_dir != NULL ? restore->fetch_dir
                                                                : restore->destination.work};
@@ -666,7 +667,8 @@ static int take_over(const struct command_context *ctx, struct restore *restore)
                                  .confirm_arg = restore,
                                  .fetched = restore_progress_fetch,
                                  .staged = restore_progress_stage,
-                                 .arg = &progress};
+                                 .finishing = restore_progress_phase,
+                                 .arg = &restore->progress};
     /* This precedes the download, so that a running cluster or a rejected loss costs no hours. It
      * also finds the targets that can replace a corrupt archive. */
     SR_TRY(prepare_takeover(ctx, restore));
@@ -681,7 +683,7 @@ static int take_over(const struct command_context *ctx, struct restore *restore)
     request.fetch = restore->substitute != NULL ? &substitute_fetch : &fetch;
     request.plan = records_plan(restore);
     keys.recovery_private = restore->key;
-    restore_progress_begin(&progress, "restore", request.plan);
+    restore_progress_begin(&restore->progress, request.plan);
     /* The build uses whatever keys are left. confirm_losses then requires consent to the result. */
     request.subjects.may_be_stale = request.subjects.drops_keyless = true;
     /* The keys of a compromised cluster may be wrong about which subjects are hidden for an

@@ -45,9 +45,10 @@ struct sr_restore {
      * only then, and need the operator's consent. */
     int (*confirm)(void *arg, const struct sr_stage_result *result, struct sr_err *err);
     void *confirm_arg;
-    /* For sr_fetch_all.progress and sr_stage.progress. */
+    /* For sr_fetch_all.progress, sr_stage.progress, and sr_staged_options.progress. */
     void (*fetched)(void *arg, size_t completed, uint64_t bytes);
     void (*staged)(void *arg, size_t number, uint64_t bytes);
+    void (*finishing)(void *arg, enum sr_staging_phase phase, double fraction);
     void *arg;
     /* When sr_restore_fetch fails: the manifest of the archive that failed, if any. */
     const struct sr_manifest *failed;

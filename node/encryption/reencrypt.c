@@ -20,6 +20,7 @@
 #include "base/tree.h"
 #include "node/datadir/install.h"
 #include "proto/file_names.h"
+#include "storage/snapshot/progress.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/entry.h"
 #include "storage/state/state.h"
@@ -109,6 +110,7 @@ static int copy_state(struct copy_job *copy_job)
 
     SR_TRY(sr_snapshot_writer_open(&copy_job->options, &writer, copy_job->err));
     SR_TRY(copy_chunks(copy_job, writer, copy_job->err));
+    sr_snapshot_writer_log_progress(writer, "encryption");
     return sr_snapshot_writer_finish(writer, copy_job->err);
 }
 

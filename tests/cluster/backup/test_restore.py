@@ -499,3 +499,17 @@ def test_a_restore_to_a_time_has_the_latest_users(tmp_path, kind):
         deployment.start()
         assert cluster.etcdctl("get", "a").stdout.split() == ["a", "1"]
         assert cluster.etcdctl("user", "list").stdout.split() == ["app", "late", "root"]
+
+
+def test_a_restore_logs_each_phase_with_the_remaining_time(tmp_path):
+    deployment = BackedUpCluster(tmp_path, size=1)
+    with contextlib.closing(deployment.cluster) as cluster:
+        erasing.start_with_subjects(cluster)
+        cluster.strongroom("index", "create", "n", "--keys", "person/*/visit/*", "--field", "$.n", "--allow-empty")
+        erasing.put(cluster.nodes[0], b"person/1/visit/1", b'{"n": "1"}')
+        deployment.wait_backed_up()
+        restored = restore_new_cluster(deployment)
+    assert restored.returncode == 0, restored.stderr
+    phases = re.findall(r"^strongroom backup restore: (.*): \d+%, about \w+ left in total$", restored.stderr, re.M)
+    assert list(dict.fromkeys(phases)) == [  # a slow phase has several lines
+        "downloading archives", "storing records", "sorting keys", "verifying the database", "checking subjects", "building indexes"]

@@ -2,3 +2,5 @@
 set(cli ${CMAKE_SOURCE_DIR}/cli)
 strongroom_test(cli_witness access/test_witness.c strongroom_static sr_proto sr_config)
 target_sources(test_cli_witness PRIVATE ${cli}/access/witness.c ${cli}/util/output.c ${cli}/util/progress.c ${cli}/util/text.c)
+strongroom_test(cli_restore_estimate backup/test_restore_estimate.c sr_proto)
+target_sources(test_cli_restore_estimate PRIVATE ${cli}/backup/restore_estimate.c)
