@@ -336,8 +336,7 @@ void sr_pin_remove_end(struct sr_store *store);
 int64_t sr_pin_limit(struct sr_store *store, int64_t target);
 
 /* flush.c: writes the entire index buffer to the index. It changes the buffer without the mutex, so
- * it is only for a store that no other thread uses yet: at the open, or at the end of an import or
- * a restore. */
+ * it is only for a store that no other thread uses yet: at the open. */
 int sr_store_drain_index_buffer(struct sr_store *store, struct sr_err *err);
 /* space.c: refreshes the gauges of the disk. A failed flush uses them to distinguish a full disk
  * from a broken one. False: the file system did not report them. */

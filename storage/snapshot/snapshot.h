@@ -15,8 +15,8 @@
  * from another snapshot. After the last chunk it reads the staged state back from disk, and the
  * hash must match.
  *
- * All calls block. Use each object on one thread at a time. Memory use is bounded by one chunk and
- * one memtable, regardless of the size of the state.
+ * All calls block. Use each object on one thread at a time. Memory use is bounded by one chunk, one
+ * memtable, and a sort buffer, regardless of the size of the state.
  */
 #ifndef SR_STORAGE_SNAPSHOT_SNAPSHOT_H
 #define SR_STORAGE_SNAPSHOT_SNAPSHOT_H
@@ -109,7 +109,7 @@ SR_DEFINE_AUTO_PTR(sr_snapshot_reader_close, struct sr_snapshot_reader *);
 
 struct sr_snapshot_writer;
 
-/* Called for each chunk that is read back; may sleep. Returning false aborts with SR_CLOSED. */
+/* Called regularly while a state is finished; may sleep. Returning false aborts with SR_CLOSED. */
 typedef bool sr_snapshot_throttle_fn(void *arg, size_t bytes);
 
 struct sr_snapshot_writer_options {
@@ -119,8 +119,7 @@ struct sr_snapshot_writer_options {
     uint64_t member_id;
     size_t map_bytes;            /* as in struct sr_store_options */
     uint64_t disk_reserve_bytes; /* likewise: below it, SR_NO_SPACE */
-    size_t staged_entries_max;   /* entries in one transaction, about; 0: 50,000.
-                                  * The index follows after twice as many; 0: the store's default */
+    size_t staged_entries_max;   /* entries in one transaction, about; 0: 50,000 */
     size_t staged_bytes_max;     /* their bytes, about; 0: 4 MiB */
     /* Sync only when the state is finished. Staging then resumes after a crash of the process, but
      * may have to restart after one of the machine. After SR_IO, delete the directory. */
