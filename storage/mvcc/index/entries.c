@@ -514,7 +514,12 @@ static int write_list(struct flush *flush, struct sr_bytes name, struct sr_bytes
     SR_AUTO(sr_buf_wipe) struct sr_buf tombstone = {0};
     struct sr_bytes tombstone_name = name_tombstone(name, &buffer);
     SR_TRY(get_stored(&store->decryptor, flush->txn, name, &old, err));
-    SR_TRY(get_stored(&store->decryptor, flush->txn, tombstone_name, &tombstone, err));
+    /* A tombstone exists only beside a stored list, so a new record can usually skip this search.
+     * But remove_deferred must get rid of each tombstone that it finds, even if the list is lost.
+     */
+    if (old.size > 0 || store->entries.has_deferred) {
+        SR_TRY(get_stored(&store->decryptor, flush->txn, tombstone_name, &tombstone, err));
+    }
     /* The tombstone is about to be replaced. No row will then name the entries that only its
      * successor had, so their deletion cannot be deferred. Those that the old list has too are
      * handled with that list below. */

@@ -105,8 +105,9 @@ struct extraction {
     struct sr_index_tuples *tuples;
     struct sr_index_document document;
     bool is_malformed;
-    size_t entries;     /* in all indexes so far */
-    struct sr_buf name; /* the one that is being built */
+    size_t entries;         /* in all indexes so far */
+    struct sr_buf name;     /* the one that is being built */
+    struct sr_buf key_hash; /* empty until a name needs it */
 };
 
 static void add_to_list(struct sr_buf *list, struct sr_bytes name)
@@ -142,7 +143,10 @@ static void add_name(struct extraction *extraction, struct sr_bytes tuple, bool 
     sr_buf_append(&extraction->name, tuple.data, tuple.size);
     /* Records with the same tuple need different names, unless the index must detect them. */
     if (!is_unique) {
-        sr_entry_append_hash(&extraction->name, extraction->key);
+        if (extraction->key_hash.size == 0) {
+            sr_entry_append_hash(&extraction->key_hash, extraction->key);
+        }
+        sr_buf_append(&extraction->name, extraction->key_hash.data, extraction->key_hash.size);
     }
     add_to_list(&extraction->names->list, sr_buf_bytes(&extraction->name));
 }
@@ -245,6 +249,7 @@ void sr_index_extract(const Strongroom__V1__IndexStatus *const *indexes, size_t 
     }
     ret->steps = extraction.document.steps;
     sr_buf_wipe(&extraction.name);
+    sr_buf_wipe(&extraction.key_hash);
     sr_buf_wipe(&tuples.bytes);
 }
 
