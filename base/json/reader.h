@@ -31,16 +31,6 @@ struct sr_bytes sr_json_utf8(const json_t *text);
 /* Returns the digits of @value if it is the oversized integer (stored as a real), else empty. */
 struct sr_bytes sr_json_large(const struct sr_json_tree *tree, const json_t *value);
 
-#define SR_JSON_RECORD_DEPTH_MAX  64
-#define SR_JSON_RECORD_TOKENS_MAX 100000 /* commas and opening brackets */
-
-/* Parses a record's value, with limits that depend only on @text. *@ret is NULL unless that begins
- * with `{"`; free it with json_decref. @ret_is_rounded: an integer exceeds int64_t, so all are
- * reals. Returns false if such a text is malformed, exceeds a limit, or if parsers disagree on it:
- * it has a duplicate member, NUL in a member's name, an unpaired surrogate, or a number beyond
- * double. */
-bool sr_json_parse_record(struct sr_bytes text, json_t **ret, bool *ret_is_rounded);
-
 /* Finds the end of a value that arrives in chunks. Initialize with {0}. */
 struct sr_json_scan {
     size_t at; /* bytes scanned so far */
