@@ -8,10 +8,12 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/clock.h"
 #include "base/worker.h"
 #include "node/cluster/audit.h"
 #include "node/cluster/blob/task.h"
 #include "node/cluster/erasure.h"
+#include "node/cluster/index/task.h"
 #include "node/cluster/policy/task.h"
 #include "proto/command.h"
 #include "storage/state/policy/policy_state.h"
@@ -33,6 +35,7 @@ struct sr_controller_loop {
     Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
     struct sr_blob_task blobs;
     struct sr_erasure_task erasure;
+    struct sr_index_pacer index_pacer;
     struct sr_policy_task policy;
     struct sr_worker worker;
 };
@@ -217,8 +220,8 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
 static void *run_rounds(void *arg)
 {
     struct sr_controller_loop *loop = arg;
-    unsigned tick_ms = 0;
-    while (sr_worker_sleep(&loop->worker, tick_ms)) {
+    uint64_t next_round_ns = sr_clock_monotonic_ns();
+    while (sr_worker_sleep_until(&loop->worker, next_round_ns)) {
         sr_policy_task_tick(&loop->policy, &loop->options);
         loop->options.follow_policy(loop->options.arg);
         if (loop->wanted != loop->options.config) {
@@ -228,7 +231,7 @@ static void *run_rounds(void *arg)
         }
         bool is_set_up =
             sr_controller_tick(loop->controller) && loop->options.config->policy_version > 0;
-        tick_ms = is_set_up ? TICK_MS : BOOTSTRAP_TICK_MS;
+        uint64_t tick_ms = is_set_up ? TICK_MS : BOOTSTRAP_TICK_MS;
         sr_audit_policy_tick(loop->options.config, loop->options.self, loop->options.store,
                              loop->options.proposer);
         trim_log(&loop->options);
@@ -237,6 +240,8 @@ static void *run_rounds(void *arg)
         sr_audit_update_metrics(loop->options.store);
         sr_erasure_task_tick(&loop->erasure, &loop->options);
         sr_blob_task_tick(&loop->blobs, &loop->options);
+        next_round_ns = sr_clock_monotonic_ns() + tick_ms * 1000000;
+        sr_index_task_run(&loop->index_pacer, &loop->options, &loop->worker, next_round_ns);
     }
     return NULL;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Proposes the initial policy, the time that has elapsed, witnessed purges, steps of indexes, the
+ * Proposes the initial policy, the time that has elapsed, witnessed purges, the
  * expiry of emergency accesses, and revocations. A failed proposal is retried in the next round.
  */
 #include "node/cluster/policy/task.h"
@@ -12,13 +12,11 @@
 #include "proto/pending_action.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/control/control_table.h"
-#include "storage/mvcc/shares/shares.h"
 #include "storage/policy/diff.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/grace_period.h"
-#include "storage/state/index/build.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy_change/emergency.h"
 #include "storage/state/subject/erasure.h"
@@ -29,11 +27,9 @@
 /* The most that one round counts. A longer one may have waited for a stalled cluster. */
 #define ROUND_MS_MAX    2000
 #define NOTHING_PENDING UINT64_MAX
-/* How long one round builds or drops indexes. The pause between rounds is left to clients. */
-#define INDEX_ROUND_MS 500
 
-static enum sr_api_error propose(struct sr_proposer *proposer, const char *node_name,
-                                 Strongroom__V1__PolicyChange change)
+enum sr_api_error sr_policy_propose(struct sr_proposer *proposer, const char *node_name,
+                                    Strongroom__V1__PolicyChange change)
 {
     uint8_t random[SR_POLICY_RANDOM_BYTES];
     SR_AUTO_WIPE(random);
@@ -48,7 +44,7 @@ static void init(const struct sr_controller_loop_options *node)
     struct sr_policy_settings settings;
     sr_policy_settings_open(&settings, &node->config->policy);
     Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(INIT, init, &settings.request);
-    (void)propose(node->proposer, node->config->name, change);
+    (void)sr_policy_propose(node->proposer, node->config->name, change);
     sr_policy_settings_close(&settings);
 }
 
@@ -91,7 +87,9 @@ static void count_time(struct sr_policy_task *task, const struct sr_controller_l
     if (is_first || task->counted_ms >= ELAPSE_INTERVAL_MS || task->counted_ms >= left_ms) {
         Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(ELAPSE, elapse, task->counted_ms);
         task->counting_term =
-            propose(node->proposer, node->config->name, change) == SR_API_NONE ? info->term : 0;
+            sr_policy_propose(node->proposer, node->config->name, change) == SR_API_NONE
+                ? info->term
+                : 0;
         task->counted_ms = 0;
     }
     task->last_round_ms = sr_clock_monotonic_ms();
@@ -142,27 +140,12 @@ static void finish_purges(struct sr_policy_task *task,
     enum sr_api_error error = SR_API_NONE;
     for (size_t i = 0; error == SR_API_NONE && i < task->purge_count; i++) {
         if (is_pending(state, task->purge_ids[i])) {
-            error = propose(node->proposer, node->config->name,
-                            SR_POLICY_CHANGE(FINISH_PURGE, finish_purge, task->purge_ids[i]));
+            error =
+                sr_policy_propose(node->proposer, node->config->name,
+                                  SR_POLICY_CHANGE(FINISH_PURGE, finish_purge, task->purge_ids[i]));
         }
     }
     task->purge_count = 0;
-}
-
-static void advance_indexes(const struct sr_controller_loop_options *node)
-{
-    uint64_t until_ms = sr_clock_monotonic_ms() + INDEX_ROUND_MS;
-    while (sr_clock_monotonic_ms() < until_ms) {
-        SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
-        bool has_space = sr_store_has_space(node->store) && !sr_store_is_nearly_full(node->store) &&
-                         (sr_store_alarms(node->store) & SR_ALARM_NO_PUTS) == 0;
-        if (sr_index_unfinished(state, has_space) == NULL ||
-            propose(node->proposer, node->config->name,
-                    SR_POLICY_CHANGE(ADVANCE_INDEX, advance_index, SR_INDEX_STEP_COST)) !=
-                SR_API_NONE) {
-            return;
-        }
-    }
 }
 
 /* The controller's policy can be one round older than the state's, so apply decides again. */
@@ -170,8 +153,8 @@ static void expire_emergencies(const struct sr_controller_loop_options *node,
                                const Strongroom__V1__PolicyState *state)
 {
     if (sr_emergencies_are_due(state, &node->config->policy, sr_clock_wall_ms())) {
-        (void)propose(node->proposer, node->config->name,
-                      SR_POLICY_CHANGE(EXPIRE_EMERGENCY, expire_emergency, true));
+        (void)sr_policy_propose(node->proposer, node->config->name,
+                                SR_POLICY_CHANGE(EXPIRE_EMERGENCY, expire_emergency, true));
     }
 }
 
@@ -191,7 +174,6 @@ void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller
         expire_emergencies(node, state);
         count_time(task, node, &info, next_due_ms(node->store, state));
         finish_purges(task, node, state);
-        advance_indexes(node);
     }
 }
 
@@ -202,5 +184,5 @@ void sr_policy_propose_revocations(struct sr_proposer *proposer, const char *nod
     revocations.ids = ids;
     revocations.n_ids = count;
     Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(REVOKE, revoke, &revocations);
-    (void)propose(proposer, node_name, change);
+    (void)sr_policy_propose(proposer, node_name, change);
 }

@@ -25,6 +25,10 @@ struct sr_policy_task {
 /* Runs one round. Blocks while it proposes. */
 void sr_policy_task_tick(struct sr_policy_task *task,
                          const struct sr_controller_loop_options *node);
+/* Proposes @change with the random bytes that apply needs. Blocks for up to 5 s, and has the
+ * results of sr_proposer_propose. */
+enum sr_api_error sr_policy_propose(struct sr_proposer *proposer, const char *node_name,
+                                    Strongroom__V1__PolicyChange change);
 /* Proposes @count revocation IDs, at most SR_REVOKED_PER_COMMAND_MAX, from any voter. Blocks. */
 void sr_policy_propose_revocations(struct sr_proposer *proposer, const char *node_name,
                                    uint64_t *ids, size_t count);

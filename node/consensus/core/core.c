@@ -436,6 +436,19 @@ static uint64_t active_leader(const struct sr_core *core)
                : 0;
 }
 
+static uint64_t followers_applied_index(const struct sr_core *core)
+{
+    uint64_t lowest = UINT64_MAX;
+    for (size_t i = 0; i < core->peer_count && core->state == RAFT_LEADER; i++) {
+        const struct sr_core_peer *peer = &core->peers[i];
+        if (peer->applied_index < lowest && !peer->impaired &&
+            sr_core_is_responsive(sr_unconst(core), peer->id)) {
+            lowest = peer->applied_index;
+        }
+    }
+    return lowest;
+}
+
 void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info)
 {
     /* A node hears no leader before it starts or while it leads, so those periods do not count as
@@ -461,6 +474,7 @@ void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info
                        core->ops == NULL && core->applies.applied >= core->applies.seen,
         .commit_index = core->applies.seen,
         .applied_index = core->applies.applied,
+        .followers_applied_index = followers_applied_index(core),
         .log_full = core->log_full,
         .leader_silence_ms = core->state == RAFT_LEADER ? 0 : core->now_ms - contact_ms,
         .is_unverified = !sr_core_rollback_can_campaign(core),

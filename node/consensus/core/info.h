@@ -35,6 +35,9 @@ struct sr_consensus_info {
     /* The last entry that readers can see. The storage thread applies entries after their
      * commit. */
     uint64_t applied_index;
+    /* On the leader, the lowest applied index that the other members have reported, apart from
+     * those that are down or impaired. UINT64_MAX: there is none. */
+    uint64_t followers_applied_index;
     /* The log is waiting for disk space. The API and the health check use this, because further
      * commands could only wait until they time out. */
     bool log_full;

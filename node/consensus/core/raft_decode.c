@@ -333,6 +333,7 @@ static void decode_append_result(struct sr_core *core, struct sr_core_peer *peer
     if (message->term == term && sr_core_is_leader(core)) {
         peer->responded_ms = core->now_ms;
         peer->impaired = message->impaired;
+        peer->applied_index = message->applied_index;
         update_in_flight(core, peer, message);
         sr_core_catch_up_result(core, peer, message->rejected, message->last_log_index);
         if (message->rejected == 0) {

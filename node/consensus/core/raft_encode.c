@@ -231,6 +231,7 @@ static void encode_append_result(struct sr_core *core, struct sr_core_peer *peer
     message.last_log_index = result->term > peer->append_term ? 0 : result->last_log_index;
     message.features = result->features;
     message.capacity = result->capacity;
+    message.applied_index = core->applies.applied;
     /* This keeps the leader from relying on a node that is stopping or cannot write, for a transfer
      * or a membership change. */
     message.impaired = sr_core_is_impaired(core, core->options.self);

@@ -13,6 +13,7 @@
  */
 #include "storage/state/policy_change/index_command.h"
 
+#include "base/clock.h"
 #include "proto/rejection.h"
 #include "storage/policy/index_definition.h"
 #include "storage/state/audit/audit_apply.h"
@@ -41,6 +42,15 @@ static int advance(struct sr_policy_step *step, size_t cost)
     return sr_index_advance(step->indexes, cost, step->err);
 }
 
+/* Apply stops when both memtables are full, so steps leave a quarter of the second one to clients.
+ */
+static void measure_step(struct sr_store *store, uint64_t start_ns)
+{
+    bool is_nearly_full = store->active->entry_bytes >= store->options.memtable_bytes_max / 4 * 3;
+    atomic_store(&store->apply_context->index_step_flush, is_nearly_full ? store->frozen_index : 0);
+    atomic_store(&store->apply_context->index_step_ns, sr_clock_monotonic_ns() - start_ns);
+}
+
 int sr_index_continue(struct sr_policy_step *step, size_t cost)
 {
     /* The request has its audit entry. The leader's steps only continue that work. */
@@ -49,7 +59,20 @@ int sr_index_continue(struct sr_policy_step *step, size_t cost)
      * writes. */
     size_t bounded = cost < SR_INDEX_STEP_COST ? cost : SR_INDEX_STEP_COST;
     charge(step, bounded);
-    return advance(step, bounded);
+    uint64_t start_ns = sr_clock_monotonic_ns();
+    SR_TRY(advance(step, bounded));
+    measure_step(step->store, start_ns);
+    return SR_OK;
+}
+
+uint64_t sr_index_step_ns(const struct sr_store *store)
+{
+    return atomic_load(&store->apply_context->index_step_ns);
+}
+
+bool sr_index_awaits_flush(const struct sr_store *store)
+{
+    return sr_store_durable_index(store) < atomic_load(&store->apply_context->index_step_flush);
 }
 
 void sr_index_describe_create(const struct sr_policy_step *step,

@@ -15,6 +15,7 @@
 #include "proto/policy.pb-c.h"
 
 struct sr_policy_step;
+struct sr_store;
 
 /* Starts to build the index of @request. An index reveals facts about its records, such as
  * duplicates. So if they are protected, and the caller may not read them, the request becomes a
@@ -39,6 +40,10 @@ int sr_index_request_drop(struct sr_policy_step *step,
  * space. The steps pass through the log because an index can reject a put, so all members must
  * agree on how far it is built. */
 int sr_index_continue(struct sr_policy_step *step, size_t cost);
+/* Any thread. For pacing, these return how long the last such step took on this node, and whether
+ * it has nearly filled the memtable while the previous one is still being flushed. */
+uint64_t sr_index_step_ns(const struct sr_store *store);
+bool sr_index_awaits_flush(const struct sr_store *store);
 
 /* These add a pending @action to the audit entry, and carry it out. The indexes may have changed
  * since the request, so carrying it out can be rejected. Describing is separate because a

@@ -9,3 +9,4 @@ strongroom_test(controller test_controller.c sr_cluster LABELS single-threaded)
 # The test fakes consensus, so the rest of the library, which needs the real one, is not linked.
 strongroom_test(proposer "test_proposer.c;${CMAKE_SOURCE_DIR}/node/consensus/proposer.c" sr_applier)
 strongroom_test(rejoin test_rejoin.c sr_cluster LABELS single-threaded)
+strongroom_test(index_pacer test_index_pacer.c sr_cluster LABELS single-threaded)

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides when the leader proposes the next step of an index's build or drop, and how large that
+ * is (decision 0294). It reads no clock and no state, so its results depend only on the samples
+ * that it has been given. Used by one thread.
+ */
+#ifndef SR_NODE_CLUSTER_INDEX_PACER_H
+#define SR_NODE_CLUSTER_INDEX_PACER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* How many steps a member may have left to apply. A follower reports its applied index when it
+ * acknowledges a later entry, so even a fast one seems two steps behind. */
+#define SR_INDEX_PACER_WINDOW 4
+
+/* What the leader knows at one time. Only followers_applied_index may decrease. */
+struct sr_index_sample {
+    uint64_t now_ns; /* monotonic */
+    uint64_t applied_index;
+    uint64_t apply_ns;                /* spent on applying all entries so far */
+    uint64_t read_rounds;             /* so far, for the linearizable reads of all members */
+    uint64_t followers_applied_index; /* the lowest; UINT64_MAX: there is no follower */
+    bool awaits_flush;                /* further steps would soon make apply wait for a flush */
+};
+
+/* Initialize to zero. */
+struct sr_index_pacer {
+    struct sr_index_sample sample; /* the latest */
+    /* Moving averages of the clients' activity, for each second. */
+    double entry_rate, read_rate;
+    uint64_t active_until_ns; /* clients count as active until then */
+    /* The last step: its cost, how long apply took for it, and when it ended. */
+    uint32_t step_cost;
+    uint64_t step_ns, step_end_ns;
+    uint64_t step_indexes[SR_INDEX_PACER_WINDOW]; /* applied after the last steps, oldest first */
+};
+
+/* Exactly one member is not 0. */
+struct sr_index_pace {
+    uint32_t cost;    /* propose a step of this cost now; at most SR_INDEX_STEP_COST */
+    uint64_t wait_ns; /* take another sample after this time */
+};
+
+/* Attributes all that has happened since the previous sample to clients. */
+void sr_index_pacer_observe(struct sr_index_pacer *pacer, struct sr_index_sample sample);
+/* The same for the first sample after a step of @cost, on which apply has spent @step_ns. */
+void sr_index_pacer_record(struct sr_index_pacer *pacer, struct sr_index_sample sample,
+                           uint32_t cost, uint64_t step_ns);
+/* Returns what to do at the time of the latest sample. */
+struct sr_index_pace sr_index_pacer_next(const struct sr_index_pacer *pacer);
+
+#endif
