@@ -22,7 +22,7 @@
 #define NS_PER_S 1e9
 
 /* The time that apply should spend on a step. The first is about that of a fast commit. The second
- * is long enough that the commits between the steps matter little. */
+ * is long enough that such commits between the steps matter little. */
 #define ACTIVE_STEP_NS (1 * MS)
 #define IDLE_STEP_NS   (10 * MS)
 /* About 20 small records. It bounds the number of log entries that a build takes. */
@@ -64,9 +64,10 @@ void sr_index_pacer_observe(struct sr_index_pacer *pacer, struct sr_index_sample
 {
     const struct sr_index_sample last = pacer->sample.now_ns != 0 ? pacer->sample : sample;
     uint64_t elapsed_ns = increase(last.now_ns, sample.now_ns);
-    uint64_t entries = increase(last.applied_index, sample.applied_index);
+    uint64_t entries = increase(last.client_entries, sample.client_entries);
+    uint64_t client_entries = last.client_entries + entries; /* never decreases */
     uint64_t reads = increase(last.read_rounds, sample.read_rounds);
-    /* Without an entry of a client, the time is what a step has taken besides its scan. */
+    /* Without an entry of a client, the time is that of the cluster's own commands. */
     if (entries > 0) {
         entries += increase(last.apply_ns, sample.apply_ns) / APPLY_NS_PER_ENTRY;
     }
@@ -76,14 +77,14 @@ void sr_index_pacer_observe(struct sr_index_pacer *pacer, struct sr_index_sample
         pacer->active_until_ns = sample.now_ns + ACTIVE_NS;
     }
     pacer->sample = sample;
+    pacer->sample.client_entries = client_entries;
 }
 
 void sr_index_pacer_record(struct sr_index_pacer *pacer, struct sr_index_sample sample,
                            uint32_t cost, uint64_t step_ns)
 {
-    /* The build would otherwise yield to itself. */
-    pacer->sample.applied_index++;
-    pacer->sample.apply_ns += step_ns;
+    pacer->commit_ns = increase(pacer->sample.now_ns + step_ns, sample.now_ns);
+    pacer->sample.apply_ns += step_ns; /* or the build would yield to itself */
     sr_index_pacer_observe(pacer, sample);
     pacer->step_cost = cost;
     pacer->step_ns = step_ns;
@@ -128,6 +129,7 @@ struct sr_index_pace sr_index_pacer_next(const struct sr_index_pacer *pacer)
     if (paused_ns > ACTIVE_NS) {
         return (struct sr_index_pace){.cost = COST_MIN};
     }
-    return (struct sr_index_pace){.cost =
-                                      next_cost(pacer, is_active ? ACTIVE_STEP_NS : IDLE_STEP_NS)};
+    /* Slow commits would otherwise take most of the time, and their clients wait longer anyway. */
+    uint64_t idle_ns = clamp(2 * pacer->commit_ns, IDLE_STEP_NS, 5 * IDLE_STEP_NS);
+    return (struct sr_index_pace){.cost = next_cost(pacer, is_active ? ACTIVE_STEP_NS : idle_ns)};
 }

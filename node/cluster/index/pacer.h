@@ -14,10 +14,11 @@
  * acknowledges a later entry, so even a fast one seems two steps behind. */
 #define SR_INDEX_PACER_WINDOW 4
 
-/* What the leader knows at one time. Only followers_applied_index may decrease. */
+/* What the leader knows at one time. */
 struct sr_index_sample {
     uint64_t now_ns; /* monotonic */
     uint64_t applied_index;
+    uint64_t client_entries;          /* applied so far, without steps; may be briefly too low */
     uint64_t apply_ns;                /* spent on applying all entries so far */
     uint64_t read_rounds;             /* so far, for the linearizable reads of all members */
     uint64_t followers_applied_index; /* the lowest; UINT64_MAX: there is no follower */
@@ -33,6 +34,7 @@ struct sr_index_pacer {
     /* The last step: its cost, how long apply took for it, and when it ended. */
     uint32_t step_cost;
     uint64_t step_ns, step_end_ns;
+    uint64_t commit_ns;                           /* the rest of the time since its proposal */
     uint64_t step_indexes[SR_INDEX_PACER_WINDOW]; /* applied after the last steps, oldest first */
 };
 
@@ -42,7 +44,7 @@ struct sr_index_pace {
     uint64_t wait_ns; /* take another sample after this time */
 };
 
-/* Attributes all that has happened since the previous sample to clients. */
+/* Updates the clients' activity from what has happened since the previous sample. */
 void sr_index_pacer_observe(struct sr_index_pacer *pacer, struct sr_index_sample sample);
 /* The same for the first sample after a step of @cost, on which apply has spent @step_ns. */
 void sr_index_pacer_record(struct sr_index_pacer *pacer, struct sr_index_sample sample,

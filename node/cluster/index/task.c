@@ -20,6 +20,7 @@ static struct sr_index_sample take_sample(const struct sr_controller_loop_option
     return (struct sr_index_sample){
         .now_ns = sr_clock_monotonic_ns(),
         .applied_index = sr_store_applied_index(node->store),
+        .client_entries = sr_index_client_entries(node->store),
         .apply_ns = atomic_load(&sr_store_metrics(node->store)->apply_duration.sum_ns),
         .read_rounds = sr_counter_read(&sr_consensus_metrics(node->consensus)->read_rounds),
         .followers_applied_index = info.followers_applied_index,

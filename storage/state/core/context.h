@@ -60,10 +60,12 @@ struct sr_apply_context {
     char author_text[SR_AUTHOR_CHARS];
     /* The time for those rows, since 1970. It is from the command, so that all nodes agree. */
     uint64_t change_ms;
-    /* Measurements of the last step of an index (policy_change/index_command.h). Unlike the rest,
-     * they are for other threads, and apply never reads them. */
+    /* Measurements that pace the steps of indexes (policy_change/index_command.h). Unlike the rest,
+     * they are for other threads, and affect no result. */
     _Atomic uint64_t index_step_ns;
     _Atomic uint64_t index_step_flush; /* the log index that should be durable before the next */
+    _Atomic uint64_t maintenance_entries;
+    uint64_t maintenance_index; /* the last entry that was counted there */
 };
 
 /* Whether authentication is enabled. A new store has no record of users. The flag is cached because

@@ -20,6 +20,7 @@ struct model {
     struct sr_index_pacer pacer;
     struct sr_index_sample now;
     uint64_t unit_ns;               /* that apply takes for a unit of a step's cost */
+    uint64_t delay_ns;              /* added to each commit */
     uint64_t entry_rate, read_rate; /* of the clients, for each second */
     uint64_t entry_ns;              /* that apply takes for one of their entries */
 };
@@ -37,6 +38,7 @@ static void elapse(struct model *model, uint64_t ns)
     uint64_t entries = to * model->entry_rate / SECOND - from * model->entry_rate / SECOND;
     model->now.now_ns = to;
     model->now.applied_index += entries;
+    model->now.client_entries += entries;
     model->now.apply_ns += entries * model->entry_ns;
     model->now.read_rounds += to * model->read_rate / SECOND - from * model->read_rate / SECOND;
 }
@@ -50,7 +52,7 @@ static struct outcome run(struct model *model, uint64_t ns)
         struct sr_index_pace pace = sr_index_pacer_next(&model->pacer);
         assert_true((pace.cost == 0) != (pace.wait_ns == 0) && pace.cost <= SR_INDEX_STEP_COST);
         uint64_t step_ns = pace.cost * model->unit_ns;
-        elapse(model, pace.cost > 0 ? COMMIT_NS + step_ns : pace.wait_ns);
+        elapse(model, pace.cost > 0 ? COMMIT_NS + model->delay_ns + step_ns : pace.wait_ns);
         if (pace.cost > 0) {
             model->now.applied_index++;
             model->now.apply_ns += step_ns;
@@ -68,7 +70,7 @@ static struct outcome run(struct model *model, uint64_t ns)
 static struct model settled(struct model model)
 {
     model.now = (struct sr_index_sample){
-        .now_ns = SECOND, .applied_index = 1000000, .followers_applied_index = UINT64_MAX};
+        .now_ns = SECOND, .client_entries = 1000000, .followers_applied_index = UINT64_MAX};
     (void)run(&model, 3 * SECOND);
     return model;
 }
@@ -82,6 +84,24 @@ static void an_idle_cluster_builds_nearly_all_the_time(void **state)
         assert_in_range(outcome.permille, 900, 1000);
         assert_in_range(outcome.longest_ns, 8 * MS, 10 * MS);
     }
+}
+
+static void slow_commits_lengthen_idle_steps(void **state)
+{
+    (void)state;
+    struct model model = settled((struct model){.unit_ns = 2000, .delay_ns = 15 * MS});
+    assert_in_range(run(&model, 10 * SECOND).permille, 650, 700);
+}
+
+static void maintenance_is_not_a_client(void **state)
+{
+    (void)state;
+    struct model model = settled((struct model){.unit_ns = 1000});
+    model.now.client_entries--; /* it is counted, but not published yet */
+    sr_index_pacer_observe(&model.pacer, model.now);
+    model.now.client_entries++;
+    model.now.applied_index++;
+    assert_in_range(run(&model, SECOND).permille, 900, 1000);
 }
 
 static void any_heavy_load_leaves_one_percent(void **state)
@@ -112,7 +132,7 @@ static void one_entry_shortens_the_steps_for_a_while(void **state)
 {
     (void)state;
     struct model model = settled((struct model){.unit_ns = 1000});
-    model.now.applied_index++;
+    model.now.client_entries++;
     assert_int_equal(run(&model, 2 * SECOND).longest_ns, MS);
     assert_in_range(run(&model, SECOND).permille, 900, 1000);
 }
@@ -147,6 +167,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_idle_cluster_builds_nearly_all_the_time),
+        cmocka_unit_test(slow_commits_lengthen_idle_steps),
+        cmocka_unit_test(maintenance_is_not_a_client),
         cmocka_unit_test(any_heavy_load_leaves_one_percent),
         cmocka_unit_test(a_light_load_leaves_more_in_short_steps),
         cmocka_unit_test(one_entry_shortens_the_steps_for_a_while),

@@ -335,6 +335,28 @@ static void test_a_follower_that_needs_a_snapshot_is_not_caught_up(void **state)
     finish();
 }
 
+static void test_the_leader_knows_what_its_followers_have_applied(void **state)
+{
+    (void)state;
+    begin(3, 3, 0);
+    size_t leader = sim_leader(&sim);
+    struct sim_node *slow = &sim.nodes[(leader + 1) % 3];
+    struct sr_consensus_info info;
+    write_some(leader, 1);
+    sim_run(&sim, 400, NULL);
+    slow->backlog_entries = SIZE_MAX / 2; /* it responds, but takes no more entries */
+    write_some(leader, 1);
+    sim_run(&sim, 400, NULL);
+    sr_core_info(sim.nodes[leader].core, &info);
+    assert_int_equal(info.followers_applied_index, slow->applied);
+    assert_true(slow->applied < info.applied_index);
+    slow->backlog_entries = 0;
+    sim_run(&sim, 3000, NULL);
+    sr_core_info(sim.nodes[leader].core, &info);
+    assert_int_equal(info.followers_applied_index, info.applied_index);
+    finish();
+}
+
 static void test_an_impaired_follower_is_not_caught_up(void **state)
 {
     (void)state;
@@ -676,6 +698,7 @@ int main(void)
         cmocka_unit_test(test_progress_is_known_everywhere),
         cmocka_unit_test(test_a_follower_beyond_the_log_starts_from_a_snapshot),
         cmocka_unit_test(test_a_follower_that_needs_a_snapshot_is_not_caught_up),
+        cmocka_unit_test(test_the_leader_knows_what_its_followers_have_applied),
         cmocka_unit_test(test_an_impaired_follower_is_not_caught_up),
         cmocka_unit_test(test_a_node_joins_with_a_snapshot),
         cmocka_unit_test(test_a_log_hold_is_aborted),
