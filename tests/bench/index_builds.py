@@ -52,15 +52,19 @@ def idle_build(cluster, options):
     return result
 
 
-def latency_during_build(cluster, options, clients):
+def latency_during_build(cluster, options, **load):
     """The value is the p99 of audited gets, divided by that just before the build."""
-    normal = records(cluster, options, "get", clients)
-    cluster.index_field(FIELD, waits=False)
-    during = records(cluster, options, "get", clients)
-    state = status(cluster)["state"]
+    records(cluster, options, "get", 1)
+    nodes = cluster.leader_first()
+    load.update(records_shape(options), user="care", milliseconds=options.seconds * 2000)
+    normal = cluster.load("get", nodes, **load)
+    first = cluster.index_field(FIELD, waits=False)
+    during = cluster.load("get", nodes, **load)
+    last = status(cluster)
     drop_index(cluster)
-    require(state == "building", "the build ended before the measurement; use a larger --scale")
+    require(last["state"] == "building", "the build ended before the measurement; use a larger --scale")
     time.sleep(options.settle)
-    rates = cluster.filled.setdefault(("rates", clients), [])
-    rates.append(during["value"] / normal["value"])
-    return {"value": during["p99_ms"] / normal["p99_ms"], "note": f"at {statistics.median(rates):.0%} of their rate"}
+    rates = cluster.filled.setdefault(("rates", load["clients"]), [])
+    rates.append(during["calls"] / normal["calls"])
+    return {"value": during["p99_ms"] / normal["p99_ms"], "note": (
+        f"{statistics.median(rates):.0%} of their rate; builds {(last['records'] - first['records']) / during['seconds']:,.0f}/s")}

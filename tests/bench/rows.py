@@ -42,9 +42,11 @@ SCALE_GROUPS = {"erasure", "audit", "fhir"}  # compared only with an older build
 # The groups that have a table of their own, and what that compares them with.
 OWN_TABLES = {"indexes": ("PostgreSQL", "before"), "patients": ("PostgreSQL", "before"), "people": ("PostgreSQL", "before"),
               "bulk": ("PostgreSQL",), "blobs": ("before",)}
+BUILD_LOADS = {"build-p99-light": ("100 per second", {"clients": 8, "rate": 100}), "build-p99-1": ("1 client", {"clients": 1}),
+               "build-p99": ("64 clients", {"clients": 64})}
 # The rows that a system does not run.
-OMITTED = {"etcd": {"get-at", "shares"}, "before": {"get-at", "shares", "people-small", "build-p99-1", "build-p99"},
-           "PostgreSQL": {"people-small", "people-test", "people-rotation", "people-member", "build", "build-p99-1", "build-p99"}}
+OMITTED = {"etcd": {"get-at", "shares"}, "before": {"get-at", "shares", "people-small", *BUILD_LOADS},
+           "PostgreSQL": {"people-small", "people-test", "people-rotation", "people-member", "build", *BUILD_LOADS}}
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
 STEADY_RATE, COMPACTION_INTERVAL_S = 6000, 15
 
@@ -391,9 +393,8 @@ ROWS = {
        for op, title in (("find", "audited unique lookup"), ("put", "indexed put"), ("change", "put that changes the indexed value"))
        for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
     "build": row("indexes", "online index build on an idle cluster, records", "/s", idle_build, once=True),
-    **{f"build-p99{suffix}": row("indexes", f"p99 of audited gets during a build, {who}", "times normal", latency_during_build,
-                                 clients=clients)
-       for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
+    **{name: row("indexes", f"p99 of audited gets during a build, {who}", "times normal", latency_during_build, **load)
+       for name, (who, load) in BUILD_LOADS.items()},
     "patient-1": row("patients", "a patient of 250 resources, 1 client", "/s", patients, clients=1),
     "patient": row("patients", "a patient of 250 resources, 4 clients", "/s", patients, clients=4),
     "people-backup": row("people", "full backup", "s", people.backup, once=True),

@@ -108,7 +108,7 @@ static void any_heavy_load_leaves_one_percent(void **state)
 {
     (void)state;
     const struct model loads[] = {{.unit_ns = 1000, .entry_rate = 1000},
-                                  {.unit_ns = 300, .entry_rate = 200, .entry_ns = MS},
+                                  {.unit_ns = 300, .entry_rate = 250, .entry_ns = MS},
                                   {.unit_ns = 1000, .entry_rate = 20, .entry_ns = 30 * MS},
                                   {.unit_ns = 1000, .read_rate = 2000}};
     for (size_t i = 0; i < sizeof(loads) / sizeof(loads[0]); i++) {
@@ -122,7 +122,7 @@ static void any_heavy_load_leaves_one_percent(void **state)
 static void a_light_load_leaves_more_in_short_steps(void **state)
 {
     (void)state;
-    struct model model = settled((struct model){.unit_ns = 1000, .entry_rate = 2});
+    struct model model = settled((struct model){.unit_ns = 1000, .entry_rate = 100});
     struct outcome outcome = run(&model, 10 * SECOND);
     assert_in_range(outcome.permille, 200, 400);
     assert_in_range(outcome.longest_ns, MS / 2, MS);
