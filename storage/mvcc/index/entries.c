@@ -212,6 +212,10 @@ static int seek_stored(struct sr_view *view, struct sr_bytes name, bool is_befor
         return sr_lmdb_failed(code, "read entries", &view->err);
     }
     SR_TRY(read_neighbor(view, cursor, name, MDB_SET_RANGE, after));
+    /* An authentic row with this very name shows that the search has skipped nothing. */
+    if (!is_before && sr_bytes_equal(sr_buf_bytes(&after->name), name)) {
+        return SR_OK;
+    }
     return read_neighbor(view, cursor, name, after->name.size > 0 ? MDB_PREV : MDB_LAST,
                          is_before ? ret : &other);
 }

@@ -185,13 +185,30 @@ static int find_candidate(struct sr_view *writer, struct sr_bytes claim, struct 
     return SR_OK;
 }
 
-/* Fills @ret if another record has one of the claims of @record. */
-static int find_stored_duplicate(struct sr_view *writer, const struct record *record,
-                                 struct sr_index_conflict *ret, struct sr_err *err)
+/* Returns the sr_index_bit of each index in @coverage that is ready. */
+static uint64_t ready_in(const struct coverage *coverage)
+{
+    uint64_t ready = 0;
+    for (size_t i = 0; i < coverage->count; i++) {
+        if (coverage->indexes[i]->state == STRONGROOM__V1__INDEX_STATUS__STATE__READY) {
+            ready |= sr_index_bit(coverage->indexes[i]->id);
+        }
+    }
+    return ready;
+}
+
+/* Fills @ret if another record has one of the claims of @record. The indexes in @ready are skipped,
+ * because they have no duplicates, and each search reads a random page. */
+static int find_stored_duplicate(struct sr_view *writer, uint64_t ready,
+                                 const struct record *record, struct sr_index_conflict *ret,
+                                 struct sr_err *err)
 {
     SR_AUTO(sr_entry_close) struct sr_entry owner = {0};
     struct sr_reader list = list_reader(&record->names.claims);
     for (struct sr_bytes name; sr_entry_list_next(&list, &name);) {
+        if ((ready & sr_index_bit(name.data[0])) != 0) {
+            continue;
+        }
         SR_TRY(name.data[1] == SR_ENTRY_CANDIDATE
                    ? find_candidate(writer, name, record->key, &owner, err)
                    : find_owner(writer, name, &owner, err));
@@ -228,7 +245,7 @@ int sr_index_refresh(struct sr_view *writer, const Strongroom__V1__PolicyState *
         extract(writer, &coverage, version, &value, &record, work);
     }
     /* The claims are those of the indexes before a failed one, so their conflicts come first. */
-    SR_TRY(find_stored_duplicate(writer, &record, ret, err));
+    SR_TRY(find_stored_duplicate(writer, ready_in(&coverage), &record, ret, err));
     if (ret->id == 0 && record.names.failed != NULL) {
         ret->id = record.names.failed->id;
         ret->cause = record.names.cause;

@@ -95,10 +95,22 @@ static bool emergencies_are_valid(const Strongroom__V1__PolicyState *state)
     return is_valid;
 }
 
-int sr_policy_state_check(const struct sr_store *store, struct sr_system_record *record,
-                          struct sr_err *err)
+static bool have_same_settings(const Strongroom__V1__PolicyState *a,
+                               const Strongroom__V1__PolicyState *b)
 {
-    (void)store;
+    bool are_same = a->n_settings == b->n_settings;
+    for (size_t i = 0; are_same && i < a->n_settings; i++) {
+        are_same = strcmp(a->settings[i]->path, b->settings[i]->path) == 0 &&
+                   strcmp(a->settings[i]->value, b->settings[i]->value) == 0;
+    }
+    return are_same;
+}
+
+/* @valid is a state that has passed this check, or NULL. Its settings are not parsed again, because
+ * that would take longer than a whole step of an index build. */
+static int check_record(struct sr_system_record *record, const Strongroom__V1__PolicyState *valid,
+                        struct sr_err *err)
+{
     const Strongroom__V1__PolicyState *state =
         sr_system_record_unpack(record, &strongroom__v1__policy_state__descriptor);
     /* Epoch 0 stands for a missing record. The version must fit into half of sr_access_version. */
@@ -107,7 +119,10 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
                     state->n_pending <= SR_PENDING_ACTIONS_MAX &&
                     state->n_finished_purges <= SR_PENDING_ACTIONS_MAX &&
                     state->n_revoked <= SR_REVOKED_MAX && state->n_indexes <= SR_INDEXES_MAX &&
-                    emergencies_are_valid(state) && are_valid(state->settings, state->n_settings);
+                    emergencies_are_valid(state);
+    if (is_valid && (valid == NULL || !have_same_settings(valid, state))) {
+        is_valid = are_valid(state->settings, state->n_settings);
+    }
     for (size_t i = 0; is_valid && i < state->n_pending; i++) {
         is_valid = is_valid_action(state->pending[i]);
     }
@@ -124,6 +139,13 @@ int sr_policy_state_check(const struct sr_store *store, struct sr_system_record 
         record->cached.policy_version = state->version;
     }
     return is_valid ? SR_OK : sr_err_set(err, SR_CORRUPT, "policy: malformed");
+}
+
+int sr_policy_state_check(const struct sr_store *store, struct sr_system_record *record,
+                          struct sr_err *err)
+{
+    (void)store;
+    return check_record(record, NULL, err);
 }
 
 int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState next,
@@ -146,13 +168,13 @@ int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__Policy
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     struct sr_system_record *record =
         sr_system_record_new(sr_message_append(&packed, &next.base), NULL);
-    int status = sr_policy_state_check(store, record, err);
+    SR_SHARED const Strongroom__V1__PolicyState *before =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    int status = check_record(record, before, err);
     if (status != SR_OK) {
         sr_system_record_unref(record);
         return status;
     }
-    SR_SHARED const Strongroom__V1__PolicyState *before =
-        sr_system_record_current(store, SR_SYSTEM_POLICY);
     /* Control rows date each change, so that a restore or a promotion does not roll it back. They
      * come from a comparison with the current record, so this precedes the installation. */
     sr_control_stamp_policy(store, before, record->message);
