@@ -112,7 +112,7 @@ static void put_slow_calls(const struct sr_stage_metrics *metrics, struct sr_buf
     sr_exposition_header(page, "slow_calls_total",
                          "Calls that reached log.slow_call_threshold, by their slowest stage.",
                          SR_FAMILY_COUNTER);
-    for (enum sr_stage stage = 0; stage < SR_STAGES; stage++) {
+    for (enum sr_call_stage stage = 0; stage < SR_STAGES; stage++) {
         SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
         sr_labels_add(&labels, "stage", sr_stage_name(stage));
         sr_exposition_integer(page, "slow_calls_total", (const char *)labels.data,

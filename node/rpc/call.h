@@ -116,7 +116,7 @@ struct sr_call {
 };
 
 /* Moves @call to @stage at the monotonic time @now_ns. */
-static inline void sr_call_enter(struct sr_call *call, enum sr_stage stage, uint64_t now_ns)
+static inline void sr_call_enter(struct sr_call *call, enum sr_call_stage stage, uint64_t now_ns)
 {
     sr_stages_enter(&call->stages, stage,
                     now_ns > call->started_ns ? now_ns - call->started_ns : 0);

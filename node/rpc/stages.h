@@ -12,7 +12,7 @@
 
 #include "base/metrics.h"
 
-enum sr_stage {
+enum sr_call_stage {
     SR_STAGE_QUEUE,       /* arriving, being prepared, or waiting for its loop or for memory */
     SR_STAGE_SHARE,       /* delayed because its identity exceeds a share */
     SR_STAGE_REPLICATION, /* waiting for other members */
@@ -23,7 +23,7 @@ enum sr_stage {
 };
 
 /* As in logs and metrics. */
-static inline const char *sr_stage_name(enum sr_stage stage)
+static inline const char *sr_stage_name(enum sr_call_stage stage)
 {
     static const char *const names[SR_STAGES] = {"queue", "share", "replication",
                                                  "sync",  "apply", "read"};
@@ -32,14 +32,15 @@ static inline const char *sr_stage_name(enum sr_stage stage)
 
 /* Initialize to zero. Use it only on the loop of its call. */
 struct sr_stages {
-    enum sr_stage current;
+    enum sr_call_stage current;
     uint64_t total_ns; /* the sum of spent_ns, and so the call's age at the last transition */
     uint64_t spent_ns[SR_STAGES];
 };
 
 /* Ends the current stage at the call's age @age_ns, and starts @next. An age before the last
  * transition adds nothing. */
-static inline void sr_stages_enter(struct sr_stages *stages, enum sr_stage next, uint64_t age_ns)
+static inline void sr_stages_enter(struct sr_stages *stages, enum sr_call_stage next,
+                                   uint64_t age_ns)
 {
     if (age_ns > stages->total_ns) {
         stages->spent_ns[stages->current] += age_ns - stages->total_ns;

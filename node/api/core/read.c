@@ -182,7 +182,7 @@ void api_fail_read(struct sr_api *api, struct sr_call *call, const struct sr_err
 
 /* Discards the progress of a read, and restarts it later. If waiting reads kept their memory, they
  * could fill the budget, and none would ever finish. The wait counts as @stage. */
-static void stall_read(struct sr_api *api, struct api_pending *pending, enum sr_stage stage)
+static void stall_read(struct sr_api *api, struct api_pending *pending, enum sr_call_stage stage)
 {
     sr_call_enter(pending->call, stage, sr_clock_monotonic_ns());
     api_pending_restart(pending);

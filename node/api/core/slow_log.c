@@ -127,10 +127,10 @@ static void copy_traceparent(const struct sr_call *call, char out[TRACEPARENT_BY
     }
 }
 
-static enum sr_stage slowest_stage(const struct sr_stages *stages)
+static enum sr_call_stage slowest_stage(const struct sr_stages *stages)
 {
-    enum sr_stage slowest = SR_STAGE_QUEUE;
-    for (enum sr_stage stage = 0; stage < SR_STAGES; stage++) {
+    enum sr_call_stage slowest = SR_STAGE_QUEUE;
+    for (enum sr_call_stage stage = 0; stage < SR_STAGES; stage++) {
         slowest = stages->spent_ns[stage] > stages->spent_ns[slowest] ? stage : slowest;
     }
     return slowest;
@@ -143,7 +143,7 @@ static void log_call(const struct sr_call *call, enum sr_method_id method, const
     uint64_t ms[SR_STAGES];
     uint64_t total_ns = 0;
     uint64_t total_ms = 0;
-    for (enum sr_stage stage = 0; stage < SR_STAGES; stage++) {
+    for (enum sr_call_stage stage = 0; stage < SR_STAGES; stage++) {
         total_ns += call->stages.spent_ns[stage];
         ms[stage] = (total_ns + 500000) / 1000000 - total_ms;
         total_ms += ms[stage];

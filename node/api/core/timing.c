@@ -13,7 +13,7 @@
 #include "node/api/core/slow_log.h"
 
 /* Moves @wanted_ns from replication to @stage, but at most @max_ns. Returns the amount. */
-static uint64_t move_time(struct sr_stages *stages, enum sr_stage stage, int64_t wanted_ns,
+static uint64_t move_time(struct sr_stages *stages, enum sr_call_stage stage, int64_t wanted_ns,
                           uint64_t max_ns)
 {
     uint64_t moved_ns = wanted_ns > 0 ? (uint64_t)wanted_ns : 0;
