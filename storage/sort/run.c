@@ -3,6 +3,11 @@
  * Cuts a run into blocks of equal size, and encrypts each with AES-256-GCM. Items may span blocks,
  * so the file reveals only their total size.
  *
+ * The index by key stores a long prefix only once, however many keys and versions share it. A run
+ * must do the same, or it could exceed the free space that was estimated from the database. So each
+ * item is preceded by a u32, the number of bytes at the start of its key that equal those of the
+ * previous key. These bytes are omitted.
+ *
  * Each run has its own random key, and a block's number is its nonce. The numbers of items and
  * blocks stay in memory. So a block that was changed, moved, or cut off is detected. The file is
  * never synced, because it is useless without the process.
@@ -26,6 +31,8 @@
 #define NO_DOMAIN 0
 /* Disk space is checked, read ahead, and freed in steps of this many blocks. */
 #define STEP_BLOCKS 8
+/* The size of the number that precedes an item. */
+#define SHARED_COUNT_BYTES 4
 
 struct sr_run {
     struct sr_run_file *file;
@@ -37,7 +44,8 @@ struct sr_run {
     uint64_t blocks_freed;
     struct sr_buf block;     /* the plaintext of the current one */
     struct sr_reader unread; /* the rest of that */
-    struct sr_buf joined;    /* the last item that spanned blocks */
+    struct sr_buf last_key;  /* of the last item that was written */
+    struct sr_buf item;      /* the last one that was read */
 };
 
 struct sr_run *sr_run_new(struct sr_run_file *file)
@@ -56,7 +64,8 @@ void sr_run_free(struct sr_run *run)
     if (run != NULL) {
         sr_aead_free(run->aead);
         sr_buf_wipe(&run->block);
-        sr_buf_wipe(&run->joined);
+        sr_buf_wipe(&run->last_key);
+        sr_buf_wipe(&run->item);
         sr_free(run);
     }
 }
@@ -121,24 +130,44 @@ static int write_block(struct sr_run *run, struct sr_err *err)
                      : sr_err_errno(err, SR_IO, -code, "write a temporary file in %s", file->dir);
 }
 
-int sr_run_write(struct sr_run *run, const uint8_t *packed, struct sr_err *err)
+static int write_bytes(struct sr_run *run, const uint8_t *data, size_t left, struct sr_err *err)
 {
-    run->unread_items++;
-    for (size_t left = sr_sort_packed_bytes(packed); left > 0;) {
+    while (left > 0) {
         size_t space = PLAIN_BYTES - run->block.size;
         size_t size = left < space ? left : space;
-        sr_buf_append(&run->block, packed, size);
-        packed += size;
+        sr_buf_append(&run->block, data, size);
+        data += size;
         left -= size;
         SR_TRY(size == space ? write_block(run, err) : SR_OK);
     }
     return SR_OK;
 }
 
+int sr_run_write(struct sr_run *run, const uint8_t *packed, struct sr_err *err)
+{
+    struct sr_bytes key = sr_sort_key(packed);
+    struct sr_buf *last = &run->last_key;
+    size_t shared = 0;
+    while (shared < key.size && shared < last->size && key.data[shared] == last->data[shared]) {
+        shared++;
+    }
+    last->size = shared;
+    sr_buf_reserve_wiping(last, key.size - shared);
+    sr_buf_append(last, key.data + shared, key.size - shared);
+
+    uint8_t start[SHARED_COUNT_BYTES + SR_SORT_HEADER_BYTES];
+    sr_put_u32(start, (uint32_t)shared);
+    memcpy(start + SHARED_COUNT_BYTES, packed, SR_SORT_HEADER_BYTES);
+    run->unread_items++;
+    SR_TRY(write_bytes(run, start, sizeof(start), err));
+    return write_bytes(run, key.data + shared, key.size - shared + sr_sort_value(packed).size, err);
+}
+
 int sr_run_finish(struct sr_run *run, struct sr_err *err)
 {
     SR_TRY(run->block.size > 0 ? write_block(run, err) : SR_OK);
     sr_buf_wipe(&run->block);
+    sr_buf_wipe(&run->last_key);
     return SR_OK;
 }
 
@@ -190,15 +219,14 @@ static int read_block(struct sr_run *run, struct sr_err *err)
     return SR_OK;
 }
 
-/* Appends the next @size bytes of @run to run->joined. */
-static int join(struct sr_run *run, size_t size, struct sr_err *err)
+static int read_bytes(struct sr_run *run, uint8_t *out, size_t size, struct sr_err *err)
 {
-    sr_buf_reserve_wiping(&run->joined, size);
     while (size > 0) {
         SR_TRY(sr_reader_left(&run->unread) == 0 ? read_block(run, err) : SR_OK);
         size_t left = sr_reader_left(&run->unread);
         struct sr_bytes part = sr_read_bytes(&run->unread, size < left ? size : left);
-        sr_buf_append(&run->joined, part.data, part.size);
+        memcpy(out, part.data, part.size);
+        out += part.size;
         size -= part.size;
     }
     return SR_OK;
@@ -211,18 +239,18 @@ int sr_run_read(struct sr_run *run, const uint8_t **ret_packed, struct sr_err *e
         return SR_OK;
     }
     run->unread_items--;
-    /* Most items are within one block, and need no copy. */
-    size_t left = sr_reader_left(&run->unread);
-    size_t size = left >= SR_SORT_HEADER_BYTES
-                      ? sr_sort_packed_bytes(run->unread.data + run->unread.offset)
-                      : SIZE_MAX;
-    if (size <= left) {
-        *ret_packed = sr_read_bytes(&run->unread, size).data;
-        return SR_OK;
-    }
-    sr_buf_clear(&run->joined);
-    SR_TRY(join(run, SR_SORT_HEADER_BYTES, err));
-    SR_TRY(join(run, sr_sort_packed_bytes(run->joined.data) - SR_SORT_HEADER_BYTES, err));
-    *ret_packed = run->joined.data;
+    uint8_t start[SHARED_COUNT_BYTES + SR_SORT_HEADER_BYTES] = {0};
+    const uint8_t *header = start + SHARED_COUNT_BYTES;
+    SR_TRY(read_bytes(run, start, sizeof(start), err));
+
+    /* The omitted bytes are still in place from the previous item. */
+    struct sr_buf *item = &run->item;
+    size_t size = sr_sort_packed_bytes(header);
+    size_t known = SR_SORT_HEADER_BYTES + (size_t)sr_get_u32(start);
+    sr_buf_reserve_wiping(item, size > item->size ? size - item->size : 0);
+    item->size = size;
+    memcpy(item->data, header, SR_SORT_HEADER_BYTES);
+    SR_TRY(read_bytes(run, item->data + known, size - known, err));
+    *ret_packed = item->data;
     return SR_OK;
 }

@@ -164,6 +164,26 @@ static void the_reserve_is_not_used(void **state)
     assert_int_equal(writes, 0);
 }
 
+static void a_run_has_a_shared_prefix_only_once(void **state)
+{
+    (void)state;
+    const struct sr_sorter_options options = {.dir = dir, .memory_bytes = 1000000};
+    SR_AUTO_PTR(sr_sorter_free) struct sr_sorter *sorter = sr_sorter_new(&options);
+    writes = 0;
+    for (size_t i = 0; i < 500; i++) {
+        struct sr_bytes key = {key_bytes, 3000 + i * 7 % 500};
+        assert_int_equal(sr_sorter_add(sorter, 0, key, sr_bytes_of(SECRET), NULL), SR_OK);
+    }
+    assert_int_equal(sr_sorter_finish(sorter, NULL), SR_OK);
+    assert_int_equal(writes, 2); /* one block for each run */
+    for (size_t i = 0; i < 500; i++) {
+        const struct item expected = {{key_bytes, 3000 + i}, sr_bytes_of(SECRET)};
+        struct item item;
+        assert_int_equal(sr_sorter_next(sorter, &item.key, &item.value, NULL), SR_OK);
+        assert_int_equal(compare_items(&item, &expected), 0);
+    }
+}
+
 static bool cancel(void *arg, size_t bytes)
 {
     (void)arg;
@@ -187,6 +207,7 @@ int main(void)
         cmocka_unit_test(the_order_does_not_depend_on_the_memory),
         cmocka_unit_test(each_faulty_write_is_reported),
         cmocka_unit_test(the_reserve_is_not_used),
+        cmocka_unit_test(a_run_has_a_shared_prefix_only_once),
         cmocka_unit_test(only_too_many_runs_need_a_further_pass_which_can_be_canceled),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
