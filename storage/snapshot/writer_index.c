@@ -123,13 +123,17 @@ static int put_next_row(struct load *load, MDB_cursor *cursor, struct sr_buf *sc
 
     struct sr_bytes name = {key.data + 1, key.size - 1};
     struct sr_version version = {.mod_revision = (int64_t)~sr_get_u64(value.data)};
-    size_t links = name.size / (SR_SHORT_NAME_BYTES_MAX + 1); /* each changes a random leaf */
+    unsigned flags = name.size > SR_SHORT_NAME_BYTES_MAX ? MDB_NOOVERWRITE : MDB_APPEND;
+    uint64_t old_links = lmdb->digests.sums[SR_DIGEST_LINK_COUNT];
     SR_TRY(
         sr_header_unpack_index((struct sr_bytes){value.data + 8, value.size - 8}, &version, err));
+    SR_TRY(sr_index_row_put(lmdb, cursor, name, &version, flags, scratch, err));
+    /* Each new link changes a random leaf. Counting those that the name shares with the previous
+     * one would throttle a rotation for writes that it does not make. */
+    uint64_t new_links = lmdb->digests.sums[SR_DIGEST_LINK_COUNT] - old_links;
     load->rows++;
-    load->batch_bytes += name.size + ROW_OVERHEAD_BYTES + links * lmdb->page_bytes;
-    return sr_index_row_put(lmdb, cursor, name, &version, links > 0 ? MDB_NOOVERWRITE : MDB_APPEND,
-                            scratch, err);
+    load->batch_bytes += name.size + ROW_OVERHEAD_BYTES + new_links * lmdb->page_bytes;
+    return SR_OK;
 }
 
 /* Removes the rows of an interrupted build. */

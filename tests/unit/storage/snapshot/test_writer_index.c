@@ -126,11 +126,43 @@ static void an_interrupted_transfer_and_build_lose_no_row(void **state)
     fixture_close(&target);
 }
 
+static bool count_bytes(void *total, size_t bytes)
+{
+    *(size_t *)total += bytes;
+    return true;
+}
+
+static void shared_links_are_throttled_only_once(void **state)
+{
+    enum { KEYS = 300, KEY_BYTES = 1000 };
+    struct fixture target;
+    struct sr_err err = {0};
+    char key[KEY_BYTES + 1];
+    size_t total = 0;
+    for (int i = 0; i < KEYS; i++) {
+        (void)snprintf(key, sizeof(key), "%0*d", KEY_BYTES, i);
+        (void)apply(*state, put_text(key, "v"));
+        commands_reset();
+    }
+    fixture_flush(*state);
+    fixture_init(&target);
+    struct sr_snapshot_writer *writer = open_writer(&target);
+    transfer(*state, writer, UINT64_MAX);
+    writer->options.throttle = count_bytes;
+    writer->options.arg = &total;
+    fixture_ok(sr_snapshot_writer_build_index(writer, &err), &err);
+    /* The rows count once, and so does each further pass of the small sorter. */
+    assert_in_range(total, KEYS * KEY_BYTES, 5 * KEYS * KEY_BYTES);
+    sr_snapshot_writer_close(writer);
+    fixture_close(&target);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         commands_test(the_index_is_written_once_into_full_pages),
         commands_test(an_interrupted_transfer_and_build_lose_no_row),
+        commands_test(shared_links_are_throttled_only_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
