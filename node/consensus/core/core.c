@@ -436,14 +436,19 @@ static uint64_t active_leader(const struct sr_core *core)
                : 0;
 }
 
+/* Only the entries that a member has stored count as its lag. Its reported index is a round trip
+ * old, and stands still during a snapshot. By that index, a distant or a new member would hold up
+ * the build of an index although it has nothing to apply. */
 static uint64_t followers_applied_index(const struct sr_core *core)
 {
     uint64_t lowest = UINT64_MAX;
     for (size_t i = 0; i < core->peer_count && core->state == RAFT_LEADER; i++) {
         const struct sr_core_peer *peer = &core->peers[i];
-        if (peer->applied_index < lowest && !peer->impaired &&
+        uint64_t own = core->applies.applied;
+        uint64_t index = own > peer->unapplied ? own - peer->unapplied : 0;
+        if (index < lowest && !peer->impaired &&
             sr_core_is_responsive(sr_unconst(core), peer->id)) {
-            lowest = peer->applied_index;
+            lowest = index;
         }
     }
     return lowest;

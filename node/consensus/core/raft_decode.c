@@ -333,7 +333,10 @@ static void decode_append_result(struct sr_core *core, struct sr_core_peer *peer
     if (message->term == term && sr_core_is_leader(core)) {
         peer->responded_ms = core->now_ms;
         peer->impaired = message->impaired;
-        peer->applied_index = message->applied_index;
+        /* A member that rejects entries cannot apply the end of its log, however fast it is. */
+        peer->unapplied = message->rejected == 0 && message->last_log_index > message->applied_index
+                              ? message->last_log_index - message->applied_index
+                              : 0;
         update_in_flight(core, peer, message);
         sr_core_catch_up_result(core, peer, message->rejected, message->last_log_index);
         if (message->rejected == 0) {

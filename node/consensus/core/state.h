@@ -330,7 +330,7 @@ struct sr_core_peer {
     /* The last index in its latest response. After a rejection, its log may not match up to
      * there. */
     uint64_t hint;
-    uint64_t applied_index; /* in its latest response to this leader */
+    uint64_t unapplied; /* entries that it had stored, but not applied, in its latest response */
     /* The term of its last AppendEntries. If that is stale, libraft's response has an unset field,
      * which raft_encode.c clears. */
     uint64_t append_term;

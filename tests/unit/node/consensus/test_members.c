@@ -329,6 +329,9 @@ static void test_a_follower_that_needs_a_snapshot_is_not_caught_up(void **state)
     }
     assert_int_equal(sim.nodes[away].snapshots_installed, 0);
     assert_true(is_reported(leader, away, false));
+    struct sr_consensus_info info;
+    sr_core_info(sim.nodes[leader].core, &info);
+    assert_int_equal(info.followers_applied_index, info.applied_index); /* no build waits for it */
     assert_true(sim_run(&sim, 5000, converged));
     sim_run(&sim, 1500, NULL);
     assert_true(is_reported(leader, away, true));
@@ -344,13 +347,13 @@ static void test_the_leader_knows_what_its_followers_have_applied(void **state)
     struct sr_consensus_info info;
     write_some(leader, 1);
     sim_run(&sim, 400, NULL);
-    slow->backlog_entries = SIZE_MAX / 2; /* it responds, but takes no more entries */
+    uint64_t applied = slow->applied;
+    slow->apply_at_ns = sim.now_ns + 2000000000; /* until then, it only stores entries */
     write_some(leader, 1);
     sim_run(&sim, 400, NULL);
     sr_core_info(sim.nodes[leader].core, &info);
-    assert_int_equal(info.followers_applied_index, slow->applied);
-    assert_true(slow->applied < info.applied_index);
-    slow->backlog_entries = 0;
+    assert_int_equal(info.followers_applied_index, applied);
+    assert_true(applied < info.applied_index);
     sim_run(&sim, 3000, NULL);
     sr_core_info(sim.nodes[leader].core, &info);
     assert_int_equal(info.followers_applied_index, info.applied_index);

@@ -179,6 +179,18 @@ static void test_a_distant_standby_that_keeps_up_counts_as_caught_up(void **stat
     finish();
 }
 
+static void test_entries_in_transit_do_not_hold_up_an_index_build(void **state)
+{
+    (void)state;
+    begin(0);
+    write_for(300, 10);
+    struct sr_consensus_info info;
+    sr_core_info(sim.nodes[sim_leader(&sim)].core, &info);
+    assert_true(sim.nodes[STANDBY].applied + 3 < info.applied_index);
+    assert_in_range(info.applied_index - info.followers_applied_index, 0, 3);
+    finish();
+}
+
 /* Leaves 20 batches in the leader's log on disk for STANDBY. */
 static void fall_behind(void)
 {
@@ -386,6 +398,7 @@ int main(void)
         cmocka_unit_test(test_the_lag_grows_during_an_outage_and_across_leaders),
         cmocka_unit_test(test_a_standby_reports_since_when_it_has_no_leader),
         cmocka_unit_test(test_a_distant_standby_that_keeps_up_counts_as_caught_up),
+        cmocka_unit_test(test_entries_in_transit_do_not_hold_up_an_index_build),
         cmocka_unit_test(test_catching_up_takes_fewer_round_trips_than_batches),
         cmocka_unit_test(test_catching_up_survives_dropped_batches),
         cmocka_unit_test(test_a_gap_is_sent_once),
