@@ -35,8 +35,8 @@ struct sr_consensus_info {
     /* The last entry that readers can see. The storage thread applies entries after their
      * commit. */
     uint64_t applied_index;
-    /* On the leader, the lowest applied index that the other members have reported, apart from
-     * those that are down or impaired. UINT64_MAX: there is none. */
+    /* On the leader, its applied index less the most entries that another member has stored but not
+     * applied, apart from those that are down or impaired. UINT64_MAX: there is none. */
     uint64_t followers_applied_index;
     /* The log is waiting for disk space. The API and the health check use this, because further
      * commands could only wait until they time out. */
