@@ -20,6 +20,7 @@
 #include "node/peer/bulk.h"
 #include "node/peer/frame.h"
 #include "storage/mvcc/store.h"
+#include "storage/snapshot/cancel.h"
 #include "storage/snapshot/progress.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/history/time_search.h"
@@ -221,6 +222,7 @@ static int finish_snapshot(struct attempt *attempt, struct sr_err *err)
     sr_bulk_close(attempt->bulk); /* the sender need not wait for that */
     attempt->bulk = NULL;
     sr_snapshot_writer_log_progress(attempt->writer, "snapshot");
+    sr_snapshot_writer_cancel_on(attempt->writer, &receiver->worker.is_stopping);
     SR_TRY(sr_snapshot_writer_finish(attempt->writer, err));
     if (is_obsolete(attempt)) {
         return abort_attempt(attempt, err);

@@ -22,6 +22,7 @@
 #include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/history/hold_rows.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/snapshot/cancel.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
 #include "storage/sort/sorter.h"
@@ -165,6 +166,11 @@ bool sr_snapshot_writer_is_complete(const struct sr_snapshot_writer *writer, uin
 {
     *ret_index = writer->point.state.applied_index;
     return writer->durable.revision == SR_SNAPSHOT_END;
+}
+
+void sr_snapshot_writer_cancel_on(struct sr_snapshot_writer *writer, const atomic_bool *stopping)
+{
+    writer->stopping = stopping;
 }
 
 bool sr_snapshot_writer_proceed(void *arg, size_t bytes)

@@ -1,1 +1,2 @@
 strongroom_test(snapshot_transfer test_transfer.c sr_snapshots test_pki)
+target_link_options(test_snapshot_transfer PRIVATE LINKER:--wrap=sr_snapshot_writer_finish)

@@ -17,12 +17,13 @@
 #include "node/peer/peers.h"
 #include "node/snapshot/receiver.h"
 #include "node/snapshot/sender.h"
-#include "storage/snapshot/snapshot.h"
+#include "storage/snapshot/writer_impl.h"
 #include "storage/state/state.h"
 #include "test_pki.h"
 #include "tests/unit/clock.h"
 #include "tests/unit/environment.h"
 #include "tests/unit/storage/commands.h"
+#include "tests/wrap.h"
 
 #define SOURCE_ID   ((uint64_t)101)
 #define TARGET_ID   FIXTURE_MEMBER /* of both stores */
@@ -506,6 +507,41 @@ static void a_stopped_receiver_resumes_at_its_next_start(void **state)
     close_world(&world);
 }
 
+static atomic_bool holds_next_finish; /* until it is canceled */
+
+WRAP(int, sr_snapshot_writer_finish, (struct sr_snapshot_writer * writer, struct sr_err *err))
+{
+    if (atomic_exchange(&holds_next_finish, false)) {
+        while (writer->stopping != NULL && !atomic_load(writer->stopping)) {
+            (void)poll(NULL, 0, POLL_MS);
+        }
+    }
+    return __real_sr_snapshot_writer_finish(writer, err);
+}
+
+static bool is_finishing(struct world *world)
+{
+    (void)world;
+    return !atomic_load(&holds_next_finish);
+}
+
+static void a_stop_does_not_wait_for_the_snapshot_to_be_finished(void **state)
+{
+    (void)state;
+    struct world world;
+    open_world(&world, 10, 0, 0);
+    atomic_store(&holds_next_finish, true);
+    wait_until(&world, is_finishing);
+    sr_snapshot_receiver_free(world.receiver);
+    assert_false(is_complete(&world));
+    start_receiver(&world);
+    wait_until(&world, is_complete);
+    const struct sr_snapshot_receiver_metrics *got = sr_snapshot_receiver_metrics(world.receiver);
+    assert_int_equal(sr_counter_read(&got->received_bytes), 0);
+    check_equal(&world);
+    close_world(&world);
+}
+
 /* The receiver has all chunks, but crashes before it writes the marker file. */
 static void receive_all_but_the_mark(struct world *world)
 {
@@ -712,6 +748,7 @@ int main(void)
         cmocka_unit_test(a_broken_transfer_resumes),
         cmocka_unit_test(a_snapshot_that_the_sender_dropped_is_restarted),
         cmocka_unit_test(a_stopped_receiver_resumes_at_its_next_start),
+        cmocka_unit_test(a_stop_does_not_wait_for_the_snapshot_to_be_finished),
         cmocka_unit_test(a_receiver_that_has_everything_requests_nothing),
         cmocka_unit_test(staged_data_is_verified_again),
         cmocka_unit_test(an_outdated_staged_snapshot_is_discarded),
