@@ -20,7 +20,6 @@
 #include "node/peer/bulk.h"
 #include "node/peer/frame.h"
 #include "storage/mvcc/store.h"
-#include "storage/snapshot/cancel.h"
 #include "storage/snapshot/progress.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/history/time_search.h"

@@ -21,6 +21,7 @@
 #ifndef SR_STORAGE_SNAPSHOT_SNAPSHOT_H
 #define SR_STORAGE_SNAPSHOT_SNAPSHOT_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -152,6 +153,9 @@ int sr_snapshot_writer_put(struct sr_snapshot_writer *writer, const struct sr_sn
  * SR_NO_SPACE: retry when there is space. SR_AGAIN: chunks are missing. On any other error, delete
  * the directory. */
 int sr_snapshot_writer_finish(struct sr_snapshot_writer *writer, struct sr_err *err);
+/* Makes finishing return SR_CLOSED soon after any thread sets @stopping, which must outlive
+ * @writer. The staged data stays valid, so a later writer can finish it. */
+void sr_snapshot_writer_cancel_on(struct sr_snapshot_writer *writer, const atomic_bool *stopping);
 /* Closes @writer, which may be NULL. Durable data remains, so that another writer can resume. */
 void sr_snapshot_writer_close(struct sr_snapshot_writer *writer);
 SR_DEFINE_AUTO_PTR(sr_snapshot_writer_close, struct sr_snapshot_writer *);

@@ -22,7 +22,6 @@
 #include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/history/hold_rows.h"
 #include "storage/mvcc/history/retention.h"
-#include "storage/snapshot/cancel.h"
 #include "storage/snapshot/leases.h"
 #include "storage/snapshot/writer_impl.h"
 #include "storage/sort/sorter.h"
