@@ -108,12 +108,19 @@ def memory_limit(mib):
 
 # ---- The rows ----
 
+def ensure_backup(cluster, options):
+    fill(cluster, options)
+    if not (cluster.dir / "backed-up").exists():
+        cluster.back_up()
+        (cluster.dir / "backed-up").touch()
+
+
 def backup(cluster, options):
+    ensure_backup(cluster, options)  # the first one can coincide with an incremental backup of all records
     prepare(cluster, options)
     started = time.monotonic()
     cluster.back_up()
     seconds = time.monotonic() - started
-    (cluster.dir / "backed-up").touch()
     files = files_in(cluster.dir / "backups")
     if not isinstance(cluster, Postgres):  # its target also has earlier backups
         files = [max((path for path in files if path.suffix == ".sra" and "full" in path.parts), key=os.path.getmtime)]
@@ -121,8 +128,7 @@ def backup(cluster, options):
 
 
 def prepare_backup(cluster, options):
-    if not (cluster.dir / "backed-up").exists():
-        backup(cluster, options)
+    ensure_backup(cluster, options)
     cluster.pause()  # a restore needs only the target
     warm(cluster.dir / "backups")
     return fill(cluster, options)
