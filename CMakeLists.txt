@@ -82,7 +82,8 @@ if(STRONGROOM_FUZZ)
 endif()
 
 # Most of our files are short, so more than half of the compiler's time goes to parsing the same system headers
-# and generated headers again. Precompiling them also hides a missing #include, so only the release preset does.
+# and generated headers again. Precompiling them also hides a missing #include, so only the presets release
+# and tsan do.
 #
 # strongroom_precompile(NAME): defines the target NAME, which precompiles them with the options of the current
 # directory, for the later targets in and below it.

@@ -65,5 +65,9 @@ void model_check_history(struct member *member)
                       "at revision %lld, the retained history of member %zu differs from the log's",
                       (long long)revision, member->at + 1);
     }
-    model_check_feed(member, view, KEY);
+    /* Each check reads the entire feed, so it also covers the revisions since the last one. After
+     * every flush, it would take a third of a run's time. */
+    if (revision % 4 == 0) {
+        model_check_feed(member, view, KEY);
+    }
 }
