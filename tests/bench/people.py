@@ -79,14 +79,23 @@ def check_indexes(cluster, node, shape):
         require([json.loads(line)["records"] for line in listed.splitlines()] == [shape["keys"]] * 2, "an index is incomplete")
 
 
+def disk_writes(directory):
+    """Returns the bytes written to the device of @directory so far, or 0 if it has none. A process's own count can be
+    ten times too high, because it includes a whole folio of the page cache for each changed page."""
+    os.sync()
+    device = directory.stat().st_dev
+    path = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return int(path.read_text().split()[6]) * 512 if path.exists() else 0
+
+
 @contextlib.contextmanager
-def cost_of_children(result):
-    """Adds to @result the CPU time and the disk writes of the child processes that end meanwhile."""
-    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+def measure_cost(cluster, result):
+    """Adds to @result the disk's writes, and the CPU time of the child processes that end meanwhile."""
+    written, before = disk_writes(cluster.dir), resource.getrusage(resource.RUSAGE_CHILDREN)
     yield
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    written, after = disk_writes(cluster.dir) - written, resource.getrusage(resource.RUSAGE_CHILDREN)
     result["cpu_us"] = (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime) * 1e6
-    result["note"] = f"{(after.ru_oublock - before.ru_oublock) * 512 / 1e9:.3g} GB written"
+    result["note"] = f"{written / 1e9:.3g} GB written" if written else ""
 
 
 @contextlib.contextmanager
@@ -136,7 +145,7 @@ def prepare_backup(cluster, options):
 
 def time_restore(cluster, shape, wrapper=()):
     result = {}
-    with cost_of_children(result), contextlib.ExitStack() as stack:
+    with measure_cost(cluster, result), contextlib.ExitStack() as stack:
         stack.callback(shutil.rmtree, cluster.data(RESTORED), ignore_errors=True)
         started = time.monotonic()
         run(*wrapper, *cluster.restorer())
@@ -165,7 +174,7 @@ def restore_on_small_node(cluster, options):
 def restore_test(cluster, options):
     prepare_backup(cluster, options)
     result, started = {}, time.monotonic()
-    with cost_of_children(result):
+    with measure_cost(cluster, result):
         run(cluster.tool, "backup", "test", "--from", f"file://{cluster.dir}/backups", "--no-upload",
             "--recovery-key", cluster.operator / "recovery.key", "--work", cluster.dir)
     return {**result, "value": time.monotonic() - started}
@@ -184,7 +193,7 @@ def rotation(cluster, options):
 def new_member(cluster, options):
     shape = prepare(cluster, options)
     member, result = cluster.add_member(), {}
-    with cost_of_children(result), contextlib.ExitStack() as stack:
+    with measure_cost(cluster, result), contextlib.ExitStack() as stack:
         stack.callback(shutil.rmtree, cluster.data(NEW), ignore_errors=True)
         stack.callback((cluster.dir / f"n{NEW}" / "token").unlink, missing_ok=True)
         started = time.monotonic()
