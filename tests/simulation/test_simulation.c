@@ -19,7 +19,7 @@ static char directory[64];
 
 /* Seeds whose runs have a rare event. If a change gives one of them another run, the test searches
  * the following seeds, which only takes longer, and prints the seed to put here. */
-#define ROLLBACK_TIMEOUT_SEED 25
+#define ROLLBACK_TIMEOUT_SEED 40
 #define LATE_KEYS_SEED        100
 #define SEARCHED_SEEDS_MAX    400
 
