@@ -63,8 +63,8 @@ struct sr_rpc_handler {
     /* The client reset the stream or disconnected, or the deadline expired. Drop all references:
      * the call is freed on return. Never called for a completed call. */
     void (*on_cancel)(void *arg, struct sr_call *call);
-    /* A call has ended with @code at @now_ns, in any way, even if on_call never got it. Its message
-     * is already released. May be NULL. */
+    /* A call has finished with @code at @now_ns, in any way, even if on_call never got it. Its
+     * message is already released. May be NULL. */
     void (*on_finish)(void *arg, struct sr_call *call, enum sr_grpc_code code, uint64_t now_ns);
     /* Builds a page without blocking. Returns false for an unknown path. May be NULL. */
     bool (*on_page)(void *arg, struct sr_rpc_page *page);

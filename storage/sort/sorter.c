@@ -31,7 +31,7 @@ struct input {
 
 struct sr_sorter {
     struct sr_sorter_options options;
-    struct sr_buf runs;          /* those of all inputs, once they have ended */
+    struct sr_buf runs;          /* those of all inputs, once they are complete */
     struct sr_sort_merge *merge; /* NULL: not finished */
     struct input *inputs;
 };

@@ -58,8 +58,8 @@ void api_timing_finish(void *arg, struct sr_call *call, enum sr_grpc_code code, 
     if (threshold_ns == 0 || now_ns - call->started_ns < threshold_ns || call->is_long_running) {
         return;
     }
-    /* The call may have ended before it was dispatched. It is then not marked as long-running even
-     * if it is a stream, and has no identity yet. */
+    /* The call may have finished before it was dispatched. It is then not marked as long-running
+     * even if it is a stream, and has no identity yet. */
     const struct sr_method *method = sr_method_find(call->path);
     if (method == NULL || (api->methods[method->id]->flags & STREAM) != 0) {
         return;

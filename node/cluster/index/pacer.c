@@ -109,7 +109,8 @@ static uint64_t pause_ns(const struct sr_index_pacer *pacer)
 }
 
 /* The time for a unit of cost depends on the machine, and on what is cached, so the last step is
- * the measure. The cost at most doubles, because that step may have ended early with its index. */
+ * the measure. The cost at most doubles, because that step may have finished early with its index.
+ */
 static uint32_t next_cost(const struct sr_index_pacer *pacer, uint64_t wanted_ns)
 {
     uint64_t cost = pacer->step_cost * wanted_ns / clamp(pacer->step_ns, wanted_ns / 2, UINT64_MAX);

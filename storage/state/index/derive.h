@@ -32,8 +32,8 @@ struct sr_derive_options {
 };
 
 /* Derives the rows of all records. Sets @ret_conflicting to the sr_index_bit of each index that
- * cannot take one of them. It does not look for duplicates. All threads have ended when it returns.
- * The errors are those of the store, the sorters, and `report`. */
+ * cannot take one of them. It does not look for duplicates. All threads have exited when it
+ * returns. The errors are those of the store, the sorters, and `report`. */
 int sr_derive_rows(const struct sr_derive_options *options, uint64_t *ret_conflicting,
                    struct sr_err *err);
 
