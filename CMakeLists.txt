@@ -6,6 +6,7 @@ option(STRONGROOM_CLIENT_ONLY "build only libstrongroom, which needs OpenSSL, ng
 option(BUILD_TESTING "build the tests" ON)
 option(STRONGROOM_FUZZ "build the fuzz targets (clang)" OFF)
 option(STRONGROOM_PRECOMPILE "precompile the headers that most files include" OFF)
+option(STRONGROOM_CCACHE "reuse the objects of earlier builds, if ccache is installed" OFF)
 # Off by default, because newer compilers add warnings. tests/run enables it when CI is set.
 option(STRONGROOM_WERROR "treat warnings as errors" OFF)
 
@@ -24,6 +25,14 @@ check_pie_supported() # without this call, CMake does not pass -pie to the linke
 foreach(type RELEASE RELWITHDEBINFO MINSIZEREL)
     string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_${type} "${CMAKE_C_FLAGS_${type}}")
 endforeach()
+
+# `tests/run --all` compiles the tree four times, and most files are the same as in the last run. CCACHE_BASEDIR lets
+# checkouts share their objects, and ccache needs these two kinds of "sloppiness" for precompiled headers.
+find_program(CCACHE ccache)
+if(STRONGROOM_CCACHE AND CCACHE AND NOT CMAKE_C_COMPILER_LAUNCHER)
+    set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+        CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
+endif()
 
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
