@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Injects the faults of kv/test_linearizability.py with audit, subjects, backups, and a standby all enabled.
 
-During the faults, a client uses indexes, blobs, and retained history, and an administrator erases subjects, rotates
-keys, and requests backups. At the end, the promoted standby and a restored backup must each have exactly the cluster's
-records, and that client's versions, blobs, and index entries. The environment variables of
-kv/test_linearizability.py apply, and a soak runs for all of STRONGROOM_CHAOS_MINUTES.
+During the faults, a client uses indexes, blobs, and retained history, and a consumer reads its writes from the change feed.
+Administrators erase subjects, rotate keys, request backups, and change users and holds. Between two rounds, a promotion, a restore,
+or a recovery replaces the cluster. At the end, the promoted standby and a restored backup must each have exactly the cluster's
+records, users, and holds, and that client's versions, blobs, and index entries.
+
+The environment variables of kv/test_linearizability.py apply. By default there is only one round, and a soak runs for all of
+STRONGROOM_CHAOS_MINUTES.
 """
 
 import collections
@@ -20,9 +23,13 @@ from harness.backup.restore import BackedUpCluster
 from harness.cluster import wait_for
 from harness.consistency import wait_equal, wait_everything
 from harness.erasure.cluster import PATTERN
+from harness.faults.access import Access
 from harness.faults.chaos import make_chaos_cluster  # noqa: F401
 from harness.faults.chaos import LONG_MINUTES, MINUTES, needs_network, run_chaos, shuffled_forever
 from harness.faults.charts import CHARTS, Charts
+from harness.faults.consumer import Consumer
+from harness.faults.takeovers import TAKEOVERS, take_over
+from harness.runner.soak import seed_of_run
 
 IS_LONG = MINUTES >= LONG_MINUTES
 SETTLE_TIMEOUT_S = 300
@@ -34,6 +41,9 @@ class Administrator:
     def __init__(self, cluster, charts):
         self.cluster = cluster
         self.charts = charts
+        self.consumer = Consumer(charts)
+        self.access = Access(cluster, pause_s=5 if IS_LONG else 1)
+        self.takeovers = shuffled_forever(random.Random(seed_of_run()), TAKEOVERS)
         self.chooser = random.Random()
         self.succeeded = collections.Counter()
         self.to_erase = []
@@ -88,8 +98,8 @@ class Administrator:
         """Works during the faults of a round. The next round erases the subject that this one's clients wrote."""
         stopping = threading.Event()
         self.to_erase.append(self.charts.next_round())
-        with concurrent.futures.ThreadPoolExecutor(2) as pool:
-            workers = [pool.submit(work, stopping) for work in (self.work, self.charts.work)]
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            workers = [pool.submit(work, stopping) for work in (self.work, self.charts.work, self.consumer.work, self.access.work)]
             try:
                 yield
             finally:
@@ -98,8 +108,22 @@ class Administrator:
                 worker.result()
         self.settle()
         for node in self.cluster.primary:
-            self.charts.check(node)
+            self.check(node)
+        self.consumer.check()
         self.to_erase.append(f"person/{round_name}/")
+
+    def check(self, node):
+        self.charts.check(node)
+        self.access.check(node)
+
+    def take_over(self):
+        takeover, node = next(self.takeovers), self.cluster.primary[0]
+        print(f"takeover: {takeover.__name__}", flush=True)
+        take_over(self.cluster.deployment, takeover)
+        self.succeeded[takeover.__name__] += 1
+        self.check(node)
+        self.consumer.check_replaced(node)
+        self.consumer.start()
 
     def settle(self):
         """Without faults, all erasures and key rotations must complete."""
@@ -146,10 +170,11 @@ def test_all_features_under_faults(make_chaos_cluster, record_property):
     deployment, (standby,), restored = cluster.deployment, cluster.secondary, cluster.primary[0]
     charts = Charts(cluster, pause_s=1 if IS_LONG else 0.1)
     administrator = Administrator(cluster, charts)
-    run_chaos(cluster, "all", MINUTES * 60 / (1 if IS_LONG else 3), record_property, administrator.during,
+    run_chaos(cluster, "all", MINUTES * 60 / (1 if IS_LONG else 3), record_property, administrator.during, administrator.take_over,
               clients=8, pause_s=0.02)
     record_property("figures", f"commands that succeeded: {json.dumps(administrator.succeeded)}")
-    record_property("figures", f"charts: {json.dumps(charts.counts)}")
+    for name, worker in ("charts", charts), ("change feed", administrator.consumer), ("access", administrator.access):
+        record_property("figures", f"{name}: {json.dumps(worker.counts)}")
 
     print(check_backups(deployment))
     wait_equal(cluster.nodes)
@@ -158,7 +183,8 @@ def test_all_features_under_faults(make_chaos_cluster, record_property):
     failover.promote(cluster, "--i-know-they-are-gone")
     wait_for(lambda: cluster.can_read(standby), "the promoted standby to serve")
     assert records(standby) == expected
-    charts.check(standby)
+    administrator.check(standby)
+    administrator.consumer.check_replaced(standby)
 
     standby.kill()
     shutil.rmtree(restored.data_dir)
@@ -166,4 +192,4 @@ def test_all_features_under_faults(make_chaos_cluster, record_property):
     done = deployment.restore("--rehearsal", "--cluster", cluster_id)
     assert done.returncode == 0, done.stderr
     assert records(deployment.start()) == expected
-    charts.check(restored)
+    administrator.check(restored)

@@ -26,7 +26,7 @@ ALL_FAULTS = [*faults.PROCESS_FAULTS, *faults.NETWORK_FAULTS, *faults.MEMORY_FAU
               faults.flood_connections, faults.jump_clocks, *faults.DISK_FAULTS,
               faults.move_leader, faults.add_member, faults.leave_behind,
               *(faults.LONG_FAULTS if MINUTES >= LONG_MINUTES else [])]
-ROUND_S = 180  # the history is checked at this interval
+ROUND_S = float(os.environ.get("STRONGROOM_CHAOS_ROUND_SECONDS", 180))  # the history is checked at this interval
 ONLY_FAULTS = [getattr(faults, name) for name in os.environ.get("STRONGROOM_FAULTS", "").split(",") if name]
 NEED_DISKS = (*faults.DISK_FAULTS, faults.freeze_all_for_long)
 SMALL = {"memtable_entries": 2000, "index_buffer_entries": 4000, "log_segment_bytes": 256 << 10,
@@ -128,7 +128,8 @@ def check_audit(cluster, load, record_property):
     ops, started = load.history.ops, time.monotonic()
     entries = [entry for prefix in load.prefixes
                for entry in audited.search(cluster, "--prefix", f"{prefix}{load.name}/", *cluster.moved_audit_options)
-               if "key" in entry["keys"][0]]  # skips the full read of wait_equal(), whose start key is not text
+               # This skips the entries for all keys: those of takeovers, and of wait_equal(), whose start key is not text.
+               if entry["keys"][0].get("key")]
     if wrong := expected.faults_of(ops, entries, audited.READS):
         path = keep(load.name, ops)
         path.with_suffix(".audit").write_text("".join(json.dumps(entry) + "\n" for entry in entries))
@@ -170,13 +171,18 @@ def compact_history(cluster):
     cluster.etcdctl("compaction", str(revision))
 
 
-def run_chaos(cluster, name, seconds, record_property, beside=contextlib.nullcontext, **load_options):
+def run_chaos(cluster, name, seconds, record_property, beside=contextlib.nullcontext, between=None, **load_options):
     """Injects faults in rounds, and checks each round. beside(name of the round) returns a context manager that is
-    active during the faults of a round. load_options are those of RecordedLoad."""
+    active during the faults of a round. between() is called before each round but the first, and its time does not count.
+    load_options are those of RecordedLoad."""
     chooser = random.Random(seed_of_run())
     order = shuffled_forever(chooser, ONLY_FAULTS or cluster.faults)
     counts, started, number = {}, time.monotonic(), 0
     while time.monotonic() - started < seconds:
+        if between and number > 0:
+            paused = time.monotonic()
+            between()
+            started += time.monotonic() - paused
         left = seconds - (time.monotonic() - started)
         number += 1
         for fault, count in chaos(cluster, chooser, order, f"{name}-{number}",
