@@ -35,9 +35,8 @@
 /* A few large transactions can saturate apply, so this much of its time counts as an entry. */
 #define APPLY_NS_PER_ENTRY (2 * MS)
 
-/* With this many entries and read rounds in a second, some client is waiting nearly all the time.
- */
-#define SATURATED_RATE 300
+/* With this many entries and read rounds in a second, clients count as busy (decision 0309). */
+#define BUSY_RATE 100
 /* A pause is then this many times as long as its step, so steps take 1 % of apply's time. Their
  * commits and flushes take about twice as much again from the machine. */
 #define PAUSE_FACTOR_MAX 100
@@ -96,15 +95,16 @@ void sr_index_pacer_record(struct sr_index_pacer *pacer, struct sr_index_sample 
     pacer->step_indexes[SR_INDEX_PACER_WINDOW - 1] = sample.applied_index;
 }
 
-/* Below saturation, a step delays a few calls, but takes no throughput. So the pause grows with the
- * fourth power of the load. With a linear one, a hundred calls per second would make a build take
- * hours on machines that are nearly idle. */
+/* The share of calls that meet a step or its flush is the share of time that those take, even on
+ * machines that are otherwise idle. So only a long pause protects the 99th percentile of latency.
+ * It grows with the square of the load, so that a few calls per second do not make a build take
+ * hours. */
 static uint64_t pause_ns(const struct sr_index_pacer *pacer)
 {
     double rate = pacer->entry_rate;
     rate += pacer->read_rate > IGNORED_READ_RATE ? pacer->read_rate - IGNORED_READ_RATE : 0;
-    double load = rate < SATURATED_RATE ? rate / SATURATED_RATE : 1;
-    double factor = 1 + (PAUSE_FACTOR_MAX - 1) * load * load * load * load;
+    double load = rate < BUSY_RATE ? rate / BUSY_RATE : 1;
+    double factor = 1 + (PAUSE_FACTOR_MAX - 1) * load * load;
     return clamp((uint64_t)(factor * (double)pacer->step_ns), PAUSE_NS_MIN, PAUSE_NS_MAX);
 }
 

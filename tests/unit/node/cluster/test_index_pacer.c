@@ -119,10 +119,17 @@ static void any_heavy_load_leaves_one_percent(void **state)
     }
 }
 
-static void a_light_load_leaves_more_in_short_steps(void **state)
+static void a_hundred_calls_per_second_seldom_meet_a_step(void **state)
 {
     (void)state;
     struct model model = settled((struct model){.unit_ns = 1000, .entry_rate = 100});
+    assert_in_range(run(&model, 10 * SECOND).permille, 9, 11);
+}
+
+static void a_light_load_leaves_more_in_short_steps(void **state)
+{
+    (void)state;
+    struct model model = settled((struct model){.unit_ns = 1000, .entry_rate = 10});
     struct outcome outcome = run(&model, 10 * SECOND);
     assert_in_range(outcome.permille, 200, 400);
     assert_in_range(outcome.longest_ns, MS / 2, MS);
@@ -170,6 +177,7 @@ int main(void)
         cmocka_unit_test(slow_commits_lengthen_idle_steps),
         cmocka_unit_test(maintenance_is_not_a_client),
         cmocka_unit_test(any_heavy_load_leaves_one_percent),
+        cmocka_unit_test(a_hundred_calls_per_second_seldom_meet_a_step),
         cmocka_unit_test(a_light_load_leaves_more_in_short_steps),
         cmocka_unit_test(one_entry_shortens_the_steps_for_a_while),
         cmocka_unit_test(a_slow_saturated_cluster_still_advances),
