@@ -315,6 +315,25 @@ static enum sr_method_id method_of(const struct erase *erase)
                              : SR_METHOD_ERASURE_ERASE;
 }
 
+/* Returns @code, unless the command has left out subjects of @list, which it then reports. */
+static int check_omitted(const struct erase *erase, const struct erase_list *list, int code)
+{
+    size_t were_done = erase->cancels ? list->visible : list->erased;
+    if (list->skipped > were_done) {
+        return output_failure(
+            erase->command, EXIT_FAILED,
+            "`strongroom audit search --operation erasure` shows what happened to them",
+            "%zu subjects were not hidden, and are %s", list->skipped - were_done,
+            erase->cancels ? "already erased" : "NOT erased");
+    }
+    if (list->too_large > 0) {
+        return output_failure(erase->command, EXIT_FAILED, "erase each of them by its name",
+                              "%zu subjects are too large to check, and are NOT erased",
+                              list->too_large);
+    }
+    return code;
+}
+
 /* Without @path, the subjects are those that are due. */
 static int erase_listed(struct command_context *ctx, struct erase *erase, const char *path)
 {
@@ -339,6 +358,9 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     if (code != EXIT_DONE) {
         return code;
     }
+    if (list.too_large == list.count) { /* there is nothing to wait for */
+        return check_omitted(erase, &list, code);
+    }
     if (list.empty > 0 && !erase->cancels) {
         output_warning("%zu subjects had no current records: check their spelling", list.empty);
     }
@@ -352,7 +374,7 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
                   list.changed, list.records);
     json_t *result = json_pack("{sI sI sI sI}", "subjects", (json_int_t)list.changed, "records",
                                (json_int_t)list.records, "empty", (json_int_t)list.empty, "skipped",
-                               (json_int_t)list.skipped);
+                               (json_int_t)list.skipped + (json_int_t)list.too_large);
     if (list.hidden > 0 || erase->cancels) {
         code = await_witnesses(erase, result);
     } else if (list.in_steps.size > 0) {
@@ -361,15 +383,7 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     } else {
         code = await_completion(erase, list.last_erasure, list.last_subject, result);
     }
-    size_t were_done = erase->cancels ? list.visible : list.erased;
-    if (list.skipped > were_done) {
-        return output_failure(
-            erase->command, EXIT_FAILED,
-            "`strongroom audit search --operation erasure` shows what happened to them",
-            "%zu subjects were not hidden, and are %s", list.skipped - were_done,
-            erase->cancels ? "already erased" : "NOT erased");
-    }
-    return code;
+    return check_omitted(erase, &list, code);
 }
 
 static int erase_subject(struct command_context *ctx, struct erase *erase)

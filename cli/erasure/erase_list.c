@@ -187,6 +187,16 @@ static void note_state(struct item *item, const Strongroom__V1__ErasureQueryResp
 /* Takes the outcome of @item: a @response, or else an @error. */
 static void finish(struct item *item, const void *response, enum sr_api_error error)
 {
+    /* Such a subject stays due, so stopping here would keep every run from the later ones. */
+    if (response == NULL && error == SR_API_SUBJECT_TOO_LARGE) {
+        SR_AUTO(sr_buf_close) struct sr_buf shown = {0};
+        (void)text_escape(strongroom_text(item->subject), false, &shown);
+        progress_clear();
+        output_warning("%.*s has too many records to check", (int)shown.size, shown.data);
+        item->pass->list->too_large++;
+        item->is_done = true;
+        return;
+    }
     item->is_done = response != NULL || error == SR_API_SUBJECT_NOT_HIDDEN;
     if (response == NULL) {
         item->pass->list->skipped += item->is_done;

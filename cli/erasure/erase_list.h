@@ -30,6 +30,8 @@ struct erase_list {
     size_t skipped; /* not canceled or confirmed, because they were not hidden */
     size_t erased;  /* before this command, of all subjects */
     size_t visible; /* likewise, without any erasure */
+    /* Not erased, because the cluster cannot check that they are unchanged. */
+    size_t too_large;
     uint64_t records;
     uint64_t last_erasure;    /* its number */
     const char *last_subject; /* of that erasure; NULL: none */

@@ -49,14 +49,29 @@ static int note_write(struct sr_view *view, struct sr_bytes key, struct sr_versi
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint64_t *ret_ms,
-                      struct sr_err *err)
+/* Like note_write, for the revision. */
+static int note_revision(struct sr_view *view, struct sr_bytes key, struct sr_version version,
+                         int64_t *revision, struct sr_err *err)
+{
+    if (version.mod_revision <= *revision) {
+        return SR_OK;
+    }
+    int status = version.tombstone ? sr_view_check_retained(view, key, &version, err) : SR_OK;
+    if (status == SR_OK) {
+        *revision = version.mod_revision;
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+int sr_due_find_last_write(struct sr_view *view, const struct sr_interval *keys, size_t weight_max,
+                           struct sr_last_write *ret, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     struct sr_bytes key;
     struct sr_version version;
     int64_t erased;
-    *ret_ms = 0;
+    size_t weight = 0;
+    *ret = (struct sr_last_write){.is_known = true};
     SR_TRY(sr_view_last_purge(view, keys->begin, INT64_MAX, &erased, err));
     SR_TRY(sr_scan_open(view, keys, INT64_MAX, NULL, &scan, err));
     /* A delete before the compact revision may be retained, and then counts. note_write skips the
@@ -64,12 +79,29 @@ int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint
     sr_scan_include_compacted(scan);
     int status = SR_OK;
     while ((status = sr_scan_next(scan, &key, &version, err)) == SR_OK) {
+        /* Tombstones have no weight for the same reason: only some members would give up. */
+        weight += version.tombstone ? 0 : sr_key_weight(key);
+        if (weight > weight_max) {
+            *ret = (struct sr_last_write){0};
+            return SR_OK;
+        }
+        SR_TRY(note_revision(view, key, version, &ret->revision, err));
         /* The deletes of an earlier erasure are not writes of the subject. */
-        if (version.time_ms > *ret_ms && (!version.tombstone || version.mod_revision > erased)) {
-            SR_TRY(note_write(view, key, version, ret_ms, err));
+        if (version.time_ms > ret->time_ms &&
+            (!version.tombstone || version.mod_revision > erased)) {
+            SR_TRY(note_write(view, key, version, &ret->time_ms, err));
         }
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint64_t *ret_ms,
+                      struct sr_err *err)
+{
+    struct sr_last_write last;
+    SR_TRY(sr_due_find_last_write(view, keys, SIZE_MAX, &last, err));
+    *ret_ms = last.time_ms;
+    return SR_OK;
 }
 
 /* An erasure removes all records of @subject, so a rule counts even if it matches only some of

@@ -12,10 +12,22 @@
 #ifndef SR_STORAGE_STATE_ERASURE_DUE_H
 #define SR_STORAGE_STATE_ERASURE_DUE_H
 
+#include "proto/limits.h"
 #include "storage/mvcc/view.h"
 #include "storage/policy/policy.h"
 
 struct sr_interval;
+
+/* The weight of the current records among which an erasure finds the last write (decision 0308).
+ * It exceeds the cost of a command, because that scan reads no value and needs no memory. */
+#define SR_LAST_WRITE_WEIGHT_MAX ((size_t)8 * SR_COMMAND_COST_MAX)
+
+/* The last put or delete of a subject's records. Both numbers are 0 if it has none. */
+struct sr_last_write {
+    bool is_known;    /* false: the subject has too many records, and the numbers are 0 */
+    uint64_t time_ms; /* as for sr_due_last_write */
+    int64_t revision; /* unlike the time, this includes the deletes of an earlier erasure */
+};
 
 /* Reads one page in @view, with the work of one batch of a range, and appends the packed
  * ListDueResponse, without its header, to @body. SR_INVALID, without @err: @token is malformed. Any
@@ -39,6 +51,10 @@ int sr_due_list(struct sr_view *view, const struct sr_policy *policy, uint64_t n
  * review, because the records are hidden by then. */
 int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint64_t *ret_ms,
                       struct sr_err *err);
+/* The same for a subject whose size the caller has not checked. It gives up if the keys of the
+ * current records weigh more than @weight_max (sr_key_weight). */
+int sr_due_find_last_write(struct sr_view *view, const struct sr_interval *keys, size_t weight_max,
+                           struct sr_last_write *ret, struct sr_err *err);
 /* Returns the longest period of any key of @subject, or 0. @policy may be NULL. Pure. With 0, an
  * erasure skips the scan for the last write. */
 uint64_t sr_subject_period(const struct sr_policy *policy, struct sr_bytes subject);

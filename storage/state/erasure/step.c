@@ -51,6 +51,9 @@ struct step {
     /* Set by charge: the live records, or if is_large, as many as one command can examine. */
     uint64_t records;
     bool is_large;
+    /* Set by scan_writes. */
+    bool is_scanned;
+    struct sr_last_write last_write;
     struct sr_interval keys;
     uint8_t end[SR_KEY_BYTES_MAX];
 };
@@ -124,17 +127,33 @@ static const char *pattern_of(const struct step *step)
     return pattern != NULL ? pattern->text : "";
 }
 
+/* Sets step->last_write. All writes wait for this scan, so a step runs it at most once. A large
+ * subject has used up the budget of its log entry, which therefore has no second long scan. */
+static int scan_writes(struct step *step, struct sr_err *err)
+{
+    if (step->is_scanned) {
+        return SR_OK;
+    }
+    step->is_scanned = true;
+    return sr_due_find_last_write(step->change.view, &step->keys, SR_LAST_WRITE_WEIGHT_MAX,
+                                  &step->last_write, err);
+}
+
 /* Finds the start of the subject's retention period, before the step deletes its
  * records. Without a period, the scan is skipped, and one that is added later counts from now. So
  * does that of a subject that is too large to scan, which errs toward a warning. */
-static int find_last_write(const struct step *step, uint64_t *ret_ms, struct sr_err *err)
+static int find_last_write(struct step *step, uint64_t *ret_ms, struct sr_err *err)
 {
     *ret_ms = step->hidden != NULL ? step->hidden->last_write_ms : step->wall_ms;
-    if (step->hidden != NULL || step->is_large ||
+    if (step->hidden != NULL ||
         sr_subject_period(sr_policy_current(step->change.store), step->keys.begin) == 0) {
         return SR_OK;
     }
-    return sr_due_last_write(step->change.view, &step->keys, ret_ms, err);
+    SR_TRY(scan_writes(step, err));
+    if (step->last_write.is_known) {
+        *ret_ms = step->last_write.time_ms;
+    }
+    return SR_OK;
 }
 
 static uint64_t retained_until(const struct step *step, uint64_t last_write_ms)
@@ -368,36 +387,17 @@ static int destroy(struct step *step, struct sr_err *err)
 /* Rejects the erasure of a subject that has been written since the caller listed it. */
 static int check_unchanged(struct step *step, struct sr_err *err)
 {
-    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
-    struct sr_bytes key;
-    struct sr_version version;
     if (step->own_date.revision > step->command->unchanged_since) { /* it may no longer be due */
         return sr_reject(err, SR_API_SUBJECT_CHANGED);
     }
-    /* The scan below has no limit of its own, so a subject that is too large is rejected first. */
-    if (step->is_large) {
+    SR_TRY(scan_writes(step, err));
+    if (!step->last_write.is_known) {
         return sr_reject(err, SR_API_SUBJECT_TOO_LARGE);
     }
-    SR_TRY(sr_scan_open(step->change.view, &step->keys, INT64_MAX, NULL, &scan, err));
-    /* A delete is a change too, and retention can keep one from before the compact revision. */
-    sr_scan_include_compacted(scan);
-    for (;;) {
-        int status = sr_scan_next(scan, &key, &version, err);
-        if (status == SR_NOT_FOUND) {
-            return SR_OK;
-        }
-        SR_TRY(status);
-        if (version.mod_revision <= step->command->unchanged_since) {
-            continue;
-        }
-        /* Members remove compacted versions at different times. Only a version that all of them
-         * still have may cause a rejection, or their states would diverge. */
-        status = sr_view_check_retained(step->change.view, key, &version, err);
-        if (status != SR_NOT_FOUND) {
-            SR_TRY(status);
-            return sr_reject(err, SR_API_SUBJECT_CHANGED);
-        }
+    if (step->last_write.revision > step->command->unchanged_since) {
+        return sr_reject(err, SR_API_SUBJECT_CHANGED);
     }
+    return SR_OK;
 }
 
 /* Ends the grace period of the hidden subject early, at the request of a second approver. The

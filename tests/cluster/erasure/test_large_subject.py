@@ -8,8 +8,8 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness import messages
 from harness.audit import cluster as audited
 from harness.audit.report import Report
-from harness.cluster import LONG_TIMEOUT_S
-from harness.erasure.cluster import cancel_erasure, erase, put, records, send, start_with_subjects
+from harness.cluster import LONG_TIMEOUT_S, wait_for
+from harness.erasure.cluster import cancel_erasure, erase, method, put, records, send, start_with_subjects
 
 SUBJECT = "person/1/"
 PUT, DELETE = 0, 1
@@ -92,3 +92,20 @@ def test_a_confirmation_erases_more_than_one_command_can_delete(one_node):
     assert Report(one_node).conclusion("erasure").startswith("1 erasure ")
     put(node, b"person/1/a", b"returned")
     assert records(node) == {b"person/1/a": b"returned", b"person/2/a": b"kept"}
+
+
+def test_a_large_subject_that_is_due_is_erased_after_its_period(one_node):
+    node = start(one_node, [b"person/1/%030000d" % i for i in range(100)], b"v")
+    one_node.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "1s"}]})
+    with node.channel() as channel:
+        list_due = method(channel, "/strongroom.v1.Erasure/ListDue", messages.ListDueRequest())
+
+        def find_due():
+            page = list_due(messages.ListDueRequest(), timeout=LONG_TIMEOUT_S)
+            while page.next_page_token and not page.subjects:
+                page = list_due(messages.ListDueRequest(page_token=page.next_page_token), timeout=LONG_TIMEOUT_S)
+            return page if page.subjects else None
+
+        due = wait_for(find_due, "the end of the period")
+    hidden = send(node, messages.EraseRequest(subject=SUBJECT.encode(), reason="due", unchanged_since=due.header.revision)).hidden
+    assert hidden.has_more_records and hidden.retained_until_ms == due.subjects[0].last_write_ms + 1000

@@ -5,6 +5,7 @@
  */
 #include "proto/rejection.h"
 #include "storage/mvcc/erasure/hidden.h"
+#include "storage/state/erasure/due.h"
 #include "storage/state/kv/txn_read.h"
 #include "storage/state/lease/lease_read.h"
 #include "storage/state/range/range.h"
@@ -308,15 +309,41 @@ static void test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values(voi
     assert_int_equal(record->compacted_revision, revision);
 }
 
+static Strongroom__Command *hide_unchanged(const char *subject, int64_t since)
+{
+    Strongroom__Command *command = hide(subject);
+    command->erasure->erase->unchanged_since = since;
+    return command;
+}
+
+static void test_only_current_records_limit_the_search_for_the_last_write(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct sr_interval keys = {sr_bytes_of("p/1/"), sr_bytes_of("p/10")};
+    struct sr_last_write last;
+    applied(fixture, encrypted(fixture, put_text("p/1/a", "v")));
+    applied(fixture, encrypted(fixture, put_text("p/1/b", "v")));
+    applied(fixture, encrypted(fixture, put_text("p/1/c", "v")));
+    int64_t deleted = applied(fixture, del(delete_request("p/1/a", "")));
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    assert_int_equal(sr_view_open(fixture->store, &view, NULL), SR_OK);
+    assert_int_equal(sr_due_find_last_write(view, &keys, 2, &last, NULL), SR_OK);
+    assert_true(last.is_known && last.revision == deleted);
+    assert_int_equal(sr_due_find_last_write(view, &keys, 1, &last, NULL), SR_OK);
+    assert_false(last.is_known);
+}
+
 static void test_a_large_subject_is_hidden_at_once_and_erased_in_steps(void **state)
 {
     struct fixture *fixture = *state;
     put_costly_records(fixture, "p/1/", (size_t)2 * SR_COMMAND_COST_MAX);
     size_t records = count_at(fixture, 0);
-    Strongroom__Command *conditional = hide("p/1/");
-    conditional->erasure->erase->unchanged_since = sr_store_revision(fixture->store);
-    apply_fails(fixture, conditional, SR_API_SUBJECT_TOO_LARGE);
-    applied(fixture, hide("p/1/"));
+    int64_t listed = sr_store_revision(fixture->store);
+    int64_t written = applied(fixture, encrypted(fixture, put_text("p/1/last", "v")));
+    apply_fails(fixture, hide_unchanged("p/1/", listed), SR_API_SUBJECT_CHANGED);
+    int64_t deleted = applied(fixture, del(delete_request("p/1/last", "")));
+    apply_fails(fixture, hide_unchanged("p/1/", written), SR_API_SUBJECT_CHANGED);
+    applied(fixture, hide_unchanged("p/1/", deleted));
     assert_int_equal(count_at(fixture, 0), 0);
     applied(fixture, cancel("p/1/"));
     assert_int_equal(count_at(fixture, 0), records);
@@ -445,6 +472,7 @@ int main(void)
         subjects_test(test_a_transaction_restarts_after_an_erasure),
         subjects_test(test_only_a_subject_with_legacy_values_compacts_the_history),
         subjects_test(test_an_erasure_waits_for_an_earlier_compaction_of_legacy_values),
+        subjects_test(test_only_current_records_limit_the_search_for_the_last_write),
         subjects_test(test_a_large_subject_is_hidden_at_once_and_erased_in_steps),
         subjects_test(test_a_hold_on_a_prefix_is_rejected_while_an_erasure_below_it_deletes),
         subjects_test(test_requests_beyond_the_limits_change_nothing),
