@@ -473,6 +473,13 @@ static int run_erase(struct command_context *ctx)
 static int run_due(struct command_context *ctx)
 {
     struct erase erase = erase_of(ctx);
+    /* `erase` itself has no --all. So no command line that is valid for one subject erases all due
+     * ones if a script gets the word "due" in its place (decision 0311). */
+    if ((erase.reason != NULL) != option_is_set(ctx, "--all") ||
+        (erase.assume_yes && erase.reason == NULL)) {
+        return command_usage(ctx,
+                             "to erase all due subjects, specify both --all and --reason TEXT");
+    }
     erase.remote = command_remote(ctx);
     return erase_listed(ctx, &erase, NULL);
 }
@@ -529,9 +536,11 @@ const struct command erase_commands[] = {
         "erase due", "", run_due, "list or erase the subjects whose retention has expired",
         "Lists the subjects whose retain-until date has passed, and those without one whose last "
         "write is older than their storage.retention. With "
-        "--reason, also erases them, as `strongroom erase` does.",
-        OPTIONS(OPTION("--reason TEXT", "erase them, and record this permanently in the audit log"),
-                YES_OPTION, ERASE_WAIT_OPTION),
+        "--all and --reason, also erases them, as `strongroom erase` does.",
+        OPTIONS(
+            OPTION("--all", "erase all of them"),
+            OPTION("--reason TEXT", "recorded permanently in the audit log; required with --all"),
+            YES_OPTION, ERASE_WAIT_OPTION),
         REMOTE_OPTIONS),
     COMMAND(
         "erase wiped", "ID", run_wiped, "record that a former key holder was wiped",

@@ -77,6 +77,7 @@ def test_each_option_is_completed():
 @pytest.mark.parametrize("line, error", [
     ("erase due/", "strongroom erase: specify SUBJECT"), ("erase -- due", "strongroom erase: specify SUBJECT"),
     ("erase person/1/ status", "too many arguments"), ("erase due person/1/ --reason x", "too many arguments"),
+    ("erase due --reason x --yes", "both --all and --reason"), ("erase due --all", "both --all and --reason"),
     ("erase wiped 1f", "missing option: --reason"), ("erase wiped person/1/ --reason x", "former key holder"),
     ("pending confirm --reason x", "specify the number"), ("pending cancel person/1/ --from list --reason x", "specify the number"),
     ("pending confirm 3 --from list", "only for erasures"), ("pending cancel 3 --wait 0", "only for erasures")])

@@ -161,7 +161,7 @@ def test_time_only_makes_subjects_due(deployment):
     compact(node)
     due = run(cluster, "erase", "due")
     assert [one["subject"] for one in due] == [SUBJECT] and values(cluster) == ["rest", "rest"]
-    assert run(cluster, "erase", "due", "--reason", "schedule", "--yes", "--wait", "0")[-1]["subjects"] == 1
+    assert run(cluster, "erase", "due", "--all", "--reason", "schedule", "--yes", "--wait", "0")[-1]["subjects"] == 1
     assert run(cluster, "erase", "due") == values(cluster) == []
 
     cluster.strongroom("pending", "cancel", SUBJECT, "--reason", "too early")
