@@ -121,7 +121,7 @@ static void list_unchecked_patterns(struct report *report)
     }
 }
 
-/* Apply dates a purge by the last write of its record, but that of its subject may be later. */
+/* Apply dates a purge by the last write before its request, but its subject may have later ones. */
 static void list_unchecked_purges(struct report *report)
 {
     json_t *purges = report->history.unmarked_purges;

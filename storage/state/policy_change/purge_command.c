@@ -18,6 +18,7 @@
 
 #include "proto/rejection.h"
 #include "storage/audit/key_list.h"
+#include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/control/stamp.h"
@@ -26,6 +27,7 @@
 #include "storage/state/history/purge.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy_change/hold_command.h"
+#include "storage/state/policy_change/retention_command.h"
 #include "storage/state/policy_change/step_internal.h"
 
 void sr_purge_describe(const struct sr_policy_step *step,
@@ -44,9 +46,12 @@ static int audit_destruction(struct sr_policy_step *step, const Strongroom__V1__
     struct sr_bytes key = sr_bytes_from(purge->key);
     struct sr_retain_until own = {0};
     SR_TRY(sr_retain_until_get(view, sr_view_subject(view, key), &own, step->err));
+    /* The policy may have a longer period now than at the request. */
+    uint64_t until_ms = sr_record_retained_until(step->current, key, purge->scope->time_ms);
     struct sr_audit_destruction destruction = {
         .records = 1,
-        .retained_until_ms = sr_record_retained_until(step->current, key, purge->scope->time_ms),
+        .retained_until_ms =
+            until_ms > purge->retained_until_ms ? until_ms : purge->retained_until_ms,
         .own_date_ms = own.date_ms};
     sr_audit_describe_destruction(sr_step_entry(step), destruction, step->command->wall_ms);
     return SR_OK;
@@ -181,6 +186,30 @@ static bool has_same_scope(const Strongroom__V1__PendingAction *a,
     return a->purge->scope->revision == b->purge->scope->revision;
 }
 
+/* A retention period does not forbid @purge. Its end is stored so that the second person sees it
+ * before confirming. It counts from the last write of the record's subject, as for an erasure, or
+ * an old letter of a current patient would seem to be past its retention. For a subject that is too
+ * large to scan, it counts from now, which errs toward a warning. */
+static int store_retention(struct sr_policy_step *step, Strongroom__V1__PendingPurge *purge)
+{
+    struct sr_bytes key = sr_bytes_from(purge->key);
+    struct sr_bytes subject = sr_view_subject(step->change->view, key);
+    purge->retained_until_ms = sr_record_retained_until(step->current, key, purge->scope->time_ms);
+    if (purge->retained_until_ms == 0 || subject.size == 0) {
+        return SR_OK;
+    }
+    const struct sr_hidden_subject *hidden = sr_view_find_hidden(step->change->view, subject);
+    uint64_t last_write_ms = 0;
+    if (hidden != NULL) {
+        last_write_ms = hidden->last_write_ms;
+    } else {
+        SR_TRY(sr_retention_last_write(step, subject, &last_write_ms));
+    }
+    purge->retained_until_ms = sr_record_retained_until(
+        step->current, key, last_write_ms > 0 ? last_write_ms : step->command->wall_ms);
+    return SR_OK;
+}
+
 int sr_purge_request(struct sr_policy_step *step, const Strongroom__V1__PurgeRequest *request)
 {
     strongroom__v1__pending_purge__init(&step->purge);
@@ -195,10 +224,7 @@ int sr_purge_request(struct sr_policy_step *step, const Strongroom__V1__PurgeReq
          * reviewed. */
         sr_purge_scope_init(&step->purge_scope, step->store, &newest);
         step->purge.scope = &step->purge_scope.message;
-        /* A retention period does not forbid the purge. It is stored so that the second person sees
-         * it before confirming. */
-        step->purge.retained_until_ms =
-            sr_record_retained_until(step->current, sr_bytes_from(request->key), newest.time_ms);
+        status = store_retention(step, &step->purge);
     }
     /* A rejected purge is described too, unless its key is invalid, and so may be empty or very
      * long. */

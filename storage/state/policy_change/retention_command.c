@@ -104,9 +104,7 @@ static int request_shortening(struct sr_policy_step *step, Strongroom__V1__Pendi
 
 /* ---- The direction of a change ---- */
 
-/* Sets @ret_ms to the last write of @subject, or to 0 if it has none, or more records than one
- * command may examine. */
-static int find_last_write(struct sr_policy_step *step, struct sr_bytes subject, uint64_t *ret_ms)
+int sr_retention_last_write(struct sr_policy_step *step, struct sr_bytes subject, uint64_t *ret_ms)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
     sr_buf_append(&end, subject.data, subject.size - 1);
@@ -132,7 +130,7 @@ static int shortens(struct sr_policy_step *step, struct sr_bytes subject, uint64
     uint64_t period_end_ms = step->command->wall_ms + period_ms;
     if (period_ms > 0 && (new_ms == 0 || (old_ms == 0 && new_ms < period_end_ms))) {
         uint64_t last_write_ms = 0;
-        SR_TRY(find_last_write(step, subject, &last_write_ms));
+        SR_TRY(sr_retention_last_write(step, subject, &last_write_ms));
         if (last_write_ms == 0) {
             *ret = true;
             return SR_OK;

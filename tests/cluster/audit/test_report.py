@@ -345,7 +345,6 @@ def test_removals_that_the_current_retention_does_not_explain_are_not_proved(one
     start = audited.now()
     erasing.erase(one_node, "person/1/")
     end = audited.now()
-    one_node.put("person/2/b", "x")
     one_node.strongroom("purge", "person/2/a", "--reason", "misfiled")
     one_node.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "8y"}]})
     report = Report(one_node)
