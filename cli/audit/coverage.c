@@ -5,6 +5,8 @@
  */
 #include "cli/audit/coverage.h"
 
+#include <string.h>
+
 #include "base/clock.h"
 #include "cli/util/output.h"
 
@@ -123,6 +125,9 @@ bool audit_coverage_warn(const struct sr_audit_coverage *coverage, bool is_empty
         if (sr_audit_coverage_text(coverage, gap, text) != NULL) {
             output_warning("%s", text);
         }
+    }
+    if (coverage->query->key != NULL && strchr(coverage->query->key, '*') != NULL) {
+        output_warning("the star was searched for literally, and not as a pattern");
     }
     return sr_audit_coverage_is_complete(coverage, is_empty);
 }

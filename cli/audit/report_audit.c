@@ -102,6 +102,12 @@ void report_record_access(struct report *report)
         report_not_verifiable(report, "Use --prefix instead of --record.",
                               "The records below %s were not searched.", key);
     }
+    /* The policy and the change feed take patterns, so a reader would take this for one too. */
+    if (strchr(key, '*') != NULL) {
+        report_not_verifiable(report, "Use --prefix with the part before the star.",
+                              "The star in %s was searched for literally, and not as a pattern.",
+                              key);
+    }
     if (report->result == REPORT_NOTE) {
         report_prove(report,
                      "Reads and writes of %s are recorded. Watchers from before the period "

@@ -27,7 +27,7 @@ bool report_entry_removes_records(const struct sr_audit_entry *entry)
         return false;
     }
     if (sr_audit_operations_match("erasure.erase", operation)) {
-        return !report_entry_has(entry, "grace_period_ms");
+        return !report_entry_has(entry, "grace_period_ms") && !report_entry_has(entry, "deferred");
     }
     if (sr_audit_operations_match("erasure", operation)) {
         return sr_audit_operations_match("erasure.confirm,erasure.destroy", operation);

@@ -23,6 +23,7 @@
 #include "proto/message.h"
 #include "storage/audit/index.h"
 #include "storage/audit/key_list.h"
+#include "storage/erasure/subject_table.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/state_hash.h"
 #include "storage/state/core/context.h"
@@ -306,6 +307,17 @@ void sr_audit_describe_destruction(struct sr_audit_description *description,
     }
 }
 
+/* Whether @change requests an erasure without a grace period, but has left its subject hidden: the
+ * subject was hidden already, or is large, or the policy has a grace period after all. The request
+ * alone would read as a completed erasure, although it can still be canceled. */
+static bool is_erasure_deferred(struct sr_store *store, const Strongroom__ErasureChange *change)
+{
+    return change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE &&
+           change->erase->grace_period_ms == 0 &&
+           sr_hidden_set_find(sr_subjects_hidden(store->subjects),
+                              sr_bytes_from(change->erase->subject)) != NULL;
+}
+
 int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err)
 {
@@ -338,6 +350,9 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
      * previous cluster. Those have entries of their own, and audit->erasure has only the last. */
     if (audit->has_erasure && command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE) {
         describe_command(&audit->description, command, error);
+        if (is_erasure_deferred(store, command->erasure)) {
+            sr_audit_detail(&audit->description, "deferred", "1");
+        }
         sr_audit_describe_destruction(&audit->description, audit->erasure, command->wall_ms);
     }
     struct sr_audit_entry entry = {.time_ms = command->wall_ms};
