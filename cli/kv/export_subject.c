@@ -138,6 +138,15 @@ static void write_summary(struct subject_export *export)
     export->versions = number_in(export->summary, "versions");
     export->accesses = number_in(export->summary, "accesses");
     export->unreadable = number_in(export->summary, "unreadable");
+    if (export->versions == 0 && export->unreadable == 0) {
+        output_warning("this subject has no records: check the spelling");
+    }
+    json_int_t misfiled = number_in(export->summary, "purge_pending");
+    if (misfiled > 0) {
+        output_warning("a pending purge covers %lld of these versions, which may be about another "
+                       "person: confirm or cancel it, and export again",
+                       misfiled);
+    }
     output_object_to(export->out, json_incref(export->summary));
 }
 

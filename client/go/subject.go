@@ -18,10 +18,12 @@ type SubjectExport struct {
 	Revision        int64    `json:"revision"`
 	CompactRevision int64    `json:"compact_revision"` // older versions may be only in backups
 	Versions        int64    `json:"versions"`
-	Unreadable      int64    `json:"unreadable"` // versions that are missing, in whole or in part
+	Unreadable      int64    `json:"unreadable"`    // versions that are missing, in whole or in part
+	PurgePending    int64    `json:"purge_pending"` // versions that are to be purged, and may be about another person
 	Accesses        int64    `json:"accesses"`
-	Audit           string   `json:"audit"`      // "complete", "partial", "disabled", or "omitted"
-	AuditGaps       []string `json:"audit_gaps"` // what the audit log does not cover
+	Audit           string   `json:"audit"`       // "complete", "partial", "disabled", or "omitted"
+	AuditSince      string   `json:"audit_since"` // in RFC 3339; earlier accesses are unknown
+	AuditGaps       []string `json:"audit_gaps"`  // what the audit log does not cover
 }
 
 // ExportSubject writes everything about a subject, such as "person/4711/", to out, as the JSON lines of `strongroom export

@@ -243,6 +243,11 @@ void sr_audit_coverage_summarize(const struct sr_audit_coverage *coverage, int64
     sr_json_set_text(summary, "audit",
                      sr_audit_coverage_is_complete(coverage, accesses == 0) ? "complete"
                                                                             : "partial");
+    /* Expired entries are no gap, so "complete" alone would claim the person's whole history. */
+    if (coverage->first_ms != 0) {
+        char since[SR_RFC3339_CHARS];
+        sr_json_set_text(summary, "audit_since", sr_rfc3339_text(coverage->first_ms, since));
+    }
     json_t *gaps = sr_json_set_array(summary, "audit_gaps");
     for (enum sr_audit_gap gap = 0; gap < SR_AUDIT_GAP_UNAUTHENTICATED; gap++) {
         if (sr_audit_coverage_text(coverage, gap, text) != NULL) {

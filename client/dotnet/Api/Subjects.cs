@@ -96,7 +96,7 @@ public sealed partial class StrongroomClient
 
     /// <summary>
     /// Yields everything about a subject, as the lines of <c>strongroom export --subject</c>. The last one is a summary: check
-    /// its "unreadable" and "audit". After an exception, discard the output.
+    /// its "unreadable", "purge_pending", and "audit". After an exception, discard the output.
     /// </summary>
     /// <param name="accesses">Includes the accesses in the audit log, which needs the permission to read that.</param>
     public IAsyncEnumerable<JsonElement> ExportSubjectAsync(Bytes subject, bool accesses = true, CancellationToken cancellationToken = default) =>

@@ -21,7 +21,7 @@
 #include "storage/state/erasure/retain_until.h"
 #include "storage/state/history/subject_export_parts.h"
 
-#define POSITION_NUMBERS 13
+#define POSITION_NUMBERS 14
 #define TOKEN_NUMBERS    (POSITION_NUMBERS + 3 * SR_AUDIT_GAP_COUNT)
 
 void sr_subject_page_wipe(struct sr_subject_page *page)
@@ -46,7 +46,7 @@ static void list_numbers(struct sr_subject_export *export, uint64_t *ret[TOKEN_N
         &export->versions,      &export->unreadable,   &export->accesses,
         &export->blob_revision, &export->blob_chunk,   &export->audit_after,
         &coverage->first_ms,    &coverage->last_ms,    &coverage->policy_ms,
-        &coverage->auth_ms};
+        &coverage->auth_ms,     &export->purge_pending};
     size_t count = 0;
     for (; count < POSITION_NUMBERS; count++) {
         ret[count] = position[count];
@@ -161,6 +161,7 @@ static int add_lines(struct sr_subject_export *export, bool no_audit, struct sr_
     sr_json_set_number(summary, "compact_revision", export->compact_revision);
     sr_json_set_number(summary, "versions", export->versions);
     sr_json_set_number(summary, "unreadable", export->unreadable);
+    sr_json_set_number(summary, "purge_pending", export->purge_pending);
     sr_json_set_number(summary, "accesses", 0);
     sr_json_set_text(summary, "audit", "omitted");
     if (!no_audit) {

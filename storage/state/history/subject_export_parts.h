@@ -23,8 +23,9 @@ struct sr_subject_export {
     /* The rest is kept in the page token. These two are from the first page. */
     uint64_t revision;
     uint64_t erased_epoch;                   /* sr_view_erased_epoch */
-    uint64_t compact_revision;               /* when versions were last listed */
+    uint64_t compact_revision;               /* the subject's, when versions were last listed */
     uint64_t versions, unreadable, accesses; /* lines so far */
+    uint64_t purge_pending;                  /* those of the versions that a pending purge covers */
 
     bool has_all_versions;    /* except for the rest of a blob */
     struct sr_buf list_token; /* for sr_versions_list */

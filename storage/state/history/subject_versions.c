@@ -15,6 +15,7 @@
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/blob/read.h"
 #include "storage/state/history/subject_export_parts.h"
 #include "storage/state/history/versions.h"
@@ -152,6 +153,12 @@ static int add_version(struct sr_subject_export *export, const Strongroom__V1__V
     if (status != SR_OK) {
         return skip_unreadable(export, revision, status, err);
     }
+    /* A misfiled version is usually about another person, and must not be handed over unnoticed.
+     * It is not omitted, because the purge can still be canceled (decision 0312). */
+    if (version->purge_pending) {
+        sr_json_set_bool(line, "purge_pending", true);
+        export->purge_pending++;
+    }
     sr_subject_export_add(export, json_incref(line));
     export->versions++;
     return continue_blob(export, err);
@@ -168,6 +175,7 @@ static int list_versions(const struct sr_subject_export *export, size_t limit,
     request.key = sr_binary_from(export->subject);
     request.range_end = sr_binary_from(sr_buf_bytes(&end));
     request.limit = (int64_t)limit;
+    request.with_previous = true; /* for purge_pending; without min_revision, it adds no version */
     request.page_token = sr_binary_from(sr_buf_bytes(&export->list_token));
     SR_TRY(sr_versions_list(&request, export->view, &body, err));
     *ret = strongroom__v1__history_response__unpack(NULL, body.size, body.data);
@@ -181,6 +189,16 @@ static bool has_space_for(const struct sr_subject_export *export,
 {
     size_t size = export->page->lines.size;
     return size == 0 || size + version->size < SR_PAGE_BYTES;
+}
+
+/* Returns the revision up to which the subject's history is compacted, or 0. A retention or a hold
+ * makes it earlier than @store_revision, which would make a complete export look incomplete. */
+static uint64_t compact_revision_of(const struct sr_subject_export *export, int64_t store_revision)
+{
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(export->view);
+    int64_t retained_from = sr_retained_from(retention, export->subject);
+    int64_t revision = retained_from < store_revision ? retained_from : store_revision;
+    return revision > 0 ? (uint64_t)revision : 0;
 }
 
 static int add_versions(struct sr_subject_export *export, struct sr_err *err)
@@ -203,7 +221,7 @@ static int add_versions(struct sr_subject_export *export, struct sr_err *err)
     sr_buf_clear(&export->list_token);
     sr_buf_append(&export->list_token, list->next_page_token.data, list->next_page_token.len);
     export->has_all_versions = list->next_page_token.len == 0;
-    export->compact_revision = (uint64_t)list->compact_revision;
+    export->compact_revision = compact_revision_of(export, list->compact_revision);
     return SR_OK;
 }
 

@@ -18,11 +18,12 @@ import subprocess
 
 import pytest
 
+from harness import messages
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.erasure.cluster import deployment  # noqa: F401
-from harness.erasure.cluster import start_with_subjects
+from harness.erasure.cluster import send, start_with_subjects
 
 PERIOD = datetime.timedelta(days=3000)
 POLICY = {
@@ -165,7 +166,8 @@ def test_a_confirmation_does_not_apply_to_a_request_that_replaced_the_reviewed_o
 
 def test_officers_purge_a_record_and_erase_what_is_due(office, tmp_path):
     office.text("app", "put person/a-1/plan corrected")
-    until = office.end_of_retention("person/a-1/plan")
+    office.text("app", "put person/a-1/notes later")  # the period is that of the whole subject
+    until = office.end_of_retention("person/a-1/notes")
     for decision in "cancel", "confirm":
         office.text("ann", "purge person/a-1/plan --reason misfiled")
         [action] = office.rows("bea", "pending list")
@@ -177,10 +179,40 @@ def test_officers_purge_a_record_and_erase_what_is_due(office, tmp_path):
 
     office.text("app", "put person/old-1/notes x")
     wait_for(lambda: office.rows("ann", "erase due"), "the subject to be due")
-    office.text("ann", "erase due --reason schedule --yes")
+    office.text("ann", "erase due --all --reason schedule --yes")
     (tmp_path / "due").write_text("person/old-1/\n")
     assert "retention: ended" in office.text("bea", f"pending confirm --from {tmp_path}/due --reason checked --yes")
     assert office.details("erasure.confirm").endswith("records=1")
+
+
+def test_an_export_states_what_it_covers_and_marks_misfiled_versions(office):
+    def export(subject):
+        done = office.cluster.strongroom("export", "--subject", subject, client="app")
+        *lines, summary = map(json.loads, done.stdout.splitlines())
+        return [(line["key"], line["value"]) for line in lines if line.get("purge_pending")], summary, done.stderr
+    office.cluster.apply_policy({"access": {**POLICY["access"], "users": [{"name": "app", "roles": ["care", "compact"]},
+                                                                          *POLICY["access"]["users"][1:]]}})
+    office.text("app", "put person/a-1/plan corrected")
+    office.text("ann", "purge person/a-1/plan --reason misfiled")
+    revision = office.rows("app", "history person/a-1/plan")[0]["mod_revision"]
+    send(office.cluster.nodes[0], messages.CompactionRequest(revision=revision))
+    marked, summary, warnings = export("person/a-1/")
+    assert marked == [("person/a-1/plan", "confidential")] and "pending purge" in warnings
+    assert (summary["purge_pending"], summary["compact_revision"]) == (1, 0)
+    assert summary["audit_since"] == audited.search(office.cluster, client="ann")[0]["time"]
+    marked, summary, warnings = export("person/b-1/")  # it has no retention
+    assert (marked, summary["purge_pending"], summary["compact_revision"]) == ([], 0, revision) and "spelling" not in warnings
+    assert "check the spelling" in export("person/A-1/")[2]
+
+
+def test_the_report_takes_no_request_for_an_erasure_and_no_star_for_a_pattern(office):
+    office.text("ann", "erase person/a-1/ --reason request --yes")
+    office.cluster.apply_policy({"erasure.grace_period": 0})
+    office.text("ann", "erase person/a-1/ --reason repeated --yes")  # this does not end its grace period
+    office.text("ann", "pending cancel person/a-1/ --reason withdrawn")
+    report = Report(office.cluster, "--prefix", "person/*/", client="ann")
+    assert "No erasure is recorded" in report.conclusion("erasure") and "No early removal" in report.conclusion("retention")
+    report.expect("record", "not verifiable", "not as a pattern")
 
 
 def test_an_officer_lists_but_does_not_decide_other_actions(office):
@@ -221,7 +253,7 @@ def test_an_application_extends_a_retention_and_an_officer_confirms_a_shortening
     office.text("bea", f"pending confirm {action['id']}")
     assert [(due["subject"], due["retain_until"]) for due in office.rows("ann", "erase due")] == [("person/a-1/", "2001-02-03")]
 
-    office.text("ann", "erase due --reason schedule --yes")
+    office.text("ann", "erase due --all --reason schedule --yes")
     extend = "retention set person/a-1/ --until 2151-03-14 --reason inquiry"
     assert "first cancel its erasure" in office.error("ward", extend)
     assert "being erased" in office.error("ward", "retention show person/a-1/")

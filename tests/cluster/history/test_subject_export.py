@@ -98,7 +98,7 @@ def test_a_token_reaches_no_other_subject_and_no_erased_one(one_node):
     for fields in ({"subject": b"person/2/"}, {"no_audit": True}, {"page_token": token[:-1]},
                    {"page_token": token.replace(b"person/1/a", b"person/2/a")}):
         assert "token" in error_of(**{"page_token": token, **fields})
-    for at in range(0, 13 * 8, 8):
+    for at in range(0, 14 * 8, 8):
         with contextlib.suppress(grpc.RpcError):
             assert "person/2/" not in read_page(node, page_token=token[:at] + b"\xff" * 8 + token[at + 8:]).lines
     erase(one_node, "person/2/")

@@ -356,7 +356,7 @@ class AsyncClient(AsyncDriver):
                              timeout: float | None = None) -> AsyncIterator[dict[str, Any]]:
         """Yields everything about a subject, such as "person/4711/", as the lines of `strongroom export --subject`.
 
-        The last one is a summary: check its "unreadable" and "audit". The timeout is for each page. Raises Denied
+        The last one is a summary: check its "unreadable", "purge_pending", and "audit". The timeout is for each page. Raises Denied
         without read permission for the subject or, with accesses, for the audit log, and Rejected if it is hidden.
         """
         token = b""

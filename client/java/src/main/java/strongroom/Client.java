@@ -293,7 +293,7 @@ public final class Client implements AutoCloseable {
 
     /**
      * Reads everything about a subject, such as "person/4711/", as the JSON lines of {@code strongroom export --subject}, without
-     * their line feeds. The last is a summary: check its "unreadable" and "audit". The caller needs read permission for the subject
+     * their line feeds. The last is a summary: check its "unreadable", "purge_pending", and "audit". The caller needs read permission for the subject
      * and, with accesses, for the audit log.
      */
     public CallFuture<Page<String>> exportSubject(String subject, boolean accesses) {
