@@ -8,6 +8,7 @@
  *   values are encrypted.
  * - auth.required enables authentication.
  * - A compression dictionary that the policy names becomes permanent.
+ * - A longer lifetime of tokens removes those that have already expired.
  *
  * The first three have their own audit entries, which precede that of the policy. Effects cannot be
  * rolled back, so the checks are a separate step that comes first.
@@ -187,6 +188,21 @@ static int start_authentication(struct sr_store *store, const Strongroom__Comman
     return sr_audit_after(store, command, sr_rejection(status, err), err);
 }
 
+/* An expired session stays stored for at least a day, and its token is checked against the current
+ * lifetimes. So longer ones would make it valid again. A wrong clock here only costs new logins. */
+static int keep_tokens_expired(struct sr_store *store, const struct sr_login_rules *from,
+                               const struct sr_login_rules *to, uint64_t wall_ms,
+                               struct sr_err *err)
+{
+    bool had_lifetimes = from->token_max_age_ms > 0; /* not before the first policy */
+    bool is_longer = to->token_max_age_ms > from->token_max_age_ms ||
+                     to->token_idle_timeout_ms > from->token_idle_timeout_ms;
+    if (!had_lifetimes || !is_longer) {
+        return SR_OK;
+    }
+    return sr_users_end_expired_sessions(store, store->apply_context->hash, from, wall_ms, err);
+}
+
 int sr_policy_apply_effects(struct sr_change *change, const Strongroom__Command *command,
                             const struct sr_policy *from, const struct sr_policy *to,
                             struct sr_err *err)
@@ -201,6 +217,7 @@ int sr_policy_apply_effects(struct sr_change *change, const Strongroom__Command 
     /* Values can use these dictionaries from now on, and would be unreadable if one were
      * removed. */
     SR_TRY(sr_dictionaries_retain(store, to, err));
+    SR_TRY(keep_tokens_expired(store, &from->auth, &to->auth, command->wall_ms, err));
     /* There is no opposite effect. Clearing auth.required only permits etcd's call that disables
      * authentication. */
     if (to->auth.required && !sr_users_auth_enabled(store)) {

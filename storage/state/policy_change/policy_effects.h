@@ -34,7 +34,8 @@ enum sr_api_error sr_policy_check_effects(struct sr_store *store, const struct s
  * audit entry. Fails only if the store fails.
  *
  * A dictionary must be permanent because values are unreadable without it. @from gives the time for
- * which a lagging node may still use the old audit settings. */
+ * which a lagging node may still use the old audit settings. If @to lets tokens last longer, those
+ * that have expired under @from are removed. */
 int sr_policy_apply_effects(struct sr_change *change, const Strongroom__Command *command,
                             const struct sr_policy *from, const struct sr_policy *to,
                             struct sr_err *err);

@@ -49,6 +49,7 @@ static bool is_of_user(const Strongroom__Session *session, const void *arg)
 struct expiry_check {
     const struct sr_login_rules *rules;
     uint64_t wall_ms;
+    uint64_t margin_ms; /* how long ago a session must have expired */
 };
 
 /* The times can come from different clocks, so the difference must not wrap around. */
@@ -57,13 +58,22 @@ static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
     return now_ms > then_ms ? now_ms - then_ms : 0;
 }
 
-static bool is_long_expired(const Strongroom__Session *session, const void *arg)
+static bool has_expired(const Strongroom__Session *session, const void *arg)
 {
     const struct expiry_check *expiry_check = arg;
     uint64_t idle_ms = time_since(session->used_ms, expiry_check->wall_ms);
     uint64_t age_ms = time_since(session->login_ms, expiry_check->wall_ms);
-    return idle_ms > expiry_check->rules->token_idle_timeout_ms + SR_DAY_MS ||
-           age_ms > expiry_check->rules->token_max_age_ms + SR_DAY_MS;
+    return idle_ms > expiry_check->rules->token_idle_timeout_ms + expiry_check->margin_ms ||
+           age_ms > expiry_check->rules->token_max_age_ms + expiry_check->margin_ms;
+}
+
+bool sr_sessions_remove_expired(Strongroom__SessionState *record,
+                                const struct sr_login_rules *rules, uint64_t wall_ms)
+{
+    bool changed = remove_sessions(record, has_expired,
+                                   &(struct expiry_check){.rules = rules, .wall_ms = wall_ms});
+    record->epoch += changed;
+    return changed;
 }
 
 /* Evicts a session if needed to add one for @user. The list is ordered oldest first. */
@@ -130,8 +140,9 @@ static enum sr_api_error log_in(struct sr_arena *arena, Strongroom__SessionState
         /* The node reports how far its clock may have jumped ahead. That time expires no
          * session. */
         uint64_t earliest_ms = time_since(login->clock_lead_ms, wall_ms);
-        (void)remove_sessions(record, is_long_expired,
-                              &(struct expiry_check){.rules = rules, .wall_ms = earliest_ms});
+        (void)remove_sessions(
+            record, has_expired,
+            &(struct expiry_check){.rules = rules, .wall_ms = earliest_ms, .margin_ms = SR_DAY_MS});
     }
     evict_oldest_session(record, login->user);
     Strongroom__Session *session = sr_arena_alloc(arena, sizeof(*session));

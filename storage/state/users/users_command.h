@@ -57,5 +57,9 @@ enum sr_api_error sr_sessions_execute(struct sr_arena *arena, Strongroom__Sessio
  * ends all sessions. */
 bool sr_sessions_follow(Strongroom__SessionState *record, const Strongroom__AuthState *before,
                         const Strongroom__AuthState *after, bool ends_all);
+/* Removes the sessions that have expired under @rules at @wall_ms. Returns whether @record has
+ * changed, in which case it has a later epoch. */
+bool sr_sessions_remove_expired(Strongroom__SessionState *record,
+                                const struct sr_login_rules *rules, uint64_t wall_ms);
 
 #endif

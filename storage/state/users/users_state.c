@@ -180,6 +180,22 @@ int sr_users_state_replace(struct sr_store *store, struct sr_statehash *hash,
     return sr_users_state_install(store, hash, users, err);
 }
 
+int sr_users_end_expired_sessions(struct sr_store *store, struct sr_statehash *hash,
+                                  const struct sr_login_rules *rules, uint64_t wall_ms,
+                                  struct sr_err *err)
+{
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_APPLY_UNPACK_BYTES_MAX);
+    Strongroom__SessionState *sessions = unpack_record(
+        &arena, &strongroom__session_state__descriptor, store->system_records[SR_SYSTEM_SESSIONS]);
+    sr_check(sessions != NULL); /* it was packed here, or validated when it was loaded */
+    if (!sr_sessions_remove_expired(sessions, rules, wall_ms)) {
+        return SR_OK;
+    }
+    return sr_system_record_install(store, hash, SR_SYSTEM_SESSIONS,
+                                    pack(&sessions->base, sessions->epoch), err);
+}
+
 bool sr_users_are_too_large(const Strongroom__AuthState *users)
 {
     /* The size is limited because every change repacks the record, and because it must fit into the

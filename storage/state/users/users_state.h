@@ -48,6 +48,12 @@ int sr_users_state_replace(struct sr_store *store, struct sr_statehash *hash,
                            const Strongroom__AuthState *users, bool ends_all_sessions,
                            struct sr_err *err);
 
+/* Apply thread: removes the sessions that have expired under @rules at @wall_ms. Fails only if the
+ * store fails. */
+int sr_users_end_expired_sessions(struct sr_store *store, struct sr_statehash *hash,
+                                  const struct sr_login_rules *rules, uint64_t wall_ms,
+                                  struct sr_err *err);
+
 /* Apply thread: enables authentication, which must be disabled, as sr_users_enable_with_root does.
  * If it rejects that with SR_API_USERS_FULL, nothing has changed. Fails only if the store fails.
  *

@@ -5,7 +5,9 @@ import contextlib
 import copy
 import re
 import signal
+import time
 
+import grpc
 import pytest
 
 from harness import messages as m
@@ -168,6 +170,28 @@ def test_an_emergency_opens_one_subject_to_one_administrator(cluster):
         cluster.run("app", "put person/1/notes later")
         assert next(stream).canceled
     assert metric(cluster.nodes[0], "emergency_accesses") == 1
+
+
+def test_a_longer_lifetime_revives_no_token(cluster):
+    with cluster.nodes[0].channel(client="root") as channel:
+        def call(method, request, **options):
+            return channel.unary_unary(f"/etcdserverpb.{method}")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S, **options)
+
+        def read(token):
+            call("KV/Range", m.RangeRequest(key=b"rota/1"), metadata=[("token", token)])
+
+        call("Auth/UserAdd", m.AuthUserAddRequest(name="clerk", password="open sesame"))
+        cluster.run("root", "user grant-role clerk rota")
+        for lifetime in ("auth.token_max_age", "auth.token_idle_timeout"):
+            login = call("Auth/Authenticate", m.AuthenticateRequest(name="clerk", password="open sesame"))
+            token = m.AuthenticateResponse.FromString(login).token
+            cluster.apply_policy({lifetime: "2d"})
+            read(token)  # a token that is still valid is kept
+            cluster.apply_policy({lifetime: "1s"})
+            time.sleep(1.1)  # polling would keep the token from becoming idle
+            cluster.apply_policy({lifetime: "2d"})
+            with pytest.raises(grpc.RpcError, match="invalid auth token"):
+                read(token)
 
 
 def test_the_policy_limits_emergencies(cluster):
