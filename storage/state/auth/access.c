@@ -574,8 +574,12 @@ bool sr_access_reads_pattern(struct sr_access *access, const Strongroom__Caller 
     const struct sr_bytes prefix = {(const uint8_t *)pattern, strcspn(pattern, "*")};
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     sr_append_prefix_end(prefix, &end);
-    return caller != NULL &&
-           sr_access_permits(access, caller, SR_RIGHT_READ, prefix, sr_buf_bytes(&end));
+    const struct sr_key_ranges *sets = caller != NULL ? sets_of(access, caller->user) : NULL;
+    struct sr_key_range range = range_of(prefix, sr_buf_bytes(&end));
+    /* An emergency access does not count, because an index would outlast it. That index could
+     * reject the subject's later writes by their content, which the audit log would then show. */
+    return sets != NULL && !needs_attribution(sets, caller, &range) &&
+           sr_key_ranges_contain(&sets[SR_RIGHT_READ], &range);
 }
 
 /* An index or a compression dictionary reveals facts about the records of its pattern. Protected

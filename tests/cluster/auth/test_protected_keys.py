@@ -161,6 +161,11 @@ def test_an_emergency_opens_one_subject_to_one_administrator(cluster):
     assert cluster.run("officer", "get person/1/notes")
     for client, line in (("officer", "get person/2/notes"), ("officer", "put person/1/notes x"), ("root", "get person/1/notes")):
         assert DENIED in cluster.error(client, line)
+    # An index would outlast the access, and could reject the person's writes.
+    with cluster.nodes[0].channel(client="officer") as channel:
+        index = m.IndexCreateRequest(name="probe", keys="person/1/", fields=[{"paths": ["$.nhs"]}], unique=True)
+        channel.unary_unary("/strongroom.v1.Index/Create")(index.SerializeToString(), timeout=WAIT_TIMEOUT_S)
+    assert "probe" in cluster.strongroom("pending", "list", client="root").stdout
     assert "emergency" in cluster.strongroom("status", client="root", check=False).stdout
     assert "incident-88" in cluster.strongroom("export", "--subject", "person/1/", client="officer").stdout
 
