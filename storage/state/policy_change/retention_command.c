@@ -5,7 +5,8 @@
  * A subject's retention ends at its date. Without one, it ends when its period has passed since the
  * last write, or now if it has no period either. A change that moves this end to an earlier time
  * could have the person erased too early, so it waits for a second person or for the grace period.
- * Any other change applies at once, and cancels a waiting one.
+ * Any other change applies at once, and cancels a waiting one. The exception is a near first date
+ * that would let one person erase a subject without a period (decision 0299).
  *
  * The audit log outlives an erasure, so its entries have the direction of a change, and no date.
  */
@@ -13,6 +14,7 @@
 
 #include <inttypes.h>
 
+#include "base/duration.h"
 #include "proto/rejection.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/erasure/hidden.h"
@@ -120,12 +122,28 @@ int sr_retention_last_write(struct sr_policy_step *step, struct sr_bytes subject
     return sr_due_last_write(step->change->view, &keys, ret_ms, step->err);
 }
 
+/* Whether the caller acts only as an administrator or a privacy officer, and may not write the
+ * records of @subject. */
+static bool lacks_grant(const struct sr_policy_step *step, struct sr_bytes subject)
+{
+    const Strongroom__Caller *caller = step->command->user;
+    return caller != NULL && sr_users_auth_enabled(step->store) &&
+           !sr_access_permits_subject(sr_step_access(step), caller, SR_RIGHT_WRITE,
+                                      sr_binary_from(subject));
+}
+
 /* Sets @ret to whether replacing the date @old_ms by the different @new_ms ends the retention of
  * @subject earlier. If the end of its period is unknown, it does. */
 static int shortens(struct sr_policy_step *step, struct sr_bytes subject, uint64_t old_ms,
                     uint64_t new_ms, bool *ret)
 {
     uint64_t period_ms = sr_subject_period(step->current, subject);
+    /* Such a subject is never due. With a date of today, a routine job would request its erasure
+     * tomorrow, and this caller could confirm that as the second person. */
+    if (period_ms == 0 && old_ms == 0 && lacks_grant(step, subject)) {
+        *ret = new_ms < step->command->wall_ms + SR_YEAR_MS;
+        return SR_OK;
+    }
     /* No period ends later than this, so most first dates need no scan for the last write. */
     uint64_t period_end_ms = step->command->wall_ms + period_ms;
     if (period_ms > 0 && (new_ms == 0 || (old_ms == 0 && new_ms < period_end_ms))) {

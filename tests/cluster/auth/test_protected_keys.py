@@ -199,6 +199,14 @@ def test_a_longer_lifetime_revives_no_token(cluster):
                 read(token)
 
 
+def test_one_administrator_does_not_make_a_subject_due(cluster):
+    """The subjects have no retention period. The administrator could confirm the erasure that a routine job requests."""
+    soon = time.strftime("%Y-%m-%d", time.gmtime(time.time() + 2 * 86400))
+    assert cluster.run("officer", f"retention set person/1/ --until {soon} --reason death")[0].get("pending")
+    assert not cluster.run("officer", "retention set person/1/ --until 2151-03-14 --reason child")[0].get("pending")
+    assert not cluster.run("app", f"retention set person/2/ --until {soon} --reason death")[0].get("pending")
+
+
 def test_the_policy_limits_emergencies(cluster):
     assert "subject" in cluster.error("root", "emergency open person/ --reason all")
     assert "max_duration" in cluster.error("root", "emergency open person/1/ --reason long --for 5h")
