@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/rfc3339.h"
+#include "node/api/core/subject_reads.h"
 #include "proto/pending_action.h"
 #include "proto/shared.h"
 #include "storage/mvcc/erasure/hidden.h"
@@ -132,6 +133,8 @@ void api_retention_get(struct sr_api *api, struct sr_call *call, ProtobufCMessag
         sr_call_fail_api(call, error);
         return;
     }
+    /* A date can reveal a birthday, and administrators read it without a grant. */
+    api_count_subject_of(call, subject);
     char date[SR_RFC3339_CHARS];
     response.retain_until = sr_rfc3339_date(own.date_ms, date);
     api_reply(api, call, sr_store_revision(api->env->store), &response.base);

@@ -207,6 +207,13 @@ def test_one_administrator_does_not_make_a_subject_due(cluster):
     assert not cluster.run("app", f"retention set person/2/ --until {soon} --reason death")[0].get("pending")
 
 
+def test_reading_dates_counts_as_reading_subjects(cluster):
+    cluster.run("app", "retention set person/1/ --until 2151-03-14 --reason child")
+    assert not metric(cluster.nodes[0], "subjects_read_ratio")
+    cluster.run("officer", "retention show person/1/")
+    wait_for(lambda: metric(cluster.nodes[0], "subjects_read_ratio"), "the count")
+
+
 def test_the_policy_limits_emergencies(cluster):
     assert "subject" in cluster.error("root", "emergency open person/ --reason all")
     assert "max_duration" in cluster.error("root", "emergency open person/1/ --reason long --for 5h")
