@@ -22,6 +22,8 @@
 
 /* For the keys of an event, and for its detail. */
 #define DENIAL_BYTES_MAX 1024
+/* For the message of its error, within that detail. */
+#define REASON_BYTES_MAX 200
 
 static struct api_audit_budget *budget_of(struct api_audit *audit, const char *actor,
                                           const char *kind)
@@ -84,14 +86,28 @@ static bool can_record(const struct sr_api *api)
     return info.leader != 0 && api_accepts_puts(api);
 }
 
+/* A text that is cut gets its closing quote, or it would swallow the details that follow it. */
+static void truncate_detail(struct sr_buf *detail)
+{
+    if (detail->size <= DENIAL_BYTES_MAX) {
+        return;
+    }
+    detail->size = DENIAL_BYTES_MAX - 1;
+    bool is_quoted = false;
+    for (size_t i = 0; i < detail->size; i++) {
+        is_quoted ^= detail->data[i] == '"';
+    }
+    if (is_quoted) {
+        sr_buf_append_u8(detail, '"');
+    }
+}
+
 void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const char *user,
                         const char *outcome)
 {
     struct sr_audit_description *description = &api_audit(api)->description;
     struct api_audit_budget *budget = budget_of(api_audit(api), call->actor, kind_of(outcome));
-    if (description->detail.size > DENIAL_BYTES_MAX) {
-        description->detail.size = DENIAL_BYTES_MAX;
-    }
+    truncate_detail(&description->detail);
     if (sr_audit_keys_truncate(&description->keys, DENIAL_BYTES_MAX)) {
         sr_audit_detail(description, "more_keys", "1");
     }
@@ -131,7 +147,11 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, const struct sr_fa
     const char *user = api_audit_describe(api, call, message);
     /* The declared message would add nothing to the name of the error. */
     if (failure->text != sr_api_error_text(error) && failure->detail == NULL) {
-        sr_audit_detail(&api_audit(api)->description, "reason", "%.200s", failure->text);
+        /* The text can repeat a part of the request, which without quotes could pass for further
+         * details. */
+        char reason[REASON_BYTES_MAX + 1];
+        (void)snprintf(reason, sizeof(reason), "%.*s", REASON_BYTES_MAX, failure->text);
+        sr_audit_detail_text(&api_audit(api)->description, "reason", reason);
     }
     api_audit_rejected(api, call, user, sr_audit_outcome(error));
     wipe_password(message);

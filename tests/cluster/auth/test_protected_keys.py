@@ -214,6 +214,22 @@ def test_reading_dates_counts_as_reading_subjects(cluster):
     wait_for(lambda: metric(cluster.nodes[0], "subjects_read_ratio"), "the count")
 
 
+def test_a_rejected_request_cannot_forge_or_hide_details(cluster):
+    with cluster.nodes[0].channel(client="root") as channel:
+        for value in ("short", "long" * 300):
+            request = m.PolicyApplyRequest(settings=[{"path": 'x node=forged "', "value": value}])
+            with pytest.raises(grpc.RpcError):
+                channel.unary_unary("/strongroom.v1.Policy/Apply")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
+
+    def denials():
+        return search(cluster, "--operation", "policy.apply", "--denied", client="root")
+
+    wait_for(lambda: len(denials()) == 2, "both entries")
+    for entry in denials():
+        unquoted = "".join(entry["detail"].split('"')[::2])
+        assert re.fullmatch(r"path= value= (reason= )?node=[0-9a-f]{16}", unquoted), entry
+
+
 def test_the_policy_limits_emergencies(cluster):
     assert "subject" in cluster.error("root", "emergency open person/ --reason all")
     assert "max_duration" in cluster.error("root", "emergency open person/1/ --reason long --for 5h")
