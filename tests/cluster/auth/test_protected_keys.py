@@ -202,16 +202,16 @@ def test_a_longer_lifetime_revives_no_token(cluster):
 def test_one_administrator_does_not_make_a_subject_due(cluster):
     """The subjects have no retention period. The administrator could confirm the erasure that a routine job requests."""
     soon = time.strftime("%Y-%m-%d", time.gmtime(time.time() + 2 * 86400))
-    assert cluster.run("officer", f"retention set person/1/ --until {soon} --reason death")[0].get("pending")
-    assert not cluster.run("officer", "retention set person/1/ --until 2151-03-14 --reason child")[0].get("pending")
-    assert not cluster.run("app", f"retention set person/2/ --until {soon} --reason death")[0].get("pending")
+    assert cluster.run("officer", f"retention set person/1/ --until {soon} --reason death")[0]["pending_id"]
+    assert not cluster.run("officer", "retention set person/1/ --until 2151-03-14 --reason child")[0]["pending_id"]
+    assert not cluster.run("app", f"retention set person/2/ --until {soon} --reason death")[0]["pending_id"]
 
 
 def test_reading_dates_counts_as_reading_subjects(cluster):
     cluster.run("app", "retention set person/1/ --until 2151-03-14 --reason child")
-    assert not metric(cluster.nodes[0], "subjects_read_ratio")
+    cluster.apply_policy({"audit.max_subjects_per_hour": 2})
     cluster.run("officer", "retention show person/1/")
-    wait_for(lambda: metric(cluster.nodes[0], "subjects_read_ratio"), "the count")
+    assert 'subjects_read_ratio{identity="officer"} 0.5' in page(cluster.nodes[0], "metrics")
 
 
 def test_a_rejected_request_cannot_forge_or_hide_details(cluster):
