@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "cli/core/command.h"
 #include "cli/encryption/certificate.h"
+#include "cli/encryption/issued.h"
 #include "cli/encryption/public_key.h"
 #include "cli/util/output.h"
 
@@ -79,12 +80,37 @@ static int create_ca(struct command_context *ctx)
     return create(ctx, (struct sr_certificate_request){.kind = SR_CERTIFICATE_CA});
 }
 
+/* Issues a certificate for the hosts of the one at @path. A node checks only its own client URLs,
+ * so it would accept one that lacks the name of a load balancer, whose clients would then fail. */
+static int create_node_like(struct command_context *ctx, const char *path)
+{
+    struct sr_certificate_request request = {.kind = SR_CERTIFICATE_NODE};
+    struct issued old;
+    if (option_is_set(ctx, "--dns") || option_is_set(ctx, "--ip")) {
+        return reject(ctx, "--names-from", "excludes --dns and --ip");
+    }
+    if (issued_read_names(path, &old, &ctx->err) != SR_OK) {
+        return reject(ctx, "--names-from", ctx->err.text);
+    }
+    if (old.has_other_names) {
+        return reject(ctx, path, "has names that this command cannot issue; use --dns and --ip");
+    }
+    if (strcmp(old.name, ctx->args[0]) != 0 || old.dns_count == 0) {
+        return reject(ctx, path, "not a certificate of this member");
+    }
+    issued_copy_hosts(&old, &request);
+    return create(ctx, request);
+}
+
 static int create_node(struct command_context *ctx)
 {
     struct sr_certificate_request request = {.kind = SR_CERTIFICATE_NODE};
     const char *value = NULL;
     if (!consists_of(ctx->args[0], LOWER DIGITS "-", 63)) {
         return reject(ctx, ctx->args[0], "a member name must have 1 to 63 of a-z, 0-9, and '-'");
+    }
+    if (option_is_set(ctx, "--names-from")) {
+        return create_node_like(ctx, option_text(ctx, "--names-from", ""));
     }
     while ((value = option_at(ctx, "--dns", request.dns_count)) != NULL) {
         if (!consists_of(value, LOWER UPPER DIGITS "-.", 253)) {
@@ -186,7 +212,9 @@ const struct command cert_commands[] = {
             "create DIR/NAME.crt and DIR/NAME.key for a member", "", ca_options,
             OPTIONS(OPTION("--dns NAME", "a DNS name in addition to NAME; repeatable",
                            .max_count = SR_SAN_MAX - 1),
-                    OPTION("--ip ADDRESS", "an IP address; repeatable", .max_count = SR_SAN_MAX))),
+                    OPTION("--ip ADDRESS", "an IP address; repeatable", .max_count = SR_SAN_MAX),
+                    OPTION("--names-from FILE",
+                           "use the DNS names and addresses of the member's current certificate"))),
     COMMAND(
         "cert create-client", "NAME", create_client,
         "create DIR/NAME.crt and DIR/NAME.key for a client", "", ca_options,

@@ -6,7 +6,9 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
+#include <libgen.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <string.h>
@@ -78,6 +80,28 @@ static void read_names(X509 *certificate, struct issued *one)
         one->has_other_names |= !add_name(one, sk_GENERAL_NAME_value(names, i));
     }
     GENERAL_NAMES_free(names);
+}
+
+int issued_read_names(const char *path, struct issued *ret, struct sr_err *err)
+{
+    X509 *certificate = read_certificate(path, err);
+    if (certificate == NULL) {
+        return SR_INVALID;
+    }
+    memset(ret, 0, sizeof(*ret));
+    read_names(certificate, ret);
+    X509_free(certificate);
+    return SR_OK;
+}
+
+void issued_copy_hosts(const struct issued *one, struct sr_certificate_request *request)
+{
+    for (; request->dns_count < one->dns_count; request->dns_count++) {
+        request->dns_names[request->dns_count] = one->dns_names[request->dns_count];
+    }
+    for (; request->address_count < one->address_count; request->address_count++) {
+        request->addresses[request->address_count] = one->addresses[request->address_count];
+    }
 }
 
 /* One that is unreadable, or from another CA, may still work too. */
@@ -219,12 +243,7 @@ static void prepare(const struct issued *one, const char *ca_key, struct renewal
                                                .ca_key = ca_key != NULL ? ca_key : ret->ca_key};
     /* The policy may bind a client's key, and only its holder should ever have it. */
     request->public_key = one->kind == SR_CERTIFICATE_CLIENT ? one->path : NULL;
-    for (; request->dns_count < one->dns_count; request->dns_count++) {
-        request->dns_names[request->dns_count] = one->dns_names[request->dns_count];
-    }
-    for (; request->address_count < one->address_count; request->address_count++) {
-        request->addresses[request->address_count] = one->addresses[request->address_count];
-    }
+    issued_copy_hosts(one, request);
 }
 
 int issued_check(const struct issued *one, const char *ca_key, struct sr_err *err)
@@ -270,6 +289,20 @@ static int keep_old(const char *path, struct sr_err *err)
     }
 }
 
+/* Gives the directory of the node @one the file @ca_certificate. `cluster init` has linked the two,
+ * but a copy of its directory loses that link. A machine that is reinstalled after a disaster would
+ * then trust only the former CA, which may be compromised. */
+static int relink_ca(const struct issued *one, const char *ca_certificate, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_free) char *copy = sr_strdup(one->path);
+    const char *path = SR_PATH(dirname(copy), "ca.crt");
+    if ((unlink(path) != 0 && errno != ENOENT) ||
+        linkat(AT_FDCWD, ca_certificate, AT_FDCWD, path, AT_SYMLINK_FOLLOW) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "replace %s", path);
+    }
+    return SR_OK;
+}
+
 int issued_renew(struct issued *one, const char *ca_key, unsigned days, struct sr_err *err)
 {
     struct renewal renewal;
@@ -285,6 +318,10 @@ int issued_renew(struct issued *one, const char *ca_key, unsigned days, struct s
     (void)unlink(new_key); /* of an interrupted run */
     (void)unlink(new_certificate);
     SR_TRY(sr_certificate_make(&renewal.request, new_certificate, new_key, err));
+    /* This comes first, because only the old certificate shows a rerun that the CA has changed. */
+    if (one->is_on_node && one->is_foreign) {
+        SR_TRY(relink_ca(one, renewal.ca_certificate, err));
+    }
     SR_TRY(keep_old(one->path, err));
     if ((renewal.request.public_key == NULL && rename(new_key, key) != 0) ||
         rename(new_certificate, one->path) != 0) {

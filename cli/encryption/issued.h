@@ -40,12 +40,16 @@ void issued_glob(const char *prefix, const char *pattern, glob_t *ret);
 /* Reads all certificates in @dir into the array @ret, which the caller frees with sr_free, also
  * after a failure. SR_NOT_FOUND: there are none. SR_INVALID: a file cannot be read. */
 int issued_find(const char *dir, struct issued **ret, size_t *ret_count, struct sr_err *err);
+/* Fills only the names of @ret, from the certificate at @path. SR_INVALID: it cannot be read. */
+int issued_read_names(const char *path, struct issued *ret, struct sr_err *err);
+/* Adds the DNS names and addresses of @one to @request, which has none yet, and borrows them. */
+void issued_copy_hosts(const struct issued *one, struct sr_certificate_request *request);
 /* Checks that @one can be renewed with the key file @ca_key, or with ca.key if that is NULL.
  * SR_INVALID, or as issuer_open. */
 int issued_check(const struct issued *one, const char *ca_key, struct sr_err *err);
 /* Replaces the certificate, and the key if it is a node's, and keeps the old certificate as PATH.N,
- * so that it can be revoked. Updates expires_s. Repeat it after an interruption. Fails as
- * sr_certificate_make. */
+ * so that it can be revoked. After a change of the CA, a node's directory also gets the new ca.crt.
+ * Updates expires_s. Repeat it after an interruption. Fails as sr_certificate_make. */
 int issued_renew(struct issued *one, const char *ca_key, unsigned days, struct sr_err *err);
 
 #endif

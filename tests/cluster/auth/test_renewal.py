@@ -10,7 +10,7 @@ from cryptography import x509
 
 from harness.cluster import Pki
 from harness.install.cluster import installed
-from harness.runbook import Runbook
+from harness.runbook import Runbook, blocks
 from harness.stock import Load
 
 __all__ = ["installed"]  # a fixture
@@ -105,6 +105,26 @@ def test_a_revocation_covers_the_certificates_from_before_a_renewal(installed):
         installed.strongroom("cert", "revoke", "--dir", operator, file)
         assert listed(installed)[name]["state"] == state
     assert len(x509.load_pem_x509_crl((operator / "ca.crl").read_bytes())) == 4
+
+
+def test_a_change_of_the_ca_keeps_the_names_and_updates_a_copied_directory(installed, tmp_path):
+    installed.machine("none")
+    installed.strongroom("cluster", "init", "--name=r", "--out=first", "--service=db.example",
+                         *(f"--node=n{n},z{n},10.0.0.{n}" for n in "123"))
+    shutil.copytree("first", "records")  # which loses the hard links
+    old = "records/n1/tls/node.crt"
+    make, _, _, for_node, *_ = blocks("change-ca")
+    Runbook(installed, "change-ca", None, NEW="new", NAME="n1", CERTIFICATE=old).shell(f"{make}\n{for_node.splitlines()[0]}")
+    before, after = (load_certificate(file).extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+                     for file in (old, "new/n1.crt"))
+    assert after == before and x509.DNSName("db.example") in after
+    other = installed.strongroom("cert", "create-node", "n2", "--dir=new", "--names-from", old, check=False)
+    assert other.returncode == 2 and "not a certificate of this member" in other.stderr
+
+    for file in "ca.crt", "ca.key":
+        shutil.copy(f"new/{file}", "records/operator")
+    installed.strongroom("cert", "renew", "--dir", "records", "n1")
+    assert (installed.records / "n1/tls/ca.crt").read_text() == (tmp_path / "new/ca.crt").read_text()
 
 
 def test_what_is_not_renewed(installed, tmp_path):

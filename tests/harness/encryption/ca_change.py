@@ -14,15 +14,15 @@ def change_ca(cluster, reconnect=lambda: None, clients=("app",)):
     new = tempfile.mkdtemp(prefix="ca-", dir=cluster.dir)
     path = cluster.pki.path
 
-    def run(block, name="", address=""):
-        Runbook(cluster, "change-ca", None, NEW=new, CA=path("ca.crt"), NAME=name, ADDRESS=address,
+    def run(block, name=""):
+        Runbook(cluster, "change-ca", None, NEW=new, CA=path("ca.crt"), NAME=name,
                 CERTIFICATE=path(f"{name}.crt"), PRIVATE_KEY=path(f"{name}.key")).run_block(block)
 
     for block in (make, trust_both, reload):
         run(block)
     reconnect()
     for node in cluster.nodes:
-        run(for_node, node.name, node.address)
+        run(for_node, node.name)
     for name in clients:
         run(for_client, name)
     reconnect()
