@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Finds a member slot by its token or, without a token, by the node's address. The node's name,
- * zone, region, and address must then match those that the operator set.
+ * zone, region, and address must then match those that the operator set. A slot that a restore or a
+ * recovery has reserved needs no token, and is also found with one that matches nothing.
  */
 #include "node/cluster/join_match.h"
 
@@ -43,6 +44,21 @@ static size_t find_slot(const Strongroom__Membership *membership,
                            : strcmp(slot->peer_address, request->peer_address) == 0;
         if (matches) {
             return i;
+        }
+    }
+    return membership->n_members;
+}
+
+/* Finds the unexpired reserved slot with @address; sr_join_slots has put those among the members.
+ */
+static size_t find_reserved(const Strongroom__Membership *membership, const char *address)
+{
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *slot = membership->members[i];
+        for (size_t k = 0; k < membership->n_reserved; k++) {
+            if (slot == membership->reserved[k] && strcmp(slot->peer_address, address) == 0) {
+                return i;
+            }
         }
     }
     return membership->n_members;
@@ -118,6 +134,11 @@ size_t sr_join_match(const Strongroom__Membership *membership,
         return membership->n_members;
     }
     size_t at = find_slot(membership, request, client);
+    /* A node that has replaced another still has the token with which it joined the old cluster.
+     * Ignoring it admits no further node, because a reserved slot requires no token. */
+    if (at == membership->n_members) {
+        at = find_reserved(membership, request->peer_address);
+    }
     if (at == membership->n_members) {
         sr_err_set(err, SR_REJECTED,
                    request->token.len > 0 ? "no member slot matches this token"

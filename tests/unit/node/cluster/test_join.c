@@ -326,7 +326,11 @@ static void a_reserved_slot_matches_until_it_expires(void **state)
     assert_int_equal(sr_join_match(&all, &request, &named, &err), 2);
     assert_int_equal(sr_join_match(&all, &request, &(struct sr_join_client){0}, &err), 3);
     assert_int_equal(sr_join_match(&all, &other, &named, &err), 3);
+    Strongroom__JoinRequest replacement = request_of("n3", "c", "n3:1", "of the old cluster");
+    assert_int_equal(sr_join_match(&all, &replacement, &named, &err), 2);
+    assert_int_equal(sr_join_match(&all, &replacement, &(struct sr_join_client){0}, &err), 3);
     all = sr_join_slots(&made.record, 1000, slots);
+    assert_int_equal(sr_join_match(&all, &replacement, &named, &err), all.n_members);
     assert_int_equal(sr_join_match(&all, &request, &named, &err), all.n_members);
 }
 
