@@ -43,10 +43,19 @@ groups:
       - alert: StrongroomMemberDown
         expr: strongroom:member_up == 0
         for: 2m
-        labels: {severity: critical}
+        labels: {severity: critical, condition: unreachable}
         annotations:
           summary: A member is down.
           description: "The leader cannot reach {{ $labels.member }} of {{ $labels.cluster }}."
+          runbook_url: "docs/operations/alerts.md#strongroommemberdown"
+      - alert: StrongroomMemberDown
+        # A node that was removed, or has not joined after a restore, is no member, so the rule above does not cover it.
+        expr: max by (cluster, cluster_id) ((strongroom_cluster_zones_survivable < strongroom_cluster_zone_failure_tolerance) * on (job, instance) group_left (cluster, cluster_id) strongroom:leader) unless on (cluster_id) strongroom:member_up == 0
+        for: 30m
+        labels: {severity: critical, condition: missing}
+        annotations:
+          summary: The cluster has too few voters or zones.
+          description: "{{ $labels.cluster }} tolerates {{ $value }} zone failures, which is fewer than its policy requires."
           runbook_url: "docs/operations/alerts.md#strongroommemberdown"
       - alert: StrongroomMemberLagging
         expr: max by (cluster, cluster_id, member) ((strongroom_member_lag_entries and strongroom_member_up == 1 and strongroom_member_caught_up == 0) * on (job, instance) group_left (cluster, cluster_id) strongroom:leader)

@@ -201,13 +201,19 @@ static const struct sr_family store_families[] = {
           "Size of the audit log above which audited reads are throttled."),
 };
 
-static size_t count_revoked_administrators(struct sr_store *store,
-                                           const Strongroom__V1__PolicyState *state)
+static void put_policy_settings(struct sr_store *store, const Strongroom__V1__PolicyState *state,
+                                struct sr_buf *page)
 {
     SR_AUTO(sr_policy_cache_close) struct sr_policy_cache cache = {0};
     sr_policy_cache_refresh(&cache, store);
-    return cache.policy.cluster.administrators_count -
-           sr_identities_active_administrators(&cache.policy, state);
+    size_t revoked = cache.policy.cluster.administrators_count -
+                     sr_identities_active_administrators(&cache.policy, state);
+    sr_exposition_single(page, "administrators_revoked",
+                         "Names in cluster.administrators that are revoked.", SR_FAMILY_GAUGE,
+                         (long long)revoked);
+    sr_exposition_single(page, "cluster_zone_failure_tolerance",
+                         "Zone failures that the policy requires the cluster to tolerate.",
+                         SR_FAMILY_GAUGE, (long long)cache.policy.cluster.zone_failure_tolerance);
 }
 
 static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
@@ -226,9 +232,7 @@ static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
     sr_exposition_single(page, "access_widened_timestamp_seconds",
                          "When access to protected keys was last widened; 0 if never.",
                          SR_FAMILY_GAUGE, (long long)(state->widened_ms / 1000));
-    sr_exposition_single(page, "administrators_revoked",
-                         "Names in cluster.administrators that are revoked.", SR_FAMILY_GAUGE,
-                         (long long)count_revoked_administrators(node->store, state));
+    put_policy_settings(node->store, state, page);
     sr_exposition_single(page, "emergency_accesses",
                          "Emergency accesses that were opened in the last 24 hours.",
                          SR_FAMILY_GAUGE, (long long)state->n_emergencies);

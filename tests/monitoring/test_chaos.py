@@ -112,7 +112,7 @@ PLAN = [
     (0, 750, load, [1], []),
     (15, 25, leader_killed, [], []),
     (35, 40, leader_paused, [], []),
-    (50, 205, killed, [2], ["MemberDown/n2"]),
+    (50, 205, killed, [2], ["MemberDown:unreachable/n2"]),
     (65, 110, guessed, [1], ["AttackSuspected:logins"]),
     (220, 305, killed, [2, 3], ["NoLeader"]),
     (320, 540, slow, [3], ["DiskSlow:syncs/n3"]),

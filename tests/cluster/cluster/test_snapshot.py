@@ -47,6 +47,7 @@ def check_pages(cluster, node):
     assert all(member["role"] == "voter" and member["up"] and member["snapshot_total_bytes"] == 0
                for member in status["members"])
     assert "\nstrongroom_cluster_zones_survivable 1\n" in page(node, "metrics")
+    assert "\nstrongroom_cluster_zone_failure_tolerance 1\n" in page(node, "metrics")
     sent = sum(int(page(other, "metrics").split("\nstrongroom_snapshot_sent_bytes_total ")[1]
                    .split()[0]) for other in cluster.nodes)
     assert sent > 1_000_000

@@ -27,7 +27,8 @@ def test_a_healthy_cluster_masks_no_other():
 CASES = {
     "NoLeader": (2, "has_leader", "0", "1", {}),
     "NotScraped:cluster": (90, "up", "1 0", "1", {"node_info": "1 stale _"}),
-    "MemberDown": (3, "member_up", "0", "1 1 0", {}),
+    "MemberDown:unreachable": (3, "member_up", "0", "1 1 0", {}),
+    "MemberDown:missing": (31, "cluster_zone_failure_tolerance", "1", "0", {"cluster_zones_survivable": "0", "member_up": "1"}),
     "NotScraped:member": (6, "up", "0", "1", {"member_up": "1"}),
     "MemberLagging:member": (3, "member_caught_up", "0", "1", {"member_up": "1", "member_lag_entries": "900"}),
     "MemberLagging:standbys": (3, 'standby_lag_seconds,member="s1"', "31", "29", {}),
