@@ -269,7 +269,7 @@ static int classify_short_write(struct sr_store *store, int status, struct sr_er
 {
     if (status == SR_IO && sr_store_measure_disk(store) &&
         (uint64_t)sr_gauge_read(&store->metrics.disk_free_bytes) < DISK_FULL_BELOW_BYTES) {
-        return sr_err_set(err, SR_NO_SPACE, "short write");
+        return sr_err_set(err, SR_NO_SPACE, "the disk is full");
     }
     return status;
 }
