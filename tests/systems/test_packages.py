@@ -212,12 +212,12 @@ def test_users(site):
 
 def test_directory_target(site):
     first = site.nodes[0]
-    words = first.run("strongroom key generate recovery --out /srv/recovery.pub", "strongroom")
+    words = site.operator.run("cat records/operator/recovery.key")  # the policy's takeover key
     first.run('umask 077; echo "$LINE" >/srv/paper', "strongroom", LINE=re.search("strongroom-recovery-private.*", words)[0])
     first.run(f"{MAKE_DIR} {TARGET}")
     for node in site.nodes:  # the unit makes the directory writable only if it exists at the start
         follow("rolling-restart", node)
-    public = first.run("grep ^strongroom-recovery /srv/recovery.pub").strip()
+    public = site.operator.run("grep ^strongroom-recovery records/operator/recovery.pub").strip()
     configure(site, "backup",
               f"{{recovery_keys: [{public}], targets: [{{name: vault, url: 'file://{TARGET}'}}]}}")
     first.run("timeout 60 strongroom backup create", **CLIENT)
@@ -279,7 +279,9 @@ def test_commands_for_alerts(site):
     commands = dict.fromkeys(commands_in("alerts"))
     assert len(commands) >= 6
     for command in commands:
-        enter(" ".join(values.get(word, word) for word in command.split()), site.nodes[0])
+        line = " ".join(values.get(word, word) for word in command.split())
+        # This cluster audits no reads, so a search that could include them is incomplete.
+        enter(f"{line} || test $? = 5" if "audit search" in line else line, site.nodes[0])
 
 
 def test_disaster(site):
@@ -306,6 +308,8 @@ def test_from_etcd_and_back(spares, request):
     node = spares[0]
     request.addfinalizer(lambda: node.run("systemctl stop etcd back || true"))
     node.run(f"sed -i '/^auth:/,/password_min_classes/d' {POLICY}")  # the etcd has no users
+    # A snapshot would need a grant on the subjects, and the target belongs to the other cluster.
+    node.run(f"sed -i '/^erasure:/d; /^backup:/d' {POLICY}")
     node.run(f"sed -i '/- name: .n[23]/,+4d' {CONFIG}")  # they run in another cluster
     node.run("apt-get install -y --no-install-recommends etcd-server etcd-client; etcdctl put bob aspirin")
     save, from_file, start, live, add_role, grant_role, save_ours, restore = commands_in("from-etcd")
@@ -376,14 +380,14 @@ def test_change_ca_and_revoke(site):
 
     def on_nodes(commands, ca=f"{tls}/ca.crt"):
         for node in site.nodes:
-            node.run(commands, **common, NAME=node.name, ADDRESS=node.address, CA=ca,
+            node.run(commands, **common, NAME=node.name, CA=ca,
                      CERTIFICATE=f"{tls}/node.crt", PRIVATE_KEY=f"{tls}/node.key")
 
     first.run(make, **common)
     on_nodes(trust_both)
     on_nodes(trust_both, "/srv/ca.crt")
     first.run(reload, **common)
-    on_nodes(for_node.replace("--ip", "--dns $NAME.example --ip"))
+    on_nodes(for_node)
     for node in site.nodes:
         node.run(f"{for_client}; rm $NEW/root.*", **common, NAME="root", CERTIFICATE="/srv/root.crt",
                  PRIVATE_KEY="/srv/root.key")
@@ -399,7 +403,7 @@ def test_change_ca_and_revoke(site):
 
 
 def test_lost_majority(site):
-    for node in site.nodes:
+    for node in reversed(site.nodes):  # n1 is last, so that no backup is later than its disk
         node.run("systemctl stop strongroom")
     a_minute_later = f"find {DATA}.old -exec touch -d '2 minutes ago' {{}} +"  # or `cluster recover` lists a loss
     follow("lost-quorum", site.nodes[0], {0: f"mv {DATA} {DATA}.old; {MAKE_DIR} {DATA}", 1: a_minute_later},
