@@ -24,6 +24,8 @@
 #include "storage/audit/key_list.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/state/control/stamp.h"
+#include "storage/state/erasure/retain_until.h"
 #include "storage/state/erasure/shortenings.h"
 #include "storage/state/index/build.h"
 #include "storage/state/takeover/install_internal.h"
@@ -172,6 +174,7 @@ int sr_control_install_override_keys(struct sr_control_install *install, struct 
     SR_TRY(sr_view_open(store, &view, err));
     SR_TRY(sr_control_read(view, 0, &list, err));
     drop_indexes(install);
+    SR_AUTO(sr_control_index_close)
     struct sr_control_index stored = sr_control_index_of(sr_buf_bytes(&list));
     if (doubts.are_incomplete || doubts.may_be_behind) {
         select_unknown(install, store->subjects, &stored);
@@ -179,7 +182,9 @@ int sr_control_install_override_keys(struct sr_control_install *install, struct 
     if (doubts.may_be_behind || doubts.are_distrusted) {
         select_disputed(install, store->subjects, &stored, doubts.are_distrusted);
     }
-    sr_control_index_close(&stored);
+    if (doubts.may_be_behind) {
+        SR_TRY(sr_control_select_missed_erasures(install, view, &stored, err));
+    }
     /* Without other sources, the own rows may not have been read. If they were, that list must
      * stay: the rules are installed by now, so the new one lacks the names of what they removed,
      * which the audit entries need. */
@@ -199,6 +204,7 @@ int sr_control_install_select_purges(struct sr_control_install *install, struct 
                                      int64_t revision, struct sr_err *err)
 {
     SR_TRY(begin_selection(install, store, err));
+    install->stopped_revision = revision; /* the archive can have later erasures too */
     struct sr_reader reader = sr_reader_of(install->own_list.data, install->own_list.size);
     for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
         if (row.id[0] == SR_CONTROL_KIND(PURGE) && row.revision > revision) {
@@ -394,7 +400,53 @@ static int name_dates(struct sr_control_install *install, struct sr_buf *found,
     return SR_OK;
 }
 
-static int audit_rows(struct sr_control_install *install, struct sr_err *err)
+/* Sets @ret to the encrypted date in @row, which may be NULL, if the key of @subject decrypts it.
+ * Otherwise it is empty. The result is in the arena. */
+static int readable_date(struct sr_control_install *install, const struct sr_control_row *row,
+                         struct sr_bytes subject, struct sr_bytes *ret, struct sr_err *err)
+{
+    Strongroom__ControlValue *value = NULL;
+    *ret = (struct sr_bytes){0};
+    if (row == NULL || row->value.size == 0) {
+        return SR_OK;
+    }
+    sr_arena_reset(&install->arena);
+    SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
+    struct sr_bytes encrypted = sr_bytes_from(value->retain_until);
+    if (sr_retain_until_decrypt(sr_writer_view(install->store), subject, encrypted,
+                                &(uint64_t){0})) {
+        *ret = encrypted;
+    }
+    return SR_OK;
+}
+
+/* Two clusters that have each created @subject have different keys for it. The newer @row would
+ * then stand for no date, and the person would become due early. So the store keeps its own date.
+ * That cannot be decided when the row is stored, because a restore has no subject keys yet. */
+static int keep_readable_date(struct sr_control_install *install, const struct sr_control_row *row,
+                              struct sr_bytes subject, struct sr_err *err)
+{
+    struct sr_bytes date = {0};
+    SR_TRY(readable_date(install, row, subject, &date, err));
+    if (row->value.size == 0 || date.size > 0) { /* a removal needs no key */
+        return SR_OK;
+    }
+    SR_TRY(
+        readable_date(install, sr_control_index_find(&install->own, row->id), subject, &date, err));
+    if (date.size > 0) {
+        sr_control_stamp_date(install->store, row->id + 1, date);
+    } else if (!sr_subjects_info(install->store->subjects, row->id + 1).has_key) {
+        return SR_OK; /* the date was erased with its subject */
+    }
+    SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
+    sr_audit_detail(&description, "not_set", "other_key");
+    sr_audit_keys_add_prefix(&description.keys, SR_AUDIT_ABOUT, subject);
+    return sr_audit_record_merge(install->store, install->origin, &description.detail,
+                                 sr_buf_bytes(&description.keys), err);
+}
+
+/* Audits each newer row, and checks each newer date. Both need the same scan for the subjects. */
+static int audit_and_check_rows(struct sr_control_install *install, struct sr_err *err)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf found = {0};
     SR_AUTO_PTR(sr_free)
@@ -402,6 +454,9 @@ static int audit_rows(struct sr_control_install *install, struct sr_err *err)
     SR_TRY(name_dates(install, &found, subjects, err));
     for (size_t i = 0; i < install->newer.count; i++) {
         SR_TRY(audit_row(install, &install->newer.rows[i], subjects[i], err));
+        if (subjects[i].size > 0) {
+            SR_TRY(keep_readable_date(install, &install->newer.rows[i], subjects[i], err));
+        }
         if (i % ROWS_PER_FLUSH == ROWS_PER_FLUSH - 1) {
             SR_TRY(sr_control_install_flush(install, err));
         }
@@ -467,7 +522,7 @@ int sr_control_install_rules(struct sr_control_install *install, struct sr_store
     SR_TRY(store_rows(
         install, newer_rows(install, SR_CONTROL_KIND(AUTHENTICATION), SR_CONTROL_KIND(PENDING)),
         err));
-    SR_TRY(sr_control_remove_omitted_shortenings(install, err));
+    SR_TRY(sr_control_remove_omitted_actions(install, err));
     /* Revoked identities are rules too, but their kind is not adjacent to the others. */
     SR_TRY(store_rows(
         install,
@@ -512,7 +567,7 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
     enter_store(install, store);
     /* The rules are audited only now, with the other rows. A restore can select more rows after
      * installing them, and in a promotion the installed policy can enable the audit log. */
-    SR_TRY(audit_rows(install, err));
+    SR_TRY(audit_and_check_rows(install, err));
     SR_TRY(audit_dropped_actions(install, err));
     /* Purges precede subjects, both the finished ones and those that are only decided. Hiding or
      * showing a subject writes its values again, which would move them out of the scope of a

@@ -28,6 +28,8 @@ struct sr_control_install {
     /* A promotion keeps all of its changes in memory until its log entry ends, so it needs a
      * budget. */
     size_t cost; /* of subject changes so far; limited in a promotion */
+    /* The last restored revision, if a restore has stopped within an archive; otherwise 0. */
+    int64_t stopped_revision;
     /* The packed rows. The three indexes point into these, and must be rebuilt if one changes. */
     struct sr_buf own_list;
     struct sr_buf newer_list;
@@ -150,9 +152,10 @@ int sr_control_ensure_root(struct sr_control_install *install, struct sr_err *er
 /* Installs the settings, holds, revocations, and pending actions. A promotion may omit the settings
  * or the actions, but never a hold or a revocation. */
 int sr_control_install_policy(struct sr_control_install *install, struct sr_err *err);
-/* Replaces the stored rows of the pending shortenings that were not installed with tombstones. They
- * name a person, and an erasure finds only the actions in the policy record. */
-int sr_control_remove_omitted_shortenings(struct sr_control_install *install, struct sr_err *err);
+/* Replaces the stored rows of the pending actions that were not installed with tombstones. No
+ * administrator can cancel those, but the next takeover could install them. They can also name a
+ * person, and an erasure finds only the actions in the policy record. */
+int sr_control_remove_omitted_actions(struct sr_control_install *install, struct sr_err *err);
 /* Drops and creates indexes. In apply, their builds would be unbounded, and are left to the
  * leader. */
 int sr_control_install_indexes(struct sr_control_install *install, struct sr_err *err);
@@ -189,5 +192,12 @@ int sr_control_install_subjects(struct sr_control_install *install, struct sr_ke
  * Otherwise its release would destroy the records. A subject that only a hold on a prefix covers
  * stays hidden. */
 int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_err *err);
+
+/* ---- missed_erasures.c ---- */
+
+/* Appends to install->newer_list each erasure in @stored, the rows of @view, that the imported
+ * subject keys lack. It reads all versions if any erased subject has a key. */
+int sr_control_select_missed_erasures(struct sr_control_install *install, struct sr_view *view,
+                                      const struct sr_control_index *stored, struct sr_err *err);
 
 #endif

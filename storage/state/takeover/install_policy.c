@@ -358,20 +358,21 @@ static int install_actions(struct sr_control_install *install, struct sr_err *er
     return sr_policy_state_install(install->store, next, err);
 }
 
-static bool has_shortening(const Strongroom__V1__PolicyState *state, ProtobufCBinaryData subject)
+/* Whether @state has the action of the newer @row. Its ID may have changed, but not its object. */
+static bool has_action(const struct sr_control_install *install,
+                       const Strongroom__V1__PolicyState *state, const struct sr_control_row *row)
 {
     for (size_t i = 0; i < state->n_pending; i++) {
-        const Strongroom__V1__PendingAction *action = state->pending[i];
-        if (action->kind_case == SR_ACTION_KIND(SHORTEN_RETENTION) &&
-            sr_bytes_equal(sr_bytes_from(action->shorten_retention->subject),
-                           sr_bytes_from(subject))) {
+        SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
+        sr_action_append_object(state->pending[i], &name);
+        if (find_newer(install, SR_CONTROL_KIND(PENDING), sr_buf_bytes(&name)) == row) {
             return true;
         }
     }
     return false;
 }
 
-int sr_control_remove_omitted_shortenings(struct sr_control_install *install, struct sr_err *err)
+int sr_control_remove_omitted_actions(struct sr_control_install *install, struct sr_err *err)
 {
     SR_SHARED const Strongroom__V1__PolicyState *state =
         sr_system_record_current(install->store, SR_SYSTEM_POLICY);
@@ -383,8 +384,8 @@ int sr_control_remove_omitted_shortenings(struct sr_control_install *install, st
         }
         sr_arena_reset(&install->arena);
         SR_TRY(sr_control_value_unpack(&rows.list[i], &install->arena, &value, err));
-        if (value->pending->kind_case == SR_ACTION_KIND(SHORTEN_RETENTION) &&
-            !has_shortening(state, value->pending->shorten_retention->subject)) {
+        /* A decided purge is no longer a request, so a later takeover should still finish it. */
+        if (!sr_action_is_decided(value->pending) && !has_action(install, state, &rows.list[i])) {
             sr_control_stamp_removal(install->store, rows.list[i].id);
         }
     }

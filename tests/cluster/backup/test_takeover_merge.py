@@ -15,7 +15,8 @@ from harness.auth.tls import connect
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import LATER_BACKUPS, SERVED_SINCE, UNREADABLE_BACKUPS, accept_losses, losses, wait_announced
+from harness.backup.takeover import (LATER_BACKUPS, SERVED_SINCE, STALE_KEYS, UNREADABLE_BACKUPS, accept_losses, digest_of, losses,
+                                     wait_announced)
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 from harness.command import cli_json, findings
@@ -216,6 +217,44 @@ def test_a_restore_of_a_predecessor_has_the_changes_of_a_restored_successor(site
     third.start()
     assert (users(third), holds(third), hidden(third), third.get("bed/7")) == (["joiner"], ["person/1/"], [2], "free")
     assert readable(third) == readable(third, revision=point) == [1, 4]
+
+
+def test_the_keys_of_a_successor_that_missed_erasures_revive_no_person(site):
+    """Person 1 is erased before the restored point, and person 2 after it, in the same backup. Person 3 has returned."""
+    cluster, node = site.cluster, site.first
+    site.run()
+    run(cluster, *(f"put person/{i}/notes old" for i in (1, 2, 3)))
+    erase(cluster, 3)
+    cluster.put("person/3/notes", "returned")
+    site.back_up(cluster)
+    before, original = cluster.revision(), node.stored_cluster_id()
+    assert node.stop() == 0
+    lagging = shutil.copytree(site.target, site.path / "lagging")
+    cluster.start()
+    with unreachable(site.target):  # so that one backup has all that follows
+        erase(cluster, 1)
+        point = cluster.revision()
+        erase(cluster, 2)
+        assert node.stop() == 0  # a backup ends at the last flush
+    cluster.start()
+    site.back_up(cluster)
+    node.kill()
+
+    complete = site.target.rename(site.path / "complete")
+    lagging.rename(site.target)
+    site.restored().nodes[0].kill()
+    shutil.rmtree(site.target / original)
+    (complete / original).rename(site.target / original)
+    for keys in list(site.target.glob(f"subjects/*/{original}-*")):
+        keys.unlink()
+    third = site.spare()
+    options = "--cluster", original, "--at", str(point)
+    done = accept_losses(site.restore_on(third, *options), SERVED_SINCE, STALE_KEYS)
+    if done.returncode != 0:  # that the keys are older appears only during the download
+        done = site.restore_on(third, *options, "--accept", digest_of(done, SERVED_SINCE, STALE_KEYS))
+    assert done.returncode == 0, done.stdout + done.stderr
+    third.start()
+    assert (readable(third), readable(third, revision=before), third.get("person/3/notes")) == ([3], [3], "returned")
 
 
 def test_overlapping_patterns_of_two_histories_are_a_loss(site):

@@ -329,6 +329,15 @@ static void a_pending_release_does_not_apply_to_a_later_hold(void **state)
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(own.store);
     assert_int_equal(policy->n_pending, 1);
     assert_memory_equal(policy->pending[0]->release_hold->subject.data, "p/2/", 4);
+
+    /* The dropped request must leave no row for the next takeover to install. */
+    LIST rows = rows_of(&own);
+    struct sr_reader reader = sr_reader_of(rows.data, rows.size);
+    size_t requests = 0;
+    for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
+        requests += row.id[0] == SR_CONTROL_KIND(PENDING) && row.value.size > 0;
+    }
+    assert_int_equal(requests, 1);
 }
 
 static void actions_of_two_clusters_do_not_keep_a_common_id(void **state)

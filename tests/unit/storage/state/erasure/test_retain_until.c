@@ -287,6 +287,39 @@ static void a_promotion_can_omit_only_the_dates(void **state)
     apply_fails(&own, erase(ADA), SR_API_SUBJECT_HELD);
 }
 
+/* Gives ADA the date 9000 in `own`, and later another date under another key in `other`. */
+static void set_dates_under_two_keys(void)
+{
+    both(set_date(ADA, 8000));
+    Strongroom__Command *under_first_key = set_date(ADA, 9500);
+    applied(&own, hide(ADA));
+    end_grace_period();
+    applied(&own, destroy(ADA));
+    put_record(&own, ADA "a");
+    (void)waits(ADA, 9000);
+    later(&other);
+    applied(&other, under_first_key);
+}
+
+static void a_date_under_another_key_does_not_replace_the_own_one(void **state)
+{
+    (void)state;
+    set_dates_under_two_keys();
+    assert_int_equal(merge_other().dates, 1);
+    assert_int_equal(date_of(ADA), 9000);
+}
+
+static void nor_does_it_in_a_promotion(void **state)
+{
+    (void)state;
+    add_standby();
+    set_dates_under_two_keys();
+    CHANGES changes = later_changes();
+    assert_int_equal(changes.count, 1);
+    assert_int_equal(promote_with(&changes), SR_API_NONE);
+    assert_int_equal(date_of(ADA), 9000);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, open_with_period, close_both)
 
 int main(void)
@@ -305,6 +338,8 @@ int main(void)
         TEST(a_takeover_keeps_an_extension_and_drops_an_earlier_request),
         TEST(a_promotion_gets_the_date_and_a_later_request),
         TEST(a_promotion_can_omit_only_the_dates),
+        TEST(a_date_under_another_key_does_not_replace_the_own_one),
+        TEST(nor_does_it_in_a_promotion),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
