@@ -132,11 +132,15 @@ static int print_writes(struct lost *lost)
         }
         SR_TRY(status);
         SR_TRY(sr_event_iter_pack(iter, &packed, true, &lost->err));
-        /* The iterator packs nothing for a value that cannot be decompressed. The export omits that
-         * event without a warning, as a watch does. */
+        /* The iterator packs nothing for a value that cannot be decompressed. No client could
+         * read it either, but the reviewer must learn that a write is missing. */
         if (packed.size > 0) {
             print_event(lost, &event, &packed);
             SR_TRY(print_blob(lost, &event));
+        } else {
+            output_warning("a write of revision %" PRId64
+                           " is omitted, because its value cannot be decompressed",
+                           event.revision);
         }
     }
     return SR_OK;
