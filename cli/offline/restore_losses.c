@@ -47,7 +47,16 @@ void restore_list_skipped_backups(struct losses *losses, const struct sr_plan *p
 {
     int64_t last = restore_last_listed_revision(plan);
     char detail[SR_ERR_TEXT_MAX + 64];
-    if (restore_ends_early(plan, last)) {
+    /* Calling these corrupt would make the operator give up writes that are intact. It is a loss
+     * and not an error, because any writer of the target can forge such a manifest. */
+    if (plan->unsupported > 0) {
+        losses_add(losses,
+                   "do not accept this: run the restore with the version that the cluster had, "
+                   "unless that is this one",
+                   "%s has backups that need a later version of this command: they are skipped, "
+                   "like any corrupt ones, and the restore ends at revision %" PRId64,
+                   url, plan->revision);
+    } else if (restore_ends_early(plan, last)) {
         (void)snprintf(detail, sizeof(detail), "the backups end at revision %" PRId64 "; %s", last,
                        cause);
         losses_add(losses, detail,

@@ -13,6 +13,7 @@
 #include "storage/backup/signers.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/remainder.h"
+#include "storage/state/cluster/cluster.h"
 
 /* Link to all full backups at the target, except the previous one, which has a field of its own. */
 static void fill_kept(const struct attempt *attempt, uint64_t previous,
@@ -122,6 +123,11 @@ static int sign(struct attempt *attempt, struct sr_manifest_builder *builder,
     manifest.inherited = catalog->inherited;
     manifest.n_inherited = catalog->n_inherited;
     manifest.has_missed_sources = sr_backup_has_missed_sources(catalog);
+    /* An earlier version would restore a later level's state without enforcing its rules (decision
+     * 0314). The level is read after the archive was made, so it covers all of its contents. It is
+     * 0 until the membership is initialized. */
+    unsigned level = sr_store_feature_level(context->store);
+    manifest.format = level > manifest.format ? level : manifest.format;
     return sr_manifest_sign(&manifest, secret->signing_seed, &attempt->manifest,
                             attempt->manifest_sha256, err);
 }

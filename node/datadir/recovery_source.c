@@ -27,7 +27,9 @@
 #include "proto/batch.h"
 #include "proto/command.h"
 #include "proto/file_names.h"
+#include "proto/level.h"
 #include "proto/limits.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/entry.h"
 #include "storage/state/state.h"
 
@@ -73,6 +75,15 @@ static int open_copy(struct sr_recovery_source *source, struct sr_err *err)
                                          .cluster_id = source->cluster_id,
                                          .member_id = source->member_id};
     SR_TRY_PREFIX(sr_store_open(&store, &source->store, err), err, "state");
+    /* Apply checks the level too, but after a clean stop there is nothing to apply. A recovery
+     * would then give the state this version's level, and ignore what a later one has added to it.
+     */
+    unsigned level = sr_store_feature_level(source->store);
+    if (level > SR_FEATURE_LEVEL) {
+        return sr_err_set(err, SR_FORMAT,
+                          "it has feature level %u, which needs a later version of this command",
+                          level);
+    }
     SR_TRY_PREFIX(sr_raftlog_open(&raftlog, &source->log, &source->log_state, err), err, "log");
     return SR_OK;
 }

@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/generation.h"
+#include "proto/level.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/encryption/curves.h"
@@ -77,9 +78,10 @@ static bool is_text(const char *text)
     return size <= SR_MANIFEST_TEXT_CHARS_MAX;
 }
 
+/* A format is a feature level, and a version reads those of all earlier ones (decision 0314). */
 static int check_format(uint32_t format, uint32_t incompatible, struct sr_err *err)
 {
-    if (format != SR_MANIFEST_FORMAT || incompatible != 0) {
+    if (format < SR_MANIFEST_FORMAT || format > SR_FEATURE_LEVEL || incompatible != 0) {
         return sr_err_set(
             err, SR_FORMAT,
             "it has format %u with features 0x%x, which this version does not support",
@@ -203,10 +205,9 @@ static int check_previous_keys(const Strongroom__Manifest *manifest, struct sr_e
     return is_valid ? SR_OK : invalid(err, "invalid retired keys or hashes of earlier backups");
 }
 
-/* SR_FORMAT: a newer version made it. SR_INVALID, with what is wrong. */
+/* SR_INVALID, with what is wrong. */
 static int validate_manifest(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
-    SR_TRY(check_format(manifest->format, manifest->incompatible, err));
     SR_TRY(check_names(manifest, err));
     SR_TRY(check_revisions(manifest, err));
     SR_TRY(check_object(manifest, err));
@@ -394,6 +395,7 @@ static int unpack_manifest(struct opened *opened, struct sr_bytes payload, struc
         return sr_err_set(err, SR_CORRUPT, "malformed: the signed payload is not a manifest");
     }
     opened->manifest.body = body;
+    SR_TRY(check_format(body->format, body->incompatible, err));
     int status = validate_manifest(body, err);
     if (status != SR_INVALID) {
         return status;

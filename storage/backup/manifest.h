@@ -26,6 +26,7 @@
 #include "storage/backup/archive_digest.h"
 #include "storage/encryption/archive_key.h"
 
+/* The lowest format. A node raises that of a manifest to the feature level of its cluster. */
 #define SR_MANIFEST_FORMAT         1
 #define SR_MANIFEST_HASH_BYTES     32
 #define SR_MANIFEST_KEPT_MAX       1024    /* links to earlier full backups */

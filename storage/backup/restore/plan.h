@@ -141,8 +141,9 @@ struct sr_plan {
     size_t warnings_dropped; /* beyond SR_PLAN_WARNINGS_MAX */
     /* A plan can succeed without some manifests. These counts let a verification report them as
      * faults, and show a takeover that it may lack changes of access. */
-    size_t rejected;   /* with salvage: manifests that were rejected */
-    size_t unreadable; /* manifests whose read was denied, or failed with an I/O error */
+    size_t rejected;    /* with salvage: manifests that were rejected */
+    size_t unsupported; /* those of them that have the format of a later version */
+    size_t unreadable;  /* manifests whose read was denied, or failed with an I/O error */
     /* The newest unreadable manifest of each kind, as its name shows it; 0: there is none. A
      * manifest in cold storage fails only a plan that needs its revisions, so callers use these to
      * detect that they may miss other changes. */

@@ -187,6 +187,7 @@ static int validate_manifest(struct sr_planner *planner, const struct sr_object_
     if (planner->options->salvage && is_rejection(status)) {
         sr_plan_warn(planner->plan, "skipped: %s", local.text);
         planner->plan->rejected++;
+        planner->plan->unsupported += status == SR_FORMAT;
         return SR_OK;
     }
     return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", local.text);

@@ -3,6 +3,8 @@
 
 import pytest
 
+from harness.backup.restore import BackedUpCluster
+from harness.backup.takeover import SKIPPED_BACKUPS, losses
 from harness.cluster import Cluster, wait_for
 from harness.members import add_learner, feature_level, set_level
 
@@ -54,3 +56,32 @@ def test_the_oldest_member_determines_the_level(mixed):
     result = old.run_once()
     assert result.returncode != 0
     assert "limited to feature level 1, but the cluster's feature level is 2" in result.stderr
+
+
+def test_the_previous_command_takes_over_nothing_of_a_later_level(tmp_path):
+    """Its cluster would have level 1, and would ignore whatever level 2 has added to the state, such as a denied identity."""
+    site = BackedUpCluster(tmp_path, 1)
+    cluster, node = site.cluster, site.nodes[0]
+    try:
+        cluster.start()
+        cluster.put("k", "1")
+        site.wait_backed_up()
+        assert node.stop() == 0
+        set_level(node, 2)
+        cluster.start()
+        wait_level(cluster, [node], 2)
+        cluster.put("k", "2")
+        site.wait_backed_up()
+        assert node.stop() == 0
+
+        disk = node.data_dir.rename(tmp_path / "disk")
+        recovered = cluster.strongroom("cluster", "recover", "--report", "--config", node.config_path,
+                                       "--from-dir", f"{disk}={node.master_key_path}", check=False)
+        restored = site.restore()
+        assert (recovered.returncode, restored.returncode) == (1, 1), recovered.stderr + restored.stderr
+        assert "feature level 2, which needs a later version" in recovered.stderr
+        listed = "\n".join(losses(restored))
+        assert "need a later version" in listed and SKIPPED_BACKUPS not in listed, restored.stdout + restored.stderr
+        assert not node.data_dir.exists()
+    finally:
+        cluster.close()

@@ -29,7 +29,10 @@ static int set_up(void **state)
     const struct sr_backup_context *context = &world->members[0].context;
     fixture_ok(sr_announcer_open(&announcer, context, &world->target, &failure), &failure);
     fixture_ok(sr_survey_open(&task, context, &announcer, &failure), &failure);
-    applied(&world->fixture, init_voters(3));
+    /* The cluster must have a level whose manifests this version can read. */
+    Strongroom__Command *init = init_voters(3);
+    init->cluster->init->members[0]->feature_level = 1;
+    applied(&world->fixture, init);
     world->config.retention.last = 1;
     world->config.retention.incremental_days = 10;
     write_keys(world, 10);
