@@ -209,6 +209,13 @@ int sr_audit_block_each(const struct sr_audit_block *block, sr_audit_each *each,
                 entry.fields[i] = sr_read_bytes(&reader, sr_read_varint(&reader));
             }
         }
+        /* The higher bits are for the fields of later versions. Unless they are skipped, an
+         * auditor's older command would report an intact log as edited. The hash covers them. */
+        for (unsigned later = mask >> SR_AUDIT_FIELDS; later != 0; later >>= 1) {
+            if ((later & 1) != 0) {
+                (void)sr_read_bytes(&reader, sr_read_varint(&reader));
+            }
+        }
         if (reader.failed || (entry.number == block->end.number && sr_reader_left(&reader) > 0)) {
             return sr_audit_corrupt(err, entry.number, "edited: malformed entry");
         }

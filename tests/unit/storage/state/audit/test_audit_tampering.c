@@ -317,12 +317,37 @@ static void each_change_at_rest_is_found(void **state)
     }
 }
 
+static void count_puts(void *count, const struct sr_audit_entry *entry)
+{
+    *(int *)count += sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("put"));
+}
+
+static void a_field_of_a_later_version_is_no_modification(void **state)
+{
+    (void)state;
+    const size_t first_mask_at = 26;
+    const struct sr_audit_entry entry = {.fields[SR_AUDIT_OPERATION] = sr_bytes_of("put")};
+    const uint8_t salt_key[SR_AUDIT_SALT_KEY_BYTES] = {0};
+    struct sr_audit_builder builder = {0};
+    struct sr_audit_link head = {0};
+    int count = 0;
+    (void)sr_audit_builder_add(&builder, &entry);
+    builder.bytes.data[first_mask_at] |= 0x80;
+    sr_buf_append_text(&builder.bytes, "\005later");
+    (void)sr_audit_builder_add(&builder, &entry);
+    struct sr_audit_block block = sr_audit_builder_finish(&builder, &head, salt_key);
+    assert_int_equal(sr_audit_block_each(&block, count_puts, &count, NULL), SR_OK);
+    assert_int_equal(count, 2);
+    sr_buf_wipe(&builder.bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_change_of_an_export_is_found),
         cmocka_unit_test(a_signature_does_not_hide_a_truncation),
         cmocka_unit_test(each_change_at_rest_is_found),
+        cmocka_unit_test(a_field_of_a_later_version_is_no_modification),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }
