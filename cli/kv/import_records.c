@@ -130,6 +130,11 @@ static int parse_content(struct pass *pass, const json_t *object, struct sr_err 
         return pass->blob_size >= 0 ? SR_OK : sr_err_set(err, SR_INVALID, "the blob has no size");
     }
     SR_TRY(text_from_json(object, "value", &pass->value, err));
+    /* A later version may export another type of line with a key and a value. "put" is the type of
+     * a record in the output of `changes` and `node export-lost`. */
+    if (json_object_get(object, "type") != NULL && !has_type(object, "put")) {
+        return sr_err_set(err, SR_INVALID, "this version cannot import a line of this \"type\"");
+    }
     return strongroom_value_is_blob(text_of(&pass->value))
                ? sr_err_set(
                      err, SR_INVALID,

@@ -224,6 +224,7 @@ def test_changes_bring_a_receiver_up_to_date(one_node):
     assert len(sr.json("export", "--since", str(parse(text)[-1]["revision"]))) == 1
     assert [line["exported"] for line in sr.json("export", "--since", since, "--revision", since, "person/0/")] == [0]
     assert "deletes nothing" in sr.fails(1, "import", "-", stdin=text)
+    assert "cannot import" in sr.fails(1, "import", "-", stdin=b'{"type": "later", "key": "k", "value": "v"}\n')
     assert "person/1/b was deleted" in sr.fails(1, "export", "--since", since, "--plain")
     assert "exceeds" in sr.fails(2, "export", "--since", "1000")
 
