@@ -17,6 +17,8 @@ RECORDS = {
     "compressed": "\n".join(map(str, range(1, 5001))),
     "long/" + "-".join(map(str, range(1, 501))): "long",
     "leased": "x",
+    "inherited": "from the first cluster",
+    "person/4711/observations": " ".join(f'{{"resourceType": "Observation", "status": "final", "value": {i}}}' for i in (1, 2, 3)),
     "incremental": "after the full backup",
 }
 ARCHIVES = sorted(pathlib.Path(__file__).parent.glob("*.tar.gz"))
@@ -34,7 +36,7 @@ def released(request, one_node):
     node.config_path.write_text(config.replace("@DIR@", str(made.dir)))
     for path in node.policy_path, made.dir / "policy.yaml":
         path.write_text((made.dir / "policy.yaml").read_text().replace("@DIR@", str(made.dir)))
-    for name in ("root", "officer", "nurse"):
+    for name in ("root", "officer", "nurse", "thief"):
         made.pki.client(name)
     made.caller = "root"
     return made
@@ -42,6 +44,19 @@ def released(request, one_node):
 
 def run(cluster, *words, client="root", **options):
     return cluster.strongroom(*words, client=client, **options)
+
+
+def lines(cluster, *words):
+    return [json.loads(line) for line in run(cluster, *words, "--json").stdout.splitlines()]
+
+
+def fields(value, path=""):
+    """Returns the path and the type of each value in a JSON document."""
+    if isinstance(value, dict):
+        return {field for name, inner in value.items() for field in fields(inner, f"{path}.{name}")}
+    if isinstance(value, list):
+        return {field for inner in value for field in fields(inner, f"{path}[]")}
+    return {(path, type(value))}
 
 
 def assert_records(cluster):
@@ -54,6 +69,14 @@ def assert_records(cluster):
     assert "person/4711/" in run(cluster, "hold", "list").stdout
     assert "2151-03-14" in run(cluster, "retention", "show", "person/4711/").stdout
     assert cluster.etcdctl_json("get", "leased")["kvs"][0]["lease"]
+    assert run(cluster, "find", "visits", "7", "2026-10-25T00:30:00Z", "--keys-only").stdout.split() == ["person/4711/Visit"]
+    assert lines(cluster, "export", "person/4711/scan")[0]["media_type"] == "image/png"
+    assert lines(cluster, "history", "person/4711/allergy")[0]["on_behalf_of"] == "ann"
+    assert "wrong" not in run(cluster, "history", "person/4714/misfiled", "--values", "--json").stdout
+    assert [action["kind"] for action in lines(cluster, "pending", "list")] == ["release", "erasure"]
+    assert run(cluster, "get", "person/4715/allergy", check=False).returncode == 3
+    assert "revoked" in run(cluster, "get", "compressed", client="thief", check=False).stderr
+    assert "purpose" in run(cluster, "get", "person/4714/misfiled", client="nurse", check=False).stderr
 
     password = {"STRONGROOM_USER": "nurse", "STRONGROOM_PASSWORD": "Fixture-password-1"}
     assert run(cluster, "get", "person/4711/allergy", client="app", env=password).stdout == "penicillin"
@@ -61,14 +84,24 @@ def assert_records(cluster):
 
 
 def test_the_data_directory(released):
+    assert any(released.dir.glob("backups/audit/*/*.srl"))
     run(released, "node", "check", "--config", released.nodes[0].config_path)
     released.start()
     assert_records(released)
     assert run(released, "get", "logged").stdout == "before the crash"
     created = released.etcdctl_json("get", "person/4711/allergy")["kvs"][0]["create_revision"]
     assert run(released, "get", "person/4711/allergy", "--revision", str(created)).stdout == "none"
+    outputs = [path.read_text().splitlines() for path in (released.dir / "json").iterdir()]
+    assert len(outputs) > 10
+    for command, *printed in outputs:
+        assert printed and fields(list(map(json.loads, printed))) <= fields(lines(released, *command.split())), command
+    changes = lines(released, "changes", "person/*/", "--cursor", released.dir / "feed.cursor")
+    assert {change["type"] for change in changes} - {"hide"} == {"erase", "current"}
     released.still_serves()
-    run(released, "audit", "verify")
+    run(released, "audit", "verify", "--from", f"file://{released.dir}/backups", "--recovery-key", released.dir / "recovery.key")
+    run(released, "put", "person/4711/allergy", "changed")
+    run(released, "import", released.dir / "records.export")
+    assert run(released, "get", "person/4711/allergy").stdout == "penicillin"
     # The target of the cluster's policy is where the archive was made.
     applied = released.change_access("policy", "apply", released.dir / "policy.yaml", "--json", client="root")
     pending = json.loads(applied.stdout)["pending"]
@@ -88,7 +121,8 @@ def test_the_backups(released):
     assert_records(released)
 
 
-def test_the_audit_export(released):
+def test_the_audit_export_and_the_report(released):
+    run(released, "audit", "verify-report", released.dir / "report.html", "--cacert", released.dir / "report-ca.crt")
     export = released.dir / "audit.export"
     run(released, "audit", "verify", export)
     data = export.read_bytes()
