@@ -12,6 +12,7 @@
 #include "client/lib/endpoint.h"
 #include "client/lib/loop.h"
 #include "client/lib/request_id.h"
+#include "client/lib/reserved.h"
 #include "client/lib/result.h"
 #include "proto/message.h"
 
@@ -401,6 +402,8 @@ static bool may_begin(struct strongroom *client, const struct strongroom_options
         client->rejection = RESULT_BLOCKS_COMPLETIONS;
     } else if (client->call_count >= client->calls_max) {
         client->rejection = RESULT_TOO_MANY_CALLS;
+    } else if (USES_RESERVED(options) || USES_RESERVED(options->caller)) {
+        client->rejection = RESULT_RESERVED;
     } else if (!client_caller_is_valid(options->caller)) {
         client->rejection = RESULT_INVALID_CALLER;
     } else {

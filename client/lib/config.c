@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/lib/endpoint.h"
+#include "client/lib/reserved.h"
 #include "proto/attribution.h"
 
 #define CONFIGURED_ENDPOINTS_MAX 32
@@ -114,6 +115,9 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
 int client_configure(struct strongroom *client, const struct strongroom_config *config,
                      struct sr_err *err)
 {
+    if (USES_RESERVED(config) || USES_RESERVED(config->caller)) {
+        return sr_err_set(err, SR_INVALID, RESERVED_ERROR);
+    }
     client->timeout_ms = config->timeout_ms != 0 ? config->timeout_ms : 10000;
     client->silence_ms = config->silence_ms != 0 ? config->silence_ms : 300;
     client->calls_max = config->calls_max != 0 ? config->calls_max : 16384;

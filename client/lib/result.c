@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "client/lib/request_id.h"
+#include "client/lib/reserved.h"
 #include "proto/attribution.h"
 
 #define COUNT_OF(array)  (sizeof(array) / sizeof((array)[0]))
@@ -49,6 +50,8 @@ static const struct strongroom_result constants[] = {
     [RESULT_INVALID_CALLER] = CONSTANT(
         INVALID, "on-behalf-of, purpose, and correlation ID must each have " SR_ATTRIBUTION_RULE,
         "correct the argument named in the message"),
+    [RESULT_RESERVED] =
+        CONSTANT(INVALID, RESERVED_ERROR, "initialize the struct with {0}, or upgrade the library"),
     [RESULT_BLOCKS_COMPLETIONS] = CONSTANT(INVALID, "a blocking call is not allowed in a callback",
                                            "set options.done, or make the call on another thread"),
     [RESULT_NULL_ARGUMENT] = CONSTANT(INVALID, "the client, stream, or blob is NULL",

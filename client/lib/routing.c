@@ -237,7 +237,10 @@ void routing_send(struct strongroom *client)
                       "the request ID may have expired, or belongs to another certificate");
         } else if ((call->flags & STRONGROOM_FAIL_FAST) != 0 && have_all_failed(client)) {
             routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
-        } else if (needs_token && client->login.rejection[0] != 0) {
+        } else if (needs_token && client->login.rejection[0] != 0 &&
+                   !call_has(call, CALL_CANCELS)) {
+            /* A cancellation waits instead, or writes with a corrected password could overtake the
+             * canceled one. */
             call->error = client->login.error;
             call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.rejection);
         } else if (endpoint == NULL || needs_token || may_be_replaced || may_be_fenced ||

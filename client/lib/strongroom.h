@@ -39,7 +39,8 @@
  * OUTCOME_UNKNOWN. The library then cancels its request ID in the cluster, and holds back the
  * client's later writes until that is committed, so the canceled write cannot overwrite them. A
  * repeat returns the original response, or CANCELLED if the write had no effect. A write without a
- * request ID, such as one to etcd, may still take effect later.
+ * request ID, such as one to etcd, may still take effect later. So may one that the client is not
+ * permitted to make when it cancels it, if it gets that permission before the write arrives.
  *
  * Replacement. A restore, recovery, or new bootstrap creates a cluster with a different ID, which
  * may lack writes that the old one acknowledged. If, for three seconds, an endpoint belongs to
@@ -143,7 +144,8 @@ enum strongroom_code strongroom_put(struct strongroom *client, struct strongroom
                                     struct strongroom_bytes value,
                                     const struct strongroom_options *options,
                                     const struct strongroom_result **ret);
-/* Deletes a key or range.
+/* Deletes a key or range. An empty @key is INVALID, also as a prefix. To delete every record, pass
+ * the lowest key, which is one zero byte, with FROM_KEY.
  * - Options: a range, fence, repeat, PREVIOUS.
  * - Result: count (may be 0), revision; records with PREVIOUS. */
 enum strongroom_code strongroom_delete(struct strongroom *client, struct strongroom_bytes key,

@@ -3,7 +3,9 @@
  * Defines the types of libstrongroom. Include strongroom.h, which documents the API.
  *
  * In every struct that you fill in, zero selects the default. Initialize it with `= {0}`, and do
- * not touch `reserved`, which later versions use for new fields.
+ * not touch `reserved`, which later versions use for new fields. A call fails with INVALID if that
+ * is not zero, so that an earlier library does not ignore a later setting. The structs that a
+ * result has in arrays never change their size either.
  */
 #ifndef STRONGROOM_TYPES_H
 #define STRONGROOM_TYPES_H
@@ -65,6 +67,7 @@ struct strongroom_caller {
     const char *on_behalf_of;   /* the end user, such as an employee's ID */
     const char *purpose;        /* such as "direct-care" */
     const char *correlation_id; /* such as a W3C traceparent */
+    uint64_t reserved[4];
 };
 
 struct strongroom_config {
@@ -97,7 +100,7 @@ struct strongroom_config {
      * completion with the code REPLACED each time. See "Promotion". */
     strongroom_done *on_promoted;
     void *on_promoted_arg;
-    uint64_t reserved[2];
+    uint64_t reserved[16];
 };
 
 /* Identifies one write. You may store it or pass it to another process whose certificate has the
@@ -142,6 +145,7 @@ struct strongroom_change {
     const char *author;
     const char *on_behalf_of;
     const char *purpose;
+    uint64_t reserved[4];
 };
 
 /* Selects a part of the history. Each bound is inclusive, and 0 means none. */
@@ -150,7 +154,7 @@ struct strongroom_bounds {
     int64_t max_revision;
     uint64_t min_time_ms; /* since 1970 UTC */
     uint64_t max_time_ms;
-    uint64_t reserved[2];
+    uint64_t reserved[4];
 };
 
 /* What a consumer of the change feed must do to keep its copy of the records correct. */
@@ -172,6 +176,7 @@ struct strongroom_feed_change {
     struct strongroom_bytes subject;         /* HIDE, RESTORE, and ERASE: a prefix of keys */
     const struct strongroom_change *version; /* PUT and DELETE */
     int64_t before_revision;                 /* PURGE */
+    uint64_t reserved[4];
 };
 
 struct strongroom_feed_page {
@@ -201,6 +206,7 @@ struct strongroom_member {
     const char *const *urls;
     size_t url_count;
     bool is_learner;
+    uint64_t reserved[4];
 };
 
 /* The status that one node reports. */
@@ -223,6 +229,7 @@ struct strongroom_upload {
     int64_t size;
     const char *media_type; /* such as "application/pdf"; NULL: none */
     int64_t ttl_seconds;    /* it expires after this long without a new chunk; 0: 600 */
+    uint64_t reserved[4];
 };
 
 struct strongroom_blob_info {
@@ -244,7 +251,7 @@ struct strongroom_query {
     const char *end;                    /* exclusive; NULL: no bound */
     struct strongroom_bytes prefix;     /* only keys that begin with it */
     struct strongroom_bytes page_token; /* of the previous page */
-    uint64_t reserved[2];
+    uint64_t reserved[4];
 };
 
 enum strongroom_erasure_state {
@@ -364,7 +371,7 @@ struct strongroom_options {
      * the renewals and cleanup of its lease or lock. */
     const struct strongroom_caller *caller;
     uint64_t cancel_id; /* any number, for strongroom_cancel; 0: none */
-    uint64_t reserved[2];
+    uint64_t reserved[8];
 };
 
 /* The field that a condition compares. All are 0 for a key that does not exist. */

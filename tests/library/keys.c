@@ -76,10 +76,16 @@ TEST(invalid_arguments_are_reported_and_change_nothing)
     EXPECT(OK, put, db, T("a"), (struct strongroom_bytes){large, 1 << 20}, NULL);
     EXPECT(INVALID, delete, db, T(NULL), WITH(.flags = STRONGROOM_PREFIX));
     assert_message_has("key");
-    EXPECT(INVALID, delete, db, T(""), WITH(.flags = STRONGROOM_PREFIX, .limit = 1));
+    EXPECT(INVALID, delete, db, T("a"), WITH(.flags = STRONGROOM_PREFIX, .limit = 1));
+    EXPECT(INVALID, delete, db, T(""), WITH(.flags = STRONGROOM_FROM_KEY));
+    struct strongroom_txn *txn = strongroom_txn_new();
+    strongroom_txn_delete(txn, T(""), WITH(.flags = STRONGROOM_PREFIX));
+    EXPECT(INVALID, commit, db, txn, NULL);
+    strongroom_txn_free(txn);
     EXPECT(INVALID, delete, db, T("a"), WITH(.flags = STRONGROOM_PREFIX, .end = T("b")));
     EXPECT(INVALID, put, db, T("a"), T("v"), WITH(.fence = &(struct strongroom_lock){0}));
     EXPECT(INVALID, put, db, T(""), T("v"), NULL);
+    EXPECT(INVALID, put, db, T("a"), T("v"), WITH(.reserved[7] = 1));
     EXPECT(INVALID, put, NULL, T("a"), T("v"), NULL);
     EXPECT(REJECTED, put, db, T("a"), (struct strongroom_bytes){large, sizeof(large)}, NULL);
     EXPECT(NOT_FOUND, put, db, T("a"), T("v"), WITH(.lease = 4711));

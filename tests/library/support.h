@@ -62,7 +62,7 @@ static inline int open_db(void **state)
 {
     (void)state;
     db = open_with((struct strongroom_config){0});
-    EXPECT(OK, delete, db, T(""), WITH(.flags = STRONGROOM_PREFIX));
+    EXPECT(OK, delete, db, (struct strongroom_bytes){"", 1}, WITH(.flags = STRONGROOM_FROM_KEY));
     return 0;
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "client/lib/api/blob.h"
+#include "client/lib/reserved.h"
 
 #define WINDOW_CHUNKS 4
 #define ABORT_MS      5000
@@ -68,7 +69,9 @@ enum strongroom_code strongroom_blob_create(struct strongroom *client, struct st
 {
     struct call *call = call_begin(client, &options);
     struct strongroom_blob *blob = *ret_blob = blob_new(call, key);
-    if (blob != NULL) {
+    if (blob != NULL && USES_RESERVED(upload)) {
+        call_fail(call, STRONGROOM_INVALID, RESERVED_ERROR);
+    } else if (blob != NULL) {
         Strongroom__V1__BlobUploadRequest request = STRONGROOM__V1__BLOB_UPLOAD_REQUEST__INIT;
         request.key = blob->key;
         if (upload != NULL) {

@@ -25,9 +25,12 @@ static void on_etcd_members(struct call *call)
         call_is_ok(call) ? add_members(call, list->n_members) : NULL;
     for (size_t i = 0; members != NULL && i < list->n_members; i++) {
         const Etcdserverpb__Member *one = list->members[i];
-        members[i] = (struct strongroom_member){
-            one->id,           one->name,     "", (const char *const *)one->clienturls,
-            one->n_clienturls, one->islearner};
+        members[i] = (struct strongroom_member){.id = one->id,
+                                                .name = one->name,
+                                                .zone = "",
+                                                .urls = (const char *const *)one->clienturls,
+                                                .url_count = one->n_clienturls,
+                                                .is_learner = one->islearner};
     }
 }
 
@@ -42,12 +45,13 @@ static void on_members(struct call *call)
         call_is_ok(call) ? add_members(call, list->n_members) : NULL;
     for (size_t i = 0; members != NULL && i < list->n_members; i++) {
         const Strongroom__V1__Member *one = list->members[i];
-        members[i] = (struct strongroom_member){one->id,
-                                                one->name,
-                                                one->zone,
-                                                (const char *const *)one->client_urls,
-                                                one->n_client_urls,
-                                                one->role != STRONGROOM__V1__ROLE__VOTER};
+        members[i] =
+            (struct strongroom_member){.id = one->id,
+                                       .name = one->name,
+                                       .zone = one->zone,
+                                       .urls = (const char *const *)one->client_urls,
+                                       .url_count = one->n_client_urls,
+                                       .is_learner = one->role != STRONGROOM__V1__ROLE__VOTER};
     }
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "client/lib/api/kv.h"
+#include "client/lib/reserved.h"
 #include "proto/history.pb-c.h"
 
 static void on_revision(struct call *call)
@@ -77,7 +78,9 @@ enum strongroom_code strongroom_history(struct strongroom *client, struct strong
     Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
     struct call *call = call_begin(client, &options);
     struct key_range range;
-    if (call != NULL && kv_keys(call, &call->scratch, key, options, &range)) {
+    if (call != NULL && USES_RESERVED(bounds)) {
+        call_fail(call, STRONGROOM_INVALID, RESERVED_ERROR);
+    } else if (call != NULL && kv_keys(call, &call->scratch, key, options, &range)) {
         request.key = range.key;
         request.range_end = range.end;
         request.limit = options->limit;

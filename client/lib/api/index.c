@@ -3,6 +3,7 @@
  * Implements strongroom_find.
  */
 #include "client/lib/api/kv.h"
+#include "client/lib/reserved.h"
 #include "proto/index.pb-c.h"
 #include "proto/message.h"
 
@@ -54,6 +55,8 @@ enum strongroom_code strongroom_find(struct strongroom *client,
     struct call *call = call_begin(client, &options);
     if (call != NULL && (query == NULL || query->index == NULL)) {
         call_fail(call, STRONGROOM_INVALID, "the query names no index");
+    } else if (call != NULL && USES_RESERVED(query)) {
+        call_fail(call, STRONGROOM_INVALID, RESERVED_ERROR);
     } else if (call != NULL && lacks_value(query)) {
         call_fail(call, STRONGROOM_INVALID, "a value of the query is NULL");
     } else if (call != NULL && query->value_count == 0 && query->start == NULL &&

@@ -235,8 +235,8 @@ enum strongroom_code strongroom_delete(struct strongroom *client, struct strongr
     struct call *call = call_begin(client, &options);
     struct operation delete;
     struct key_range range;
-    if (call != NULL && operation_delete_validate(options) != NULL) {
-        call_fail(call, STRONGROOM_INVALID, "%s", operation_delete_validate(options));
+    if (call != NULL && operation_delete_validate(key, options) != NULL) {
+        call_fail(call, STRONGROOM_INVALID, "%s", operation_delete_validate(key, options));
     } else if (call != NULL && kv_keys(call, &call->arena, key, options, &range)) {
         kv_send(call, operation_delete(&delete, range, options), CALL_WRITE, kv_finish);
     }

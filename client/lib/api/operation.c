@@ -121,8 +121,14 @@ Etcdserverpb__RequestOp *operation_delete(struct operation *operation, struct ke
     return &operation->op;
 }
 
-const char *operation_delete_validate(const struct strongroom_options *options)
+const char *operation_delete_validate(struct strongroom_bytes key,
+                                      const struct strongroom_options *options)
 {
+    /* As the start of a range, it is far more likely a variable that was not set than a request to
+     * delete every record. */
+    if (key.size == 0) {
+        return "the key or prefix of a delete is empty";
+    }
     bool is_narrowed = options != NULL && (options->limit != 0 || options->revision != 0 ||
                                            (options->flags & STRONGROOM_COUNT_ONLY) != 0);
     return is_narrowed ? "options limit, revision, and COUNT_ONLY do not apply to a delete" : NULL;

@@ -66,8 +66,10 @@ Etcdserverpb__RequestOp *operation_put_blob(struct operation *operation, Protobu
                                             const struct strongroom_options *options);
 Etcdserverpb__RequestOp *operation_delete(struct operation *operation, struct key_range range,
                                           const struct strongroom_options *options);
-/* Rejects options that appear to narrow a delete but would not. Returns a message, or NULL. */
-const char *operation_delete_validate(const struct strongroom_options *options);
+/* Rejects an empty @key, and options that appear to narrow a delete but would not. Returns a
+ * message, or NULL. */
+const char *operation_delete_validate(struct strongroom_bytes key,
+                                      const struct strongroom_options *options);
 /* A transaction without an else. */
 Etcdserverpb__RequestOp *operation_if(struct operation *operation,
                                       Etcdserverpb__Compare **conditions, size_t condition_count,

@@ -4,6 +4,7 @@
  * limits only its memory: the number of operations is the server's rule.
  */
 #include "client/lib/api/kv.h"
+#include "client/lib/reserved.h"
 
 #define TXN_BYTES_MAX ((size_t)1 << 30)
 
@@ -115,6 +116,7 @@ static void add_op(struct strongroom_txn *txn, Etcdserverpb__RequestOp *op,
     Etcdserverpb__RequestOp ***ops = &txn->ops[txn->is_else];
     bool is_for_commit = options != NULL && (options->fence != NULL || options->repeat != NULL);
     if (check_txn(txn, is_for_commit ? "fence and repeat are options of the commit" : NULL) &&
+        check_txn(txn, USES_RESERVED(options) ? RESERVED_ERROR : NULL) &&
         (*ops = grow_list(txn, *ops, *count)) != NULL) {
         (*ops)[(*count)++] = op;
         txn->writes |= op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
@@ -148,7 +150,7 @@ void strongroom_txn_delete(struct strongroom_txn *txn, struct strongroom_bytes k
 {
     struct key_range range;
     struct operation *delete = alloc_element(txn, sizeof(*delete), key, options, &range);
-    if (delete != NULL && check_txn(txn, operation_delete_validate(options))) {
+    if (delete != NULL && check_txn(txn, operation_delete_validate(key, options))) {
         add_op(txn, operation_delete(delete, range, options), options);
     }
 }
