@@ -107,7 +107,7 @@ def keys(records):
 
 def newest_first(client, person, **query):
     return [json.loads(record.value)["effectiveDateTime"]
-            for record in client.find("observed", prefix=person, descending=True, **query)]
+            for record in client.find("observed", all=True, prefix=person, descending=True, **query)]
 
 
 def load(client, txn, number, count):

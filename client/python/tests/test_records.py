@@ -69,7 +69,7 @@ def test_lookups(strongroom_client):
     subprocess.run([os.environ.get("STRONGROOM_COMMAND", "strongroom"), *"index create n --keys care/ --field $.n --unique --allow-empty".split()],
                    check=True)
     client.transaction([], [txn.put(key, f'{{"n":{i}}}') for i, key in enumerate(keys)])
-    assert [record[:2] for record in client.find("n", keys_only=True)] == [(key, b"") for key in keys]
+    assert [record[:2] for record in client.find("n", all=True, keys_only=True)] == [(key, b"") for key in keys]
     assert list(client.find("n", "7")) == [client.get(keys[7])] and not list(client.find("n", ""))
     with pytest.raises(errors.Duplicate) as raised:
         client.put("care/2/7", '{"n":7}')
@@ -79,9 +79,12 @@ def test_lookups(strongroom_client):
     assert [record.key for record in page] == [keys[9], keys[7]]
     page = client.find("n", **query, cursor=page.cursor)
     assert [record.key for record in page] == [keys[5]] and page.cursor is None
-    for values, options in (([None], {}), (["7\0"], {}), ([], {"cursor": "x"}), ([], {"limit": 0}), (["7"], {"end": "8"}), (["7"] * 5, {})):
+    for values, options in (([None], {}), (["7\0"], {}), ([], {}), (["7"], {"cursor": "x"}), (["7"], {"limit": 0}),
+                            (["7"], {"end": "8"}), (["7"] * 5, {})):
         with pytest.raises((TypeError, ValueError)):
             list(client.find("n", *values, **options))
+    with pytest.raises(ValueError, match="end must not be empty"):
+        client.list("care/", end="")
 
 
 def test_compound_lookups(strongroom_client):

@@ -25,6 +25,8 @@ class Span:
         self._direction = "d" if descending else "a"
         stem = self.start.rstrip(b"\xff")
         self.end = _bytes(end) if end is not None else stem[:-1] + bytes([stem[-1] + 1]) if stem else _UNBOUNDED
+        if not self.end:  # in a request, it would select only the key `start`
+            raise errors.Invalid("end must not be empty")
         if cursor and descending:
             self.end = self._decode(cursor)
             if self.end == _UNBOUNDED:  # the lowest key of all: nothing is left

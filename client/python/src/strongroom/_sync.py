@@ -295,18 +295,21 @@ class Client(SyncDriver):
 
     # ---- Indexes ----
 
-    def find(self, index: str, *values: str, start: str = "", end: str = "", prefix: Data = b"",
+    def find(self, index: str, *values: str, start: str = "", end: str = "", all: bool = False, prefix: Data = b"",
              limit: int | None = None, descending: bool = False, cursor: str | None = None, keys_only: bool = False,
              timeout: float | None = None) -> Listing:
         """Yields the records with the key prefix that have the values in the first fields of the index.
 
-        start and end bound the next field, excluding end. A time field takes times such as "2026-03".
+        start and end bound the next field, excluding end. A time field takes times such as "2026-03". A lookup without a
+        value or a bound needs all, so that an empty list of values does not return every person's records.
 
         They come in the order of their values, and each batch shows the current state. If limit ends the iteration, the
         result's cursor continues it. It shows the last record's subject or, outside a subject, its indexed value.
         """
         if limit is not None and limit < 1:
             raise errors.Invalid("limit must be at least 1")
+        if not (values or start or end or all):
+            raise errors.Invalid("a lookup needs a value, a bound, or all=True")
         flags = descending * _native.DESCENDING | keys_only * _native.KEYS_ONLY
         query = (index, start, end, *values)
 
