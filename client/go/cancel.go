@@ -11,6 +11,7 @@ import (
 	"encoding/hex"
 	"slices"
 	"sync"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
@@ -18,6 +19,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
+
+// Ten wrong passwords lock a user out, so a cancellation makes few logins.
+const rejectedLoginPause = 30 * time.Second
 
 // openWrites holds back a write while an earlier one with an ended context may still take effect. It reads the
 // contexts itself, because their goroutines notice only later. That also bounds the number of cancellations: a write
@@ -74,11 +78,22 @@ func (i *Interceptor) cancel(ctx context.Context, w write, method string, reques
 		defer end()
 		ctx, stop := context.WithDeadline(context.WithoutCancel(ctx), w.created.Add(repeatWindow))
 		defer stop()
-		i.write(ctx, conn, func(ctx context.Context) error {
+		send := func(ctx context.Context) error {
 			ctx = clientv3.WithRequireLeader(withMetadata(ctx, "strongroom-request-cancel", "true"))
 			reply := new(emptypb.Empty)
 			return i.cluster.check(reply, invoke(i.cluster.context(ctx), method, request, reply, conn, options...))
-		}, w, true)
+		}
+		// It outlasts a rejected login. Otherwise, writes after a later login could overtake the canceled one.
+		for pause := rejectedLoginPause; ctx.Err() == nil; pause *= 2 {
+			unknown, ok := i.write(ctx, conn, send, w, true).(*OutcomeUnknownError)
+			if !ok || !needsLogin(unknown.Cause) {
+				return
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(pause):
+			}
+		}
 	}()
 }
 

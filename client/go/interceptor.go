@@ -104,6 +104,9 @@ func strict(ctx context.Context) context.Context {
 
 func (i *Interceptor) unary(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options []grpc.CallOption) error {
+	if deletesAll(request) && ctx.Value(deleteAllKey{}) == nil {
+		return errDeletesAll
+	}
 	if err := setBlobSources(request); err != nil {
 		return err
 	}

@@ -147,3 +147,11 @@ func TestACallThatWasNeverSentFails(t *testing.T) {
 		equal(t, err == nil, wasSent)
 	}
 }
+
+func TestADeleteOfAllRecordsMustBeIntended(t *testing.T) {
+	client, _ := scripted(t, nil)
+	nested := clientv3.OpTxn(nil, nil, []clientv3.Op{clientv3.OpDelete("", clientv3.WithPrefix())})
+	_, err := client.Txn(t.Context()).Then(nested).Commit()
+	equal(t, status.Code(err), codes.InvalidArgument)
+	must(client.Txn(WithDeleteAll(t.Context())).Then(nested).Commit())
+}

@@ -153,6 +153,26 @@ func TestLargestTransaction(t *testing.T) {
 	equal(t, fmt.Sprint(found(ctx, client, Query{Values: []string{"1-4095"}})), "[person/large/4095]")
 }
 
+func TestAUsedReaderDoesNotReplaceABlob(t *testing.T) {
+	client, ctx := connect(t)
+	stored := func() string { return string(must(io.ReadAll(must(client.OpenBlob(ctx, "used", 0))))) }
+	seekable := strings.NewReader("scan")
+	for _, reader := range []io.Reader{seekable, bytes.NewBufferString("scan")} {
+		equal(t, errorOf(client.PutBlob(ctx, "used", Content{Reader: reader, Size: 5})) != nil, true)
+		must(client.PutBlob(ctx, "used", reader))
+		equal(t, stored(), "scan")
+	}
+	must(seekable.Seek(1, io.SeekStart))
+	equal(t, errorOf(client.PutBlob(ctx, "used", seekable)), ErrPartlyRead)
+	must(client.PutBlob(ctx, "used", Content{Reader: seekable, Size: 3}))
+
+	pipe, writer := io.Pipe()
+	go func() { writer.CloseWithError(errorOf(io.WriteString(writer, "scan"))) }()
+	equal(t, errorOf(client.PutBlob(ctx, "used", Content{Reader: pipe, Size: 5})) != nil, true)
+	equal(t, errorOf(client.PutBlob(ctx, "used", pipe)), io.ErrClosedPipe)
+	equal(t, stored(), "can")
+}
+
 func TestBlobs(t *testing.T) {
 	client, ctx := connect(t)
 	data := pattern()
@@ -300,7 +320,6 @@ func TestNoCallLeavesANamespace(t *testing.T) {
 	must(client.Put(ctx, "person/2/plan", "inside"))
 	equal(t, string((<-events).Events[0].Kv.Value), "inside")
 	equal(t, string(must(first(client.List(ctx, "", 0))).Value), "inside")
-	errorOf := func(_ any, err error) error { return err }
 	for _, err := range []error{errorOf(client.Erase(ctx, "person/2/", "r")), errorOf(client.Erasure(ctx, "person/2/")),
 		client.CancelErasure(ctx, "person/2/", "r"), errorOf(first(client.History(ctx, "person/2/plan"))),
 		errorOf(client.Changes(ctx, FeedQuery{Keys: "person/"})),
@@ -500,3 +519,5 @@ func equal[T comparable](t *testing.T, got, want T) {
 		t.Fatalf("got %v, want %v", got, want)
 	}
 }
+
+func errorOf(_ any, err error) error { return err }

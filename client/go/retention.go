@@ -35,7 +35,7 @@ func (c *Client) RemoveRetention(ctx context.Context, subject, reason string) (u
 
 // Retention returns a subject's retain-until date. It fails if the subject has no records, or is hidden.
 func (c *Client) Retention(ctx context.Context, subject string) (Retention, error) {
-	response, err := c.callWithKeys(ctx, methodPolicyGetRetention, message{}.text(1, subject))
+	response, err := c.callWithKeys(idempotent(ctx), methodPolicyGetRetention, message{}.text(1, subject))
 	if err != nil {
 		return Retention{}, clientv3.ContextError(ctx, err)
 	}

@@ -42,7 +42,6 @@ func contentOf(data io.Reader) Content {
 	case *Content:
 		content = *data
 	}
-	content.Size = cmp.Or(content.Size, bytesLeft(content.Reader))
 	return content
 }
 
@@ -50,8 +49,6 @@ func contentOf(data io.Reader) Content {
 func bytesLeft(data io.Reader) int64 {
 	switch data := data.(type) {
 	case *bytes.Reader:
-		return int64(data.Len())
-	case *bytes.Buffer:
 		return int64(data.Len())
 	case *strings.Reader:
 		return int64(data.Len())
@@ -66,30 +63,44 @@ func bytesLeft(data io.Reader) int64 {
 }
 
 // PutBlob uploads data, publishes it, and returns the revision. To use [Repeat], call [Client.UploadBlob] and Do.
-func (c *Client) PutBlob(ctx context.Context, key string, data io.Reader) (int64, error) {
-	publish, err := c.UploadBlob(ctx, key, data)
-	if err != nil {
-		return 0, err
-	}
-	response, err := c.Do(ctx, publish)
-	if err != nil {
-		return 0, err
-	}
-	return response.Put().Header.Revision, nil
+func (c *Client) PutBlob(ctx context.Context, key string, data io.Reader) (revision int64, err error) {
+	err = useSource(data, func(content Content) error {
+		publish, err := c.upload(ctx, key, content, nil)
+		if err != nil {
+			return err
+		}
+		response, err := c.Do(ctx, publish)
+		if err == nil {
+			revision = response.Put().Header.Revision
+		}
+		return err
+	})
+	return revision, err
 }
 
 // UploadBlob uploads data, of up to 32 GiB, with constant memory. It returns the put that publishes the blob at key,
 // for Do or a transaction within ten minutes. The options are WithLease and WithPrevKV.
+//
+// A reader that can seek must be at its start: see [ErrPartlyRead]. A failure leaves it there, and leaves a bytes.Buffer
+// unchanged. Any other reader serves only one upload, and a failure closes it if it is an io.Closer.
 func (c *Client) UploadBlob(ctx context.Context, key string, data io.Reader,
-	options ...clientv3.OpOption) (clientv3.Op, error) {
-	content := contentOf(data)
+	options ...clientv3.OpOption) (publish clientv3.Op, err error) {
+	err = useSource(data, func(content Content) (err error) {
+		publish, err = c.upload(ctx, key, content, options)
+		return err
+	})
+	return publish, err
+}
+
+func (c *Client) upload(ctx context.Context, key string, content Content, options []clientv3.OpOption) (clientv3.Op, error) {
+	content.Size = cmp.Or(content.Size, bytesLeft(content.Reader))
 	created, err := c.callBlob(ctx, methodBlobCreate,
 		message{}.text(1, key).number(6, uint64(content.Size)).text(7, content.MediaType))
 	if err != nil {
 		return clientv3.Op{}, err
 	}
 	upload := slices.Clip(message{}.text(1, key).text(2, created.text(2)))
-	size, err := c.writeChunks(ctx, upload, data)
+	size, err := c.writeChunks(ctx, upload, content.Reader)
 	if err == nil && int64(size) < content.Size {
 		err = io.ErrUnexpectedEOF
 	}
