@@ -12,16 +12,16 @@ internal static class BlobSource
     private static readonly ConditionalWeakTable<Stream, object?> Used = new();
 
     /// <summary>Runs an upload of the stream. After a failure, the stream is at its previous position, or is rejected from then on.</summary>
-    public static async Task<T> UseAsync<T>(Stream data, Func<Task<T>> upload)
+    public static async Task<T> UseAsync<T>(Stream data, long? size, Func<Task<T>> upload)
     {
         if (data.CanSeek ? Used.TryGetValue(data, out _) : !Used.TryAdd(data, null))
         {
             throw new InvalidException("an earlier upload has used the stream: open it again");
         }
         long start = data.CanSeek ? data.Position : 0;
-        if (start > 0 && start >= data.Length)
+        if (start > 0 && (size is null || start >= data.Length))
         {
-            throw new InvalidException("the stream is at its end: set its Position to 0");
+            throw new InvalidException("the stream is not at its start: set its Position to 0, or pass the size of the rest");
         }
         try
         {

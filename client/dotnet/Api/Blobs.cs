@@ -32,21 +32,21 @@ public sealed partial class StrongroomClient
     /// </summary>
     public Task<long> PutBlobAsync(Bytes key, Stream data, string mediaType = "", long? size = null,
         CancellationToken cancellationToken = default) =>
-        BlobSource.UseAsync(data, () => UploadAndPublishAsync(key, data, mediaType, size, cancellationToken));
+        BlobSource.UseAsync(data, size, () => UploadAndPublishAsync(key, data, mediaType, size, cancellationToken));
 
     /// <summary>Uploads up to 32 GiB with constant memory, without changing the key yet. Any exception aborts the upload.</summary>
     /// <param name="data">
-    /// It is read from its position to its end, and stays open. A seekable stream must not be at its end unless it is empty, and
+    /// It is read from its position to its end, and stays open. A seekable stream must be at its start unless you pass a size, and
     /// returns to its position after a failure. Any other stream serves only one upload, even if that fails.
     /// </param>
     /// <param name="mediaType">Such as "application/pdf".</param>
     /// <param name="size">
-    /// In bytes; by default, what is left of a seekable stream. With a size, a blob that cannot fit fails at once, and more
+    /// In bytes; by default, the length of a seekable stream. With a size, a blob that cannot fit fails at once, and more
     /// or less data throws <see cref="InvalidException"/>.
     /// </param>
     public Task<BlobUpload> UploadBlobAsync(Bytes key, Stream data, string mediaType = "", long? size = null,
         CancellationToken cancellationToken = default) =>
-        BlobSource.UseAsync(data, () => UploadAsync(key, data, mediaType, size, cancellationToken));
+        BlobSource.UseAsync(data, size, () => UploadAsync(key, data, mediaType, size, cancellationToken));
 
     /// <summary>Puts an upload at its key, and returns the revision. In a transaction, use <see cref="Operation.PublishBlob"/>.</summary>
     public Task<long> PublishBlobAsync(BlobUpload upload, RequestId? repeat = null, CancellationToken cancellationToken = default) =>

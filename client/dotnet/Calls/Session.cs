@@ -228,8 +228,18 @@ internal sealed class Session : IAsyncDisposable
             Headers = [.. write.Headers, ("Grpc-Metadata-Strongroom-Request-Cancel", "true")],
             IsBackground = true,
         };
-        Task cancellation = RunAsync(call, CancellationToken.None);
-        await cancellation.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        while (call.Id is { CanRepeat: true })
+        {
+            Task cancellation = RunAsync(call, CancellationToken.None);
+            await cancellation.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // It outlasts a rejected login, or writes with a corrected password could overtake the canceled one. This loop
+            // does not shorten the pause between logins.
+            if (cancellation.Exception?.InnerException is not UnauthenticatedException { Reason: "AUTHENTICATION_FAILED" })
+            {
+                break;
+            }
+            await Task.Delay(BackoffMaxMs).ConfigureAwait(false);
+        }
         end();
     }
 }

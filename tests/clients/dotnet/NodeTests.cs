@@ -87,7 +87,8 @@ internal static class NodeTests
         await Throws<InvalidException>(Client.PutBlobAsync("used", data));
         data.Position = 1;
         await Throws<StrongroomException>(Client.UploadBlobAsync("used", data, size: 1));
-        await Client.PutBlobAsync("used", data);
+        await Throws<InvalidException>(Client.PutBlobAsync("used", data));
+        await Client.PutBlobAsync("used", data, size: data.Length - 1);
         data.Position = 0;
         var unseekable = new GZipStream(data, CompressionMode.Decompress);
         await Throws<StrongroomException>(Client.PutBlobAsync("used", unseekable, size: 1));

@@ -132,6 +132,26 @@ internal static class TransportTests
         That(node.Requests.Skip(1).Select(request => request.Has("Request-Cancel")).SequenceEqual([false, true, false]));
     }
 
+    public static async Task ACancellationOutlastsARejectedLogin()
+    {
+        int logins = 0;
+        using var node = new FakeNode(async request => request.Has("/authenticate")
+            ? request.Body.Contains("corrected") ? Ok("new") : Interlocked.Increment(ref logins) == 1 ? Ok("old") : Rejection("AUTHENTICATION_FAILED")
+            : request.Has("Authorization: new") ? Ok()
+            : request.Has("/put") && !request.Has("Request-Cancel") ? await Never : Rejection("INVALID_TOKEN"));
+        await using var client = Open(node.Url, WithLogin);
+        using var cancel = new CancellationTokenSource();
+        Task older = client.PutAsync("k", "older", cancellationToken: cancel.Token);
+        await Until(() => node.Count("/put") > 0);
+        cancel.Cancel();
+        await Throws<WriteCanceledException>(older);
+        await Until(() => logins > 1);
+        await Throws<UnauthenticatedException>(client.GetAsync("k"));
+        client.SetPassword("corrected");
+        await client.PutAsync("k", "newer");
+        That(node.Requests.First(request => request.Has("Authorization: new")).Has("Request-Cancel"));
+    }
+
     public static async Task OnlyTheCertificateOfThisNodeIsAccepted()
     {
         X509Certificate2 ca = NewAuthority(), valid = Issue(ca, ServerUsage);
