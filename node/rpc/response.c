@@ -165,6 +165,17 @@ static size_t list_trailers(const struct rpc_call *call, nghttp2_nv out[TRAILERS
     return count;
 }
 
+/* Whether @call is a cancellation that its client must send again. An alarm or a lack of resources
+ * can end before the canceled write arrives, which would then overwrite the client's later writes.
+ * Any other call fails at once with these errors (decision 0302). */
+static bool must_cancel_again(const struct sr_call *call, const struct sr_failure *failure)
+{
+    enum sr_api_error error = failure->error;
+    return call->cancels_request && !failure->is_settled &&
+           (error == SR_API_NO_SPACE || error == SR_API_CORRUPT || error == SR_API_SHARE_EXCEEDED ||
+            error == SR_API_TOO_MANY_CALLS);
+}
+
 void rpc_respond_status(struct rpc_call *call, const char *http_status,
                         const struct sr_failure *failure, bool known)
 {
@@ -176,11 +187,15 @@ void rpc_respond_status(struct rpc_call *call, const char *http_status,
     rpc_call_finish(call);
     rpc_budget_set_response(call, 0);
     rpc_metrics_record(call, failure->code, known);
+    struct sr_failure sent = *failure;
+    if (must_cancel_again(&call->call, failure)) {
+        sent.retry = SR_RETRY_AT_OTHER_NODE;
+    }
     if (call->is_web) {
-        rpc_web_fail(call, http_status, failure);
+        rpc_web_fail(call, http_status, &sent);
         return;
     }
-    set_status(call, failure);
+    set_status(call, &sent);
     nghttp2_nv headers[2 + TRAILERS_MAX] = {constant_header(":status", http_status),
                                             content_type_header(call)};
     size_t count = 2 + list_trailers(call, headers + 2);

@@ -364,8 +364,12 @@ static int admit(struct sr_store *store, const Strongroom__Command *command, str
     if (command->request_id.len > 0 && sr_requests_are_full(store)) {
         return sr_reject(err, SR_API_TOO_MANY_REQUESTS);
     }
+    /* A cancellation stores no value. If it were rejected for a hidden subject, the canceled write
+     * could still take effect once that subject is restored. */
     enum sr_api_error error =
-        sr_subject_command_admit(store, store->apply_context->patterns, command);
+        command->is_canceled
+            ? SR_API_NONE
+            : sr_subject_command_admit(store, store->apply_context->patterns, command);
     /* The values were encrypted for subject keys that have changed since. The receiving node
      * proposes the command again, and that attempt gets the audit entry. */
     store->apply_context->audit->skip_entry = error == SR_API_SUBJECT_KEY_CHANGED;

@@ -148,10 +148,13 @@ export class Channel {
   }
 
   async #cancel(message: Message<wire.Method>, write: Write, done: Latch): Promise<void> {
-    if (write.isUnknown) {
-      const headers = { ...message.headers, "grpc-metadata-strongroom-request-cancel": "true" };
-      // The usual result is REQUEST_CANCELED. After any other error, nothing more can be done.
-      await this.#inBackground({ ...message, headers }, write.id.leftMs, write).catch(() => {});
+    const headers = { ...message.headers, "grpc-metadata-strongroom-request-cancel": "true" };
+    while (write.isUnknown && write.id.leftMs > 0) {
+      const result = await this.#inBackground({ ...message, headers }, write.id.leftMs, write).catch((error: unknown) => error);
+      // The usual result is REQUEST_CANCELED. A cancellation outlasts a rejected login, or writes with a corrected
+      // password could overtake the canceled one. This loop does not shorten the pause between logins.
+      if (!(result instanceof StrongroomError && result.reason === "AUTHENTICATION_FAILED")) break;
+      await new Promise((resolve) => setTimeout(resolve, BACKOFF_MAX_MS).unref());
     }
     this.#cancellations.delete(done);
     done.open();
@@ -224,7 +227,7 @@ function retryOf(message: Message<wire.Method>, failure: Failure, tries: number)
   if (isExpiredToken(reason)) return "never"; // the client has no user to log in as
   if (reason === "OTHER_CLUSTER") return "other_node"; // the probes determine whether the cluster was replaced
   if (reason === "FUTURE_REVISION" && message.isStale && message.hasKnownRevision) return "other_node";
-  if (reason === "NO_SPACE") return tries < 2 ? "other_node" : "never"; // perhaps only this node is full
+  if (reason === "NO_SPACE" && tries < 2) return "other_node"; // perhaps only this node is full
   return failure.retry;
 }
 

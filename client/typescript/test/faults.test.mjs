@@ -88,6 +88,23 @@ test("a write from an abort listener waits for the cancellation, which needs a l
   assert.deepEqual(names(node), ["authenticate", "put", "cancel", "authenticate", "cancel", "put"]);
 });
 
+test("a cancellation outlasts a rejected login", async (t) => {
+  const node = await FakeNode.start();
+  const [client, controller] = [connect(t, [node], LOGIN), new AbortController()];
+  let isCorrected = false;
+  node.serve = (call) => {
+    if (node.calls.length === 1 || isCorrected) call.reply({ token: `token-${node.calls.length}` });
+    else if (call.name === "put") controller.abort();
+    else call.reject(call.name === "authenticate" ? "AUTHENTICATION_FAILED" : "INVALID_TOKEN");
+  };
+  await assert.rejects(client.put("a", "old", { signal: controller.signal }), { outcome: "unknown" });
+  await assert.rejects(client.get("a"), { reason: "AUTHENTICATION_FAILED" });
+  isCorrected = true;
+  client.setPassword("corrected");
+  await client.put("a", "new");
+  assert.deepEqual(names(node).slice(-2), ["cancel", "put"]);
+});
+
 test("a write that is aborted before it is sent has no request ID, and such a repeat is canceled", async (t) => {
   const node = await FakeNode.start();
   const [client, signal] = [connect(t, [node]), AbortSignal.abort()];

@@ -142,3 +142,42 @@ class Outcomes:
         proxy.forward(held[0])
         assert store.values(key) == [b"canceled"] * arrives_first + [b"newer"]
         assert {entry["on_behalf_of"] for entry in store.entries(key)} == {"dr-jones"}
+
+    @pytest.mark.parametrize("obstacle", ["alarm", "hidden subject"])
+    def test_a_cancellation_outlasts_an_obstacle(self, store, proxy, client, subject, obstacle):
+        """The cluster would reject the write when it is canceled, but no longer when it arrives."""
+        key, responses = f"{subject}plan", []
+
+        def obstruct(begins):
+            if obstacle == "alarm":
+                store.call("maintenance/alarm", action="ACTIVATE" if begins else "DEACTIVATE", alarm="NOSPACE")
+            else:
+                store.call(f"strongroom/erasure/{'erase' if begins else 'cancel'}", subject=subject.encode(), reason="a test")
+            store.cluster.wait_ready()  # its linearizable reads make each node apply the change
+
+        def count_cancellations(request):
+            if not request.metadata(CANCEL):
+                return SILENCE if request.body == held[0].body else proxy.forward(request)
+            responses.append(response := proxy.forward(request))
+            return response
+
+        store.write({key: b"first"})
+        held = faults.swallow(proxy, ["put"])
+        put = client.start("put", key=key, value=b"canceled")
+        wait_for(lambda: held, "the first attempt")
+        proxy.rules["put"] = count_cancellations
+        try:
+            obstruct(True)
+            client.cancel(put)
+            put.error(outcome="unknown")
+            # A library tries any write at up to three nodes that have no space.
+            wait_for(lambda: len(responses) > (3 if obstacle == "alarm" else 0), "the cancellations")
+        finally:
+            obstruct(False)
+        client.put(key=key, value=b"newer")
+        proxy.forward(held[0])
+        assert store.values(key) == [b"first", b"newer"]
+
+    def test_an_empty_prefix_deletes_nothing(self, client):
+        """If the library sent the range of all keys, the call would be denied instead."""
+        client.start("delete", key="", prefix=True).error(kind="invalid", outcome="not_applied")
