@@ -19,6 +19,8 @@
 /* How long to retry: a node that was just started may not be listening yet. */
 #define TIMEOUT_NS (UINT64_C(3) * 1000 * 1000 * 1000)
 #define PAUSE_MS   100
+/* An abandoned address often drops packets, and the call must not time out meanwhile. */
+#define OLD_ADDRESS_CONNECT_MS 2000
 
 struct probe {
     struct sr_probes *probes;
@@ -30,6 +32,7 @@ struct probe {
     uint64_t member;
     char *name;
     char *address;
+    char *old_address; /* NULL: it is not probed */
 };
 
 struct sr_probes {
@@ -39,14 +42,17 @@ struct sr_probes {
     struct probe slots[SR_PROBES_MAX];
 };
 
-static int probe_member(const struct probe *probe, struct sr_err *err)
+/* @connect_ms is as in sr_bulk_options. */
+static int probe_member(const struct probe *probe, const char *address, unsigned connect_ms,
+                        struct sr_err *err)
 {
     const struct sr_probes_options *options = &probe->probes->options;
     struct sr_bulk_options bulk = {.cluster_id = options->cluster_id,
                                    .self = options->self,
                                    .target = probe->member,
                                    .target_name = probe->name,
-                                   .address = probe->address,
+                                   .address = address,
+                                   .connect_ms = connect_ms,
                                    .purpose = STRONGROOM__HELLO__PURPOSE__PROBE,
                                    .feature_level = options->feature_level,
                                    .tls = &options->tls,
@@ -57,21 +63,31 @@ static int probe_member(const struct probe *probe, struct sr_err *err)
     return status;
 }
 
+static bool has_left_old_address(const struct probe *probe)
+{
+    int status =
+        probe_member(probe, probe->old_address, OLD_ADDRESS_CONNECT_MS, &(struct sr_err){0});
+    /* SR_CLOSED means that this node is stopping, which shows nothing about the member. */
+    return status != SR_OK && status != SR_CLOSED;
+}
+
 static void *run_probe(void *arg)
 {
     struct probe *probe = arg;
     struct sr_err err = {0};
     enum sr_api_error result = SR_API_NONE;
     uint64_t deadline_ns = sr_clock_monotonic_ns() + TIMEOUT_NS;
-    int status = probe_member(probe, &err);
+    int status = probe_member(probe, probe->address, 0, &err);
     while (status != SR_OK && status != SR_CLOSED && sr_clock_monotonic_ns() < deadline_ns) {
         (void)sr_clock_sleep(PAUSE_MS, NULL);
-        status = probe_member(probe, &err);
+        status = probe_member(probe, probe->address, 0, &err);
     }
     if (status != SR_OK) {
         result = SR_API_MEMBER_UNREACHABLE;
         sr_log(SR_LOG_WARN, "peer", "member is unreachable at the given address",
                "member=%s address=%s reason=\"%s\"", probe->name, probe->address, err.text);
+    } else if (probe->old_address != NULL && !has_left_old_address(probe)) {
+        result = SR_API_MEMBERSHIP_UNSAFE;
     }
     sr_origins_post_result(probe->probes->options.origins, probe->origin, probe->sequence, result,
                            0);
@@ -84,6 +100,7 @@ static void reap(struct probe *probe)
     sr_check(pthread_join(probe->thread, NULL) == 0);
     sr_free(probe->name);
     sr_free(probe->address);
+    sr_free(probe->old_address);
     probe->is_used = false;
 }
 
@@ -111,7 +128,7 @@ static struct probe *find_slot(struct sr_probes *probes)
 }
 
 bool sr_probes_start(struct sr_probes *probes, uint64_t origin, uint64_t sequence, uint64_t member,
-                     const char *name, const char *address)
+                     const char *name, const char *address, const char *old_address)
 {
     pthread_mutex_lock(&probes->mutex);
     struct probe *probe = find_slot(probes);
@@ -122,11 +139,13 @@ bool sr_probes_start(struct sr_probes *probes, uint64_t origin, uint64_t sequenc
         probe->member = member;
         probe->name = sr_strdup(name);
         probe->address = sr_strdup(address);
+        probe->old_address = old_address != NULL ? sr_strdup(old_address) : NULL;
         atomic_store(&probe->is_done, false);
         probe->is_used = sr_thread_start(&probe->thread, "sr-probe", run_probe, probe) == 0;
         if (!probe->is_used) {
             sr_free(probe->name);
             sr_free(probe->address);
+            sr_free(probe->old_address);
             probe = NULL;
         }
     }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Verifies that a member is reachable at a new address before the address is committed, because the
- * other members then use only that one.
+ * other members then use only that one. It can also verify that the member has left its old address
+ * (decision 0318).
  */
 #ifndef SR_NODE_CLUSTER_PROBE_H
 #define SR_NODE_CLUSTER_PROBE_H
@@ -24,10 +25,11 @@ struct sr_probes_options {
 
 struct sr_probes *sr_probes_new(const struct sr_probes_options *options);
 /* Probes @address (host:port) for @member, whose certificate must be valid for @name. Posts NONE or
- * MEMBER_UNREACHABLE to @origin and @sequence, and logs the reason for a failure. Returns false if
- * SR_PROBES_MAX are already running. Any thread. */
+ * MEMBER_UNREACHABLE to @origin and @sequence, and logs the reason for a failure. Posts
+ * MEMBERSHIP_UNSAFE if the member also responds at @old_address, unless that is NULL. Copies the
+ * strings. Returns false if SR_PROBES_MAX are already running. Any thread. */
 bool sr_probes_start(struct sr_probes *probes, uint64_t origin, uint64_t sequence, uint64_t member,
-                     const char *name, const char *address);
+                     const char *name, const char *address, const char *old_address);
 /* Stops all running probes. Blocks for about 100 ms. Accepts NULL. */
 void sr_probes_free(struct sr_probes *probes);
 

@@ -16,7 +16,7 @@ def test_member_update_rejects_unreachable_addresses(cluster):
         result = cluster.etcdctl("member", "update", ids[name], f"--peer-urls=https://{NOWHERE}",
                                  check=False)
         assert result.returncode != 0 and "is unreachable" in result.stderr
-        result = cluster.strongroom("member", "update", name, "--peer-address", NOWHERE, check=False)
+        result = cluster.strongroom("member", "update", name, "--peer-address", NOWHERE, "--force", check=False)
         assert result.returncode != 0 and "is unreachable" in result.stderr
     # Another member's address is rejected too.
     result = cluster.strongroom("member", "update", "n1", "--peer-address",

@@ -13,14 +13,19 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/api/auth/auth.h"
 #include "node/api/cluster/cluster.h"
 #include "node/cluster/member_health.h"
 #include "node/cluster/probe.h"
 #include "node/cluster/restart_lock.h"
+#include "node/config/config.h"
 #include "proto/command.h"
 #include "proto/member.h"
 
 #define TRIES_MAX 5
+/* Set in a call's count of tries once its probe has succeeded. The count alone does not show that:
+ * a lagging node can find no need for a probe, and then retry with a newer membership. */
+#define TRIES_PROBED 0x100u
 /* How long the response waits for an applied change to take effect. */
 #define ROLE_WAIT_NS UINT64_C(2000000000)
 
@@ -162,9 +167,9 @@ static bool has_taken_effect(const struct sr_api *api, const struct api_change *
 static void on_applied(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
     struct api_change *change = change_of(pending);
-    if (result->error == SR_API_MEMBERSHIP_CHANGED && pending->tries < TRIES_MAX) {
-        unsigned tries = pending->tries + 1;
-        api_dispatch(api, api_pending_drop(api, pending), tries);
+    unsigned tries = pending->tries & ~TRIES_PROBED; /* a probe holds only for its membership */
+    if (result->error == SR_API_MEMBERSHIP_CHANGED && tries < TRIES_MAX) {
+        api_dispatch(api, api_pending_drop(api, pending), tries + 1);
     } else if (result->error != SR_API_NONE) {
         api_pending_fail(api, pending, result->error);
     } else if (!change->waits_for_role || has_taken_effect(api, change)) {
@@ -195,10 +200,57 @@ void api_changes_check(struct sr_api *api, uint64_t now_ns)
     }
 }
 
+/* Whether the voters that are up would be no quorum without the voter @id. */
+static bool is_vote_needed(const struct sr_member_progress *progress, size_t count, uint64_t id)
+{
+    size_t voters = 0;
+    size_t others_up = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (progress[i].role == SR_ROLE_VOTER) {
+            voters++;
+            others_up += progress[i].up && progress[i].id != id;
+        }
+    }
+    const struct sr_member_progress *one = sr_member_progress_find(progress, count, id);
+    return one != NULL && one->role == SR_ROLE_VOTER && others_up <= voters / 2;
+}
+
+/* After a forced removal, a member keeps voting for as long as the quorum needs it. But the others
+ * drop their links to it if another member gets its address. */
+static bool takes_address_of_needed_voter(const struct sr_api *api,
+                                          const Strongroom__Membership *membership,
+                                          const Strongroom__ClusterChange *change)
+{
+    const char *address = NULL;
+    if (change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD) {
+        address = change->add->peer_address;
+    } else if (change->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_UPDATE) {
+        address = change->update->peer_address;
+    }
+    if (address == NULL || api->env->progress == NULL) {
+        return false;
+    }
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = 0;
+    bool has_report = api_progress(api, progress, &count);
+    for (size_t i = 0; i < membership->n_leaving; i++) {
+        const Strongroom__MemberInfo *leaving = membership->leaving[i];
+        if (strcmp(leaving->peer_address, address) == 0 &&
+            (!has_report || is_vote_needed(progress, count, leaving->id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Membership *membership,
                 Strongroom__ClusterChange *change, const struct api_change *params)
 {
     sr_check(params->finish != NULL && params->saved_result == NULL);
+    if (takes_address_of_needed_voter(api, membership, change)) {
+        sr_call_fail_api(call, SR_API_MEMBER_LEAVING);
+        return;
+    }
     change->expected_epoch = membership->epoch;
     Strongroom__Command command = SR_COMMAND(CLUSTER, cluster, change);
     static const struct api_pending_ops ops = {
@@ -215,7 +267,8 @@ void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Memb
 
 /* A wrong peer address would cut a member off, and two would permanently cost a cluster of three
  * its quorum (decision 0009). So the safety rules must allow the member to stop, and it must
- * respond to a probe at the new address. The call is then retried, and proposes the change. */
+ * respond to a probe at the new address. The call is then retried, and proposes the change.
+ * Force overrides the safety rules, but never the probe (decision 0318). */
 
 /* True if the change will fail anyway, changes nothing, or affects an unstarted or sole member. */
 static bool needs_no_probe(const Strongroom__Membership *membership,
@@ -227,8 +280,35 @@ static bool needs_no_probe(const Strongroom__Membership *membership,
 
 static void on_probed(struct sr_api *api, struct api_pending *pending, struct sr_result *result)
 {
-    (void)result;
-    api_dispatch(api, api_pending_drop(api, pending), 1);
+    unsigned tries = pending->tries | TRIES_PROBED;
+    if (result->error == SR_API_NONE) {
+        api_dispatch(api, api_pending_drop(api, pending), tries);
+    } else if (result->error == SR_API_MEMBERSHIP_UNSAFE) {
+        sr_call_fail(api_pending_drop(api, pending), result->error,
+                     "strongroom: the member still responds at its current address: move it first, "
+                     "or list the new address in peer.address_overrides of this node");
+    } else {
+        api_pending_fail(api, pending, result->error);
+    }
+}
+
+/* A response does not prove that @address is the member's own. It can be a relay or a DNS name that
+ * a thief controls, and later turns off. So where one administrator is not trusted alone (decision
+ * 0219), a working address is replaced only by one from this node's file. */
+static bool may_replace_working_address(struct sr_api *api, const char *name, const char *address)
+{
+    const struct sr_api_env *env = api->env;
+    if (env->policy->erasure.grace_period_ms == 0 ||
+        sr_access_protected_keys(api_access(api))->ranges.count == 0) {
+        return true;
+    }
+    for (unsigned i = 0; i < env->config->peer.address_overrides_count; i++) {
+        const struct sr_config_address_override *listed = &env->config->peer.address_overrides[i];
+        if (strcmp(listed->name, name) == 0 && strcmp(listed->peer_address, address) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* False: @call has failed, or will be retried after a probe. */
@@ -244,19 +324,22 @@ static bool check_address(struct sr_api *api, struct sr_call *call,
     if (!api_change_validate(api, call, membership, SR_ACTION_MOVE, member, "", forced)) {
         return false;
     }
-    if (forced || api->tries > 0 || env->probes == NULL) {
-        return true; /* tries > 0: the probe has succeeded */
+    if ((api->tries & TRIES_PROBED) != 0 || env->probes == NULL) {
+        return true;
     }
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER,
                                                .timeout_error = SR_API_MEMBER_UNREACHABLE,
+                                               .handles_errors = true,
                                                .resume = on_probed};
     struct api_pending *pending = api_suspend(api, call, &ops);
     if (pending == NULL) {
         return false;
     }
     call->stages.current = SR_STAGE_REPLICATION;
-    if (!sr_probes_start(env->probes, api->origin, pending->sequence, member, known->name,
-                         address)) {
+    const char *old_address =
+        may_replace_working_address(api, known->name, address) ? NULL : known->peer_address;
+    if (!sr_probes_start(env->probes, api->origin, pending->sequence, member, known->name, address,
+                         old_address)) {
         api_pending_fail(api, pending, SR_API_TOO_MANY_REQUESTS);
     }
     return false;

@@ -164,6 +164,10 @@ def test_a_restarted_node_finds_a_member_that_is_being_removed(cluster):
              "the node to be reported as down")
     cluster.strongroom("member", "remove", "n4", "--force", nodes=[first])
     assert "n4" not in cluster.members([first])["members"]
+    # The others would drop their links to it, and so lose the quorum.
+    taken = cluster.strongroom("member", "add", "n5", "--zone", "c", "--peer-address", leaving.peer_address, "--force",
+                               "--timeout", "1", nodes=[first], check=False)
+    assert taken.returncode != 0 and "n5" not in cluster.members([first])["members"]
     cluster.put("key", "while it leaves", nodes=[first])
 
     assert first.stop() == 0

@@ -132,8 +132,9 @@ void sr_consensus_move_leader(struct sr_consensus *consensus_unused, uint64_t me
 }
 
 bool sr_probes_start(struct sr_probes *probes, uint64_t origin, uint64_t sequence, uint64_t member,
-                     const char *name, const char *address)
+                     const char *name, const char *address, const char *old_address)
 {
+    (void)old_address;
     (void)probes;
     (void)origin;
     assert_string_equal(name, "a");
