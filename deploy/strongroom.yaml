@@ -85,6 +85,10 @@ cluster:
   # region. This list is the way in without a quorum, so it is not in the policy. A node stops
   # only for a promotion by a name in its own list.
   # failover_operators: [failover]
+  # Pending actions that this voter confirms in place of a second administrator, by their codes from
+  # `strongroom pending list --json` (docs/operations/policy.md). A code matches only one action, so
+  # an old entry has no effect. Default: none.
+  # confirmed_actions: [4-9f2c61d07be3a548]
   # After a clock jump or more than an hour of downtime, pruning and key rotation lag behind the wall
   # clock. To confirm that the clock is right, set this to the current time and reload. It has an
   # effect only while the clock is within an hour of it.

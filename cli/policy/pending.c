@@ -17,6 +17,7 @@
 #include "cli/policy/policy.h"
 #include "cli/policy/purge_wait.h"
 #include "cli/util/text.h"
+#include "proto/confirmation_code.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/pending_action.h"
 
@@ -143,6 +144,8 @@ static bool print_action(struct sr_remote *remote, const Strongroom__V1__PolicyS
     json_t *object = print_head(
         json_integer((json_int_t)action->id), sr_action_kind_of(action).name, action->requester,
         sr_action_is_decided(action) ? 0 : action->grace_period_ms - action->elapsed_ms);
+    char code[SR_CONFIRMATION_CODE_CHARS];
+    sr_json_set_text(object, "confirmation_code", sr_confirmation_code(state, action, code));
     bool is_readable = true;
     switch (action->kind_case) {
     case SR_ACTION_KIND(POLICY):
@@ -289,7 +292,9 @@ const struct command pending_commands[] = {
     COMMAND(
         "pending list", "", list, "list the pending actions",
         "Prints the ID of each action, its requester, the rest of its grace period, and what it "
-        "changes. The ID of an erasure is its subject.",
+        "changes. The ID of an erasure is its subject. With --json, the other actions also have a "
+        "confirmation_code. If no second administrator is available, add that to "
+        "cluster.confirmed_actions in a voter's configuration.",
         REMOTE_OPTIONS),
     COMMAND(
         "pending confirm", "[ID]", confirm, "carry out a pending action now",

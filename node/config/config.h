@@ -60,6 +60,8 @@ struct sr_config {
         bool joined; /* members and id came from the cluster, not the file (node/cluster/join.h) */
         char **failover_operators; /* identities that may promote a region; empty: none */
         unsigned failover_operators_count;
+        char **confirmed_actions; /* confirmation codes (proto/confirmation_code.h) */
+        unsigned confirmed_actions_count;
         unsigned bootstrap_delay_ms;
         uint64_t clock_confirmed_ms; /* since 1970 (base/clock.h); 0: none */
         unsigned max_feature_level;

@@ -10,6 +10,7 @@
 
 #include "base/file.h"
 #include "proto/budgets.h"
+#include "proto/confirmation_code.h"
 #include "proto/level.h"
 #include "proto/member.h"
 #include "storage/policy/table.h"
@@ -23,6 +24,13 @@ static const char *address(const char *text)
 static const char *url(const char *text)
 {
     return sr_is_client_url(text) ? NULL : "must be https://host:port, without a path";
+}
+
+static const char *confirmation_code(const char *text)
+{
+    return sr_is_confirmation_code(text)
+               ? NULL
+               : "must be a confirmation_code from `strongroom pending list --json`";
 }
 
 /* A relative path would depend on the directory in which the node was started. */
@@ -117,6 +125,7 @@ static const struct sr_config_key config_keys[] = {
     TEXT("cluster.initial_policy", cluster.initial_policy, .check = path),
     OPTIONAL("cluster.join", cluster.join, OF_STRUCT(sr_config_join, join_keys)),
     LIST("cluster.failover_operators", cluster.failover_operators, OF(NULL), 1, SR_ADMINISTRATORS_MAX, RELOAD),
+    LIST("cluster.confirmed_actions", cluster.confirmed_actions, OF(confirmation_code), 0, SR_PENDING_ACTIONS_MAX, RELOAD),
     DURATION("cluster.bootstrap_delay", cluster.bootstrap_delay_ms, 0, 10 * MINUTE, 5 * SECOND),
     VALUE("cluster.clock_confirmed_at", cluster.clock_confirmed_ms, TIME, RELOAD),
     NUMBER("cluster.max_feature_level", cluster.max_feature_level, 1, SR_FEATURE_LEVEL, SR_FEATURE_LEVEL),

@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Proposes the initial policy, the time that has elapsed, witnessed purges, the
- * expiry of emergency accesses, and revocations. A failed proposal is retried in the next round.
+ * Proposes the initial policy, the time that has elapsed, witnessed purges, confirmations, the
+ * expiry of emergency accesses, and revocations. A failed proposal is retried in a later round.
  */
 #include "node/cluster/policy/task.h"
 
+#include <inttypes.h>
+
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/secret.h"
 #include "proto/command.h"
+#include "proto/confirmation_code.h"
 #include "proto/lineage.h"
 #include "proto/pending_action.h"
 #include "storage/encryption/aead.h"
@@ -27,6 +31,8 @@
 /* The most that one round counts. A longer one may have waited for a stalled cluster. */
 #define ROUND_MS_MAX    2000
 #define NOTHING_PENDING UINT64_MAX
+/* Each rejected confirmation is audited, so it is not repeated in every round. */
+#define CONFIRM_RETRY_MS 10000
 
 enum sr_api_error sr_policy_propose(struct sr_proposer *proposer, const char *node_name,
                                     Strongroom__V1__PolicyChange change)
@@ -158,10 +164,56 @@ static void expire_emergencies(const struct sr_controller_loop_options *node,
     }
 }
 
+static void confirm(struct sr_policy_task *task, const struct sr_controller_loop_options *node,
+                    uint64_t id)
+{
+    Strongroom__V1__PendingActionRequest request = STRONGROOM__V1__PENDING_ACTION_REQUEST__INIT;
+    request.id = id;
+    enum sr_api_error error = sr_policy_propose(node->proposer, node->config->name,
+                                                SR_POLICY_CHANGE(CONFIRM, confirm, &request));
+    if (error == SR_API_NONE) {
+        sr_log(SR_LOG_WARN, "audit", "pending action confirmed by this node's configuration",
+               "action=%" PRIu64, id);
+    } else if (error != SR_API_ACTION_NOT_PENDING) { /* several voters can have the same code */
+        sr_log(SR_LOG_WARN, "audit", "cannot confirm a pending action; will retry",
+               "action=%" PRIu64 " reason=\"%s\"", id, sr_api_error_text(error));
+        task->confirm_after_ms = sr_clock_monotonic_ms() + CONFIRM_RETRY_MS;
+    }
+}
+
+/* Confirms the actions in cluster.confirmed_actions, oldest first, because a later one can depend
+ * on an earlier one. The leader would reject this from a standby (decision 0140). */
+static void confirm_listed(struct sr_policy_task *task,
+                           const struct sr_controller_loop_options *node,
+                           const struct sr_consensus_info *info)
+{
+    const struct sr_config *config = node->config;
+    if (config->cluster.confirmed_actions_count == 0 || info->leader == 0 ||
+        info->role != SR_ROLE_VOTER || sr_clock_monotonic_ms() < task->confirm_after_ms) {
+        return;
+    }
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    /* An inherited state still has the codes of the previous cluster. */
+    if (sr_policy_needs_init(node->store, state)) {
+        return;
+    }
+    for (size_t i = 0; i < state->n_pending; i++) {
+        const Strongroom__V1__PendingAction *action = state->pending[i];
+        char code[SR_CONFIRMATION_CODE_CHARS];
+        if (!sr_action_is_decided(action) &&
+            sr_policy_lists(config->cluster.confirmed_actions,
+                            config->cluster.confirmed_actions_count,
+                            sr_confirmation_code(state, action, code))) {
+            confirm(task, node, action->id);
+        }
+    }
+}
+
 void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller_loop_options *node)
 {
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
+    confirm_listed(task, node, &info);
     if (!info.is_leader) {
         task->counting_term = 0;
         task->purge_count = 0;

@@ -2,7 +2,8 @@
  *
  * Performs the leader's share of the policy, on the controller's thread: gives a new cluster its
  * policy, counts the grace periods of all pending actions (decision 0133), and has decided purges
- * carried out once they are witnessed (decision 0209).
+ * carried out once they are witnessed (decision 0209). Any voter also confirms the actions that its
+ * configuration lists (decision 0317).
  */
 #ifndef SR_NODE_CLUSTER_POLICY_TASK_H
 #define SR_NODE_CLUSTER_POLICY_TASK_H
@@ -20,6 +21,7 @@ struct sr_policy_task {
     uint64_t purge_ids[SR_PENDING_ACTIONS_MAX];
     size_t purge_count;
     uint64_t purge_index;
+    uint64_t confirm_after_ms; /* monotonic; delays the retry of a failed confirmation */
 };
 
 /* Runs one round. Blocks while it proposes. */

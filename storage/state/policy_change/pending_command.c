@@ -117,6 +117,15 @@ static int confirm(struct sr_policy_step *step, uint64_t id)
     if (action == NULL) {
         return sr_reject(step->err, SR_API_ACTION_NOT_PENDING);
     }
+    /* A command without a caller is a voter's own, whose configuration lists the action. A person
+     * who can write that file controls the cluster anyway, and so can stand in for a second
+     * administrator who is absent, or whose key is stolen (decision 0317). */
+    if (step->command->user == NULL) {
+        sr_control_set_author(step->store, action->requester);
+        int status = carry_out(step, action, operation);
+        sr_audit_detail_text(sr_step_entry(step), "confirmed_by", "cluster.confirmed_actions");
+        return status;
+    }
     /* The approver is the name in the certificate, and not the user of a login, whose password the
      * requester could have set. */
     if (!sr_policy_may_confirm(step->store, action->requester, step->command->actor,
