@@ -92,7 +92,7 @@ def take_over(deployment, takeover):
     cluster.wait_ready()
     for node in cluster.nodes:
         assert wait_everything(node)[1] == records
-    assert old not in {node.stored_cluster_id() for node in cluster.nodes}
+    assert int(old, 16) not in {wait_for(node.status, f"{node.name} to respond").header.cluster_id for node in cluster.nodes}
     shutil.rmtree(cluster.dir / "copy", ignore_errors=True)  # of the fault put_old_copy_back
     for node in cluster.nodes:
         for moved_aside in node.data_dir.parent.glob(f"{node.data_dir.name}.*"):
