@@ -66,7 +66,7 @@ static int reinstate_identity(struct command_context *ctx)
         output_result(result_json(ctx, "reinstated"), "%s: reinstated\n", ctx->args[0]);
     } else {
         json_t *result = result_json(ctx, "requested");
-        json_object_set_new(result, "pending", json_integer((json_int_t)id));
+        json_object_set_new(result, "pending_id", json_integer((json_int_t)id));
         output_result(result,
                       "%s stays revoked until the grace period ends, or another administrator "
                       "runs: strongroom pending confirm %" PRIu64 "\n",

@@ -171,7 +171,7 @@ static const Strongroom__V1__IndexStatus *wait_while(struct command_context *ctx
 /* Reports that the index is @done only after the pending action @id. Returns the exit code. */
 static int print_pending(struct command_context *ctx, const char *done, uint64_t id)
 {
-    output_result(json_pack("{ss ss sI}", "name", ctx->args[0], "state", "pending", "pending",
+    output_result(json_pack("{ss ss sI}", "name", ctx->args[0], "state", "pending", "pending_id",
                             (json_int_t)id),
                   "pending: %s is %s after the grace period, or when a second administrator runs "
                   "`strongroom pending confirm %" PRIu64 "`\n",

@@ -195,7 +195,7 @@ static int apply(struct command_context *ctx, const struct sr_policy *policy, js
     json_t *result = json_pack("{sI sb so}", "version", (json_int_t)response->version, "changed",
                                response->changed, "changes", changes);
     if (response->pending_id != 0) {
-        json_object_set_new(result, "pending", json_integer((json_int_t)response->pending_id));
+        json_object_set_new(result, "pending_id", json_integer((json_int_t)response->pending_id));
         output_result(result,
                       "not in effect yet: it waits for the grace period, or until a second "
                       "administrator runs `strongroom pending confirm %" PRIu64 "`\n",

@@ -131,8 +131,8 @@ class Search:
 
     def agree(self, line):
         result = self.command(self.first, line)[0]
-        if "pending" in result:
-            self.command(self.second, f"pending confirm {result['pending']}")
+        if "pending_id" in result:
+            self.command(self.second, f"pending confirm {result['pending_id']}")
 
     def check_records(self):
         for key, revision, value in self.versions:

@@ -53,7 +53,7 @@ def cluster(tmp_path_factory):
         made.start_all()
         wait_for(lambda: made.root("user", "list").returncode == 0, "the cluster")
         for line in SETUP.splitlines():
-            if action := lines(made.root(*line.split(), "--json"))[0].get("pending"):
+            if action := lines(made.root(*line.split(), "--json"))[0].get("pending_id"):
                 output(made.call("r/operator/officer", "pending", "confirm", str(action)))
         yield made
 

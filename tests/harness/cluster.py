@@ -501,11 +501,11 @@ class Cluster:
         path = self.dir / "applied.yaml"
         path.write_text(json.dumps(wanted, default=str))
         result = json.loads(self.change_access("policy", "apply", path, "--json", nodes=nodes, client=client).stdout)
-        second = next((name for name in self.administrators() if name != client), None) if "pending" in result else None
-        if "pending" in result:
+        second = next((name for name in self.administrators() if name != client), None) if "pending_id" in result else None
+        if "pending_id" in result:
             result["version"] += 1  # when the grace period ends
         if second is not None:
-            done = self.change_access("pending", "confirm", str(result["pending"]), "--json", nodes=nodes, client=second, check=False)
+            done = self.change_access("pending", "confirm", str(result["pending_id"]), "--json", nodes=nodes, client=second, check=False)
             is_confirmed = done.returncode == 0 or is_unwitnessed(done)
             assert is_confirmed or "no such action is pending" in done.stderr, done.stderr  # a short one can end first
             result = json.loads(done.stdout) if is_confirmed else result

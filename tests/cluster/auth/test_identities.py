@@ -43,7 +43,7 @@ def request_policy(cluster, client, section, **settings):
     policy = parse(cluster.strongroom("policy", "show", client=client).stdout)
     policy[section].update(settings)
     (cluster.dir / "edited.yaml").write_text(json.dumps(policy))
-    return call(cluster, client, f"policy apply {cluster.dir}/edited.yaml")[0]["pending"]
+    return call(cluster, client, f"policy apply {cluster.dir}/edited.yaml")[0]["pending_id"]
 
 
 def issue_again(cluster, name, stem):
@@ -118,7 +118,7 @@ def test_a_revocation_covers_every_credential_of_a_name(site):
     assert [(row["identity"], row["by"]) for row in call(site, "root", "identity list")] == [("anne", "officer"), ("ann", "officer")]
 
     [request] = call(site, "root", "identity reinstate ann")
-    assert "other than its requester" in error_of(site, "root", f"pending confirm {request['pending']}")
+    assert "other than its requester" in error_of(site, "root", f"pending confirm {request['pending_id']}")
     assert site.nodes[0].stop() == 0
     site.start()
     assert not connection(site, "laptop")

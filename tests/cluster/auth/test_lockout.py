@@ -37,12 +37,12 @@ def test_a_voter_confirms_the_repairs_of_the_last_administrator(tmp_path):
         original.write_text(node.policy_path.read_text())
         hostile.write_text(original.read_text().replace("auth:\n", "auth:\n  password_min_length: 128\n"))
         for line in f"policy apply {hostile}", "user delete app", "role delete care", "identity revoke app", "user revoke-role rota rota":
-            assert "pending" not in cluster.run("root", line)[0]
+            assert "pending_id" not in cluster.run("root", line)[0]
 
         cluster.run("officer", "identity revoke root")
         for line in "identity reinstate root", f"policy apply {original}", "identity reinstate app":
             [request] = cluster.run("officer", line)
-            assert "other than its requester" in cluster.error("officer", f"pending confirm {request['pending']}")
+            assert "other than its requester" in cluster.error("officer", f"pending confirm {request['pending_id']}")
         unwanted, *repairs = pending_codes(cluster)
         # The node goes through the actions in order, so it has skipped the first once the others are gone.
         mistyped = unwanted.split("-")[0] + "-" + repairs[0].split("-")[1]

@@ -61,7 +61,7 @@ def test_an_etcd_snapshot_needs_a_grant_besides_its_role(cluster):
 
 def test_a_grant_waits_and_a_revocation_does_not(cluster):
     node = cluster.nodes[0]
-    action = cluster.run("root", "user grant-role rota care")[0]["pending"]
+    action = cluster.run("root", "user grant-role rota care")[0]["pending_id"]
     assert f"pending action {action}" in cluster.etcdctl("user", "grant-role", "rota", "care", check=False).stderr
     assert "other than its requester" in cluster.error("root", f"pending confirm {action}")
     node.kill()
@@ -80,47 +80,47 @@ def test_a_grant_waits_and_a_revocation_does_not(cluster):
 def test_each_way_to_widen_access_waits(cluster):
     for line in ("role add strict", "role require-attribution strict person/ --prefix", "user grant-role app strict",
                  "role grant-permission rota read other/ --prefix", "role grant-permission care read notes/ --prefix"):
-        assert "pending" not in cluster.run("root", line)[0], line
+        assert "pending_id" not in cluster.run("root", line)[0], line
     for line in ("user grant-role rota root", "role grant-permission rota read o --end q", "role grant-permission rota erase person/ --prefix",
                  "role grant-permission care readwrite notes/ --prefix", "role require-attribution strict person/ --prefix --remove",
                  "user revoke-role app strict", "role delete strict", "user passwd app"):
-        action = cluster.run("root", line, env={"STRONGROOM_NEW_PASSWORD": "chosen"})[0]["pending"]
+        action = cluster.run("root", line, env={"STRONGROOM_NEW_PASSWORD": "chosen"})[0]["pending_id"]
         cluster.run("officer", f"pending cancel {action}")
     # Only the role root may access the other keys, so only it can give them away.
-    assert "pending" in cluster.run("officer", "role grant-permission rota read more/ --prefix")[0]
+    assert "pending_id" in cluster.run("officer", "role grant-permission rota read more/ --prefix")[0]
 
 
 def test_a_thief_cannot_join_a_grant_that_is_being_reviewed(cluster):
     cluster.run("root", "role add research")
-    action = cluster.run("deputy", "role grant-permission research read notes/ --prefix")[0]["pending"]
-    assert "pending" in cluster.run("root", "user grant-role rota research")[0]
+    action = cluster.run("deputy", "role grant-permission research read notes/ --prefix")[0]["pending_id"]
+    assert "pending_id" in cluster.run("root", "user grant-role rota research")[0]
     cluster.run("officer", f"pending confirm {action}")
     assert DENIED in cluster.error("rota", "get notes/1")
 
 
 def test_a_thief_cannot_join_what_the_others_will_repair(cluster):
     emptied = {"users": [{"name": "rota", "roles": ["care"]}], "roles": [{"name": "care"}]}
-    cluster.run("officer", f"pending cancel {cluster.declare('root', access=emptied)['pending']}")
+    cluster.run("officer", f"pending cancel {cluster.declare('root', access=emptied)['pending_id']}")
     for line in ("role delete care", "role add care", "user delete app"):
-        assert "pending" not in cluster.run("root", line)[0]
+        assert "pending_id" not in cluster.run("root", line)[0]
     for line in ("user grant-role rota care", "user add app"):
-        assert "pending" in cluster.run("root", line, env={"STRONGROOM_NEW_PASSWORD": "chosen"})[0], line
-    assert "pending" not in cluster.run("root", "user add unrelated", env={"STRONGROOM_NEW_PASSWORD": "chosen"})[0]
+        assert "pending_id" in cluster.run("root", line, env={"STRONGROOM_NEW_PASSWORD": "chosen"})[0], line
+    assert "pending_id" not in cluster.run("root", "user add unrelated", env={"STRONGROOM_NEW_PASSWORD": "chosen"})[0]
 
 
 @pytest.mark.parametrize("change", ["user delete app", "user add later --no-password"])
 def test_a_waiting_policy_does_only_what_was_requested(cluster, change):
     sections = {"access": {**ACCESS, "prune": True}, "indexes": [{"name": "nhs", "keys": "notes/", "fields": [{"paths": ["$.nhs"]}]}]}
-    action = cluster.declare("root", **sections)["pending"]
+    action = cluster.declare("root", **sections)["pending_id"]
     cluster.run("officer", change)
     assert "apply it again" in cluster.error("officer", f"pending confirm {action}")
-    again = cluster.declare("root", **sections)["pending"]
+    again = cluster.declare("root", **sections)["pending_id"]
     assert again != action and cluster.run("officer", f"pending confirm {again}")
 
 
 def test_a_password_waits_and_can_be_cleared_at_once(cluster):
     login = {"env": {"STRONGROOM_USER": "app", "STRONGROOM_PASSWORD": "chosen"}}
-    action = cluster.run("root", "user passwd app", env={"STRONGROOM_NEW_PASSWORD": "chosen"})[0]["pending"]
+    action = cluster.run("root", "user passwd app", env={"STRONGROOM_NEW_PASSWORD": "chosen"})[0]["pending_id"]
     assert "authentication failed" in cluster.error("rota", "get notes/1", **login)
     with cluster.nodes[0].channel() as channel:
         assert b"argon2" not in channel.unary_unary("/strongroom.v1.Policy/Get")(b"", timeout=WAIT_TIMEOUT_S)
@@ -142,15 +142,15 @@ def test_the_policy_file_edits_the_same_users_as_the_calls(cluster):
     wider = copy.deepcopy(ACCESS)
     wider["roles"][1]["read"] = ["notes/"]
     indexes = [{"name": "nhs", "keys": "person/*/notes", "fields": [{"paths": ["$.nhs"]}]}]
-    action = cluster.declare("root", access=wider, indexes=indexes)["pending"]
-    assert cluster.declare("root", access=wider, indexes=indexes)["pending"] == action
+    action = cluster.declare("root", access=wider, indexes=indexes)["pending_id"]
+    assert cluster.declare("root", access=wider, indexes=indexes)["pending_id"] == action
     assert DENIED in cluster.error("rota", "get notes/1") and cluster.run("root", "index list") == []
     cluster.run("officer", f"pending confirm {action}")
     assert "notes/" in cluster.etcdctl("role", "get", "rota").stdout and cluster.run("rota", "get notes/1")
     wait_for(lambda: cluster.run("app", "index list")[0]["state"] == "ready", "the build")
 
     cluster.run("root", "user add undeclared --no-password")
-    assert "pending" not in cluster.declare("officer", access=ACCESS)
+    assert "pending_id" not in cluster.declare("officer", access=ACCESS)
     assert DENIED in cluster.error("rota", "get notes/1") and "undeclared" in cluster.etcdctl("user", "list").stdout
     cluster.declare("officer", access={**ACCESS, "prune": True})
     assert cluster.etcdctl("user", "list").stdout.split() == ["app", "root", "rota"]

@@ -104,7 +104,7 @@ def test_the_data_directory(released):
     assert run(released, "get", "person/4711/allergy").stdout == "penicillin"
     # The target of the cluster's policy is where the archive was made.
     applied = released.change_access("policy", "apply", released.dir / "policy.yaml", "--json", client="root")
-    pending = json.loads(applied.stdout)["pending"]
+    pending = json.loads(applied.stdout)["pending_id"]
     released.change_access("pending", "confirm", str(pending), client="officer")
     wait_for(lambda: run(released, "backup", "create", check=False).returncode == 0, "a new backup")
 

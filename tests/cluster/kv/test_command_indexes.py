@@ -37,7 +37,7 @@ def test_an_index_is_built_listed_used_and_dropped(one_node, tmp_path):
     run("find n 7 --all", 2)
     run("find n", 2)  # as with an unset variable in a script
 
-    pending = json.loads(run("index drop n --json"))["pending"]
+    pending = json.loads(run("index drop n --json"))["pending_id"]
     assert json.loads(run("pending list --json"))["index"] == "n"
     run(f"pending confirm {pending}", client="root")
     run("find n 7", 1)

@@ -135,7 +135,7 @@ def test_a_rebuilt_node_never_follows_its_initial_policy(protected):
     node, *up = cluster.nodes
     cluster.pki.client("successor")
     [result] = run(cluster, "policy", "apply", edited(cluster, {"cluster.administrators": ["root", "successor"]}))
-    run(cluster, "pending", "confirm", result["pending"], client="officer")
+    run(cluster, "pending", "confirm", result["pending_id"], client="officer")
     assert node.stop() == 0
     cluster.strongroom("node", "rebuild", "--config", node.config_path, client="root", nodes=up)
     with node.channel(client="officer") as channel:
@@ -179,12 +179,12 @@ def test_one_stolen_certificate_weakens_nothing_and_fires_an_alert(protected, tm
                      {"storage.retention": [{"keys": "person/", "period": "1s"}]},
                      {"auth.password_min_length": 20, "auth.password_min_classes": 0}):
         [result] = run(cluster, "policy", "apply", edited(cluster, settings))
-        assert "other than its requester" in error_of(cluster, "pending", "confirm", result["pending"])
+        assert "other than its requester" in error_of(cluster, "pending", "confirm", result["pending_id"])
         assert shown(cluster) == before, settings
     # The role root makes no second administrator.
     run(cluster, "user", "add", "app", "--no-password")
     run_confirmed(cluster, "user", "grant-role", "app", "root")
-    assert "cluster.administrators" in error_of(cluster, "pending", "confirm", result["pending"], client="app")
+    assert "cluster.administrators" in error_of(cluster, "pending", "confirm", result["pending_id"], client="app")
     firing(node, tmp_path, ["policy"])
     report = Report(cluster, client="root")
     report.expect("grants", "not met", "Pending actions take effect")
@@ -227,8 +227,8 @@ def test_applying_is_declarative_idempotent_and_audited(protected):
     assert shown(cluster)["version"] == 2
 
     path = edited(cluster, {"auth.password_min_length": 8})
-    pending = run(cluster, "policy", "apply", path)[0]["pending"]
-    assert run(cluster, "policy", "apply", path)[0]["pending"] == pending
+    pending = run(cluster, "policy", "apply", path)[0]["pending_id"]
+    assert run(cluster, "policy", "apply", path)[0]["pending_id"] == pending
     run(cluster, "pending", "confirm", pending, client="officer")
     # The command waits only for the node that it called.
     wait_for(lambda: all(node.policy_version() == 3 for node in cluster.nodes), "all nodes to follow the policy")
@@ -255,7 +255,7 @@ def test_a_weakening_takes_effect_when_the_grace_period_ends(one_node):
     node.grace_period_ms = 2000
     audited.configure([node])
     one_node.start()
-    assert run(one_node, "policy", "apply", edited(one_node, {"audit.read_prefixes": None}), client="app")[0]["pending"] == 1
+    assert run(one_node, "policy", "apply", edited(one_node, {"audit.read_prefixes": None}), client="app")[0]["pending_id"] == 1
     wait_for(lambda: metric(node, "policy_version") == 2, "the grace period to end")
     request, expiry = audited.search(one_node, "--operation", "pending")
     assert (request["operation"], expiry["operation"]) == ("pending.request", "pending.expire")
@@ -268,7 +268,7 @@ def test_a_promotion_restarts_the_grace_period(tmp_path):
         primary, standby = cluster.nodes
         protect(cluster)
         before = shown(cluster)
-        pending = run(cluster, "policy", "apply", edited(cluster, {"auth.password_min_length": 8}))[0]["pending"]
+        pending = run(cluster, "policy", "apply", edited(cluster, {"auth.password_min_length": 8}))[0]["pending_id"]
 
         def elapsed_ms(node):
             [action] = run(cluster, "pending", "list", nodes=[node])

@@ -38,7 +38,7 @@ class ProtectedCluster(Cluster):
 
     def agree(self, line, **options):
         """Runs a command as root that must become a pending action, and confirms that as officer."""
-        self.run("officer", f"pending confirm {self.run('root', line, **options)[0]['pending']}")
+        self.run("officer", f"pending confirm {self.run('root', line, **options)[0]['pending_id']}")
 
     def declare(self, client, **sections):
         """Applies the current policy with these declarations, and returns the result."""

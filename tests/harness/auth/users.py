@@ -16,7 +16,7 @@ def grant_all_keys(cluster, user, **options):
 def run_confirmed(cluster, *words, **options):
     """Runs a command as root. If it becomes a pending action, officer confirms that."""
     lines = cluster.strongroom(*words, "--json", client="root", **options).stdout.splitlines()
-    if lines and (action := json.loads(lines[0]).get("pending")):
+    if lines and (action := json.loads(lines[0]).get("pending_id")):
         cluster.strongroom("pending", "confirm", str(action), client="officer")
 
 
