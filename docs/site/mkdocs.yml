@@ -22,6 +22,8 @@ nav:
   - Get started:
       - Overview: README.md
       - docs/tutorial.md
+      - docs/concepts.md
+      - docs/examples.md
       - Install a cluster: docs/operations/install.md
       - Migrate from etcd: docs/operations/from-etcd.md
       - Changelog: CHANGELOG.md
@@ -58,6 +60,7 @@ nav:
           - Users and roles: docs/operations/users.md
           - Encryption keys: docs/operations/keys.md
           - Audit log: docs/operations/audit.md
+          - Access requests: docs/operations/access-request.md
           - Erasure: docs/operations/erasure.md
           - Retention and legal holds: docs/operations/retention.md
       - Maintenance runbooks:

@@ -105,5 +105,7 @@ def test_the_tour_passes_its_checks_and_leaves_nothing(location):
 
     def without_numbers(text):
         return re.sub(r"\b[0-9a-f]{10,16}\b|\d+", "N", text.strip())
-    assert without_numbers(printed) == without_numbers(blocks_of(ROOT / "README.md", "text")[0]), printed
+    remaining = iter(without_numbers(printed).splitlines())  # each search consumes it, which checks the order
+    for line in without_numbers(blocks_of(ROOT / "README.md", "text")[0]).splitlines():
+        assert line.strip() in ("", "...") or line in remaining, f"the README has {line!r}, but the tour printed:\n{printed}"
     assert not directory.exists() and is_free(base)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the commands and programs of the README. test_quickstart.py compares its transcript of the tour."""
+"""Runs the commands of the README and the programs of docs/examples.md. test_quickstart.py checks the tour's highlights."""
 
 import re
 import shlex
@@ -10,11 +10,13 @@ import pytest
 from harness.cluster import BUILD, ROOT, STRONGROOM
 from harness.dev_node import run
 from harness.external.go import QUICKLY, program
+from harness.library import python
 from harness.quickstart import location  # noqa: F401
 from harness.runbook import blocks_of
 from harness.runner.environment import USER
 
 README = ROOT / "README.md"
+EXAMPLES = ROOT / "docs/examples.md"
 START, USE, TOUR, TESTS, BENCHMARK = blocks_of(README, "sh")
 
 
@@ -62,9 +64,9 @@ def test_the_load_generator_of_the_benchmark_rejects_wrong_results():
 
 
 @pytest.mark.parametrize("language", ["go", "python"])
-def test_the_programs(tmp_path, language):
+def test_the_examples_with_clients_for_etcd(tmp_path, language):
     source = tmp_path / f"main.{language}"
-    source.write_text(blocks_of(README, language)[0] + "\n")
+    source.write_text(blocks_of(EXAMPLES, language)[-1] + "\n")
     command = [tmp_path / "main"]
     if language == "go":
         program("client")  # skips without Go, and compiles the dependencies
@@ -72,6 +74,19 @@ def test_the_programs(tmp_path, language):
     else:
         command = [sys.executable, source]
     assert run(STRONGROOM, "dev", "--", *command).stdout == "penicillin\n"
+
+
+def test_the_example_with_the_python_library():
+    done = run(STRONGROOM, "dev", "--", sys.executable, "-c", blocks_of(EXAMPLES, "python")[0], env={"PYTHONPATH": python.package()})
+    assert done.stdout == blocks_of(EXAMPLES, "text")[0] + "\n"
+
+
+@pytest.mark.parametrize("language, guide", [("ts", "client/typescript/README.md"), ("java", "client/java/README.md"),
+                                             ("csharp", "client/dotnet/README.md"), ("c", "docs/client.md")])
+def test_the_other_examples_are_those_of_the_guides(language, guide):
+    """The tests of each library run the first program of its guide, and compare the output."""
+    code, output = (blocks_of(ROOT / guide, kind)[0] for kind in (language, "text"))
+    assert f"```{language}\n{code}\n```\n```text\n{output}\n```" in EXAMPLES.read_text()
 
 
 def test_the_links():
