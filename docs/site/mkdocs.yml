@@ -25,6 +25,7 @@ nav:
       - docs/concepts.md
       - docs/examples.md
       - Install a cluster: docs/operations/install.md
+      - Going to production: docs/operations/production.md
       - Migrate from etcd: docs/operations/from-etcd.md
       - Changelog: CHANGELOG.md
   - Developers:
