@@ -97,8 +97,9 @@ nav:
           - Revoke an identity or a certificate: docs/operations/revoke.md
           - Seal and unseal: docs/operations/seal.md
           - Report a bug: docs/operations/bug-report.md
-  - Concepts:
+  - Design:
       - docs/guarantees.md
+      - docs/limits.md
       - docs/architecture.md
       - Threat model: docs/security.md
       - docs/compliance.md
