@@ -42,7 +42,7 @@ static int audit_fail(const struct audit *audit)
         break;
     case SR_NOT_FOUND:
         hint = audit->log.moved.target_count > 0 ? "check --from, and try again"
-                                                 : "set audit.enabled in the configuration";
+                                                 : "set audit.enabled in the policy";
         break;
     case SR_KEY:
         hint = "add --recovery-key for a key that was in use when these entries were moved";

@@ -139,7 +139,8 @@ static void write_summary(struct subject_export *export)
     export->accesses = number_in(export->summary, "accesses");
     export->unreadable = number_in(export->summary, "unreadable");
     if (export->versions == 0 && export->unreadable == 0) {
-        output_warning("this subject has no records: check the spelling");
+        output_warning(
+            "this subject has no records: check the spelling, and whether it was erased");
     }
     json_int_t misfiled = number_in(export->summary, "purge_pending");
     if (misfiled > 0) {

@@ -260,6 +260,21 @@ const char *sr_remote_hint(const struct strongroom_result *result)
     if (is_error(result, SR_API_ROOT_ROLE_NOT_FOUND)) {
         return "run `strongroom user grant-role root root`";
     }
+    if (is_error(result, SR_API_USER_EMPTY)) {
+        return "pass --user, or a --cert whose name is that of a user; a new user may still wait "
+               "for a confirmation";
+    }
+    if (is_error(result, SR_API_SECOND_APPROVER)) {
+        return "have a second person confirm with their own certificate, or wait for the grace "
+               "period";
+    }
+    if (is_error(result, SR_API_SUBJECT_HELD)) {
+        return "`strongroom hold list SUBJECT` shows the cases that must release it first";
+    }
+    if (is_error(result, SR_API_SUBJECT_HIDDEN) || is_error(result, SR_API_RETENTION_HIDDEN) ||
+        is_error(result, SR_API_SUBJECT_NOT_HIDDEN) || is_error(result, SR_API_ERASURE_BEGUN)) {
+        return "`strongroom erase status SUBJECT` shows the state of its erasure";
+    }
     if (is_error(result, SR_API_TOO_MANY_OPS)) {
         return result->hint;
     }
