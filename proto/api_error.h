@@ -246,7 +246,7 @@ enum sr_retry_class {
       "strongroom: too many erasures are in their grace period: confirm or cancel some")           \
     X(SECOND_APPROVER, PERMISSION_DENIED, NEVER,                                                   \
       "strongroom: the action must be confirmed by an identity in cluster.administrators "         \
-      "other than its requester")                                                                  \
+      "(or an eligible privacy officer) other than its requester")                                 \
     X(NOT_A_FORMER_HOLDER, NOT_FOUND, NEVER, "strongroom: id: not a former key holder")            \
     X(LOCK_KEY_CHANGED, UNAVAILABLE, AGAIN,                                                        \
       "strongroom: the key was written during its release and was not deleted: try again")         \
