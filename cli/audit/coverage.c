@@ -128,6 +128,7 @@ bool audit_coverage_warn(const struct sr_audit_coverage *coverage, bool is_empty
     }
     if (coverage->query->key != NULL && strchr(coverage->query->key, '*') != NULL) {
         output_warning("the star was searched for literally, and not as a pattern");
+        return false; /* a script would take an empty result for proof that no key was used */
     }
     return sr_audit_coverage_is_complete(coverage, is_empty);
 }
