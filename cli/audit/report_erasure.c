@@ -195,6 +195,9 @@ static void summarize_erasures(struct report *report, const Strongroom__ErasureS
         report_prove(report, "Every member and target has confirmed that it no longer has the keys "
                              "of the erased subjects.");
     }
+    report_note(report,
+                "An erasure does not cover later writes, such as the import of an old export. "
+                "`strongroom erase status SUBJECT` shows whether a subject is still erased.");
 }
 
 void report_erasure(struct report *report)

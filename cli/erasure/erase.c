@@ -41,6 +41,8 @@ struct erase {
     bool cancels;
     bool confirms;
     bool may_read_status;
+    bool omits_subjects; /* of its list, so the result is never complete */
+    bool is_rewritten;   /* since its erasure, whose progress Erasure.Query then no longer shows */
     int64_t wait_seconds;
     const Strongroom__V1__ErasureStatusResponse *status; /* the latest */
     struct sr_err err;
@@ -123,8 +125,21 @@ static int print_subject_status(struct command_context *ctx, const char *subject
         return sr_remote_fail(erase.remote, &erase.err);
     }
     json_t *result = erase_print_state(subject, found);
-    if (found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING &&
-        found->may_read_status && fetch_status(&erase)) {
+    bool is_destroying = found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING;
+    bool is_erased = found->state > STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
+    if (is_erased && !found->may_read_status && found->legacy_revision > 0) {
+        output_warning("backups may still hold values that are older than the pattern: a privacy "
+                       "officer can list them with this command");
+    }
+    if (is_erased && found->may_read_status) {
+        if (!fetch_status(&erase)) {
+            json_decref(result);
+            return sr_remote_fail(erase.remote, &erase.err);
+        }
+        /* The state covers only the key, which does not protect the values in these backups. */
+        json_object_set_new(result, "readable_backups", erase_print_readable(erase.status));
+    }
+    if (is_destroying && erase.status != NULL) {
         uint64_t number = number_of(erase.status->state, subject);
         json_object_set_new(result, "holders", erase_print_holders(erase.status, number));
         json_object_set_new(result, "former_holders", erase_print_former(erase.status, number));
@@ -173,7 +188,7 @@ static int await_witnesses(struct erase *erase, json_t *result)
 {
     bool is_witnessed =
         witness_wait(erase->remote, (uint64_t)erase->wait_seconds * 1000, &erase->err);
-    json_object_set_new(result, "uploaded", json_boolean(is_witnessed));
+    json_object_set_new(result, "witnessed", json_boolean(is_witnessed));
     json_object_set_new(result, "complete", json_false());
     output_result(result, "%s",
                   erase->cancels ? ""
@@ -202,6 +217,8 @@ static bool poll_completion(struct erase *erase, uint64_t number, const char *su
     }
     const Strongroom__V1__ErasureQueryResponse *found =
         subject != NULL ? query(erase, subject) : NULL;
+    erase->is_rewritten =
+        found != NULL && found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE;
     return found != NULL && found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
 }
 
@@ -211,7 +228,7 @@ static int await_completion(struct erase *erase, uint64_t number, const char *su
     uint64_t deadline_ns =
         sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
     bool is_complete = false;
-    while (!(is_complete = poll_completion(erase, number, subject)) &&
+    while (!(is_complete = poll_completion(erase, number, subject)) && !erase->is_rewritten &&
            !needs_wipe(erase->status, number) && sr_clock_monotonic_ns() < deadline_ns) {
         progress_show("waiting until all members and targets have destroyed the key");
         (void)usleep(POLL_MS * 1000);
@@ -220,17 +237,23 @@ static int await_completion(struct erase *erase, uint64_t number, const char *su
     json_object_set_new(result, "holders", erase_print_holders(erase->status, number));
     json_object_set_new(result, "former_holders", erase_print_former(erase->status, number));
     json_object_set_new(result, "readable_backups", erase_print_readable(erase->status));
-    json_object_set_new(result, "complete", json_boolean(is_complete));
+    json_object_set_new(result, "complete", json_boolean(is_complete && !erase->omits_subjects));
     output_result(result,
                   "%s. The names of the records stay in backups and in the audit log,\n"
                   "and any indexed values on the nodes until their data keys are rotated\n",
-                  is_complete ? "complete" : "not complete yet");
+                  erase->omits_subjects ? "not complete"
+                  : is_complete         ? "complete"
+                                        : "not complete yet");
     if (needs_wipe(erase->status, number)) {
         output_warning("the erasure is not complete until the former key holders are wiped");
         return EXIT_DONE;
     }
     if (is_complete || erase->wait_seconds == 0) {
         return EXIT_DONE;
+    }
+    if (erase->is_rewritten) {
+        return output_failure(erase->command, EXIT_UNKNOWN, "stop its writer, and erase it again",
+                              "the records were deleted, but the subject has been written again");
     }
     return output_failure(erase->command, EXIT_UNKNOWN,
                           "see docs/operations/erasure.md, and follow it with `" NAME " status`",
@@ -375,6 +398,7 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     json_t *result = json_pack("{sI sI sI sI}", "subjects", (json_int_t)list.changed, "records",
                                (json_int_t)list.records, "empty", (json_int_t)list.empty, "skipped",
                                (json_int_t)list.skipped + (json_int_t)list.too_large);
+    erase->omits_subjects = list.skipped > list.erased || list.too_large > 0;
     if (list.hidden > 0 || erase->cancels) {
         code = await_witnesses(erase, result);
     } else if (list.in_steps.size > 0) {
@@ -527,7 +551,7 @@ const struct command erase_commands[] = {
         "erase status", "[SUBJECT]", run_status,
         "print the progress of erasures, or of one subject's",
         "With SUBJECT, prints the state of its last erasure, and whether it is held. That needs "
-        "only the permission to erase it.\n"
+        "only the permission to erase it. A subject that was written again counts as not erased.\n"
         "Otherwise, prints the subject patterns, the hidden subjects, the members and targets that "
         "may "
         "still have a destroyed key, the former key holders, and the backups with readable copies.",

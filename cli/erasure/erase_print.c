@@ -187,13 +187,13 @@ json_t *erase_print_hidden(const Strongroom__HiddenSubject *hidden, bool is_canc
 json_t *erase_print_state(const char *subject, const Strongroom__V1__ErasureQueryResponse *found)
 {
     const char *state = "none";
-    const char *meaning = "no erasure is requested";
+    const char *meaning = "no erasure is in effect; the audit log shows any earlier one";
     if (found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING) {
         state = "destroying";
         meaning = "the records are deleted, but their key is not destroyed everywhere yet";
     } else if (found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE) {
         state = "complete";
-        meaning = "the erasure is complete; it does not cover records that were written afterward";
+        meaning = "the erasure is complete";
     }
     json_t *result = NULL;
     if (found->request != NULL) {
@@ -291,8 +291,8 @@ void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status, jso
             pattern->text, pattern->revision);
     }
     output_result(NULL, "%s%" PRIu64 " subjects, %" PRIu64 " erasures, %" PRIu64 " complete\n",
-                  state->n_patterns == 0 ? "no node has erasure.subjects: " : "", status->subjects,
-                  state->erasures, state->completed);
+                  state->n_patterns == 0 ? "the policy has no erasure.subjects: " : "",
+                  status->subjects, state->erasures, state->completed);
     for (size_t i = 0; i < state->n_pending; i++) {
         json_array_append_new(pending, erase_print_entry("pending", state->pending[i]));
     }

@@ -15,7 +15,7 @@ import (
 type ErasureState int
 
 const (
-	ErasureNone       ErasureState = iota // none was requested, or it was canceled
+	ErasureNone       ErasureState = iota // none was requested, it was canceled, or the subject was written again
 	ErasureHidden                         // in its grace period: it can still be canceled
 	ErasureDestroying                     // deleted; a member or a backup target may still have the key
 	ErasureComplete

@@ -10,7 +10,7 @@ namespace Strongroom;
 /// <summary>The progress of an erasure.</summary>
 public enum ErasureState
 {
-    /// <summary>None was requested, or it was canceled.</summary>
+    /// <summary>None was requested, it was canceled, or the subject was written again.</summary>
     None,
 
     /// <summary>It is in its grace period, and can still be canceled.</summary>

@@ -240,7 +240,7 @@ export interface TxnResult {
 
 /** The last erasure of a subject. */
 export interface Erasure {
-  /** While it is `hidden`, it can be canceled. */
+  /** While it is `hidden`, it can be canceled. A write after the erasure makes it `none` again. */
   state: "none" | "hidden" | "destroying" | "complete";
   /** When the subject was hidden or deleted. `erasure` reports it only while it is hidden. */
   time: Date | undefined;

@@ -297,7 +297,10 @@ static void query(struct sr_store *store, const Strongroom__ErasureState *state,
                   struct sr_bytes name, Strongroom__V1__ErasureQueryResponse *ret)
 {
     struct sr_subject_info info = sr_subject_info_of(sr_store_subjects(store), name);
-    uint32_t epoch = info.erased;
+    /* A subject that has a key again was written after its erasure, perhaps by the import of an old
+     * export. The state of that erasure would be taken as proof that the person is gone, or as the
+     * result of a later request that was canceled (decision 0330). */
+    uint32_t epoch = info.has_key ? 0 : info.erased;
     ret->page = info.row != SR_NO_ROW ? sr_subjects_part_of(info.row) : 0;
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(store);
     ret->held = sr_hold_set_protects(retention.holds, name);

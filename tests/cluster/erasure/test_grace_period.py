@@ -62,7 +62,7 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp
               "metadata": [("strongroom-request-id", "1" * 32)]}
     before = send(node, **repeat).header.revision
     result = erase(cluster, SUBJECT)
-    assert result["hidden"] and result["uploaded"] and result["records"] == 1
+    assert result["hidden"] and result["witnessed"] and result["records"] == 1
     assert result["due_ms"] - result["time_ms"] == pytest.approx(7 * DAY_S * 1000, abs=5000)
     assert metric(node, "erasure_requests_total") == metric(node, 'pending_actions{kind="erasure"}') == 1
     node.kill()
@@ -192,6 +192,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(dep
     assert full and all(one["target"] == "far" and one["expires_ms"] > time.time() * 1000 for one in full)
     assert Report(cluster).results("erasure", "The last backup with such values expires by 2") == ["not met"]
     assert "MAY HOLD READABLE VALUES" in cluster.strongroom("erase", "status").stdout
+    assert "MAY HOLD READABLE VALUES" in cluster.strongroom("erase", "status", SUBJECT).stdout
     assert node.stop() == 0
     assert not Investigator(deployment.key).read_node(node).finds(needles)
 

@@ -213,6 +213,29 @@ def test_the_report_takes_no_request_for_an_erasure_and_no_star_for_a_pattern(of
     report = Report(office.cluster, "--prefix", "person/*/", client="ann")
     assert "No erasure is recorded" in report.conclusion("erasure") and "No early removal" in report.conclusion("retention")
     report.expect("record", "not verifiable", "not as a pattern")
+    assert "may be incomplete" in office.error("ann", "audit search --prefix person/*/ --writes")
+
+
+def test_a_subject_that_is_written_again_no_longer_counts_as_erased(office, tmp_path):
+    def state():
+        return office.rows("portal", "erase status person/a-1/")[0]["state"]
+    office.text("app", f"export person/ --file {tmp_path}/old")
+    office.text("ann", "erase person/a-1/ --reason request --yes")
+    assert "erase status SUBJECT" in office.error("app", "put person/a-1/notes x")
+    office.text("bea", "pending confirm person/a-1/ --reason checked --yes")
+    assert state() == "complete"
+    office.text("app", f"import {tmp_path}/old")
+    assert state() == "none"
+
+    office.text("portal", "erase person/a-1/ --reason again --yes")
+    office.text("ann", "hold place person/a-1/ --case inquest --reason order")  # this cancels the request
+    assert state() == "none"
+    assert "hold list SUBJECT" in office.error("ann", "erase person/a-1/ --reason again --yes")
+    office.release("person/a-1/", "inquest")
+    (tmp_path / "list").write_text("person/a-1/\n")
+    done = office.cluster.strongroom(*f"pending confirm --from {tmp_path}/list --reason checked --yes --json".split(),
+                                     client="bea", check=False)
+    assert done.returncode == 1 and "NOT erased" in done.stderr and not json.loads(done.stdout)["complete"]
 
 
 def test_an_officer_lists_but_does_not_decide_other_actions(office):

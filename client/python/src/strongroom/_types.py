@@ -136,7 +136,7 @@ class Retention(NamedTuple):
 
 
 class ErasureState(enum.IntEnum):
-    NONE = 0  #: none was requested, or it was canceled
+    NONE = 0  #: none was requested, it was canceled, or the subject was written again
     HIDDEN = 1  #: in its grace period: it can still be canceled
     DESTROYING = 2
     COMPLETE = 3

@@ -14,7 +14,7 @@ import java.util.Optional;
 public record Erasure(State state, Optional<Instant> due, boolean held) {
     /** The progress of an erasure. */
     public enum State {
-        /** None was requested, or it was canceled. */
+        /** None was requested, it was canceled, or the subject was written again. */
         NONE,
         /** It is in its grace period, and can still be canceled. */
         HIDDEN,
