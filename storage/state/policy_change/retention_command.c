@@ -138,10 +138,14 @@ static int shortens(struct sr_policy_step *step, struct sr_bytes subject, uint64
                     uint64_t new_ms, bool *ret)
 {
     uint64_t period_ms = sr_subject_period(step->current, subject);
-    /* Such a subject is never due. With a date of today, a routine job would request its erasure
-     * tomorrow, and this caller could confirm that as the second person. */
-    if (period_ms == 0 && old_ms == 0 && lacks_grant(step, subject)) {
-        *ret = new_ms < step->command->wall_ms + SR_YEAR_MS;
+    /* Without a pattern that covers it in full, a subject is never due. With a date of today, a
+     * routine job would request its erasure tomorrow, and this caller could confirm that as the
+     * second person. */
+    bool is_never_due = old_ms == 0 && sr_record_retained_until(step->current, subject,
+                                                                step->command->wall_ms) == 0;
+    if (is_never_due && new_ms < step->command->wall_ms + SR_YEAR_MS &&
+        lacks_grant(step, subject)) {
+        *ret = true;
         return SR_OK;
     }
     /* No period ends later than this, so most first dates need no scan for the last write. */
