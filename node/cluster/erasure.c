@@ -176,7 +176,7 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
 {
     static char reason[] = "the grace period has expired";
     static char held[] = SR_CANCELED_BY_HOLD;
-    static char revoked[] = "the administrator who requested it is revoked";
+    static char revoked[] = "the identity that requested it is revoked";
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(node->store);
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(node->store);
     const struct sr_hidden_subject *due[EXPIRY_BATCH];
@@ -201,8 +201,8 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
         /* A restore takes the holds and the hidden subjects from different times. */
         bool is_held = sr_hold_set_protects(retention.holds, due[count]->prefix);
         bool can_cancel = due[count]->deleted == 0;
-        if (can_cancel && (is_held || sr_identities_is_revoked_administrator(
-                                          &node->config->policy, policy, due[count]->requester))) {
+        if (can_cancel &&
+            (is_held || sr_identities_is_revoked_author(policy, due[count]->requester))) {
             requests[count].reason = is_held ? held : revoked;
             changes[count] = SR_ERASURE_CHANGE(CANCEL, cancel, &requests[count]);
         }

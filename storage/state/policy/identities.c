@@ -14,6 +14,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "proto/author.h"
 
 /* Unlike the sorted rules below, which serve each request, this gives the entire revocation,
  * including the administrator who made it. */
@@ -28,14 +29,14 @@ sr_identities_find_revoked(const Strongroom__V1__PolicyState *state, const char 
     return NULL;
 }
 
-/* The leader cancels a due erasure that such a name has requested, because it may be a thief's. A
- * NULL @policy lists no administrators. */
-bool sr_identities_is_revoked_administrator(const struct sr_policy *policy,
-                                            const Strongroom__V1__PolicyState *state,
-                                            const char *name)
+bool sr_identities_is_revoked_author(const Strongroom__V1__PolicyState *state, const char *author)
 {
-    return policy != NULL && sr_policy_lists_administrator(policy, name) &&
-           sr_identities_find_revoked(state, name) != NULL;
+    for (size_t i = 0; i < state->n_revoked_identities; i++) {
+        if (sr_author_includes(author, state->revoked_identities[i]->name)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* This count keeps the last administrator from revoking itself, which no other could undo. */

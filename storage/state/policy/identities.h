@@ -20,12 +20,9 @@
  * administrator may still do. */
 const Strongroom__V1__RevokedIdentity *
 sr_identities_find_revoked(const Strongroom__V1__PolicyState *state, const char *name);
-/* Whether @name is in cluster.administrators, and is revoked. @policy may be NULL. Such a name may
- * still be allowed to revoke the one who revoked it (decision 0222). The leader cancels the due
- * erasures that it has requested, because they may be a thief's. */
-bool sr_identities_is_revoked_administrator(const struct sr_policy *policy,
-                                            const Strongroom__V1__PolicyState *state,
-                                            const char *name);
+/* Whether the user or the certificate in @author (proto/author.h) is revoked. The leader cancels
+ * the due erasures that it has requested, because they may be a thief's (decision 0322). */
+bool sr_identities_is_revoked_author(const Strongroom__V1__PolicyState *state, const char *author);
 /* Returns how many entries of cluster.administrators are not revoked. A revoked name stays in that
  * list, so its length does not show how many can act. The last one must not revoke itself, which no
  * other could undo. */

@@ -20,7 +20,7 @@ struct sr_policy_step;
 
 /* Revokes a name at once, and cancels its pending actions, because a thief's would otherwise take
  * effect after their grace period. A decided purge stays, because it no longer rests on its
- * requester alone. Erasures stay too, but the leader cancels those of a revoked administrator when
+ * requester alone. Erasures stay too, but the leader cancels those of a revoked identity when
  * they are due.
  *
  * An administrator who is not revoked must leave a listed one who can undo the revocation, or the
