@@ -117,6 +117,29 @@ static void check_protection(struct report *report)
     }
 }
 
+/* A reinstatement changes no grant, but makes all those of its name usable again. */
+static void summarize_reinstatements(struct report *report)
+{
+    if (report->found[REPORT_TOPIC_REINSTATEMENTS].effective_count > 0) {
+        report_summarize_entries(report, REPORT_TOPIC_REINSTATEMENTS, "reinstatement");
+        report_add_audit_entries(report, REPORT_TOPIC_REINSTATEMENTS);
+    }
+}
+
+/* The cluster cannot determine who has edited a voter's file. It may have been the requester. */
+static void check_voter_confirmations(struct report *report)
+{
+    uint64_t count = report->found[REPORT_TOPIC_VOTER_CONFIRMATIONS].effective_count;
+    if (count > 0) {
+        report_not_verifiable(
+            report, "File the record of who changed cluster.confirmed_actions with this report.",
+            "A voter's configuration confirmed %s. The cluster cannot show that a second person "
+            "was involved.",
+            report_count(report, count, "action"));
+        report_add_audit_entries(report, REPORT_TOPIC_VOTER_CONFIRMATIONS);
+    }
+}
+
 void report_grants(struct report *report)
 {
     report_summarize_entries(report, REPORT_TOPIC_WIDENINGS, "widened grant");
@@ -128,6 +151,8 @@ void report_grants(struct report *report)
                              "to protected keys. Each names the identity that carried it out, and "
                              "its requester if it was pending.");
         check_protection(report);
+        summarize_reinstatements(report);
+        check_voter_confirmations(report);
     }
     report_add_audit_entries(report, REPORT_TOPIC_WIDENINGS);
     report_add_audit_entries(report, REPORT_TOPIC_ACCESS);

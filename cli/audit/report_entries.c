@@ -21,12 +21,20 @@ static bool uses_records(const struct sr_audit_entry *entry)
     return sr_audit_query_matches(&any_use, entry);
 }
 
+/* A long policy continues in further entries, of which only the first names its action. */
+static bool names_action(const struct sr_audit_entry *entry)
+{
+    return report_entry_has(entry, "action");
+}
+
 static const struct {
     const char *title;
     struct sr_audit_query query;
     const char *detail; /* if set, only entries with this field belong to the topic */
     /* Whether a successful entry counts in a conclusion. NULL: each does. */
     bool (*is_effective)(const struct sr_audit_entry *entry);
+    /* REPORT_TOPIC_POLICY selects these entries too. A search has only SR_AUDIT_FILTERS_MAX. */
+    bool needs_no_filter;
 } topics[REPORT_TOPIC_COUNT] = {
     [REPORT_TOPIC_RECORD] = {.title = "Calls", .is_effective = uses_records},
     [REPORT_TOPIC_POLICY] = {.title = "Changes of the policy, and pending actions",
@@ -66,6 +74,15 @@ static const struct {
     [REPORT_TOPIC_SHORTENINGS] = {.title = "Retain-until dates that shortened a retention",
                                   .query = {.operation = "retention.set,pending"},
                                   .detail = "shortened"},
+    [REPORT_TOPIC_VOTER_CONFIRMATIONS] = {.title = "Confirmations by a voter's configuration",
+                                          .query = {.operation = "pending.confirm"},
+                                          .detail = "confirmed_by",
+                                          .is_effective = names_action,
+                                          .needs_no_filter = true},
+    [REPORT_TOPIC_REINSTATEMENTS] = {.title = "Reinstated identities",
+                                     .query = {.operation = "policy.reinstate_identity,pending"},
+                                     .detail = "reinstated",
+                                     .needs_no_filter = true},
 };
 
 static struct sr_audit_query query_of(const struct report *report, enum report_topic topic)
@@ -125,7 +142,7 @@ static int read_log(struct report *report)
                                                    .actors = report_new_names(report),
                                                    .subjects = report_new_names(report)};
         struct sr_audit_query query = query_of(report, i);
-        if (query.key != NULL || query.operation != NULL) {
+        if ((query.key != NULL || query.operation != NULL) && !topics[i].needs_no_filter) {
             audit_log_select(&report->log, &query);
         }
     }

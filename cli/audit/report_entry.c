@@ -51,10 +51,14 @@ void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names)
     if (audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "requester", &name) && name.size > 0) {
         report_add_name(names, sr_buf_bytes(&name));
     }
-    if (report_entry_is(entry, "pending.finish,pending.expire,erasure.destroy")) {
+    if (report_entry_is(entry, "pending.finish,pending.expire,erasure.destroy") ||
+        report_entry_has(entry, "unconfirmed")) {
         return; /* the caller is the leader, which has decided nothing */
     }
     sr_buf_clear(&name);
+    if (report_entry_has(entry, "confirmed_by")) {
+        sr_buf_append_text(&name, "the configuration of ");
+    }
     sr_buf_append(&name, user.data, user.size);
     if (certificate.size > 0 && !sr_bytes_equal(user, certificate)) {
         sr_buf_append_text(&name, user.size > 0 ? SR_AUTHOR_VIA : "");

@@ -139,7 +139,8 @@ static void check_two_person_rule(struct report *report)
         return;
     }
     report_conclude(report,
-                    "An action that weakens protection needs a second administrator, or waits %s.",
+                    "An action that weakens protection needs a second administrator or root on a "
+                    "voter, or waits %s.",
                     report_period(report, policy->erasure.grace_period_ms));
 }
 

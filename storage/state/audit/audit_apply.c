@@ -318,6 +318,24 @@ static bool is_erasure_deferred(struct sr_store *store, const Strongroom__Erasur
                               sr_bytes_from(change->erase->subject)) != NULL;
 }
 
+/* Marks an entry of a pending action that no client has confirmed. Its actor is a node, which would
+ * otherwise pass for the second person. One action can have many entries, and each needs the mark,
+ * because a search may return only that one. */
+static void describe_approval(struct sr_audit_description *description,
+                              const Strongroom__Command *command, enum sr_api_error error)
+{
+    if (command->operation_case != STRONGROOM__COMMAND__OPERATION_POLICY || command->user != NULL) {
+        return;
+    }
+    if (command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_CONFIRM) {
+        describe_command(description, command, error);
+        sr_audit_detail_text(description, "confirmed_by", "cluster.confirmed_actions");
+    } else if (command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE) {
+        describe_command(description, command, error);
+        sr_audit_detail(description, "unconfirmed", "1");
+    }
+}
+
 int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
                    enum sr_api_error error, struct sr_err *err)
 {
@@ -355,6 +373,7 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
         }
         sr_audit_describe_destruction(&audit->description, audit->erasure, command->wall_ms);
     }
+    describe_approval(&audit->description, command, error);
     struct sr_audit_entry entry = {.time_ms = command->wall_ms};
     /* The field has the size of the certificate's serial number, that number, and the address. */
     struct sr_reader client = sr_reader_of(command->client.data, command->client.len);

@@ -102,7 +102,7 @@ static enum sr_api_error check_revocation(const struct sr_policy_step *step, con
 
 /* Cancels the pending actions of @name, which would otherwise take effect after their grace period.
  * A purge that is already confirmed or due stays, because it no longer rests on its requester
- * alone. Pending erasures are not in this list. The leader cancels those of a revoked administrator
+ * alone. Pending erasures are not in this list. The leader cancels those of a revoked identity
  * when they are due. */
 static void cancel_actions_of(struct sr_policy_step *step, const char *name)
 {
@@ -171,6 +171,8 @@ void sr_identity_describe_reinstatement(const struct sr_policy_step *step,
 int sr_identity_reinstate(struct sr_policy_step *step, Strongroom__V1__PendingAction *action)
 {
     copy_list_without(step, action->reinstate->name);
+    /* The compliance report finds the reinstatements that have taken effect by this detail. */
+    sr_audit_detail(sr_step_entry(step), "reinstated", "1");
     /* This time fires the alert about widened access. */
     step->next.widened_ms = step->command->wall_ms;
     return SR_OK;

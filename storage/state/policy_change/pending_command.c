@@ -122,9 +122,7 @@ static int confirm(struct sr_policy_step *step, uint64_t id)
      * administrator who is absent, or whose key is stolen (decision 0317). */
     if (step->command->user == NULL) {
         sr_control_set_author(step->store, action->requester);
-        int status = carry_out(step, action, operation);
-        sr_audit_detail_text(sr_step_entry(step), "confirmed_by", "cluster.confirmed_actions");
-        return status;
+        return carry_out(step, action, operation);
     }
     /* The approver is the name in the certificate, and not the user of a login, whose password the
      * requester could have set. */

@@ -5,6 +5,7 @@ import contextlib
 import signal
 
 from harness.audit.cluster import search
+from harness.audit.report import Report
 from harness.auth.protected import ProtectedCluster
 from harness.cluster import free_port, wait_for
 from harness.settings import configure
@@ -55,8 +56,13 @@ def test_a_voter_confirms_the_repairs_of_the_last_administrator(tmp_path):
         confirm_on(node, pending_codes(cluster)[1:])
         wait_for(lambda: pending_codes(cluster) == [unwanted], "the password")
         cluster.run("rota", "get person/1/notes", env={"STRONGROOM_USER": "app", "STRONGROOM_PASSWORD": PASSWORD})
-        entries = [entry for entry in search(cluster, client="officer") if "confirmed_by" in str(entry)]
-        assert [(entry["operation"], entry["certificate"]) for entry in entries] == [("pending.confirm", node.name)] * 3
+        entries = search(cluster, "--operation", "pending.confirm,auth.user_password", client="officer")
+        assert [entry["certificate"] for entry in entries if "confirmed_by" in entry["detail"]] == [node.name] * 4
+
+        cluster.run("officer", f"pending cancel {unwanted.split('-')[0]}")
+        report = Report(cluster, client="officer")
+        report.expect("grants", "not verifiable", "A voter's configuration confirmed 3 actions.")
+        assert f"1 reinstatement in the period, by officer and the configuration of {node.name}," in report.conclusion("grants")
 
 
 def test_one_administrator_cannot_replace_a_working_address(tmp_path):

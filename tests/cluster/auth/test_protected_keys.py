@@ -12,7 +12,8 @@ import pytest
 
 from harness import messages as m
 from harness.admin import metric, page
-from harness.audit.cluster import search
+from harness.audit.cluster import now, search
+from harness.audit.report import Report
 from harness.auth.protected import ACCESS, ProtectedCluster
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.settings import configure
@@ -205,6 +206,10 @@ def test_one_administrator_does_not_make_a_subject_due(cluster):
     assert cluster.run("officer", f"retention set person/1/ --until {soon} --reason death")[0]["pending_id"]
     assert not cluster.run("officer", "retention set person/1/ --until 2151-03-14 --reason child")[0]["pending_id"]
     assert not cluster.run("app", f"retention set person/2/ --until {soon} --reason death")[0]["pending_id"]
+    # A period for a part of a subject does not make it due either.
+    cluster.apply_policy({"storage.retention": [{"keys": "person/*/drafts/", "period": "1s"}]})
+    cluster.run("app", "put person/3/notes kept")
+    assert cluster.run("officer", f"retention set person/3/ --until {soon} --reason death")[0]["pending_id"]
 
 
 def test_reading_dates_counts_as_reading_subjects(cluster):
@@ -271,12 +276,17 @@ def test_the_ca_overrules_a_thief_while_a_third_administrator_is_absent(cluster)
     assert cluster.run("officer", "pending list") == []
 
 
-def test_the_erasure_of_a_revoked_administrator_is_canceled_when_it_is_due(cluster):
+def test_due_erasures_of_revoked_identities_are_canceled_and_a_due_grant_has_no_approver(cluster):
+    cluster.agree("role grant-permission rota erase person/ --prefix")
     cluster.apply_policy({"erasure.grace_period": "10s"})
-    cluster.run("root", "erase person/1/ --reason theft --yes --wait 0")
-    cluster.run("officer", "identity revoke root")
+    for number, thief in enumerate(("root", "rota"), 1):
+        cluster.run(thief, f"erase person/{number}/ --reason theft --yes --wait 0")
+        cluster.run("officer", f"identity revoke {thief}")
+    since = now()
+    cluster.run("deputy", "role grant-permission rota read notes/ --prefix")
     wait_for(lambda: cluster.run("officer", "pending list") == [], "the grace period")
-    assert cluster.run("app", "get person/1/notes")
+    assert cluster.run("app", "get person/1/notes") and cluster.run("app", "get person/2/notes")
+    assert "1 widened grant in the period, by deputy, on" in Report(cluster, "--since", since, client="officer").conclusion("grants")
 
 
 def test_compaction_needs_its_role(cluster):
