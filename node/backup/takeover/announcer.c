@@ -34,9 +34,13 @@
 #define STEPS_PER_TIMEOUT 6
 /* A check that a leader is waiting for begins at the next tick, so this limits that delay. */
 #define TICK_MS_MAX 500
+/* If the next step is this late, the current one counts as hung. A short claim timeout does not
+ * shorten this, because it makes no target faster. */
+#define LATE_MS_MAX SR_HEARTBEAT_TIMEOUT_MS_MAX
 
-/* Guards the summaries of all announcers. It is static, so a summary can also be read from a closed
- * announcer. It is never held during a request. */
+/* Guards the summaries of all announcers, and their due_ms and was_ready, which only the
+ * announcer's own thread may read without it. It is static, so a summary can also be read from a
+ * closed announcer. It is never held during a request. */
 static pthread_mutex_t summary_mutex = PTHREAD_MUTEX_INITIALIZER;
 
 int sr_announcer_open(struct sr_announcer *announcer, const struct sr_backup_context *context,
@@ -86,7 +90,13 @@ struct sr_announcer_summary sr_announcer_summary(const struct sr_announcer *anno
 {
     pthread_mutex_lock(&summary_mutex);
     struct sr_announcer_summary summary = announcer->summary;
+    bool is_hung =
+        announcer->was_ready && sr_clock_monotonic_ms() > announcer->due_ms + LATE_MS_MAX;
     pthread_mutex_unlock(&summary_mutex);
+    /* A blocked step cannot report that itself, and on a hung mount it fails only after minutes. */
+    if (is_hung && summary.failure[0] == 0) {
+        (void)snprintf(summary.failure, sizeof(summary.failure), "it is not responding");
+    }
     return summary;
 }
 
@@ -293,15 +303,19 @@ void sr_announcer_step(struct sr_announcer *announcer)
     bool is_ready = context->env.rank(context->env.arg) != SR_RANK_NONE &&
                     sr_store_catalog_epoch(context->store) != 0 &&
                     sr_backup_is_current(context->store, context->cluster_id);
+    pthread_mutex_lock(&summary_mutex);
     announcer->due_ms = is_ready && !announcer->was_ready ? now_ms : announcer->due_ms;
     announcer->was_ready = is_ready;
+    pthread_mutex_unlock(&summary_mutex);
     /* Until a node has applied the promotion that created its cluster, its state describes the
      * predecessor. It would find its own cluster's announcement to be higher. */
     if ((now_ms < announcer->due_ms && !is_awaited) ||
         !sr_backup_is_current(context->store, context->cluster_id)) {
         return;
     }
+    pthread_mutex_lock(&summary_mutex);
     announcer->due_ms = now_ms + timeout_ms(announcer) / STEPS_PER_TIMEOUT;
+    pthread_mutex_unlock(&summary_mutex);
     int status = run_step(announcer, &err);
     /* SR_CLOSED is not logged, because it only means that the announcer was canceled. */
     if (status == SR_EXISTS) {

@@ -30,7 +30,7 @@ struct sr_announcer_summary {
      * running. */
     struct sr_heartbeat newest;
     bool are_others_silent;        /* no other has stored a heartbeat for a timeout */
-    char failure[SR_ERR_TEXT_MAX]; /* set once a writer has failed for a timeout */
+    char failure[SR_ERR_TEXT_MAX]; /* set once a writer has failed or hung for a timeout */
 };
 
 /* Measures for how long some heartbeats have not changed, which needs no other machine's clock. */

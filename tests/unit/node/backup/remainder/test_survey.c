@@ -214,6 +214,20 @@ static void nothing_is_deleted_while_another_cluster_stores_heartbeats(void **st
     expect(world, SR_REMAINDER_NONE, 0);
 }
 
+/* A hung target blocks the announcer's thread, so that no further step begins. */
+static void an_announcer_that_makes_no_progress_reports_its_target(void **state)
+{
+    (void)state;
+    sr_announcer_step(&announcer);
+    test_clock_advance(10 * SECOND);
+    assert_int_equal(sr_announcer_summary(&announcer).failure[0], 0);
+    test_clock_advance(MINUTE);
+    struct sr_announcer_summary summary = sr_announcer_summary(&announcer);
+    assert_string_equal(summary.failure, "it is not responding");
+    sr_announcer_step(&announcer);
+    assert_int_equal(sr_announcer_summary(&announcer).failure[0], 0);
+}
+
 static void add_numbered(struct sr_inherited *inherited, uint64_t number, bool has_records)
 {
     uint8_t sha256[SR_SHA256_BYTES] = {0};
@@ -280,6 +294,7 @@ int main(void)
         TEST(a_name_with_a_high_sequence_and_an_old_revision_hides_nothing),
         TEST(nothing_is_deleted_without_a_tested_backup),
         TEST(nothing_is_deleted_while_another_cluster_stores_heartbeats),
+        TEST(an_announcer_that_makes_no_progress_reports_its_target),
         cmocka_unit_test(a_full_list_loses_its_oldest_digests),
         TEST(forged_announcements_do_not_hide_a_remainder),
         TEST(a_survey_that_omits_a_cluster_is_not_final),
