@@ -38,6 +38,7 @@
 #include "node/datadir/datadir.h"
 #include "node/datadir/destination.h"
 #include "node/datadir/message_file.h"
+#include "node/datadir/seal_marker.h"
 
 #define PAUSE_MS 200
 
@@ -162,6 +163,24 @@ static int write_file(struct rebuild *rebuild, const char *name, const void *dat
     return sr_destination_chown(&rebuild->destination, path, &rebuild->err);
 }
 
+/* Moves the old directory aside, and creates the new one. A seal applies to the machine, and not to
+ * its data, so it is carried over. Otherwise a machine that is under suspicion would receive all
+ * records at its next start, and the audit log would show no unseal. */
+static int replace_directory(struct rebuild *rebuild, const Members *members)
+{
+    char note[SR_SEAL_NOTE_BYTES];
+    bool is_sealed = sr_seal_marker_read(rebuild->destination.path, note);
+    SR_TRY(move_aside(rebuild, members));
+    SR_TRY(sr_destination_create(&rebuild->destination, &rebuild->err));
+    if (!is_sealed) {
+        return SR_OK;
+    }
+    SR_TRY(write_file(rebuild, SR_FILE_SEALED, note, strlen(note)));
+    output_warning("%s stays sealed: it joins only after `strongroom node unseal`",
+                   rebuild->self->name);
+    return SR_OK;
+}
+
 /* Writes the token and the peers that the next start needs to join (node/cluster/rejoin.h). The
  * peers come from the cluster, because the members may have changed since the configuration was
  * written. */
@@ -185,7 +204,6 @@ static int write_token(struct rebuild *rebuild, const Members *members, uint64_t
     }
     SR_AUTO(sr_buf_close) struct sr_buf content = {0};
     sr_message_file_pack(&file.base, &content);
-    SR_TRY(sr_destination_create(&rebuild->destination, &rebuild->err));
     /* The file of peers is what makes the next start use the token, so it is written last. */
     SR_TRY(write_file(rebuild, SR_FILE_JOIN_TOKEN, token, strlen(token)));
     return write_file(rebuild, SR_FILE_JOIN_PEERS, content.data, content.size);
@@ -305,7 +323,7 @@ static int replace_member(struct rebuild *rebuild, const Members *members, const
     if (response == NULL) {
         return SR_REJECTED;
     }
-    SR_TRY(move_aside(rebuild, members));
+    SR_TRY(replace_directory(rebuild, members));
     return write_token(rebuild, members, old == NULL ? 0 : old->id, response->token);
 }
 

@@ -145,6 +145,20 @@ def test_a_seal_needs_no_quorum_and_lists_unreachable_nodes(three):
     wait_entry(last, "node.seal", "by app")
 
 
+def test_a_rebuild_keeps_the_seal(three):
+    *others, node = three.nodes
+    node.kill()
+    (node.data_dir / "sealed").write_text("incident 4711")
+    result = three.strongroom("node", "rebuild", "--config", node.config_path, nodes=others)
+    assert "n3 stays sealed" in result.stderr
+    node.start()
+    wait_sealed(node)
+    unseal(node)
+    three.wait_ready()
+    wait_entry(node, "node.seal", "incident 4711")
+    wait_entry(node, "node.unseal", "by uid")
+
+
 def test_a_malicious_member_cannot_confirm_for_another(tmp_path):
     with closing(Cluster(tmp_path, 3)) as cluster:
         honest, away, liar = cluster.nodes
