@@ -78,5 +78,14 @@ bool sr_backup_window(const Strongroom__BackupCatalog *catalog, const char *targ
     if (is_continued && incremental->newest_change_ms > ret->from_ms) {
         ret->until_ms = incremental->newest_change_ms;
     }
+    /* A full backup of an empty store has the time of its start. It has ended the window until the
+     * first incremental backup, which must not move that end backward. */
+    for (size_t i = first + 1; i < catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *later = catalog->entry[i];
+        if (is_usable(later, target) && has_incrementals(incremental, later) &&
+            later->newest_change_ms > ret->until_ms) {
+            ret->until_ms = later->newest_change_ms;
+        }
+    }
     return true;
 }

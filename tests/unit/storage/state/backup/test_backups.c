@@ -331,6 +331,24 @@ static void an_entry_has_the_time_of_its_newest_change(void **state)
     assert_int_equal(catalog->entry[1]->newest_change_ms, 1900);
 }
 
+static void the_first_incremental_backup_does_not_shorten_the_window(void **state)
+{
+    (void)state;
+    /* Full backups of an empty store have the same revision, but different times. */
+    Strongroom__BackupEntry older = {.target = "a", .revision = 1, .newest_change_ms = 1000};
+    Strongroom__BackupEntry newer = {.target = "a", .revision = 1, .newest_change_ms = 2000};
+    Strongroom__BackupChain chain = {
+        .target = "a", .kind = SR_ARCHIVE_INCREMENTAL, .since_revision = 1, .until_revision = 1};
+    Strongroom__BackupCatalog catalog = {.entry = (Strongroom__BackupEntry *[]){&older, &newer},
+                                         .n_entry = 2,
+                                         .chain = (Strongroom__BackupChain *[]){&chain}};
+    for (catalog.n_chain = 0; catalog.n_chain <= 1; catalog.n_chain++) {
+        struct sr_backup_window window;
+        assert_true(sr_backup_window(&catalog, "a", &window));
+        assert_int_equal(window.until_ms, 2000);
+    }
+}
+
 static void a_failure_is_recorded_until_the_next_success(void **state)
 {
     struct fixture *fixture = *state;
@@ -838,6 +856,7 @@ int main(void)
         TEST(a_repeated_completion_counts_once),
         TEST(a_completion_is_validated),
         TEST(an_entry_has_the_time_of_its_newest_change),
+        cmocka_unit_test(the_first_incremental_backup_does_not_shorten_the_window),
         TEST(a_failure_is_recorded_until_the_next_success),
         TEST(restore_tests_are_recorded),
         TEST(the_last_tested_backup_is_not_pruned),
