@@ -15,6 +15,7 @@
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/backup/summary.h"
+#include "storage/state/cluster/cluster.h"
 
 struct view {
     struct sr_backup_scheduler_view view;
@@ -171,6 +172,11 @@ static void check_remainders(const Strongroom__BackupCatalog *catalog, const cha
 
 void sr_backup_findings(const struct sr_admin_options *node, struct sr_findings *findings)
 {
+    /* A rehearsal has the targets of production, but never uses them, so no remedy would apply. */
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    if (membership->rehearsal != NULL) {
+        return;
+    }
     struct view backup;
     if (open_view(node, &backup)) {
         for (unsigned i = 0; i < backup.view.count; i++) {

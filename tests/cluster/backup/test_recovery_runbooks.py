@@ -84,6 +84,7 @@ def test_a_rehearsed_restore_writes_nothing_and_reports_its_times(deployment, el
         node.start()
         elsewhere.wait_ready()
         assert elsewhere.status().startswith("rehearsal")
+        assert "backup create" not in elsewhere.status()
         assert json.loads(elsewhere.strongroom("cluster", "rehearsal-report", "--json").stdout) == report
         for command in ["create"], ["discard", original]:
             assert "is a rehearsal" in elsewhere.strongroom("backup", *command, check=False).stderr
