@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/check.h"
 #include "node/config/backup.h"
@@ -126,10 +127,21 @@ static int resolve_target(const struct source *source, const struct sr_config *c
     return SR_OK;
 }
 
+/* Returns the owner of the directory that @url names, or 0 if there is none. */
+static uid_t owner_of(const char *url)
+{
+    struct stat info;
+    const char *path = sr_target_directory(url);
+    return path != NULL && stat(path, &info) == 0 ? info.st_uid : 0;
+}
+
 int source_open_target(struct source *source, struct sr_target **ret, struct sr_err *err)
 {
     sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL);
     SR_TRY(resolve_target(source, source->config, &source->settings, err));
+    /* `backup test` may run as root, but the nodes must be able to read its result, and to store
+     * theirs in a directory that it creates. */
+    source->settings.file_owner = owner_of(source->settings.url);
     return sr_target_open(&source->settings, ret, err);
 }
 

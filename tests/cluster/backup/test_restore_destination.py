@@ -85,6 +85,12 @@ def test_a_restore_by_root_is_owned_by_the_service_user(backed_up, mounts, path)
     node = cluster.nodes[0]
     os.chown(node.master_key_path, SERVICE, SERVICE)
 
+    # The nodes must be able to read the result of a restore test too.
+    os.chown(backed_up.target, SERVICE, SERVICE)
+    cluster.strongroom("backup", "test", "--from", f"file://{backed_up.target}", "--recovery-key", backed_up.key, "--work", path)
+    assert SERVICE in {result.stat().st_uid for result in backed_up.target.rglob("*.srp")}
+    os.chown(backed_up.target, 0, 0)
+
     # An existing directory keeps its owner and mode.
     service_dir(node.data_dir)
     assert_succeeded(backed_up.restore())
