@@ -6,7 +6,6 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <glob.h>
 #include <libgen.h>
 #include <openssl/pem.h>
@@ -20,10 +19,11 @@
 #include "base/clock.h"
 #include "base/file.h"
 
-#define DUE_S         (INT64_C(30) * 86400)
-#define ISSUED_MAX    4096
-#define PATH_BYTES    (PATH_MAX + 32)
-#define DIR_BYTES_MAX (PATH_MAX / 4)
+#define DUE_S             (INT64_C(30) * 86400)
+#define ISSUED_MAX        4096
+#define CA_FILE_BYTES_MAX (1 << 20)
+#define PATH_BYTES        (PATH_MAX + 32)
+#define DIR_BYTES_MAX     (PATH_MAX / 4)
 
 /* ---- Reading ---- */
 
@@ -292,15 +292,13 @@ static int keep_old(const char *path, struct sr_err *err)
 /* Gives the directory of the node @one the file @ca_certificate. `cluster init` has linked the two,
  * but a copy of its directory loses that link. A machine that is reinstalled after a disaster would
  * then trust only the former CA, which may be compromised. */
-static int relink_ca(const struct issued *one, const char *ca_certificate, struct sr_err *err)
+static int copy_ca(const struct issued *one, const char *ca_certificate, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_free) char *copy = sr_strdup(one->path);
-    const char *path = SR_PATH(dirname(copy), "ca.crt");
-    if ((unlink(path) != 0 && errno != ENOENT) ||
-        linkat(AT_FDCWD, ca_certificate, AT_FDCWD, path, AT_SYMLINK_FOLLOW) != 0) {
-        return sr_err_errno(err, SR_IO, errno, "replace %s", path);
-    }
-    return SR_OK;
+    SR_AUTO(sr_buf_close) struct sr_buf content = {0};
+    /* A new link would fail if the CA is kept on another file system, such as removable media. */
+    SR_TRY(sr_file_read(ca_certificate, CA_FILE_BYTES_MAX, &content, err));
+    return sr_file_replace(SR_PATH(dirname(copy), "ca.crt"), content.data, content.size, err);
 }
 
 int issued_renew(struct issued *one, const char *ca_key, unsigned days, struct sr_err *err)
@@ -320,7 +318,7 @@ int issued_renew(struct issued *one, const char *ca_key, unsigned days, struct s
     SR_TRY(sr_certificate_make(&renewal.request, new_certificate, new_key, err));
     /* This comes first, because only the old certificate shows a rerun that the CA has changed. */
     if (one->is_on_node && one->is_foreign) {
-        SR_TRY(relink_ca(one, renewal.ca_certificate, err));
+        SR_TRY(copy_ca(one, renewal.ca_certificate, err));
     }
     SR_TRY(keep_old(one->path, err));
     if ((renewal.request.public_key == NULL && rename(new_key, key) != 0) ||
