@@ -118,7 +118,7 @@ static void print_added(const Member *member, const char *field, json_t *value)
 {
     json_t *added = member_change_json("added", member->name, member->id);
     json_object_set_new(added, field, value);
-    output_result(added, "added  %s (%016" PRIx64 "), zone %s, %s\n", member->name, member->id,
+    output_result(added, "added    %s (%016" PRIx64 "), zone %s, %s\n", member->name, member->id,
                   member->zone, member->peer_address);
 }
 

@@ -181,7 +181,7 @@ ADD = ("member", "add", "n9", "--zone", "a", "--peer-address", "h:1")
 def test_a_command_retries_while_the_cluster_starts(shared, starting):
     handler, options = starting(3)
     result = shared.strongroom(*ADD, *options)
-    assert "added  n9 (0000000000000007), zone a" in result.stdout
+    assert "added    n9 (0000000000000007), zone a" in result.stdout
     assert handler.calls == 4
 
 

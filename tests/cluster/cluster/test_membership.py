@@ -91,7 +91,7 @@ def test_a_new_voter_starts_as_a_learner(cluster):
     result = add(cluster, node, "--token-file", cluster.dir / "token")
     assert "zones survivable falls from 1 to 0" in result.stderr
     output = result.stdout
-    assert "added  n4" in output
+    assert "added    n4" in output
     token = (cluster.dir / "token").read_text().strip()
     assert len(token) == 64 and token not in output
     assert (cluster.dir / "token").stat().st_mode & 0o777 == 0o600
