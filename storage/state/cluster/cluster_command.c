@@ -16,6 +16,7 @@
  */
 #include "storage/state/cluster/cluster_command.h"
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
@@ -28,6 +29,7 @@
 #include "proto/member.h"
 #include "proto/message.h"
 #include "proto/rpc.pb-c.h"
+#include "storage/state/cluster/cluster.h"
 
 /* The next membership. It points into the current one and the command, copies only the items that
  * the command edits, and lives until it is packed. */
@@ -502,6 +504,19 @@ static bool is_other_directory(const Strongroom__MemberInfo *member,
            member->incarnation != reported->incarnation;
 }
 
+/* Returns the lowest level, because every member must be able to apply each command. A member that
+ * has never started has level 0, and is skipped, or adding one would lower the cluster's level to
+ * 0. */
+unsigned sr_cluster_feature_level(const Strongroom__Membership *membership)
+{
+    unsigned level = UINT_MAX;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        unsigned one = membership->members[i]->feature_level;
+        level = one > 0 && one < level ? one : level;
+    }
+    return level == UINT_MAX ? 0 : level;
+}
+
 /* Applies the attributes that a node reports about itself. Its name never changes, because its
  * certificate has the same name. Neither does the region of a standby, which was checked against
  * the allowed regions when it was added. A report without a region keeps the stored one. */
@@ -513,6 +528,11 @@ static enum sr_api_error apply_attributes(struct membership_builder *builder,
      * it. */
     if (!sr_is_member(reported, false) || reported->feature_level == 0 ||
         (member->name[0] != 0 && strcmp(member->name, reported->name) != 0)) {
+        return SR_API_MEMBER_INVALID;
+    }
+    /* A node that was downgraded while it was down may not know that the level has risen. The state
+     * may already use the higher level, which must keep earlier versions from opening it. */
+    if (reported->feature_level < sr_cluster_feature_level(&builder->membership)) {
         return SR_API_MEMBER_INVALID;
     }
     if (has_name(&builder->membership, reported->id, reported->name)) {

@@ -10,7 +10,6 @@
  */
 #include "storage/state/cluster/membership.h"
 
-#include <limits.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -250,19 +249,6 @@ bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t i
         }
     }
     return false;
-}
-
-/* Returns the lowest level, because every member must be able to apply each command. A member that
- * has never started has level 0, and is skipped, or adding one would lower the cluster's level to
- * 0. */
-unsigned sr_cluster_feature_level(const Strongroom__Membership *membership)
-{
-    unsigned level = UINT_MAX;
-    for (size_t i = 0; i < membership->n_members; i++) {
-        unsigned one = membership->members[i]->feature_level;
-        level = one > 0 && one < level ? one : level;
-    }
-    return level == UINT_MAX ? 0 : level;
 }
 
 unsigned sr_store_alarms(const struct sr_store *store)

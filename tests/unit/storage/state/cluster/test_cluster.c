@@ -348,6 +348,18 @@ static void a_member_publishes_its_attributes(void **state)
     assert_true(sr_store_membership_epoch(fixture->store) == 3);
 }
 
+static void the_level_of_the_cluster_never_falls(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, init_voters(2));
+    applied(fixture, add_member(unjoined_member(4, false)));
+    applied(fixture, publish_member(member(1, "a", true, 3)));
+    applied(fixture, publish_member(member(1, "a", true, 2))); /* a downgrade in time */
+    apply_fails(fixture, publish_member(member(1, "a", true, 1)), SR_API_MEMBER_INVALID);
+    apply_fails(fixture, claim_member(member(4, "d", true, 1)), SR_API_MEMBER_INVALID);
+    assert_int_equal(sr_store_feature_level(fixture->store), 2);
+}
+
 static uint64_t recorded_incarnation(struct fixture *fixture, uint64_t id)
 {
     uint64_t found = 0;
@@ -725,6 +737,7 @@ int main(void)
         commands_test(a_promotion_replaces_the_members_and_skips_revisions),
         commands_test(an_address_is_changed),
         commands_test(a_member_publishes_its_attributes),
+        commands_test(the_level_of_the_cluster_never_falls),
         commands_test(the_incarnation_of_a_member_never_changes),
         commands_test(a_removed_member_is_listed_as_leaving),
         commands_test(the_list_of_leaving_members_is_bounded),
