@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the cluster's feature level is the lowest that any member supports. Level 2 exists only in tests."""
 
+import shutil
+
 import pytest
 
 from harness.backup.restore import BackedUpCluster
-from harness.backup.takeover import SKIPPED_BACKUPS, losses
+from harness.backup.takeover import LATER_BACKUPS, SKIPPED_BACKUPS, losses
 from harness.cluster import Cluster, wait_for
 from harness.members import add_learner, feature_level, set_level
 
@@ -67,6 +69,7 @@ def test_the_previous_command_takes_over_nothing_of_a_later_level(tmp_path):
         cluster.put("k", "1")
         site.wait_backed_up()
         assert node.stop() == 0
+        earlier_disk = shutil.copytree(node.data_dir, tmp_path / "earlier")
         set_level(node, 2)
         cluster.start()
         wait_level(cluster, [node], 2)
@@ -82,6 +85,11 @@ def test_the_previous_command_takes_over_nothing_of_a_later_level(tmp_path):
         assert "feature level 2, which needs a later version" in recovered.stderr
         listed = "\n".join(losses(restored))
         assert "need a later version" in listed and SKIPPED_BACKUPS not in listed, restored.stdout + restored.stderr
+
+        # A source of level 1 is readable, but the writes in the later backups would be lost.
+        stale = cluster.strongroom("cluster", "recover", "--config", node.config_path, "--takeover-key", site.key,
+                                   "--from-dir", f"{earlier_disk}={node.master_key_path}", check=False)
+        assert LATER_BACKUPS in "\n".join(losses(stale)), stale.stdout + stale.stderr
         assert not node.data_dir.exists()
     finally:
         cluster.close()
