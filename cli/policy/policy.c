@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/utf8.h"
 #include "cli/access/witness.h"
 #include "cli/policy/access_changes.h"
 #include "proto/pending_action.h"
@@ -52,7 +53,29 @@ static json_t *json_value(const char *value)
     return text != NULL ? text : json_string("(not UTF-8)");
 }
 
-/* Prints @value as a YAML scalar. A JSON string is one. */
+/* Prints the UTF-8 @text in YAML's double quotes, as ASCII. A JSON string would not do, because
+ * YAML rejects the surrogate pairs that it has for characters beyond U+FFFF. */
+static void print_quoted(const char *text)
+{
+    putchar('"');
+    for (size_t size = 0; *text != 0; text += size) {
+        size = sr_utf8_size(text);
+        unsigned code = (unsigned char)text[0] & (size == 1 ? 0x7fu : 0x7fu >> size);
+        for (size_t i = 1; i < size; i++) {
+            code = code << 6 | ((unsigned char)text[i] & 0x3fu);
+        }
+        if (code > 0xffff) {
+            printf("\\U%08X", code);
+        } else if (code < ' ' || code > '~') {
+            printf("\\u%04X", code);
+        } else {
+            printf("%s%c", code == '"' || code == '\\' ? "\\" : "", *text);
+        }
+    }
+    putchar('"');
+}
+
+/* Prints @value as a YAML scalar. */
 static void print_value(const char *value)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
@@ -61,7 +84,7 @@ static void print_value(const char *value)
         return;
     }
     json_t *text = json_value(value);
-    json_dumpf(text, stdout, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
+    print_quoted(json_string_value(text));
     json_decref(text);
 }
 

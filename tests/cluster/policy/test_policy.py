@@ -250,6 +250,15 @@ def test_the_node_validates_targets_like_the_command(protected):
         channel.unary_unary("/strongroom.v1.Policy/Apply")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
 
 
+def test_the_shown_policy_can_be_applied_with_any_character(one_node):
+    one_node.start()
+    path = edited(one_node, {"audit.read_prefixes": ["PREFIX"], "audit.enabled": True})
+    path.write_text(path.read_text().replace("PREFIX", r"\U00020BB7\u7530\u00E9\x7F\t\\/"))
+    assert run(one_node, "policy", "apply", path, client="app")[0]["changed"]
+    path.write_text(one_node.strongroom("policy", "show").stdout)
+    assert run(one_node, "policy", "apply", path, client="app")[0]["changes"] == []
+
+
 def test_a_weakening_takes_effect_when_the_grace_period_ends(one_node):
     node = one_node.nodes[0]
     node.grace_period_ms = 2000
