@@ -47,9 +47,11 @@ def settings(prefix, section):
 
 
 def monitoring():
-    """Reads the source, because a node omits the metrics of features that it does not use. Each name precedes its description."""
+    """Reads the source, because a node omits the metrics of features that it does not use. Most names precede their description.
+    The others are found by their unit, or as the value of a constant."""
+    patterns = (r'"([a-z0-9_]+)",[\s\\]*"[A-Z0-9][^"]*\."', r'"([a-z0-9_]+_(?:total|seconds|ratio))"', r'\[\] = "([a-z]+_[a-z0-9_]+)";')
     for path in (ROOT / "node/admin").glob("*.c"):
-        yield from (f"metric {name}" for name in re.findall(r'"([a-z0-9_]+)",[\s\\]*"[A-Z0-9][^"]*\."', path.read_text()))
+        yield from (f"metric {name}" for pattern in patterns for name in re.findall(pattern, path.read_text()))
     yield from (f"alert {name}" for name in re.findall(r"- alert: (\w+)", (ROOT / "deploy/alerts.yaml").read_text()))
 
 

@@ -22,6 +22,12 @@ def test_nothing_of_the_last_release_is_removed_or_changed():
     assert sorted(promised - interfaces.facts(BUILD)) == []
 
 
+def test_the_metrics_of_all_alerts_are_found():
+    """The names come from patterns in the source, and one that those miss could be renamed unnoticed."""
+    used = re.findall(r"\bstrongroom_(\w+?)(?:_bucket|_sum|_count)?\b", (ROOT / "deploy/alerts.yaml").read_text())
+    assert used and {f"metric {name}" for name in used} - set(interfaces.monitoring()) == set()
+
+
 @pytest.mark.parametrize("replacement, is_compatible", [
     (r"uint64_t added; uint64_t reserved[\1 - 1];", True),
     (r"uint64_t added; uint64_t reserved[\1];", False),
