@@ -9,8 +9,9 @@ import subprocess
 
 import pytest
 
+from harness import messages
 from harness.backup.takeover import accept_losses
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 RECORDS = {
     "person/4711/allergy": "penicillin",
@@ -59,6 +60,12 @@ def fields(value, path=""):
     return {(path, type(value))}
 
 
+def assert_fields(cluster, command, promised):
+    """It retries, because some fields of a member are null while its progress is not recent."""
+    assert promised, command
+    wait_for(lambda: promised <= fields(lines(cluster, *command.split())), f"`{command}` to print {promised}")
+
+
 def assert_records(cluster):
     for key, value in RECORDS.items():
         assert run(cluster, "get", key).stdout == value
@@ -77,6 +84,9 @@ def assert_records(cluster):
     assert run(cluster, "get", "person/4715/allergy", check=False).returncode == 3
     assert "revoked" in run(cluster, "get", "compressed", client="thief", check=False).stderr
     assert "purpose" in run(cluster, "get", "person/4714/misfiled", client="nurse", check=False).stderr
+    with cluster.nodes[0].channel(client="root") as channel:
+        packed = channel.unary_unary("/strongroom.v1.Policy/Get")(b"", timeout=WAIT_TIMEOUT_S)
+    assert len(messages.PolicyGetResponse.FromString(packed).state.revoked) == 1
 
     password = {"STRONGROOM_USER": "nurse", "STRONGROOM_PASSWORD": "Fixture-password-1"}
     assert run(cluster, "get", "person/4711/allergy", client="app", env=password).stdout == "penicillin"
@@ -85,16 +95,19 @@ def assert_records(cluster):
 
 def test_the_data_directory(released):
     assert any(released.dir.glob("backups/audit/*/*.srl"))
+    assert len(list(released.dir.glob("backups/generations/*"))) == 3  # the first cluster, a restore, and a promotion
     run(released, "node", "check", "--config", released.nodes[0].config_path)
     released.start()
     assert_records(released)
     assert run(released, "get", "logged").stdout == "before the crash"
+    # The state has an emergency access too, but lists it only for a day.
+    assert "ward system down" in run(released, "audit", "search", "--user", "officer", "--json", check=False).stdout
     created = released.etcdctl_json("get", "person/4711/allergy")["kvs"][0]["create_revision"]
     assert run(released, "get", "person/4711/allergy", "--revision", str(created)).stdout == "none"
     outputs = [path.read_text().splitlines() for path in (released.dir / "json").iterdir()]
     assert len(outputs) > 10
     for command, *printed in outputs:
-        assert printed and fields(list(map(json.loads, printed))) <= fields(lines(released, *command.split())), command
+        assert_fields(released, command, fields(list(map(json.loads, printed))))
     changes = lines(released, "changes", "person/*/", "--cursor", released.dir / "feed.cursor")
     assert {change["type"] for change in changes} - {"hide"} == {"erase", "current"}
     released.still_serves()
