@@ -84,7 +84,7 @@ json_t *sr_member_status_json(const Strongroom__V1__MemberStatusResponse *status
     }
     sr_json_set_text(json, "version", status->version);
     sr_json_set_id(json, "leader", status->leader);
-    sr_json_set_integer(json, "zones_survivable", status->zone_failure_tolerance);
+    sr_json_set_integer(json, "zones_survivable", status->zones_survivable);
     sr_json_set_bool(json, "has_progress", status->has_progress);
     sr_json_set_number(json, "progress_age_ms", status->progress_age_ms);
     sr_json_set_number(json, "feature_level", status->feature_level);

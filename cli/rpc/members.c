@@ -256,11 +256,11 @@ void members_print_summary(const Members *members)
     } else {
         printf("leader            %s, zone %s\n", member_name(leader), leader->zone);
     }
-    if (leader == NULL || (members->has_progress && members->zone_failure_tolerance < 0)) {
+    if (leader == NULL || (members->has_progress && members->zones_survivable < 0)) {
         printf("zones survivable  none: %s\n",
                leader == NULL ? "there is no leader" : "no quorum is caught up");
     } else if (members->has_progress) {
-        printf("zones survivable  %d\n", members->zone_failure_tolerance);
+        printf("zones survivable  %d\n", members->zones_survivable);
     } else {
         puts("zones survivable  unknown: no recent progress report from a leader");
     }

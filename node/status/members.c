@@ -103,7 +103,7 @@ static void add_progress(struct sr_member_status *status,
     if (count > 0) {
         struct sr_zone_member zones[SR_MEMBERS_MAX];
         sr_restart_lock_health(membership, progress, count, 0, zones);
-        status->response.zone_failure_tolerance = sr_zones_survivable(zones, membership->n_members);
+        status->response.zones_survivable = sr_zones_survivable(zones, membership->n_members);
     }
 }
 

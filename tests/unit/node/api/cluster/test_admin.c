@@ -145,7 +145,7 @@ static void progress_is_reported(void **state)
     Strongroom__V1__MemberStatusResponse *response = status_of(world);
     assert_true(response->has_progress);
     assert_int_equal(response->progress_age_ms, 700);
-    assert_int_equal(response->zone_failure_tolerance, 1);
+    assert_int_equal(response->zones_survivable, 1);
     release(response);
 
     consensus.progress_age_ms = SR_PROGRESS_AGE_MS_MAX + 1;
@@ -156,7 +156,7 @@ static void progress_is_reported(void **state)
     consensus.progress_age_ms = 0;
     break_member(1);
     response = status_of(world);
-    assert_int_equal(response->zone_failure_tolerance, 0);
+    assert_int_equal(response->zones_survivable, 0);
     assert_string_equal(response->members[2]->name, "c"); /* they are sorted by name */
     assert_false(response->members[2]->up);
     assert_int_equal(response->members[2]->lag_entries, 5);
