@@ -14,8 +14,8 @@
 static const char *missing_field(const Strongroom__Command *command)
 {
     switch (command->operation_case) {
-    case STRONGROOM__COMMAND__OPERATION__NOT_SET:
-        return "an operation";
+    case STRONGROOM__COMMAND__OPERATION__NOT_SET: /* a cancellation has only a request ID */
+        return command->is_canceled && command->request_id.len > 0 ? NULL : "an operation";
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
         return command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE__NOT_SET
                    ? "a cluster change"
@@ -113,6 +113,7 @@ static bool change_allows_standby(const Strongroom__ClusterChange *change, uint6
 static bool allows_standby(const Strongroom__Command *command, uint64_t member)
 {
     switch (command->operation_case) {
+    case STRONGROOM__COMMAND__OPERATION__NOT_SET: /* a cancellation */
     case STRONGROOM__COMMAND__OPERATION_PUT:
     case STRONGROOM__COMMAND__OPERATION_DELETE_RANGE:
     case STRONGROOM__COMMAND__OPERATION_TXN:

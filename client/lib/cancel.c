@@ -13,7 +13,7 @@ static void on_canceled(struct call *cancellation)
     routing_wake_delayed(cancellation->client);
 }
 
-/* The cluster identifies and authorizes a request by its message, so the cancellation has a copy.
+/* A cancellation is the same request with a flag (docs/api.md), so it has a copy of the message.
  * It is retried until the request ID expires. Without memory, there is none. */
 static void cancel_request_id(const struct call *write)
 {

@@ -55,9 +55,9 @@ static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom_
     }
     /* The token can have expired since the call was authorized. Apply would report a missing user,
      * after which a client does not log in again. A login may still carry the old token, and a
-     * listed administrator needs none. */
+     * listed administrator needs none, except to cancel a request ID of its user. */
     if (api_fill_caller(api, call, caller) == SR_API_INVALID_TOKEN && !is_login(command) &&
-        !caller->administrator) {
+        (!caller->administrator || command->is_canceled)) {
         api_pending_fail(api, pending, SR_API_INVALID_TOKEN);
         return false;
     }

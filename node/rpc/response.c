@@ -165,14 +165,14 @@ static size_t list_trailers(const struct rpc_call *call, nghttp2_nv out[TRAILERS
     return count;
 }
 
-/* Whether @call is a cancellation that its client must send again. An alarm or a lack of resources
- * can end before the canceled write arrives, which would then overwrite the client's later writes.
- * Any other call fails at once with these errors (decision 0302). */
+/* Whether @call is a cancellation that lacked the resources to reach the log, as even a delete
+ * would. Its client must send it again, or the canceled write could still overwrite later ones. Any
+ * other call fails at once with these errors (decision 0302). */
 static bool must_cancel_again(const struct sr_call *call, const struct sr_failure *failure)
 {
     enum sr_api_error error = failure->error;
-    return call->cancels_request && !failure->is_settled &&
-           (error == SR_API_NO_SPACE || error == SR_API_CORRUPT || error == SR_API_SHARE_EXCEEDED ||
+    return call->cancels_request && !call->may_have_applied &&
+           (error == SR_API_NO_SPACE || error == SR_API_SHARE_EXCEEDED ||
             error == SR_API_TOO_MANY_CALLS);
 }
 

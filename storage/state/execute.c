@@ -9,6 +9,9 @@
  * cluster accepts the command now, execute it, and store its result. There is no rollback, so all
  * checks of an operation precede its first change of a key.
  *
+ * A command without an operation is a cancellation. It marks its request ID, so that no command
+ * with that ID is executed afterward (decision 0302).
+ *
  * A step that rejects the command returns SR_COMMAND_REJECTED (proto/rejection.h). set_outcome
  * turns that into the client's error. Every other status passes through, and stops the node.
  */
@@ -243,8 +246,8 @@ static struct sr_bytes author_of_versions(const Strongroom__Command *command,
 static int execute(struct sr_store *store, const Strongroom__Command *command, uint64_t term,
                    struct sr_reply *reply, struct sr_err *err)
 {
-    /* The client has given up on this request ID. The rejection is stored as its result, so that
-     * the original command is not executed if it arrives later. */
+    /* This command only fetches the result of a write that preceded its cancellation. It gets here
+     * if the request ID has expired meanwhile, and must not repeat that write. */
     if (command->is_canceled) {
         return sr_reject(err, SR_API_REQUEST_CANCELED);
     }
@@ -315,22 +318,84 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
     return SR_OK;
 }
 
-/* Looks up a stored result. A result may contain records, so it belongs to its user, but the first
- * attempt may predate authentication. SR_NOT_FOUND: store the result under @ret_name.
- *
- * If only the user's name were tried, a retry would be executed again when authentication was
- * enabled between the two attempts. */
-static int find_original_result(struct sr_store *store, const Strongroom__Command *command,
-                                struct sr_request_name *ret_name, struct sr_outcome *outcome,
-                                struct sr_err *err)
+/* The names of a request ID. A result may contain records, so it belongs to its user. But if only
+ * that name were tried, a retry would be executed again when authentication was enabled between the
+ * two attempts. */
+struct request_names {
+    struct sr_request_name anonymous;
+    struct sr_request_name own; /* for a new result; the same name if there is no user */
+};
+
+static int name_request(const Strongroom__Command *command, struct request_names *ret,
+                        struct sr_err *err)
 {
-    SR_TRY(sr_request_name(command, "", ret_name, err));
-    int status = sr_requests_find(store, ret_name, command->request_digest, outcome, err);
-    if (status != SR_NOT_FOUND || command->user == NULL || *command->user->user == 0) {
-        return status;
+    SR_TRY(sr_request_name(command, "", &ret->anonymous, err));
+    ret->own = ret->anonymous;
+    return command->user == NULL || *command->user->user == 0
+               ? SR_OK
+               : sr_request_name(command, command->user->user, &ret->own, err);
+}
+
+/* Looks up a stored result, as sr_requests_find does. */
+static int find_original_result(struct sr_store *store, const struct request_names *names,
+                                uint64_t digest, struct sr_outcome *outcome, struct sr_err *err)
+{
+    int status = sr_requests_find(store, &names->anonymous, digest, outcome, err);
+    return status == SR_NOT_FOUND ? sr_requests_find(store, &names->own, digest, outcome, err)
+                                  : status;
+}
+
+static bool has_result(const struct sr_store *store, const struct request_names *names,
+                       unsigned operation)
+{
+    struct sr_request_name anonymous = sr_request_name_for(names->anonymous, operation);
+    struct sr_request_name own = sr_request_name_for(names->own, operation);
+    return sr_requests_contain(store, &anonymous) || sr_requests_contain(store, &own);
+}
+
+static bool is_canceled(const struct sr_store *store, const struct request_names *names)
+{
+    return has_result(store, names, STRONGROOM__COMMAND__OPERATION__NOT_SET);
+}
+
+/* A cancellation does not state the operation of its write, so this tries each one. */
+static bool was_executed(const struct sr_store *store, const struct request_names *names)
+{
+    const ProtobufCMessageDescriptor *type = &strongroom__command__descriptor;
+    for (unsigned i = 0; i < type->n_fields; i++) {
+        if ((type->fields[i].flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0 &&
+            has_result(store, names, type->fields[i].id)) {
+            return true;
+        }
     }
-    SR_TRY(sr_request_name(command, command->user->user, ret_name, err));
-    return sr_requests_find(store, ret_name, command->request_digest, outcome, err);
+    return false;
+}
+
+/* Applies a cancellation, whatever the alarms are, because it changes no record. Its outcome is
+ * SR_API_REQUEST_CANCELED, or an empty success if the write came first. It must not have that
+ * write's result, because the caller's permissions were not checked. */
+static int cancel_request(struct sr_store *store, const struct request_names *names,
+                          struct sr_outcome *outcome, struct sr_err *err)
+{
+    struct sr_audit_context *audit = store->apply_context->audit;
+    sr_buf_append_text(&audit->description.operation, "cancel_request");
+    bool is_new = !is_canceled(store, names);
+    if (is_new && sr_requests_are_full(store)) {
+        return sr_reject(err, SR_API_TOO_MANY_REQUESTS);
+    }
+    outcome->error = SR_API_REQUEST_CANCELED;
+    outcome->revision = store->apply.revision;
+    /* The mark is needed even if the ID has a result, which may be that of another operation. */
+    if (is_new) {
+        sr_requests_add(store, &names->own, 0, outcome, false);
+    }
+    bool is_too_late = was_executed(store, names);
+    if (is_too_late) {
+        outcome->error = SR_API_NONE;
+    }
+    outcome->is_stored = !is_too_late;
+    audit->skip_entry = !is_new || is_too_late; /* the request has its entry already */
+    return SR_OK;
 }
 
 /* Responds to a duplicate with the stored result in @outcome. */
@@ -364,12 +429,8 @@ static int admit(struct sr_store *store, const Strongroom__Command *command, str
     if (command->request_id.len > 0 && sr_requests_are_full(store)) {
         return sr_reject(err, SR_API_TOO_MANY_REQUESTS);
     }
-    /* A cancellation stores no value. If it were rejected for a hidden subject, the canceled write
-     * could still take effect once that subject is restored. */
     enum sr_api_error error =
-        command->is_canceled
-            ? SR_API_NONE
-            : sr_subject_command_admit(store, store->apply_context->patterns, command);
+        sr_subject_command_admit(store, store->apply_context->patterns, command);
     /* The values were encrypted for subject keys that have changed since. The receiving node
      * proposes the command again, and that attempt gets the audit entry. */
     store->apply_context->audit->skip_entry = error == SR_API_SUBJECT_KEY_CHANGED;
@@ -459,26 +520,34 @@ static int execute_and_store(struct sr_store *store, const Strongroom__Command *
 static int execute_unless_duplicate(struct sr_store *store, const Strongroom__Command *command,
                                     bool wanted, struct sr_outcome *outcome, struct sr_err *err)
 {
-    struct sr_request_name name = {0};
+    struct request_names names = {0};
     SR_TRY(check_caller(store, command, err));
     if (command->request_id.len > 0) {
-        int status = find_original_result(store, command, &name, outcome, err);
+        SR_TRY(name_request(command, &names, err));
+        if (command->operation_case == STRONGROOM__COMMAND__OPERATION__NOT_SET) {
+            return cancel_request(store, &names, outcome, err);
+        }
+        int status = find_original_result(store, &names, command->request_digest, outcome, err);
         if (status != SR_NOT_FOUND) {
             SR_TRY(status);
             return repeat_result(store, command, outcome, err);
+        }
+        if (is_canceled(store, &names)) {
+            outcome->is_stored = true; /* every attempt gets this error */
+            return sr_reject(err, SR_API_REQUEST_CANCELED);
         }
     }
     /* This follows the lookup. Otherwise, a new alarm would report a failure to the retry of a
      * write that has succeeded. */
     SR_TRY(admit(store, command, err));
-    return execute_and_store(store, command, &name, wanted, outcome, err);
+    return execute_and_store(store, command, &names.own, wanted, outcome, err);
 }
 
 int sr_execute_once(struct sr_store *store, const Strongroom__Command *command, bool wanted,
                     struct sr_outcome *outcome, struct sr_err *err)
 {
     int status = execute_unless_duplicate(store, command, wanted, outcome, err);
-    /* This rejection preceded the execution, and is not stored under the request ID. The same
-     * request may succeed later, for example once an alarm is cleared. */
+    /* This rejection preceded the execution, and is not stored under the request ID. Unless that is
+     * canceled, the same request may succeed later, for example once an alarm is cleared. */
     return status == SR_COMMAND_REJECTED ? set_outcome(store, status, outcome, err) : status;
 }

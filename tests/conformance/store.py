@@ -68,7 +68,7 @@ class Store:
     def command(self, *words, client="root"):
         return self.cluster.strongroom(*words, client=client, env={"STRONGROOM_TIMEOUT": str(WAIT_TIMEOUT_S)})
 
-    def _send(self, path, fields, client, headers):
+    def send(self, path, fields, client, headers):
         """Returns the status and the body of one JSON call."""
         node = next(node for node in self.nodes if node.is_running())
         context = self.cluster.tls_context(client, alpn=("http/1.1",))
@@ -81,7 +81,7 @@ class Store:
         headers = {"Grpc-Metadata-Strongroom-Request-Id": os.urandom(16).hex()}
 
         def attempt():
-            status, body = self._send(path, fields, client, headers)
+            status, body = self.send(path, fields, client, headers)
             assert status in (200, http.HTTPStatus.SERVICE_UNAVAILABLE), body
             return status == 200 and [body]
         return wait_for(attempt, f"a node to serve {path}")[0]

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/api/auth/auth.h"
+#include "node/api/core/request_id.h"
 #include "node/cluster/join_token.h"
 #include "proto/access_change.h"
 #include "proto/attribution.h"
@@ -468,9 +469,33 @@ static bool needs_current_users(const struct sr_api *api, const struct sr_call *
             message->descriptor == &etcdserverpb__snapshot_request__descriptor);
 }
 
+/* Any user or administrator may cancel its own request IDs. Those belong to the user, so even an
+ * administrator must replace an expired token. */
+static bool authorize_cancellation(struct sr_api *api, struct sr_call *call)
+{
+    if (api_is_joining(api)) {
+        sr_call_fail_api(call, SR_API_POLICY_UNKNOWN);
+        return false;
+    }
+    Strongroom__Caller caller;
+    enum sr_api_error error = api_identify(api, call, &caller);
+    if (error == SR_API_NONE || (error == SR_API_USER_EMPTY && api_is_listed_admin(api, call))) {
+        error = permit_if_current(api);
+    }
+    if (error != SR_API_NONE) {
+        api_reject_after_catch_up(api, call, error);
+        return false;
+    }
+    /* A lagging node may not know the user yet, under whose name the write has its result. */
+    return caller.user[0] != 0 || api_is_caught_up(api, call);
+}
+
 bool api_authorize_call(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
                         unsigned flags)
 {
+    if (api_request_must_cancel(call)) {
+        return authorize_cancellation(api, call);
+    }
     if ((flags & OPEN) != 0 ||
         ((flags & FOR_REVOKED) != 0 && is_revoked_administrator(api, call))) {
         return true;

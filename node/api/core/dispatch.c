@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "node/api/core/internal.h"
+#include "node/api/core/request_id.h"
 #include "node/api/core/shares.h"
 #include "node/api/core/subject_reads.h"
 #include "proto/message.h"
@@ -62,7 +63,7 @@ static void fail_unmarshalling(struct sr_call *call, const struct sr_err *err)
     sr_call_fail(call, SR_API_REQUEST_MALFORMED, text);
 }
 
-/* Only apply recognizes a cancellation, so any other method would execute it as a new call. */
+/* Only apply recognizes a canceled request ID, so it would not stop a call of any other method. */
 static bool is_cancelable(const struct api_method *method, unsigned flags)
 {
     return (flags & (IGNORES_REQUEST_ID | LOGIN)) == 0 &&
@@ -136,10 +137,14 @@ static void run_pipeline(struct sr_api *api, struct sr_call *call, unsigned trie
         sr_call_fail_api(call, error);
     } else if (hooks->authorize(api, call, message, flags)) {
         count_call(api, call, message, flags);
-        /* A call can get here several times. The hook remembers that it has recorded the call, so a
-         * rerun adds no second entry. */
-        if (hooks->audit(api, call, message, declared->audit) &&
-            ((flags & LINEARIZABLE) == 0 || api_is_caught_up(api, call))) {
+        /* A call can get here several times. The audit hook remembers that it has recorded the
+         * call, so a rerun adds no second entry. */
+        if (api_request_must_cancel(call)) {
+            /* The request is not authorized, so no part of it may reach a handler or the log. */
+            Strongroom__Command cancellation = STRONGROOM__COMMAND__INIT;
+            api_propose(api, call, &cancellation);
+        } else if (hooks->audit(api, call, message, declared->audit) &&
+                   ((flags & LINEARIZABLE) == 0 || api_is_caught_up(api, call))) {
             /* Some handlers read the state without suspending their call. */
             call->stages.current = SR_STAGE_READ;
             method->handle(api, call, message);

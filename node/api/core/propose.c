@@ -106,8 +106,9 @@ struct api_pending *api_propose_with(struct sr_api *api, struct sr_call *call,
 {
     /* API_FROM_APPLY makes the call report an unknown outcome if the store fails, because its
      * command may still be committed. */
-    sr_check(command->operation_case != STRONGROOM__COMMAND__OPERATION__NOT_SET &&
-             ops->source == API_FROM_APPLY);
+    sr_check(ops->source == API_FROM_APPLY);
+    sr_check((command->operation_case == STRONGROOM__COMMAND__OPERATION__NOT_SET) ==
+             api_request_must_cancel(call));
     call->stages.current = SR_STAGE_QUEUE; /* its handler has only built a command */
     bool is_write = is_plain_write(call, command);
     bool is_busy = (is_write && is_overloaded(api)) || is_apply_lagging(api);
@@ -197,6 +198,10 @@ static void on_applied(struct sr_api *api, struct api_pending *pending, struct s
     struct sr_call *call = api_pending_drop(api, pending);
     if (retries) {
         api_dispatch(api, call, tries);
+    } else if (result->error == SR_API_NONE && api_request_must_cancel(call)) {
+        /* The write came first. Its result can have records, so it is fetched as by any retry. */
+        call->may_have_applied = true;
+        api_dispatch(api, call, 0);
     } else if (sr_api_error_has_body(result->error)) {
         fail_with_body(call, result);
     } else if (result->error != SR_API_NONE && result->error != SR_API_RESULT_NOT_STORED) {

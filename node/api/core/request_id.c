@@ -115,9 +115,9 @@ void api_request_set_id(const struct sr_call *call, Strongroom__Command *command
          * would be applied instead of rejected. */
         derive_16(call, STORED_ID, 0, storage);
         command->request_id = (ProtobufCBinaryData){SR_REQUEST_ID_BYTES, storage};
-        command->request_digest = digest_of(call, command);
-        /* A client can cancel a write whose outcome it does not know. Unless the ID has a result
-         * already, the cancellation becomes its result. */
+        /* A cancellation covers any request with its ID. Its message may also have a password,
+         * which must not get a fast hash. */
+        command->request_digest = api_request_must_cancel(call) ? 0 : digest_of(call, command);
         command->is_canceled = call->cancels_request;
     }
 }

@@ -14,15 +14,20 @@
 #include "node/rpc/call.h"
 #include "proto/command.h"
 
+/* Whether @call is a cancellation that has yet to mark its request ID (decision 0302). That needs
+ * no permission, and does not run the method's handler. If the write turns out to have come first,
+ * the call continues as a retry of it, with all checks, to fetch the stored result. */
+static inline bool api_request_must_cancel(const struct sr_call *call)
+{
+    return call->cancels_request && !call->may_have_applied;
+}
+
 /* Sets request_id, request_digest, and is_canceled of @command, if @call has a request ID. The
  * command then points to @storage. Call it before values are encrypted.
  *
  * A login gets no ID, because each attempt makes a new token, for which a replay would create no
  * session. Nor does the check before a switchover, which would use up the ID of the switchover
- * itself.
- *
- * With is_canceled, a client settles a write whose outcome it does not know. Unless the ID has a
- * result already, the cancellation becomes its result, and the write can no longer take effect. */
+ * itself. */
 void api_request_set_id(const struct sr_call *call, Strongroom__Command *command,
                         uint8_t storage[SR_REQUEST_ID_BYTES]);
 

@@ -59,7 +59,6 @@ int sr_request_name(const Strongroom__Command *command, const char *user,
 {
     struct sr_buf text = {0};
     sr_check(command->request_id.len == SR_REQUEST_ID_BYTES);
-    sr_buf_append_u32(&text, (uint32_t)command->operation_case);
     sr_buf_append(&text, command->request_id.data, SR_REQUEST_ID_BYTES);
     sr_buf_append(&text, command->actor, strnlen(command->actor, SR_ACTOR_BYTES_MAX));
     if (*user != 0) {
@@ -73,10 +72,24 @@ int sr_request_name(const Strongroom__Command *command, const char *user,
     if (!is_hashed) {
         return sr_err_set(err, SR_CRYPTO, "request id: SHA-256 failed");
     }
-    /* Millions of names stay in memory, so only 128 bits are kept. That still makes it infeasible
+    /* Millions of names stay in memory, so only 120 bits are kept. That still makes it infeasible
      * to match the name of another caller's request. */
     memcpy(ret->bytes, digest, sizeof(ret->bytes));
+    *ret = sr_request_name_for(*ret, command->operation_case);
     return SR_OK;
+}
+
+/* The operation is not hashed, so that a write finds its cancellation without a second digest. */
+struct sr_request_name sr_request_name_for(struct sr_request_name name, unsigned operation)
+{
+    sr_check(operation <= UINT8_MAX);
+    name.bytes[sizeof(name.bytes) - 1] = (uint8_t)operation;
+    return name;
+}
+
+bool sr_requests_contain(const struct sr_store *store, const struct sr_request_name *name)
+{
+    return sr_request_ring_has(store->requests, name);
 }
 
 static void copy_result(const struct sr_dedup_entry *item, uint64_t digest, struct sr_outcome *ret)

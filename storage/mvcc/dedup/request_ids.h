@@ -23,8 +23,8 @@
 #include "storage/mvcc/store_internal.h"
 
 /* The deduplication key of a command: a digest of the request ID, the name in the caller's
- * certificate, its user, and the operation type. A client therefore cannot get another client's
- * result, or a result of the wrong type. */
+ * certificate, and its user, followed by the operation type. A client therefore cannot get another
+ * client's result, or a result of the wrong type. */
 struct sr_request_name {
     uint8_t bytes[16];
 };
@@ -51,6 +51,12 @@ struct sr_dedup_entry {
 /* Computes the name of a command that has a request ID. @user may be "". SR_CRYPTO. */
 int sr_request_name(const Strongroom__Command *command, const char *user,
                     struct sr_request_name *ret, struct sr_err *err);
+/* Returns the name that the same caller and request ID have with @operation, which is a value of
+ * Command.operation_case. */
+struct sr_request_name sr_request_name_for(struct sr_request_name name, unsigned operation);
+
+/* Whether a result is stored under @name. It never reads the disk. */
+bool sr_requests_contain(const struct sr_store *store, const struct sr_request_name *name);
 
 /* Copies the error, revision, and body of the stored result to @ret. The error is
  * SR_API_RESULT_NOT_STORED if the result was too large to keep, and SR_API_REQUEST_ID_REUSED,

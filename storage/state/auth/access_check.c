@@ -142,11 +142,18 @@ static bool is_login(const Strongroom__AuthChange *command)
            command->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES;
 }
 
+/* Whether @command only cancels a request ID of its own caller. */
+static bool is_cancellation(const Strongroom__Command *command)
+{
+    return command->operation_case == STRONGROOM__COMMAND__OPERATION__NOT_SET;
+}
+
 /* Whether a certificate in cluster.administrators is enough for @command. Operations on records are
  * absent, because administration gives no access to them (decision 0216). */
 static bool is_for_administrators(const Strongroom__Command *command)
 {
-    return command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
+    return is_cancellation(command) ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_CLUSTER ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_BACKUP ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_AUDIT ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_COMPACTION ||
@@ -206,7 +213,8 @@ static bool is_for_clients(const Strongroom__Command *command)
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_BLOB) {
         return command->blob->change_case != STRONGROOM__BLOB_CHANGE__CHANGE_COLLECT;
     }
-    return command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
+    return is_cancellation(command) ||
+           command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_DELETE_RANGE ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN ||
            command->operation_case == STRONGROOM__COMMAND__OPERATION_AUTH;
@@ -264,7 +272,8 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
         return SR_API_NONE;
     }
     enum sr_api_error error = sr_access_identify(access, caller);
-    if (error != SR_API_NONE) {
+    /* A cancellation needs no permission, which could be granted before its write arrives. */
+    if (error != SR_API_NONE || is_cancellation(command)) {
         return error;
     }
     if (sr_command_is_for_privacy_officers(command) &&

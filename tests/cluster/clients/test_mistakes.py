@@ -121,6 +121,18 @@ def test_a_cancellation_is_not_executed_by_a_method_without_request_ids(post, pa
     assert error_of(post(path, body, new_id() | {"Strongroom-Request-Cancel": "true"}))[0] == "NOT_CANCELABLE"
 
 
+@pytest.mark.parametrize("path, body", [("kv/put", {"key": b64("canceled")}), ("kv/txn", PUT), ("kv/deleterange", {"key": b64("canceled")}),
+                                        ("lease/grant", {"TTL": 3600}), ("auth/user/add", {"name": "ann", "password": "only-for-tests"})])
+def test_the_first_of_a_write_and_its_cancellation_decides(post, path, body):
+    early, late, cancel = new_id(), new_id(), {"Strongroom-Request-Cancel": "true"}
+    for metadata in (early | cancel, early, early | cancel):
+        assert error_of(post(path, body, metadata)) == ("REQUEST_CANCELED", "not_applied", True)
+    response = post(path, body, late)
+    assert "header" in response
+    for metadata in (late | cancel, late, late | cancel):
+        assert post(path, body, metadata) == response
+
+
 LARGE = {"key": b64("large/"), "range_end": b64("large0")}
 SIZES = [900_000, 3_600_000, 10]
 

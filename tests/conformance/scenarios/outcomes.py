@@ -143,40 +143,49 @@ class Outcomes:
         assert store.values(key) == [b"canceled"] * arrives_first + [b"newer"]
         assert {entry["on_behalf_of"] for entry in store.entries(key)} == {"dr-jones"}
 
-    @pytest.mark.parametrize("obstacle", ["alarm", "hidden subject"])
-    def test_a_cancellation_outlasts_an_obstacle(self, store, proxy, client, subject, obstacle):
-        """The cluster would reject the write when it is canceled, but no longer when it arrives."""
-        key, responses = f"{subject}plan", []
+    @pytest.mark.parametrize("obstacle, arrives_first", [("alarm", False), ("alarm", True), ("hidden subject", False),
+                                                         ("permission", False), ("permission", True)])
+    def test_a_cancellation_passes_an_obstacle(self, store, proxy, client, subject, obstacle, arrives_first):
+        """The cluster would reject the write when it is canceled, but no longer when its last attempt arrives."""
+        key, responses = f"{subject}plan" if obstacle != "permission" else f"granted/{subject}plan", []
 
         def obstruct(begins):
             if obstacle == "alarm":
                 store.call("maintenance/alarm", action="ACTIVATE" if begins else "DEACTIVATE", alarm="NOSPACE")
+            elif obstacle == "permission":
+                store.call("auth/role/grant", name="care", perm={"key": key.encode(), "permType": "READ" if begins else "READWRITE"})
             else:
                 store.call(f"strongroom/erasure/{'erase' if begins else 'cancel'}", subject=subject.encode(), reason="a test")
             store.cluster.wait_ready()  # its linearizable reads make each node apply the change
 
-        def count_cancellations(request):
+        def record_cancellations(request):
             if not request.metadata(CANCEL):
                 return SILENCE if request.body == held[0].body else proxy.forward(request)
             responses.append(response := proxy.forward(request))
             return response
 
+        if obstacle == "permission":
+            obstruct(False)
         store.write({key: b"first"})
         held = faults.swallow(proxy, ["put"])
         put = client.start("put", key=key, value=b"canceled")
         wait_for(lambda: held, "the first attempt")
-        proxy.rules["put"] = count_cancellations
+        proxy.rules["put"] = record_cancellations
+        if arrives_first:
+            wait_for(lambda: proxy.forward(held[0]).is_ok, "the canceled write")
         try:
             obstruct(True)
             client.cancel(put)
             put.error(outcome="unknown")
-            # A library tries any write at up to three nodes that have no space.
-            wait_for(lambda: len(responses) > (3 if obstacle == "alarm" else 0), "the cancellations")
+            client.delete(key=f"plain/{subject}")  # it waits for the cancellation, but not for the end of the obstacle
+            assert responses
+            if obstacle == "permission":
+                assert not any(response.is_ok for response in responses), "a stored response needs the permission"
         finally:
             obstruct(False)
         client.put(key=key, value=b"newer")
         proxy.forward(held[0])
-        assert store.values(key) == [b"first", b"newer"]
+        assert store.values(key) == [b"first"] + [b"canceled"] * arrives_first + [b"newer"]
 
     def test_an_empty_prefix_deletes_nothing(self, client):
         """If the library sent the range of all keys, the call would be denied instead."""
