@@ -9,6 +9,7 @@ import type { Caller } from "./caller.js";
 import * as decode from "./decode.js";
 import * as encode from "./encode.js";
 import { InvalidError, ProtocolError } from "./errors.js";
+import * as known from "./options.js";
 import type { Scope } from "./scope.js";
 import { Operation } from "./txn.js";
 import type { BlobSource, Data, ReadOptions, UploadOptions } from "./types.js";
@@ -124,6 +125,7 @@ export async function upload(caller: Caller, name: Data, source: BlobSource, opt
   let key: string | undefined;
   let token: string | undefined;
   try {
+    known.check(options, known.UPLOAD);
     key = encode.base64(name);
     const declared = options.size ?? whole?.length;
     const request = { key, size: encode.optionalInteger(declared), media_type: options.mediaType };

@@ -10,6 +10,7 @@ import * as decode from "./decode.js";
 import * as encode from "./encode.js";
 import { InvalidError } from "./errors.js";
 import { find, list, Listing } from "./listing.js";
+import * as known from "./options.js";
 import { throwIfAborted } from "./scope.js";
 import { Condition, Operation } from "./txn.js";
 import type {
@@ -38,9 +39,7 @@ export class ClientView {
    */
   onBehalfOf(user: string, attribution: Attribution = {}): ClientView {
     if (!user) throw new InvalidError("the end user must not be empty");
-    if (typeof attribution !== "object" || !attribution || Array.isArray(attribution)) {
-      throw new InvalidError('the attribution must be an object, such as { purpose: "direct-care" }');
-    }
+    known.check(attribution, known.ATTRIBUTION);
     const headers = {
       ...encode.attribution("on-behalf-of", user),
       ...encode.attribution("purpose", attribution.purpose),
@@ -64,23 +63,27 @@ export class ClientView {
 
   /** Returns the record, or undefined if the key does not exist. */
   async get(key: Data, options: ReadOptions = {}): Promise<KeyValue | undefined> {
+    known.check(options, known.READ);
     const { response } = await this.#caller.read("kv/range", { key: encode.base64(key) }, options);
     return response.kvs?.[0] && decode.record(response.kvs[0]);
   }
 
   /** Writes a record, and returns the revision of the write. */
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<bigint> {
+    known.check(options, known.PUT);
     const request = { key: encode.base64(key), value: encode.base64(value), lease: encode.optionalInteger(options.lease) };
     return decode.integer((await this.#caller.write("kv/put", request, options)).header.revision);
   }
 
   /** Returns the number of deleted keys. Their history remains: to remove a person, use {@link erase}. */
   async delete(key: Data, options: DeleteOptions = {}): Promise<number> {
+    known.check(options, known.DELETE);
     return Number((await this.#caller.write("kv/deleterange", encode.keysToDelete(key, options.prefix), options)).deleted ?? 0);
   }
 
   /** Returns the number of keys with the prefix. */
   async count(prefix: Data, options: ReadOptions = {}): Promise<number> {
+    known.check(options, known.READ);
     const { response } = await this.#caller.read("kv/range", { ...encode.keys(prefix, true), count_only: true }, options);
     return Number(response.count ?? 0);
   }
@@ -108,6 +111,7 @@ export class ClientView {
     otherwise: readonly Operation[] = [],
     options: WriteOptions = {},
   ): Promise<TxnResult> {
+    known.check(options, known.WRITE);
     const [success, failure] = [Operation.messages(then), Operation.messages(otherwise)];
     const request = { compare: Condition.messages(conditions), success, failure };
     const response = [...success, ...failure].every((operation) => "request_range" in operation)
@@ -124,11 +128,13 @@ export class ClientView {
 
   /** Returns the revision that was current at the time. Throws {@link CompactedError} if that is no longer retained. */
   async revisionAt(time: Date, options: CallOptions = {}): Promise<bigint> {
+    known.check(options, known.CALL);
     return decode.integer(await this.#caller.revisionAt(time, options));
   }
 
   /** Yields the retained changes of each key, by default newest first. */
   async *history(key: Data, options: HistoryOptions = {}): AsyncGenerator<Change, void> {
+    known.check(options, known.HISTORY);
     const request = {
       ...encode.keys(key, options.prefix),
       limit: encode.optionalInteger(options.pageSize),
@@ -154,6 +160,7 @@ export class ClientView {
    * after a takeover. After both, discard your copy and start again; after a takeover, with a new client.
    */
   async changes(keys: Data, options: ChangesOptions = {}): Promise<FeedPage> {
+    known.check(options, known.CHANGES);
     // A position is valid only for the same range and pattern, so all clients derive them alike (decision 0268).
     const pattern = encode.bytes(keys);
     const star = pattern.indexOf("*");
@@ -170,10 +177,12 @@ export class ClientView {
 
   /** Yields the pages of {@link changes} without end, and polls once it has reached the current revision. */
   async *feed(keys: Data, options: FeedOptions = {}): AsyncGenerator<FeedPage, void> {
-    const intervalMs = encode.positive("intervalMs", options.intervalMs ?? 5000);
+    known.check(options, known.FEED);
+    const { intervalMs = 5000, ...each } = options;
+    encode.positive("intervalMs", intervalMs);
     const unlimited = { signal: options.signal, timeoutMs: Infinity };
     for (let position = options.position; ; ) {
-      const page = await this.changes(keys, { ...options, position });
+      const page = await this.changes(keys, { ...each, position });
       position = page.position;
       yield page;
       if (!page.more) await this.#caller.channel.withScope(unlimited, (scope) => scope.sleep(intervalMs));
@@ -187,7 +196,8 @@ export class ClientView {
    * the upload, and is thrown as it is. To use `repeat`, call {@link uploadBlob} and {@link transaction} instead.
    */
   async putBlob(key: Data, source: BlobSource, options: UploadOptions = {}): Promise<bigint> {
-    return (await this.transaction([], [await this.uploadBlob(key, source, options)], [], options)).revision;
+    const publish = await this.uploadBlob(key, source, options);
+    return (await this.transaction([], [publish], [], { signal: options.signal, timeoutMs: options.timeoutMs })).revision;
   }
 
   /** Uploads a blob, and returns the operation that publishes it, for a transaction within ten minutes. */
@@ -200,6 +210,7 @@ export class ClientView {
    * compacted. The options also apply to its reads.
    */
   async openBlob(key: Data, options: ReadOptions = {}): Promise<BlobReader> {
+    known.check(options, known.READ);
     const request = { key: encode.base64(key) };
     const { response } = await this.#caller.read("strongroom/blob/read", request, options);
     return new BlobReader(this.#caller, request.key, response, options);
@@ -211,9 +222,10 @@ export class ClientView {
    * Yields everything about a subject, such as `person/4711/`, as the lines of `strongroom export --subject`. Each is a
    * JSON object and a line feed. They are not parsed, because `JSON.parse` would round 64-bit numbers.
    *
-   * The last line is a summary: check its `unreadable` and `audit`. After an error, discard the lines.
+   * The last line is a summary: check its `unreadable`, `purge_pending`, and `audit`. After an error, discard the lines.
    */
   async *exportSubject(subject: Data, options: ExportOptions = {}): AsyncGenerator<string, void> {
+    known.check(options, known.EXPORT);
     const request = { subject: encode.base64(subject), no_audit: options.accesses === false };
     for await (const page of this.#caller.pages("strongroom/subject/export", request, options)) {
       for (const line of (page.lines ?? "").split("\n").slice(0, -1)) {
@@ -228,6 +240,7 @@ export class ClientView {
    * stores every `reason`, so that must not identify the person.
    */
   async erase(subject: Data, reason: string, options: WriteOptions = {}): Promise<Erasure> {
+    known.check(options, known.WRITE);
     const request = { subject: encode.base64(subject), reason };
     const { hidden, erasure } = await this.#caller.write("strongroom/erasure/erase", request, options);
     return hidden ? decode.erasure("HIDDEN", hidden) : decode.erasure("DESTROYING", erasure);
@@ -235,23 +248,27 @@ export class ClientView {
 
   /** Makes a hidden subject visible again. */
   async cancelErasure(subject: Data, reason: string, options: WriteOptions = {}): Promise<void> {
+    known.check(options, known.WRITE);
     await this.#caller.write("strongroom/erasure/cancel", { subject: encode.base64(subject), reason }, options);
   }
 
   /** Returns the state of a subject's last erasure. */
   async erasure(subject: Data, options: CallOptions = {}): Promise<Erasure> {
+    known.check(options, known.CALL);
     const response = await this.#caller.call("strongroom/erasure/query", { subject: encode.base64(subject) }, options);
     return decode.erasure(response.state ?? "NONE", { ...response.request, due_ms: response.due_ms ?? "" }, response.held);
   }
 
   /** Places a case's legal hold, which blocks or cancels the erasure of a subject, and retains its history. */
   async hold(subject: Data, caseName: string, reason: string, options: WriteOptions = {}): Promise<void> {
+    known.check(options, known.WRITE);
     const request = { subject: encode.base64(subject), case_name: caseName, reason };
     await this.#caller.write("strongroom/policy/hold", request, options);
   }
 
   /** Requests the release of a case's hold. Returns the ID of the pending action, or 0 if the hold is released. */
   async releaseHold(subject: Data, caseName: string, reason: string, options: WriteOptions = {}): Promise<bigint> {
+    known.check(options, known.WRITE);
     const request = { subject: encode.base64(subject), case_name: caseName, reason };
     return decode.integer((await this.#caller.write("strongroom/policy/release-hold", request, options)).pending_id);
   }
@@ -261,18 +278,21 @@ export class ClientView {
    * Returns 0 if the date is in effect. If it shortens the retention, returns the ID of the pending action.
    */
   async setRetention(subject: Data, until: string, reason: string, options: WriteOptions = {}): Promise<bigint> {
+    known.check(options, known.WRITE);
     const request = { subject: encode.base64(subject), retain_until: until, reason };
     return decode.integer((await this.#caller.write("strongroom/policy/set-retention", request, options)).pending_id);
   }
 
   /** Removes a subject's retain-until date, so that its period applies again. Returns as {@link setRetention} does. */
   async removeRetention(subject: Data, reason: string, options: WriteOptions = {}): Promise<bigint> {
+    known.check(options, known.WRITE);
     const request = { subject: encode.base64(subject), remove: true, reason };
     return decode.integer((await this.#caller.write("strongroom/policy/set-retention", request, options)).pending_id);
   }
 
   /** Returns a subject's retain-until date. Throws {@link RejectedError} if the subject has no records, or is hidden. */
   async retention(subject: Data, options: CallOptions = {}): Promise<Retention> {
+    known.check(options, known.CALL);
     const request = { subject: encode.base64(subject) };
     const response = await this.#caller.call("strongroom/policy/get-retention", request, options);
     return { until: response.retain_until, pendingId: decode.integer(response.pending_id) };
@@ -285,6 +305,7 @@ export class Client extends ClientView {
 
   /** @throws InvalidError if a setting is invalid, or a certificate cannot be loaded. */
   constructor(options: ClientOptions = {}) {
+    known.check(options, known.CLIENT);
     const channel = new Channel(new Config(options));
     super(new Caller(channel, {}));
     this.#channel = channel;

@@ -9,6 +9,7 @@ import { Caller } from "./caller.js";
 import * as decode from "./decode.js";
 import * as encode from "./encode.js";
 import { InvalidError, RejectedError } from "./errors.js";
+import * as known from "./options.js";
 import { throwIfAborted } from "./scope.js";
 import type { Data, FindOptions, KeyValue, ListOptions } from "./types.js";
 
@@ -87,6 +88,7 @@ class Span {
 }
 
 export async function* list(caller: Caller, prefix: Data, options: ListOptions): Records {
+  known.check(options, known.LIST);
   const paged = new Caller(caller.channel, { ...caller.headers, "grpc-metadata-strongroom-page-bytes": PAGE_BYTES });
   const span = new Span(prefix, options);
   let wanted = encode.positive("limit", options.limit ?? Infinity);
@@ -118,6 +120,7 @@ export async function* list(caller: Caller, prefix: Data, options: ListOptions):
 }
 
 export async function* find(caller: Caller, index: string, values: readonly string[], options: FindOptions): Records {
+  known.check(options, known.FIND);
   // An undefined value must not turn a lookup of one person into a list of all.
   if (!Array.isArray(values) || !values.every((value) => typeof value === "string")) {
     throw new InvalidError("the values of a lookup must be strings");

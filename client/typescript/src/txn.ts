@@ -5,6 +5,7 @@
 
 import * as encode from "./encode.js";
 import { InvalidError } from "./errors.js";
+import * as known from "./options.js";
 import type { Data } from "./types.js";
 
 /** The result of comparing a {@link Field}. */
@@ -89,18 +90,21 @@ export function value(key: Data): Field<Data> {
 
 /** Reads a record, or up to `limit` records with a prefix. */
 export function get(key: Data, options: { prefix?: boolean; limit?: number } = {}): Operation {
+  known.check(options, { prefix: "flag", limit: "value" });
   const limit = encode.optionalInteger(options.limit);
   return new Operation({ request_range: { ...encode.keys(key, options.prefix), limit } });
 }
 
 /** Writes a record. With `previous`, the result has the one that it replaces. */
 export function put(key: Data, value: Data, options: { lease?: bigint; previous?: boolean } = {}): Operation {
+  known.check(options, { lease: "value", previous: "flag" });
   const record = { key: encode.base64(key), value: encode.base64(value), lease: encode.optionalInteger(options.lease) };
   return new Operation({ request_put: { ...record, prev_kv: options.previous } });
 }
 
 /** Deletes a record, or all with a prefix, which must not be empty. With `previous`, the result has them. */
 function remove(key: Data, options: { prefix?: boolean; previous?: boolean } = {}): Operation {
+  known.check(options, { prefix: "flag", previous: "flag" });
   return new Operation({ request_delete_range: { ...encode.keysToDelete(key, options.prefix), prev_kv: options.previous } });
 }
 export { remove as delete };

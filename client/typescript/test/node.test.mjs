@@ -57,6 +57,26 @@ test("mistakes in arguments are errors", async () => {
   await client.withCorrelationId("a\nb").withCorrelationId("replaced").get("a");
 });
 
+test("no option is ignored", async () => {
+  const revision = await client.put("options/a", "kept");
+  const { position } = await client.changes("options/");
+  for (const call of [
+    () => client.changes("options/", position),
+    () => client.feed("options/", { cursor: position }).next(),
+    () => client.get("options/a", revision),
+    () => client.get("options/a", new Date()),
+    () => client.find("n", "1", "2").toArray(),
+    () => client.put("options/a", "", { modRevision: 1n }),
+    () => client.putBlob("options/a", "", { repeat: "id" }),
+    () => client.delete("options/", { prefix: "false" }),
+    async () => txn.delete("options/", { prefix: true, limit: 1 }),
+    async () => new Client("https://other:2379"),
+  ]) {
+    await assert.rejects(call, { code: "INVALID" }, `${call}`);
+  }
+  assert.equal(`${(await client.get("options/a", { repeat: undefined })).value}`, "kept");
+});
+
 test("a record shares no memory with others", async () => {
   await client.put("own", "rest");
   const { key, value } = await client.get("own");
