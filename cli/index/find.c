@@ -48,10 +48,15 @@ static int find_records(struct command_context *ctx)
                                      .value_count = (size_t)ctx->arg_count - 1,
                                      .start = option_text(ctx, "--from", ""),
                                      .end = option_text(ctx, "--to", ""),
-                                     .prefix = strongroom_text(option_text(ctx, "--prefix", ""))};
+                                     .prefix = strongroom_text(option_text(ctx, "--prefix", "")),
+                                     .all = option_is_set(ctx, "--all")};
+    /* An unset variable must not widen a lookup from one person to all. */
+    if (option_is_set(ctx, "--prefix") && query.prefix.size == 0) {
+        return command_usage(ctx, "--prefix must not be empty");
+    }
     bool is_range = *query.start != 0 || *query.end != 0;
     bool selects = query.value_count > 0 || ctx->file != NULL || is_range;
-    if (selects == option_is_set(ctx, "--all")) {
+    if (selects == query.all) {
         return command_usage(ctx, "expected either --all, or a VALUE, --file, or a range");
     }
     if (query.value_count + (ctx->file != NULL) > SR_INDEX_FIELDS_MAX) {

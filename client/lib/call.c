@@ -402,7 +402,7 @@ static bool may_begin(struct strongroom *client, const struct strongroom_options
         client->rejection = RESULT_BLOCKS_COMPLETIONS;
     } else if (client->call_count >= client->calls_max) {
         client->rejection = RESULT_TOO_MANY_CALLS;
-    } else if (USES_RESERVED(options) || USES_RESERVED(options->caller)) {
+    } else if (reserved_is_used_by_options(options) || USES_RESERVED(options->caller)) {
         client->rejection = RESULT_RESERVED;
     } else if (!client_caller_is_valid(options->caller)) {
         client->rejection = RESULT_INVALID_CALLER;

@@ -21,7 +21,8 @@ bool client_caller_is_valid(const struct strongroom_caller *caller)
             return false;
         }
     }
-    return true;
+    /* The server would take an empty end user for none, so the audit log would not name one. */
+    return caller == NULL || caller->on_behalf_of == NULL || caller->on_behalf_of[0] != 0;
 }
 
 static const char *setting(const struct strongroom_config *config, const char *value,
@@ -71,7 +72,8 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
     if (!client_caller_is_valid(&caller)) {
         return sr_err_set(
             err, SR_INVALID,
-            "on-behalf-of, purpose, and correlation ID must each have " SR_ATTRIBUTION_RULE);
+            "on-behalf-of, purpose, and correlation ID must each have " SR_ATTRIBUTION_RULE
+            "; on-behalf-of must not be empty");
     }
 #define TEXT(field, variable, to)                                                                  \
     {                                                                                              \

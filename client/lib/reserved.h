@@ -10,7 +10,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define RESERVED_ERROR "a field `reserved` is not zero"
+#include "client/lib/strongroom_types.h"
+
+#define RESERVED_ERROR "a field `reserved` is not zero, or a flag is unknown"
+
+/* The bits above the last of enum strongroom_flag. */
+#define RESERVED_FLAGS (~(2 * (uint32_t)STRONGROOM_OLDEST_FIRST - 1))
 
 /* Whether the struct at @pointer, which may be NULL, has a field that this version does not know.
  */
@@ -25,6 +30,12 @@ static inline bool reserved_is_used(const uint64_t *reserved, size_t size_bytes)
         }
     }
     return false;
+}
+
+/* Like USES_RESERVED, and includes the flags. */
+static inline bool reserved_is_used_by_options(const struct strongroom_options *options)
+{
+    return USES_RESERVED(options) || (options != NULL && (options->flags & RESERVED_FLAGS) != 0);
 }
 
 #endif

@@ -47,9 +47,11 @@ static const struct {
     }
 
 static const struct strongroom_result constants[] = {
-    [RESULT_INVALID_CALLER] = CONSTANT(
-        INVALID, "on-behalf-of, purpose, and correlation ID must each have " SR_ATTRIBUTION_RULE,
-        "correct the argument named in the message"),
+    [RESULT_INVALID_CALLER] =
+        CONSTANT(INVALID,
+                 "on-behalf-of, purpose, and correlation ID must each have " SR_ATTRIBUTION_RULE
+                 "; on-behalf-of must not be empty",
+                 "correct the argument named in the message"),
     [RESULT_RESERVED] =
         CONSTANT(INVALID, RESERVED_ERROR, "initialize the struct with {0}, or upgrade the library"),
     [RESULT_BLOCKS_COMPLETIONS] = CONSTANT(INVALID, "a blocking call is not allowed in a callback",

@@ -4,8 +4,8 @@
  *
  * In every struct that you fill in, zero selects the default. Initialize it with `= {0}`, and do
  * not touch `reserved`, which later versions use for new fields. A call fails with INVALID if that
- * is not zero, so that an earlier library does not ignore a later setting. The structs that a
- * result has in arrays never change their size either.
+ * is not zero, or if a flag is unknown, so that an earlier library does not ignore a later setting.
+ * The structs that a result has in arrays never change their size either.
  */
 #ifndef STRONGROOM_TYPES_H
 #define STRONGROOM_TYPES_H
@@ -62,7 +62,7 @@ typedef void strongroom_done(void *arg, const struct strongroom_result *result);
 
 /* Who and what a call is for. The audit log records this next to the authenticated user, and a role
  * can require the first two fields. Each is NULL, or at most 255 bytes of UTF-8, without control
- * characters or a space at either end. */
+ * characters or a space at either end. The end user must not be "". */
 struct strongroom_caller {
     const char *on_behalf_of;   /* the end user, such as an employee's ID */
     const char *purpose;        /* such as "direct-care" */
@@ -241,16 +241,16 @@ struct strongroom_blob_info {
 
 /* A lookup in an index. It has values for the first fields, and optionally bounds for the next one.
  * Both are UTF-8: "42" finds the string and the number, and a time field takes a time such as
- * "2026-03". It needs a value or a bound, so that a missing value is an error. The start "" selects
- * all values. */
+ * "2026-03". It needs a value, a bound, or `all`, so that a blank search is an error. */
 struct strongroom_query {
     const char *index;
     const char *const *values; /* none may be NULL */
     size_t value_count;
-    const char *start;                  /* inclusive; NULL: no bound */
-    const char *end;                    /* exclusive; NULL: no bound */
+    const char *start;                  /* inclusive; NULL or "": no bound */
+    const char *end;                    /* exclusive; NULL or "": no bound */
     struct strongroom_bytes prefix;     /* only keys that begin with it */
     struct strongroom_bytes page_token; /* of the previous page */
+    bool all;                           /* without values and bounds, find all indexed records */
     uint64_t reserved[4];
 };
 

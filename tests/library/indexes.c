@@ -74,10 +74,11 @@ TEST(invalid_arguments_are_rejected)
 {
     EXPECT(INVALID, find, db, NULL, NULL);
     EXPECT(INVALID, find, db, QUERY(.value_count = 0), NULL);
+    EXPECT(INVALID, find, db, QUERY(.start = "", .end = ""), NULL);
     EXPECT(INVALID, find, db, QUERY(VALUE(NULL)), NULL);
     EXPECT(INVALID, find, db, QUERY(VALUE("1")), WITH(.revision = 1));
     EXPECT(INVALID, find, db, QUERY(VALUE("1"), .start = "1"), NULL);
-    EXPECT(NOT_FOUND, find, db, &(struct strongroom_query){.index = "other", .start = ""}, NULL);
+    EXPECT(NOT_FOUND, find, db, &(struct strongroom_query){.index = "other", .all = true}, NULL);
 }
 
 int main(void)

@@ -86,6 +86,9 @@ TEST(invalid_arguments_are_reported_and_change_nothing)
     EXPECT(INVALID, put, db, T("a"), T("v"), WITH(.fence = &(struct strongroom_lock){0}));
     EXPECT(INVALID, put, db, T(""), T("v"), NULL);
     EXPECT(INVALID, put, db, T("a"), T("v"), WITH(.reserved[7] = 1));
+    EXPECT(INVALID, put, db, T("a"), T("v"), WITH(.flags = 1U << 31));
+    EXPECT(INVALID, put, db, T("a"), T("v"),
+           WITH(.caller = &(struct strongroom_caller){.on_behalf_of = ""}));
     EXPECT(INVALID, put, NULL, T("a"), T("v"), NULL);
     EXPECT(REJECTED, put, db, T("a"), (struct strongroom_bytes){large, sizeof(large)}, NULL);
     EXPECT(NOT_FOUND, put, db, T("a"), T("v"), WITH(.lease = 4711));

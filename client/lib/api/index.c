@@ -25,7 +25,7 @@ static void send_query(struct call *call, const struct strongroom_query *query, 
     request.index = sr_unconst(query->index);
     request.values = sr_unconst(query->values);
     request.n_values = query->value_count;
-    request.all = query->value_count == 0;
+    request.all = query->all;
     request.start = sr_unconst(query->start);
     request.end = sr_unconst(query->end);
     request.prefix = binary_of(query->prefix);
@@ -59,9 +59,6 @@ enum strongroom_code strongroom_find(struct strongroom *client,
         call_fail(call, STRONGROOM_INVALID, RESERVED_ERROR);
     } else if (call != NULL && lacks_value(query)) {
         call_fail(call, STRONGROOM_INVALID, "a value of the query is NULL");
-    } else if (call != NULL && query->value_count == 0 && query->start == NULL &&
-               query->end == NULL) {
-        call_fail(call, STRONGROOM_INVALID, "the query has neither a value nor a bound");
     } else if (call != NULL && (options->revision != 0 || options->fence != NULL)) {
         call_fail(call, STRONGROOM_INVALID, "a lookup supports neither a revision nor a fence");
     } else if (call != NULL) {

@@ -116,7 +116,7 @@ static void add_op(struct strongroom_txn *txn, Etcdserverpb__RequestOp *op,
     Etcdserverpb__RequestOp ***ops = &txn->ops[txn->is_else];
     bool is_for_commit = options != NULL && (options->fence != NULL || options->repeat != NULL);
     if (check_txn(txn, is_for_commit ? "fence and repeat are options of the commit" : NULL) &&
-        check_txn(txn, USES_RESERVED(options) ? RESERVED_ERROR : NULL) &&
+        check_txn(txn, reserved_is_used_by_options(options) ? RESERVED_ERROR : NULL) &&
         (*ops = grow_list(txn, *ops, *count)) != NULL) {
         (*ops)[(*count)++] = op;
         txn->writes |= op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;

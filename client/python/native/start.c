@@ -136,6 +136,7 @@ static bool convert_items(struct arguments *a)
     if (a->operation == OP_FIND) {
         struct strongroom_query *query = &a->query;
         *query = (struct strongroom_query){.prefix = a->key, .page_token = a->value};
+        query->all = true; /* Client.find has checked its own argument */
         query->values = a->values;
         query->value_count = count > 3 ? (size_t)count - 3 : 0;
         return count == 0 ||
