@@ -6,6 +6,7 @@
 package strongroom
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -20,9 +21,10 @@ import (
 
 // WithOnBehalfOf names the end user in the audit entries of the calls that use the context. Like the other two
 // values, user replaces an earlier value, and is at most 255 bytes of UTF-8, without control characters or a space at
-// either end. Otherwise the calls fail with InvalidArgument.
+// either end. It also must not be empty. Otherwise the calls fail with InvalidArgument.
 func WithOnBehalfOf(ctx context.Context, user string) context.Context {
-	return withMetadata(ctx, "on-behalf-of", user)
+	// The server would take an empty user for none. It rejects a space, in streams as well as in other calls.
+	return withMetadata(ctx, "on-behalf-of", cmp.Or(user, " "))
 }
 
 // WithPurpose records why the calls are made, such as "direct-care".

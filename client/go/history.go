@@ -12,6 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -83,6 +85,10 @@ func (c *Client) HistoryWithin(ctx context.Context, key string, query HistoryQue
 	options ...clientv3.OpOption) iter.Seq2[Change, error] {
 	op := clientv3.OpGet(key, options...)
 	return func(yield func(Change, error) bool) {
+		if op.Rev()|op.MinModRev()|op.MaxModRev()|op.MinCreateRev()|op.MaxCreateRev() != 0 { // they would be ignored
+			yield(Change{}, status.Error(codes.InvalidArgument, "strongroom: to select revisions of the history, use a HistoryQuery"))
+			return
+		}
 		for token := ""; ; {
 			request := message{}.text(1, string(op.KeyBytes())).text(2, string(op.RangeBytes())).
 				number(3, uint64(op.Limit())).text(5, token)

@@ -21,7 +21,8 @@ var ErrDuplicate = sentinel(reasonIndexDuplicate, NotApplied, "strongroom: anoth
 type Query struct {
 	Index      string
 	Values     []string // of the first fields; "42" finds both the string and the number
-	Range      *Range   // of the field after those. A query needs Values or a Range
+	Range      *Range   // of the field after those
+	All        bool     // allows a query without values and bounds, which finds all indexed records
 	Prefix     string   // only keys that begin with it
 	Descending bool
 	KeysOnly   bool
@@ -61,8 +62,11 @@ func (c *Client) FindPage(ctx context.Context, query Query) ([]*mvccpb.KeyValue,
 	for _, value := range query.Values {
 		request = request.text(2, value)
 	}
+	if query.All {
+		request = request.number(15, 1)
+	}
 	if query.Range != nil {
-		request = request.number(15, 1).text(3, query.Range.Start).text(4, query.Range.End)
+		request = request.text(3, query.Range.Start).text(4, query.Range.End)
 	}
 	page, err := c.callWithKeys(ctx, methodIndexFind, request)
 	if err != nil {

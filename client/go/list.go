@@ -27,7 +27,7 @@ func (c *Client) List(ctx context.Context, prefix string, revision int64) iter.S
 	ctx = withMetadata(WithRetained(ctx), "strongroom-page-bytes", pageBytes)
 	end := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix))
 	return func(yield func(*mvccpb.KeyValue, error) bool) {
-		from, revision, left := cmp.Or(prefix, "\x00"), revision, int64(-1)
+		from, revision, left := cmp.Or(prefix, "\x00"), max(revision, 0), int64(-1)
 		for more := true; more; {
 			page, err := c.Get(ctx, from, end, clientv3.WithRev(revision), clientv3.WithLimit(pageRecords))
 			if err == nil && left >= 0 && page.Count != left {

@@ -104,6 +104,8 @@ func TestHistoryAndTime(t *testing.T) {
 	}
 	_, invalid := client.Put(WithOnBehalfOf(ctx, "two\nlines"), "plan", "")
 	equal(t, status.Code(invalid), codes.InvalidArgument)
+	equal(t, status.Code(errorOf(client.Put(WithOnBehalfOf(ctx, ""), "plan", ""))), codes.InvalidArgument)
+	equal(t, status.Code(errorOf(first(client.History(ctx, "plan", clientv3.WithRev(written))))), codes.InvalidArgument)
 	equal(t, string(must(client.GetAt(ctx, "plan", put.Time)).Kvs[0].Value), "rest")
 	must(client.Compact(ctx, changes[0].Record.ModRevision))
 	_, err := client.GetAt(ctx, "plan", put.Time)
@@ -122,7 +124,9 @@ func TestIndexes(t *testing.T) {
 	query := Query{Range: &Range{"13", "19"}, Prefix: "person/i1/", Descending: true, PageSize: 2}
 	equal(t, fmt.Sprint(found(ctx, client, query)), "[person/i1/7 person/i1/5 person/i1/3]")
 	equal(t, len(must(first(client.Find(ctx, Query{Index: "n", Values: []string{"13"}, KeysOnly: true}))).Value), 0)
-	_, err = first(client.Find(ctx, Query{Index: "other", Range: &Range{}}))
+	_, err = first(client.Find(ctx, Query{Index: "n", Range: &Range{}}))
+	equal(t, status.Code(err), codes.InvalidArgument)
+	_, err = first(client.Find(ctx, Query{Index: "other", All: true}))
 	equal(t, status.Code(err), codes.NotFound)
 }
 

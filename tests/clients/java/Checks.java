@@ -92,12 +92,13 @@ public final class Checks {
         fails(StrongroomException.Invalid.class, () -> client.put("half \ud800", ""));
     }
 
-    private static void lookupsAndHistory(Client client) {
+    private static void lookupsAndHistory(Client client) throws Exception {
         for (int n = 1; n <= 3; n++) {
             client.put("numbered/" + n, "{\"n\":" + n + "}").await();
         }
         equal("{\"n\":3}{\"n\":2}", values(client.find(FindQuery.of("n").range("2", "").prefix("numbered/").descending().pageSize(1))));
-        equal(true, client.find(FindQuery.of("n").range("", "").pageSize(1)).await().cursor().orElseThrow().matches("[0-9a-f]+"));
+        fails(StrongroomException.Invalid.class, () -> client.find(FindQuery.of("n").range("", "")).await());
+        equal(true, client.find(FindQuery.of("n").all().pageSize(1)).await().cursor().orElseThrow().matches("[0-9a-f]+"));
         List<Long> revisions = Stream.of("1", "2", "3").map(value -> client.put("plan", value).await()).toList();
         Instant future = Instant.parse("2200-01-01T00:00:00Z");
         HistoryQuery query = HistoryQuery.of(Keys.of("plan")).oldestFirst().revisions(revisions.get(1), 0).until(future).pageSize(1);
@@ -167,6 +168,7 @@ public final class Checks {
 
     private static void mistakes(Client client) throws Exception {
         fails(StrongroomException.Invalid.class, () -> client.delete(Keys.prefix("")));
+        fails(StrongroomException.Invalid.class, () -> client.delete(Keys.range(Bytes.EMPTY, Bytes.of("z"))));
         fails(StrongroomException.Invalid.class, () -> Txn.delete(Keys.prefix(Bytes.EMPTY)));
         fails(StrongroomException.Invalid.class, () -> client.put(Bytes.of("plan") + "/note", ""));
         fails(StrongroomException.Invalid.class, () -> client.find("n", "" + Bytes.of("1")));

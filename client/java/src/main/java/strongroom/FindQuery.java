@@ -11,7 +11,7 @@ public final class FindQuery {
         this.paging = paging;
     }
 
-    /** Selects the records that have the values in the first fields of an index. Without values, it needs a {@link #range}. */
+    /** Selects the records that have the values in the first fields of an index. Without values, it needs a bound or {@link #all}. */
     public static FindQuery of(String index, String... values) {
         Message options = new Message().set("index", index);
         for (String value : values) {
@@ -22,7 +22,12 @@ public final class FindQuery {
 
     /** Bounds the next field, excluding end. An empty bound is open. A time field takes times such as "2026-03". */
     public FindQuery range(String start, String end) {
-        return new FindQuery(options.copy().set("all", true).set("start", start).set("end", end), paging);
+        return new FindQuery(options.copy().set("start", start).set("end", end), paging);
+    }
+
+    /** Allows a lookup without values and bounds, which finds all indexed records. */
+    public FindQuery all() {
+        return new FindQuery(options.copy().set("all", true), paging);
     }
 
     /** Selects only keys that begin with the prefix. */

@@ -7,14 +7,15 @@ import java.util.Arrays;
 public final class Keys {
     /** The lowest key. As the end of a range, it means that there is no end. */
     static final Bytes ZERO = new Bytes(new byte[1]);
-    private static final Keys EMPTY_PREFIX = new Keys(ZERO, ZERO, Bytes.EMPTY);
 
     final Bytes start;
     final Bytes end; // empty: only the start
     final Bytes prefix; // of all these keys; a cursor omits it
+    private final boolean hasEmptyStart;
 
     private Keys(Bytes start, Bytes end, Bytes prefix) {
-        this.start = start.size() == 0 && end.size() > 0 ? ZERO : start;
+        this.hasEmptyStart = start.size() == 0 && end.size() > 0;
+        this.start = hasEmptyStart ? ZERO : start;
         this.end = end;
         this.prefix = prefix;
     }
@@ -43,10 +44,10 @@ public final class Keys {
                 return new Keys(prefix, new Bytes(end), prefix);
             }
         }
-        return prefix.size() == 0 ? EMPTY_PREFIX : new Keys(prefix, ZERO, prefix);
+        return new Keys(prefix, ZERO, prefix);
     }
 
-    /** Selects the keys from start up to, but not including, end. */
+    /** Selects the keys from start up to, but not including, end. A delete rejects an empty start. */
     public static Keys range(Bytes start, Bytes end) {
         if (end.size() == 0) {
             throw StrongroomException.invalid("the end of a range must not be empty");
@@ -58,10 +59,10 @@ public final class Keys {
         return key.compareTo(start) >= 0 && (end.equals(ZERO) || key.compareTo(end) < 0);
     }
 
-    /** An empty prefix is usually a variable that was not set. */
+    /** An empty prefix or start is usually a variable that was not set. */
     Message deleteRequest() {
-        if (this == EMPTY_PREFIX) {
-            throw StrongroomException.invalid("an empty prefix would delete every record");
+        if (hasEmptyStart) {
+            throw StrongroomException.invalid("the prefix or the start of a delete must not be empty");
         }
         return request();
     }
