@@ -33,13 +33,20 @@ static int write_input(struct command_context *ctx, struct strongroom_blob *blob
         if (size < 0) {
             code = output_failure(ctx->command, EXIT_FAILED, "check the input; nothing was changed",
                                   "read: %m");
+        } else if (size == 0 && total == 0 && fd == STDIN_FILENO && !option_is_set(ctx, "--size")) {
+            /* A failure earlier in a pipeline must not replace a document with nothing. */
+            code = output_failure(ctx->command, EXIT_USAGE,
+                                  "to write an empty blob, name an empty file",
+                                  "standard input is empty");
         } else if (strongroom_blob_write(
                        blob, (struct strongroom_bytes){(char *)piece.data, (size_t)size}, NULL,
                        command_result(ctx)) != STRONGROOM_OK) {
             code = command_fail(ctx);
-        } else if (!isatty(fd)) {
+        } else {
             total += (uint64_t)size;
-            progress_show("uploaded %s", text_size(total, (char[TEXT_SIZE_CHARS]){0}));
+            if (!isatty(fd)) {
+                progress_show("uploaded %s", text_size(total, (char[TEXT_SIZE_CHARS]){0}));
+            }
         }
     }
     return code;

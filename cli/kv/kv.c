@@ -3,6 +3,7 @@
  * Implements `strongroom get`, `put`, `del`, and `list`.
  */
 #include <inttypes.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "cli/core/command.h"
@@ -77,6 +78,13 @@ static int put_record(struct command_context *ctx)
     SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
     struct sr_err err = {0};
     int status = input_read(ctx->file, (size_t)SR_REQUEST_BYTES_CEILING, &value, &err);
+    /* After `put KEY $UNSET`, or a failure earlier in a pipeline, the record must keep its value.
+     */
+    bool is_stdin = ctx->file == NULL || strcmp(ctx->file, "-") == 0;
+    if (status == SR_OK && value.size == 0 && is_stdin) {
+        return output_failure(ctx->command, EXIT_USAGE, "to write an empty value, pass '' as VALUE",
+                              "standard input is empty");
+    }
     return status == SR_OK
                ? put_value(ctx, text_of(&value))
                : output_failure(ctx->command, EXIT_USAGE,
@@ -117,7 +125,8 @@ static int confirm_range(struct command_context *ctx)
     }
     return *input == 'y' || *input == 'Y'
                ? EXIT_DONE
-               : output_failure(ctx->command, EXIT_FAILED, "check the key",
+               : output_failure(ctx->command, EXIT_FAILED,
+                                "to delete them, run this again and enter y",
                                 "no record was deleted");
 }
 

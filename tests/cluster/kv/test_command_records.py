@@ -24,6 +24,9 @@ def test_a_pipe_gets_only_the_value(sr, tmp_path):
     [first] = sr.json("put", "one", "blue")
     assert sr("get", "one") == b"blue" and sr.cluster.get("one") == "blue"
     sr("put", "one", stdin=ALL_BYTES)
+    for words in (["put", "one"], ["blob", "put", "one"], ["put", "one", "v", "--on-behalf-of", ""],
+                  ["find", "n", "1", "--prefix", ""]):  # unset variables
+        assert "empty" in sr.fails(2, *words, stdin=b"")
     assert sr("get", "one") == ALL_BYTES
     (tmp_path / "empty").touch()
     sr("put", "one", "--file", tmp_path / "empty", stdin=b"not this")
