@@ -11,7 +11,12 @@
 #include "base/rfc3339.h"
 #include "cli/audit/report.h"
 
-#define READ_ATTEMPTS 5
+#define READ_ATTEMPTS         5
+
+#define TOPICS_WITHOUT_FILTER 3 /* see needs_no_filter */
+#define OTHER_FILTERS         3 /* for the history, a record's watchers, and misdated entries */
+_Static_assert(REPORT_TOPIC_COUNT - TOPICS_WITHOUT_FILTER + OTHER_FILTERS <= SR_AUDIT_FILTERS_MAX,
+               "one request has all filters");
 
 /* Whether @entry reads or writes its keys, unlike a grant or a hold, which only names them. */
 static bool uses_records(const struct sr_audit_entry *entry)
@@ -33,7 +38,7 @@ static const struct {
     const char *detail; /* if set, only entries with this field belong to the topic */
     /* Whether a successful entry counts in a conclusion. NULL: each does. */
     bool (*is_effective)(const struct sr_audit_entry *entry);
-    /* REPORT_TOPIC_POLICY selects these entries too. A search has only SR_AUDIT_FILTERS_MAX. */
+    /* Another topic selects these entries too. A search has only SR_AUDIT_FILTERS_MAX. */
     bool needs_no_filter;
 } topics[REPORT_TOPIC_COUNT] = {
     [REPORT_TOPIC_RECORD] = {.title = "Calls", .is_effective = uses_records},
@@ -71,7 +76,14 @@ static const struct {
          .query = {.operation = "erasure,policy.purge,pending"},
          .detail = "retained_until",
          .is_effective = report_entry_removes_records},
-    [REPORT_TOPIC_SHORTENINGS] = {.title = "Retain-until dates that shortened a retention",
+    [REPORT_TOPIC_UNKNOWN_RETENTION] =
+        {.title = "Erasures and purges with an unknown end of the retention, including requests",
+         .query = {.operation = "erasure,policy.purge,pending"},
+         .detail = "retention_unknown",
+         .is_effective = report_entry_removes_records,
+         .needs_no_filter = true},
+    [REPORT_TOPIC_SHORTENINGS] = {.title =
+                                      "Retain-until dates that shortened a retention, or may have",
                                   .query = {.operation = "retention.set,pending"},
                                   .detail = "shortened"},
     [REPORT_TOPIC_VOTER_CONFIRMATIONS] = {.title = "Confirmations by a voter's configuration",

@@ -248,7 +248,9 @@ static void add_removal(struct report_history *history, const struct sr_audit_en
         return; /* whether it was early is known, and its subject had versions */
     }
     if (!report_entry_is(entry, "erasure")) {
-        report_add_name(history->unmarked_purges, report_entry_subject(entry));
+        if (!report_entry_has(entry, "retention_unknown")) { /* which has its own finding */
+            report_add_name(history->unmarked_purges, report_entry_subject(entry));
+        }
     } else if (audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "records", &records) &&
                sr_bytes_equal(sr_buf_bytes(&records), sr_bytes_of("0"))) {
         report_add_name(history->empty_erasures, report_entry_subject(entry));

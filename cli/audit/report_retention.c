@@ -169,10 +169,24 @@ static void check_shortenings(struct report *report)
 {
     const struct report_entries *shortened = &report->found[REPORT_TOPIC_SHORTENINGS];
     if (shortened->effective_count > 0) {
-        report_not_verifiable(report, "Compare their reasons with your retention schedule.",
-                              "Retention shortened by a change of the retain-until date: %s.",
-                              report_names(report, shortened->subjects));
+        report_not_verifiable(
+            report, "Compare their reasons with your retention schedule.",
+            "Retention shortened, or possibly shortened, by a change of the retain-until date: %s.",
+            report_names(report, shortened->subjects));
         report_add_audit_entries(report, REPORT_TOPIC_SHORTENINGS);
+    }
+}
+
+/* Such a removal is not known to be early, but the section cannot prove that none was. */
+static void check_unknown_retention(struct report *report)
+{
+    const struct report_entries *unknown = &report->found[REPORT_TOPIC_UNKNOWN_RETENTION];
+    if (unknown->effective_count > 0) {
+        report_not_verifiable(
+            report, "Find the last write of each with `strongroom audit search --prefix`.",
+            "Erased or purged while it was unknown whether the retention period had ended: %s.",
+            report_names(report, unknown->subjects));
+        report_add_audit_entries(report, REPORT_TOPIC_UNKNOWN_RETENTION);
     }
 }
 
@@ -199,6 +213,7 @@ void report_retention(struct report *report)
     report_summarize_entries(report, REPORT_TOPIC_EARLY_REMOVALS, "early removal");
     check_changed_periods(report);
     check_shortenings(report);
+    check_unknown_retention(report);
     list_unchecked_purges(report);
     if (early->effective_count > 0) {
         report_not_met(report, "File the legal basis of each with this report.",

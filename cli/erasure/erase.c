@@ -357,6 +357,20 @@ static int check_omitted(const struct erase *erase, const struct erase_list *lis
     return code;
 }
 
+static void warn_of_mistakes(const struct erase_list *list)
+{
+    if (list->empty > 0) {
+        output_warning("%zu subjects had no current records: check their spelling", list->empty);
+    }
+    if (list->retained > 0) {
+        output_warning("the retention period of %zu subjects has not ended", list->retained);
+    }
+    if (list->maybe_retained > 0) {
+        output_warning("it is unknown whether the retention period of %zu subjects has ended",
+                       list->maybe_retained);
+    }
+}
+
 /* Without @path, the subjects are those that are due. */
 static int erase_listed(struct command_context *ctx, struct erase *erase, const char *path)
 {
@@ -384,11 +398,8 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     if (list.too_large == list.count) { /* there is nothing to wait for */
         return check_omitted(erase, &list, code);
     }
-    if (list.empty > 0 && !erase->cancels) {
-        output_warning("%zu subjects had no current records: check their spelling", list.empty);
-    }
-    if (list.retained > 0 && !erase->cancels) {
-        output_warning("the retention period of %zu subjects has not ended", list.retained);
+    if (!erase->cancels) {
+        warn_of_mistakes(&list);
     }
     output_result(NULL, "%s: %zu subjects with %" PRIu64 " records\n",
                   erase->cancels     ? "canceled"

@@ -149,9 +149,14 @@ static void count(struct erase_list *list, const char *subject,
                                        : response->hidden != NULL
                                            ? response->hidden->own_date
                                            : STRONGROOM__RETAIN_UNTIL__NO_DATE;
-    list->changed++;
-    list->retained +=
+    bool is_unknown = entry != NULL
+                          ? entry->retention_unknown
+                          : response->hidden != NULL && response->hidden->retention_unknown;
+    bool is_ahead =
         retained_until_ms > sr_clock_wall_ms() || own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD;
+    list->changed++;
+    list->retained += is_ahead && !is_unknown;
+    list->maybe_retained += is_ahead && is_unknown;
     if (erase_is_in_steps(response)) {
         sr_buf_append(&list->in_steps, (const void *)&subject, sizeof(subject));
     } else {

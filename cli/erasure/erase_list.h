@@ -23,7 +23,8 @@ struct erase_list {
     bool may_read_status;
 
     /* The results of erase_list_send so far. */
-    size_t retained; /* changed within their retention period */
+    size_t retained;       /* changed within their retention period */
+    size_t maybe_retained; /* changed, although it is unknown whether that period has ended */
     size_t changed;
     size_t empty;   /* of those, the ones without current records */
     size_t hidden;  /* of those, the ones that were hidden or shown, and not erased */

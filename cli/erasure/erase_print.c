@@ -64,7 +64,8 @@ static void print_escaped(FILE *out, const char *label, struct strongroom_bytes 
 }
 
 /* With a retain-until date, @until_ms is 0 in the response to a change, which omits that date. */
-static void print_retention(FILE *out, uint64_t until_ms, Strongroom__RetainUntil own_date)
+static void print_retention(FILE *out, uint64_t until_ms, bool is_unknown,
+                            Strongroom__RetainUntil own_date)
 {
     char until[SR_RFC3339_CHARS];
     if (until_ms == 0 && own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD) {
@@ -73,17 +74,25 @@ static void print_retention(FILE *out, uint64_t until_ms, Strongroom__RetainUnti
         fputs("  retention: ended at its retain-until date\n", out);
     } else if (until_ms == 0) {
         fputs("  retention: none\n", out);
+    } else if (until_ms > sr_clock_wall_ms() && is_unknown) {
+        fprintf(out, "  retention: UNKNOWN, may be retained until %s\n",
+                sr_rfc3339_text(until_ms, until));
     } else if (until_ms > sr_clock_wall_ms()) {
         fprintf(out, "  retention: NOT ENDED, retained until %s\n",
                 sr_rfc3339_text(until_ms, until));
     } else {
-        fprintf(out, "  retention: ended at %s\n", sr_rfc3339_text(until_ms, until));
+        fprintf(out, "  retention: ended %s %s\n", is_unknown ? "by" : "at",
+                sr_rfc3339_text(until_ms, until));
     }
 }
 
-static void add_retention(json_t *object, uint64_t until_ms, Strongroom__RetainUntil own_date)
+static void add_retention(json_t *object, uint64_t until_ms, bool is_unknown,
+                          Strongroom__RetainUntil own_date)
 {
     json_object_set_new(object, "retained_until_ms", json_integer((json_int_t)until_ms));
+    if (is_unknown) {
+        json_object_set_new(object, "retention_unknown", json_true());
+    }
     if (own_date != STRONGROOM__RETAIN_UNTIL__NO_DATE) {
         json_object_set_new(
             object, "own_date",
@@ -96,7 +105,7 @@ static void print_details(FILE *out, const Strongroom__HiddenSubject *request)
     print_escaped(out, "  reason:    ", strongroom_text(request->reason));
     fprintf(out, "\n  records:   %s%" PRIu64 " current, and all earlier versions\n",
             request->has_more_records ? "at least " : "", request->records);
-    print_retention(out, request->retained_until_ms, request->own_date);
+    print_retention(out, request->retained_until_ms, request->retention_unknown, request->own_date);
     (void)fflush(out);
 }
 
@@ -117,17 +126,19 @@ void erase_print_details(json_t *object, const Strongroom__HiddenSubject *reques
     if (request->has_more_records) {
         json_object_set_new(object, "has_more_records", json_true());
     }
-    add_retention(object, request->retained_until_ms, request->own_date);
+    add_retention(object, request->retained_until_ms, request->retention_unknown,
+                  request->own_date);
     if (!output_is_json()) {
         print_details(stdout, request);
     }
 }
 
-void erase_print_retention(json_t *object, uint64_t until_ms, Strongroom__RetainUntil own_date)
+void erase_print_retention(json_t *object, uint64_t until_ms, bool is_unknown,
+                           Strongroom__RetainUntil own_date)
 {
-    add_retention(object, until_ms, own_date);
+    add_retention(object, until_ms, is_unknown, own_date);
     if (!output_is_json()) {
-        print_retention(stdout, until_ms, own_date);
+        print_retention(stdout, until_ms, is_unknown, own_date);
     }
 }
 
@@ -149,7 +160,8 @@ json_t *erase_print_entry(const char *word, const Strongroom__ErasureEntry *entr
                                "records", (json_int_t)entry->records, "revision",
                                (json_int_t)entry->revision, "time_ms", (json_int_t)entry->time_ms,
                                "had_key", entry->had_key, "compacted", entry->compacted);
-    erase_print_retention(result, entry->retained_until_ms, entry->own_date);
+    erase_print_retention(result, entry->retained_until_ms, entry->retention_unknown,
+                          entry->own_date);
     return text_to_json(result, "subject", subject);
 }
 

@@ -29,8 +29,9 @@ void erase_print_review(FILE *out, const Strongroom__HiddenSubject *request);
  * @object. */
 void erase_print_details(json_t *object, const Strongroom__HiddenSubject *request);
 /* Prints the end of a retention period, and adds it to @object. @until_ms is 0 if there is none, or
- * if only @own_date is known. */
-void erase_print_retention(json_t *object, uint64_t until_ms, Strongroom__RetainUntil own_date);
+ * if only @own_date is known. With @is_unknown, it is the latest possible end. */
+void erase_print_retention(json_t *object, uint64_t until_ms, bool is_unknown,
+                           Strongroom__RetainUntil own_date);
 /* Prints the state of the last erasure of @subject. */
 json_t *erase_print_state(const char *subject, const Strongroom__V1__ErasureQueryResponse *found);
 /* Prints the backups that may hold readable values of erased subjects. @status may be NULL. */

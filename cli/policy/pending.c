@@ -182,7 +182,7 @@ static bool print_action(struct sr_remote *remote, const Strongroom__V1__PolicyS
     case SR_ACTION_KIND(PURGE):
         print_named(object, "key", action->purge->key, action->purge->reason);
         erase_print_retention(object, action->purge->retained_until_ms,
-                              STRONGROOM__RETAIN_UNTIL__NO_DATE);
+                              action->purge->retention_unknown, STRONGROOM__RETAIN_UNTIL__NO_DATE);
         json_object_set_new(object, "decided", json_boolean(action->purge->is_decided));
         if (action->purge->is_decided) {
             output_result(NULL, "- decided, and carried out once every witness has that\n");

@@ -10,6 +10,9 @@
 #include "base/buf.h"
 #include "base/cleanup.h"
 
+/* In place of the time of a subject's last write, if no search has found it (decision 0328). */
+#define SR_LAST_WRITE_UNKNOWN UINT64_MAX
+
 /* The fields without a comment are those of HiddenSubject (proto/subjects.proto). */
 struct sr_hidden_subject {
     struct sr_bytes prefix; /* no prefix in a set begins with another */
@@ -22,7 +25,8 @@ struct sr_hidden_subject {
     /* The records that its erasure has deleted so far. Once there are any, it cannot be canceled.
      */
     uint64_t deleted;
-    uint64_t last_write_ms; /* from which its retention period counts; 0: it has no version */
+    /* From which its retention period counts; 0: it has no version; or SR_LAST_WRITE_UNKNOWN. */
+    uint64_t last_write_ms;
     uint64_t grace_period_ms;
     uint64_t due_ms;
     uint64_t clock_id;    /* ErasureState.clock_id when its grace period began; 0: it has not */

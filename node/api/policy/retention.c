@@ -150,6 +150,7 @@ static int review_purge(struct sr_store *store, Strongroom__V1__PendingPurge *pu
     SR_TRY(sr_retain_until_get(view, sr_view_subject(view, sr_bytes_from(purge->key)), &own, NULL));
     if (own.date_ms > 0) {
         purge->retained_until_ms = own.date_ms;
+        purge->retention_unknown = false;
     }
     return SR_OK;
 }
@@ -194,6 +195,7 @@ enum sr_api_error api_retention_review_erasures(struct sr_api *api,
         if (own.date_ms > 0) {
             requests[i].own_date = sr_retain_until_state(own.date_ms, sr_clock_wall_ms());
             requests[i].retained_until_ms = own.date_ms;
+            requests[i].retention_unknown = false;
         }
     }
     return error_of_read(status);

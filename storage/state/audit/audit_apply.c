@@ -301,6 +301,8 @@ void sr_audit_describe_destruction(struct sr_audit_description *description,
         sr_audit_detail(description, "retained_until", "own_date");
     } else if (destruction.own_date_ms > 0) {
         sr_audit_detail(description, "own_date", "passed");
+    } else if (destruction.retained_until_ms > now_ms && destruction.is_retention_unknown) {
+        sr_audit_detail(description, "retention_unknown", "1");
     } else if (destruction.retained_until_ms > now_ms) {
         sr_audit_detail(description, "retained_until", "%s",
                         sr_rfc3339_text(destruction.retained_until_ms, until));

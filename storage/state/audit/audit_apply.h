@@ -23,6 +23,7 @@
 struct sr_audit_destruction {
     uint64_t records;
     uint64_t retained_until_ms; /* the end of their retention period; 0: they have none */
+    bool is_retention_unknown;  /* that is only the latest possible end */
     /* The end of their subject's retain-until date, which replaces the period; 0: it has none. The
      * log outlives an erasure, so it gets only whether that date has passed. */
     uint64_t own_date_ms;

@@ -71,7 +71,7 @@ int sr_due_find_last_write(struct sr_view *view, const struct sr_interval *keys,
     struct sr_version version;
     int64_t erased;
     size_t weight = 0;
-    *ret = (struct sr_last_write){.is_known = true};
+    *ret = (struct sr_last_write){0};
     SR_TRY(sr_view_last_purge(view, keys->begin, INT64_MAX, &erased, err));
     SR_TRY(sr_scan_open(view, keys, INT64_MAX, NULL, &scan, err));
     /* A delete before the compact revision may be retained, and then counts. note_write skips the
@@ -82,7 +82,7 @@ int sr_due_find_last_write(struct sr_view *view, const struct sr_interval *keys,
         /* Tombstones have no weight for the same reason: only some members would give up. */
         weight += version.tombstone ? 0 : sr_key_weight(key);
         if (weight > weight_max) {
-            *ret = (struct sr_last_write){0};
+            *ret = (struct sr_last_write){.time_ms = SR_LAST_WRITE_UNKNOWN};
             return SR_OK;
         }
         SR_TRY(note_revision(view, key, version, &ret->revision, err));
@@ -95,17 +95,8 @@ int sr_due_find_last_write(struct sr_view *view, const struct sr_interval *keys,
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint64_t *ret_ms,
-                      struct sr_err *err)
-{
-    struct sr_last_write last;
-    SR_TRY(sr_due_find_last_write(view, keys, SIZE_MAX, &last, err));
-    *ret_ms = last.time_ms;
-    return SR_OK;
-}
-
 /* An erasure removes all records of @subject, so a rule counts even if it matches only some of
- * them. record_period, in contrast, needs a rule that matches the given key or prefix itself. */
+ * them. sr_record_period, in contrast, needs a rule that matches the given key or prefix itself. */
 uint64_t sr_subject_period(const struct sr_policy *policy, struct sr_bytes subject)
 {
     uint64_t period_ms = 0;
@@ -119,8 +110,7 @@ uint64_t sr_subject_period(const struct sr_policy *policy, struct sr_bytes subje
     return period_ms;
 }
 
-/* Returns the longest period of the patterns that match @key, or 0. */
-static uint64_t record_period(const struct sr_policy *policy, struct sr_bytes key)
+uint64_t sr_record_period(const struct sr_policy *policy, struct sr_bytes key)
 {
     uint64_t period_ms = 0;
     for (unsigned i = 0; policy != NULL && i < policy->storage.retention_count; i++) {
@@ -132,18 +122,15 @@ static uint64_t record_period(const struct sr_policy *policy, struct sr_bytes ke
     return period_ms;
 }
 
-uint64_t sr_subject_retained_until(const struct sr_policy *policy, struct sr_bytes subject,
-                                   uint64_t last_write_ms)
+struct sr_period_end sr_period_end_of(uint64_t period_ms, uint64_t last_write_ms,
+                                      uint64_t request_ms)
 {
-    uint64_t period_ms = sr_subject_period(policy, subject);
-    return period_ms > 0 && last_write_ms > 0 ? last_write_ms + period_ms : 0;
-}
-
-uint64_t sr_record_retained_until(const struct sr_policy *policy, struct sr_bytes key,
-                                  uint64_t last_write_ms)
-{
-    uint64_t period_ms = record_period(policy, key);
-    return period_ms > 0 && last_write_ms > 0 ? last_write_ms + period_ms : 0;
+    if (period_ms == 0 || last_write_ms == 0) {
+        return (struct sr_period_end){0};
+    }
+    bool is_unknown = last_write_ms == SR_LAST_WRITE_UNKNOWN;
+    return (struct sr_period_end){.time_ms = (is_unknown ? request_ms : last_write_ms) + period_ms,
+                                  .is_unknown = is_unknown};
 }
 
 /* Returns the prefix of @key that names its subject, or an empty one. Subject patterns do not
@@ -170,7 +157,7 @@ static uint64_t deadline_of(const struct page *page, struct sr_bytes subject, ui
                    : 0;
     }
     uint64_t period_ms = sr_subject_period(page->policy, subject);
-    bool is_covered = record_period(page->policy, subject) > 0;
+    bool is_covered = sr_record_period(page->policy, subject) > 0;
     /* A period that reaches back before 1970 would make the subtraction wrap, and every subject
      * due. */
     return is_covered && period_ms < page->now_ms && !sr_hold_set_protects(retention.holds, subject)
@@ -274,8 +261,8 @@ static int advance(struct page *page, struct sr_err *err)
     }
     SR_TRY(sr_scan_open(page->view, &keys, INT64_MAX, NULL, &scan, err));
     /* A delete counts as a write, and the history of a deleted record may still be retained. Unlike
-     * the writer's view in sr_due_last_write, a reader's returns the tombstones before the compact
-     * revision without a further option. */
+     * the writer's view in sr_due_find_last_write, a reader's returns the tombstones before the
+     * compact revision without a further option. */
     sr_scan_include_deleted(scan);
     int status =
         subject.size > 0 ? check_subject(page, subject, scan, err) : find_subject(page, scan, err);

@@ -13,20 +13,26 @@
 #define SR_STORAGE_STATE_ERASURE_DUE_H
 
 #include "proto/limits.h"
+#include "storage/erasure/hidden_set.h"
 #include "storage/mvcc/view.h"
 #include "storage/policy/policy.h"
 
 struct sr_interval;
 
-/* The weight of the current records among which an erasure finds the last write (decision 0308).
+/* The weight of the current records among which a command finds the last write (decision 0308).
  * It exceeds the cost of a command, because that scan reads no value and needs no memory. */
 #define SR_LAST_WRITE_WEIGHT_MAX ((size_t)8 * SR_COMMAND_COST_MAX)
 
 /* The last put or delete of a subject's records. Both numbers are 0 if it has none. */
 struct sr_last_write {
-    bool is_known;    /* false: the subject has too many records, and the numbers are 0 */
-    uint64_t time_ms; /* as for sr_due_last_write */
+    uint64_t time_ms; /* SR_LAST_WRITE_UNKNOWN: it has too many records, and the revision is 0 */
     int64_t revision; /* unlike the time, this includes the deletes of an earlier erasure */
+};
+
+/* When a retention period ends. */
+struct sr_period_end {
+    uint64_t time_ms; /* 0: there is no period, or no write from which it counts */
+    bool is_unknown;  /* the time is only the latest possible one */
 };
 
 /* Reads one page in @view, with the work of one batch of a range, and appends the packed
@@ -44,26 +50,24 @@ struct sr_last_write {
 int sr_due_list(struct sr_view *view, const struct sr_policy *policy, uint64_t now_ms,
                 struct sr_bytes token, struct sr_buf *body, struct sr_err *err);
 
-/* Apply thread: sets @ret_ms to the last put or delete in @keys, which are those of one subject, or
- * to 0 if it has none. A delete that compaction removes does not count, because only some members
- * still store it, and all must get the same result. Nor do the deletes of an earlier erasure, which
- * are not writes of the subject. Fails only if the store fails. A request stores this time for its
- * review, because the records are hidden by then. */
-int sr_due_last_write(struct sr_view *view, const struct sr_interval *keys, uint64_t *ret_ms,
-                      struct sr_err *err);
-/* The same for a subject whose size the caller has not checked. It gives up if the keys of the
- * current records weigh more than @weight_max (sr_key_weight). */
+/* Apply thread: finds the last put or delete in @keys, which are those of one subject. It gives up
+ * if the keys of the current records weigh more than @weight_max (sr_key_weight). Call
+ * sr_cost_subject first, so that a log entry has at most one long search.
+ *
+ * A delete that compaction removes does not count, because only some members still store it, and
+ * all must get the same result. Nor do the deletes of an earlier erasure, which are not writes of
+ * the subject. Fails only if the store fails. */
 int sr_due_find_last_write(struct sr_view *view, const struct sr_interval *keys, size_t weight_max,
                            struct sr_last_write *ret, struct sr_err *err);
 /* Returns the longest period of any key of @subject, or 0. @policy may be NULL. Pure. With 0, an
  * erasure skips the scan for the last write. */
 uint64_t sr_subject_period(const struct sr_policy *policy, struct sr_bytes subject);
-/* These return when the retention period of a subject or a record ends, or 0 if it has no period or
- * @last_write_ms is 0. @policy may be NULL. Pure. The first is for an erasure. The second is for a
- * purge, which affects one record, so only the rules for that key count. */
-uint64_t sr_subject_retained_until(const struct sr_policy *policy, struct sr_bytes subject,
-                                   uint64_t last_write_ms);
-uint64_t sr_record_retained_until(const struct sr_policy *policy, struct sr_bytes key,
-                                  uint64_t last_write_ms);
+/* Returns the longest period of the patterns that match @key, or 0. @policy may be NULL. Pure. A
+ * purge affects one record, so only these rules count for it. */
+uint64_t sr_record_period(const struct sr_policy *policy, struct sr_bytes key);
+/* Returns the end of @period_ms after @last_write_ms. If that is SR_LAST_WRITE_UNKNOWN, the write
+ * was no later than @request_ms, the time of the request that needed it. Pure. */
+struct sr_period_end sr_period_end_of(uint64_t period_ms, uint64_t last_write_ms,
+                                      uint64_t request_ms);
 
 #endif

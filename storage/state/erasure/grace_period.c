@@ -81,8 +81,10 @@ Strongroom__HiddenSubject sr_grace_period_describe(const Strongroom__ErasureStat
     message.reason = sr_unconst(hidden->reason);
     /* The person who confirms the erasure must see which retention it cuts short. That is computed
      * here, because the policy may have changed since the request. */
-    message.retained_until_ms =
-        sr_subject_retained_until(policy, hidden->prefix, hidden->last_write_ms);
+    struct sr_period_end end = sr_period_end_of(sr_subject_period(policy, hidden->prefix),
+                                                hidden->last_write_ms, hidden->time_ms);
+    message.retained_until_ms = end.time_ms;
+    message.retention_unknown = end.is_unknown;
     message.grace_period_ms = hidden->grace_period_ms;
     message.due_ms = due_ms_of(state, hidden);
     message.elapsed_ms = hidden->grace_period_ms - sr_grace_period_left_ms(state, hidden);

@@ -102,7 +102,10 @@ static void reply_hidden(const struct step *step, const struct sr_hidden_subject
         &step->builder->state, sr_policy_current(step->change.store), hidden);
     /* The response is stored for retries, without the subject's key, so it omits the date. */
     message.own_date = sr_retain_until_state(step->own_date.date_ms, step->wall_ms);
-    message.retained_until_ms = step->own_date.date_ms > 0 ? 0 : message.retained_until_ms;
+    if (step->own_date.date_ms > 0) {
+        message.retained_until_ms = 0;
+        message.retention_unknown = false;
+    }
     Strongroom__V1__EraseResponse response = STRONGROOM__V1__ERASE_RESPONSE__INIT;
     response.hidden = &message;
     reply_with(step, &response);
@@ -139,38 +142,38 @@ static int scan_writes(struct step *step, struct sr_err *err)
                                   &step->last_write, err);
 }
 
-/* Finds the start of the subject's retention period, before the step deletes its
- * records. Without a period, the scan is skipped, and one that is added later counts from now. So
- * does that of a subject that is too large to scan, which errs toward a warning. */
+/* Finds the start of the subject's retention period, before the step deletes its records. Without
+ * a period, the scan is skipped, so the end of one that is added later is unknown. */
 static int find_last_write(struct step *step, uint64_t *ret_ms, struct sr_err *err)
 {
-    *ret_ms = step->hidden != NULL ? step->hidden->last_write_ms : step->wall_ms;
+    *ret_ms = step->hidden != NULL ? step->hidden->last_write_ms : SR_LAST_WRITE_UNKNOWN;
     if (step->hidden != NULL ||
         sr_subject_period(sr_policy_current(step->change.store), step->keys.begin) == 0) {
         return SR_OK;
     }
     SR_TRY(scan_writes(step, err));
-    if (step->last_write.is_known) {
-        *ret_ms = step->last_write.time_ms;
-    }
+    *ret_ms = step->last_write.time_ms;
     return SR_OK;
 }
 
-static uint64_t retained_until(const struct step *step, uint64_t last_write_ms)
+static struct sr_period_end period_end(const struct step *step, uint64_t last_write_ms)
 {
-    return sr_subject_retained_until(sr_policy_current(step->change.store), step->keys.begin,
-                                     last_write_ms);
+    uint64_t period_ms = sr_subject_period(sr_policy_current(step->change.store), step->keys.begin);
+    return sr_period_end_of(period_ms, last_write_ms,
+                            step->hidden != NULL ? step->hidden->time_ms : step->wall_ms);
 }
 
 static void audit_erasure(const struct step *step, uint64_t records, uint64_t last_write_ms)
 {
     struct sr_audit_context *audit = step->change.store->apply_context->audit;
+    struct sr_period_end end = period_end(step, last_write_ms);
     audit->has_erasure = true;
-    audit->erasure = (struct sr_audit_destruction){
-        .records = records,
-        .retained_until_ms = retained_until(step, last_write_ms),
-        .own_date_ms = step->own_date.date_ms,
-        .is_continued = step->hidden != NULL && step->hidden->deleted > 0};
+    audit->erasure = (struct sr_audit_destruction){.records = records,
+                                                   .retained_until_ms = end.time_ms,
+                                                   .is_retention_unknown = end.is_unknown,
+                                                   .own_date_ms = step->own_date.date_ms,
+                                                   .is_continued = step->hidden != NULL &&
+                                                                   step->hidden->deleted > 0};
 }
 
 /* ---- Hiding ---- */
@@ -314,6 +317,18 @@ static int delete_some(struct step *step, struct sr_err *err)
     return store_hidden(step, &hidden, err);
 }
 
+/* The entry outlives the subject's key, so it gets only the state of a retain-until date. */
+static void describe_retention(const struct step *step, uint64_t last_write_ms,
+                               Strongroom__ErasureEntry *entry)
+{
+    entry->own_date = sr_retain_until_state(step->own_date.date_ms, step->wall_ms);
+    if (step->own_date.date_ms == 0) {
+        struct sr_period_end end = period_end(step, last_write_ms);
+        entry->retained_until_ms = end.time_ms;
+        entry->retention_unknown = end.is_unknown;
+    }
+}
+
 /* The caller has charged for a visible subject. */
 static int destroy(struct step *step, struct sr_err *err)
 {
@@ -342,8 +357,7 @@ static int destroy(struct step *step, struct sr_err *err)
     SR_TRY(sr_legacy_describe_erasure(&step->change, state, &step->keys, entry, err));
     uint64_t last_write_ms = 0;
     SR_TRY(find_last_write(step, &last_write_ms, err));
-    entry->own_date = sr_retain_until_state(step->own_date.date_ms, step->wall_ms);
-    entry->retained_until_ms = step->own_date.date_ms > 0 ? 0 : retained_until(step, last_write_ms);
+    describe_retention(step, last_write_ms, entry);
     SR_TRY(delete_records(step, entry, err));
     audit_erasure(step, entry->records, last_write_ms);
     /* The earlier steps have audit entries of their own, but the status shows the total. */
@@ -391,7 +405,7 @@ static int check_unchanged(struct step *step, struct sr_err *err)
         return sr_reject(err, SR_API_SUBJECT_CHANGED);
     }
     SR_TRY(scan_writes(step, err));
-    if (!step->last_write.is_known) {
+    if (step->last_write.time_ms == SR_LAST_WRITE_UNKNOWN) {
         return sr_reject(err, SR_API_SUBJECT_TOO_LARGE);
     }
     if (step->last_write.revision > step->command->unchanged_since) {

@@ -18,7 +18,6 @@
 
 #include "proto/rejection.h"
 #include "storage/audit/key_list.h"
-#include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/control/stamp.h"
@@ -46,13 +45,19 @@ static int audit_destruction(struct sr_policy_step *step, const Strongroom__V1__
     struct sr_bytes key = sr_bytes_from(purge->key);
     struct sr_retain_until own = {0};
     SR_TRY(sr_retain_until_get(view, sr_view_subject(view, key), &own, step->err));
-    /* The policy may have a longer period now than at the request. */
-    uint64_t until_ms = sr_record_retained_until(step->current, key, purge->scope->time_ms);
-    struct sr_audit_destruction destruction = {
-        .records = 1,
-        .retained_until_ms =
-            until_ms > purge->retained_until_ms ? until_ms : purge->retained_until_ms,
-        .own_date_ms = own.date_ms};
+    struct sr_audit_destruction destruction = {.records = 1,
+                                               .retained_until_ms = purge->retained_until_ms,
+                                               .is_retention_unknown = purge->retention_unknown,
+                                               .own_date_ms = own.date_ms};
+    /* The record's own last write gives the earliest possible end. That matters if the policy has a
+     * longer period now than at the request, or if it shows that an unknown end is still ahead. */
+    struct sr_period_end earliest = sr_period_end_of(sr_record_period(step->current, key),
+                                                     purge->scope->time_ms, step->command->wall_ms);
+    if (earliest.time_ms >
+        (purge->retention_unknown ? step->command->wall_ms : purge->retained_until_ms)) {
+        destruction.retained_until_ms = earliest.time_ms;
+        destruction.is_retention_unknown = false;
+    }
     sr_audit_describe_destruction(sr_step_entry(step), destruction, step->command->wall_ms);
     return SR_OK;
 }
@@ -188,25 +193,21 @@ static bool has_same_scope(const Strongroom__V1__PendingAction *a,
 
 /* A retention period does not forbid @purge. Its end is stored so that the second person sees it
  * before confirming. It counts from the last write of the record's subject, as for an erasure, or
- * an old letter of a current patient would seem to be past its retention. For a subject that is too
- * large to scan, it counts from now, which errs toward a warning. */
+ * an old letter of a current patient would seem to be past its retention. */
 static int store_retention(struct sr_policy_step *step, Strongroom__V1__PendingPurge *purge)
 {
     struct sr_bytes key = sr_bytes_from(purge->key);
     struct sr_bytes subject = sr_view_subject(step->change->view, key);
-    purge->retained_until_ms = sr_record_retained_until(step->current, key, purge->scope->time_ms);
-    if (purge->retained_until_ms == 0 || subject.size == 0) {
-        return SR_OK;
-    }
-    const struct sr_hidden_subject *hidden = sr_view_find_hidden(step->change->view, subject);
+    uint64_t period_ms = sr_record_period(step->current, key);
     uint64_t last_write_ms = 0;
-    if (hidden != NULL) {
-        last_write_ms = hidden->last_write_ms;
-    } else {
+    if (period_ms > 0 && subject.size > 0) {
         SR_TRY(sr_retention_last_write(step, subject, &last_write_ms));
     }
-    purge->retained_until_ms = sr_record_retained_until(
-        step->current, key, last_write_ms > 0 ? last_write_ms : step->command->wall_ms);
+    struct sr_period_end end =
+        sr_period_end_of(period_ms, last_write_ms > 0 ? last_write_ms : purge->scope->time_ms,
+                         step->command->wall_ms);
+    purge->retained_until_ms = end.time_ms;
+    purge->retention_unknown = end.is_unknown;
     return SR_OK;
 }
 

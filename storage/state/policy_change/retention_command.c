@@ -5,6 +5,8 @@
  * A subject's retention ends at its date. Without one, it ends when its period has passed since the
  * last write, or now if it has no period either. A change that moves this end to an earlier time
  * could have the person erased too early, so it waits for a second person or for the grace period.
+ * So does one whose effect is unknown, because the last write is.
+ *
  * Any other change applies at once, and cancels a waiting one. The exception is a near first date
  * that would let one person erase a subject without a period (decision 0299).
  *
@@ -106,20 +108,35 @@ static int request_shortening(struct sr_policy_step *step, Strongroom__V1__Pendi
 
 /* ---- The direction of a change ---- */
 
+enum effect { EFFECT_NONE, EFFECT_EXTENDS, EFFECT_SHORTENS, EFFECT_UNKNOWN };
+
+/* As the audit log names them. */
+static const char *const effect_names[] = {[EFFECT_NONE] = "none",
+                                           [EFFECT_EXTENDS] = "extends",
+                                           [EFFECT_SHORTENS] = "shortens",
+                                           [EFFECT_UNKNOWN] = "unknown"};
+
 int sr_retention_last_write(struct sr_policy_step *step, struct sr_bytes subject, uint64_t *ret_ms)
 {
+    const struct sr_hidden_subject *hidden = sr_view_find_hidden(step->change->view, subject);
+    if (hidden != NULL) { /* a scan would skip its records */
+        *ret_ms = hidden->last_write_ms;
+        return SR_OK;
+    }
     SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
     sr_buf_append(&end, subject.data, subject.size - 1);
     sr_buf_append_u8(&end, '/' + 1); /* a subject ends with a slash */
     const struct sr_interval keys = {subject, sr_buf_bytes(&end)};
-    *ret_ms = 0;
-    SR_TRY(sr_cost_delete(step->change->cost, &keys, false, step->err));
+    uint64_t records = 0;
+    SR_TRY(sr_cost_subject(step->change->cost, &keys, &records, step->err));
     enum sr_api_error error = sr_cost_error(step->change->cost);
-    if (error == SR_API_TOO_EXPENSIVE) {
-        return SR_OK;
-    }
-    SR_TRY(sr_reject(step->err, error));
-    return sr_due_last_write(step->change->view, &keys, ret_ms, step->err);
+    /* The search has a higher limit than a command. */
+    SR_TRY(error == SR_API_TOO_EXPENSIVE ? SR_OK : sr_reject(step->err, error));
+    struct sr_last_write last;
+    SR_TRY(sr_due_find_last_write(step->change->view, &keys, SR_LAST_WRITE_WEIGHT_MAX, &last,
+                                  step->err));
+    *ret_ms = last.time_ms;
+    return SR_OK;
 }
 
 /* Whether the caller acts only as an administrator or a privacy officer, and may not write the
@@ -132,20 +149,19 @@ static bool lacks_grant(const struct sr_policy_step *step, struct sr_bytes subje
                                       sr_binary_from(subject));
 }
 
-/* Sets @ret to whether replacing the date @old_ms by the different @new_ms ends the retention of
- * @subject earlier. If the end of its period is unknown, it does. */
-static int shortens(struct sr_policy_step *step, struct sr_bytes subject, uint64_t old_ms,
-                    uint64_t new_ms, bool *ret)
+/* Finds how replacing the date @old_ms by the different @new_ms moves the end of the retention of
+ * @subject. */
+static int find_effect(struct sr_policy_step *step, struct sr_bytes subject, uint64_t old_ms,
+                       uint64_t new_ms, enum effect *ret)
 {
     uint64_t period_ms = sr_subject_period(step->current, subject);
     /* Without a pattern that covers it in full, a subject is never due. With a date of today, a
      * routine job would request its erasure tomorrow, and this caller could confirm that as the
      * second person. */
-    bool is_never_due = old_ms == 0 && sr_record_retained_until(step->current, subject,
-                                                                step->command->wall_ms) == 0;
+    bool is_never_due = old_ms == 0 && sr_record_period(step->current, subject) == 0;
     if (is_never_due && new_ms < step->command->wall_ms + SR_YEAR_MS &&
         lacks_grant(step, subject)) {
-        *ret = true;
+        *ret = EFFECT_SHORTENS;
         return SR_OK;
     }
     /* No period ends later than this, so most first dates need no scan for the last write. */
@@ -153,13 +169,14 @@ static int shortens(struct sr_policy_step *step, struct sr_bytes subject, uint64
     if (period_ms > 0 && (new_ms == 0 || (old_ms == 0 && new_ms < period_end_ms))) {
         uint64_t last_write_ms = 0;
         SR_TRY(sr_retention_last_write(step, subject, &last_write_ms));
-        if (last_write_ms == 0) {
-            *ret = true;
+        if (last_write_ms == 0 || last_write_ms == SR_LAST_WRITE_UNKNOWN) {
+            *ret = old_ms > period_end_ms ? EFFECT_SHORTENS : EFFECT_UNKNOWN;
             return SR_OK;
         }
         period_end_ms = last_write_ms + period_ms;
     }
-    *ret = (new_ms > 0 ? new_ms : period_end_ms) < (old_ms > 0 ? old_ms : period_end_ms);
+    bool is_earlier = (new_ms > 0 ? new_ms : period_end_ms) < (old_ms > 0 ? old_ms : period_end_ms);
+    *ret = is_earlier ? EFFECT_SHORTENS : EFFECT_EXTENDS;
     return SR_OK;
 }
 
@@ -198,16 +215,13 @@ int sr_retention_request(struct sr_policy_step *step, Strongroom__V1__RetentionC
     struct sr_retain_until old = {0};
     SR_TRY(sr_retain_until_get(step->change->view, subject, &old, step->err));
     bool is_same = date_ms == old.date_ms;
-    bool is_shorter = false;
-    SR_TRY(is_same ? SR_OK : shortens(step, subject, old.date_ms, date_ms, &is_shorter));
+    enum effect effect = EFFECT_NONE;
+    SR_TRY(is_same ? SR_OK : find_effect(step, subject, old.date_ms, date_ms, &effect));
     sr_audit_detail(description, "date", "%s", date_ms > 0 ? "set" : "removed");
-    sr_audit_detail(description, "effect", "%s",
-                    is_same      ? "none"
-                    : is_shorter ? "shortens"
-                                 : "extends");
+    sr_audit_detail(description, "effect", "%s", effect_names[effect]);
 
     Strongroom__V1__PendingAction wanted = SR_ACTION(SHORTEN_RETENTION, shorten_retention, request);
-    if (is_shorter) {
+    if (effect == EFFECT_SHORTENS || effect == EFFECT_UNKNOWN) {
         return request_shortening(step, wanted, date_ms);
     }
     const Strongroom__V1__PendingAction *waiting = sr_pending_like(&step->pending, &wanted);

@@ -18,8 +18,8 @@ void sr_retention_describe_shortening(const struct sr_policy_step *step,
                                       const Strongroom__V1__PendingAction *action);
 /* Carries out @action, or rejects it if its subject has been erased since the request. */
 int sr_retention_shorten(struct sr_policy_step *step, Strongroom__V1__PendingAction *action);
-/* Sets @ret_ms to the last write of the visible @subject, or to 0 if it has none, or more records
- * than one command may examine. It charges for the scan, and rejects the command if that must be
+/* Sets @ret_ms to the last write of @subject as an erasure would find it: a time, 0 if it has none,
+ * or SR_LAST_WRITE_UNKNOWN. It charges for the scan, and rejects the command if that must be
  * proposed again in another log entry. So call it before any change. */
 int sr_retention_last_write(struct sr_policy_step *step, struct sr_bytes subject, uint64_t *ret_ms);
 

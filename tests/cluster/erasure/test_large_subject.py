@@ -95,8 +95,10 @@ def test_a_confirmation_erases_more_than_one_command_can_delete(one_node):
 
 
 def test_a_large_subject_that_is_due_is_erased_after_its_period(one_node):
-    node = start(one_node, [b"person/1/%030000d" % i for i in range(100)], b"v")
+    node = start(one_node, [b"person/1/%030000d" % i for i in range(130)], b"v")
     one_node.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "1s"}]})
+    for value in b"misfiled", b"corrected":
+        put(node, b"person/1/plan", value)
     with node.channel() as channel:
         list_due = method(channel, "/strongroom.v1.Erasure/ListDue", messages.ListDueRequest())
 
@@ -107,5 +109,26 @@ def test_a_large_subject_that_is_due_is_erased_after_its_period(one_node):
             return page if page.subjects else None
 
         due = wait_for(find_due, "the end of the period")
+    one_node.strongroom("purge", "person/1/plan", "--reason", "misfiled")
+    purge = json.loads(one_node.strongroom("pending", "list", "--json").stdout)
+    assert purge["retained_until_ms"] == due.subjects[0].last_write_ms + 1000 and "retention_unknown" not in purge
     hidden = send(node, messages.EraseRequest(subject=SUBJECT.encode(), reason="due", unchanged_since=due.header.revision)).hidden
     assert hidden.has_more_records and hidden.retained_until_ms == due.subjects[0].last_write_ms + 1000
+
+
+def test_an_unknown_last_write_is_not_reported_as_an_early_erasure(one_node):
+    """Without a period, a request does not search for the last write. That has the same result as two million records."""
+    node = start(one_node, [b"person/1/plan"], b"misfiled")
+    put(node, b"person/1/plan", b"corrected")
+    erase(one_node, SUBJECT)
+    one_node.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "3000d"}]})
+    one_node.strongroom("purge", "person/1/plan", "--reason", "misfiled")
+    assert one_node.strongroom("pending", "list").stdout.count("retention: UNKNOWN") == 2
+    # The purged record is recent itself, which proves that the period has not ended.
+    assert "retained_until=" in audited.search(one_node, "--operation", "policy.purge")[-1]["detail"]
+
+    done = one_node.strongroom("pending", "confirm", SUBJECT, "--reason", "checked", "--yes", "--json", client="root")
+    assert json.loads(done.stdout)["retention_unknown"]
+    detail = audited.search(one_node, "--operation", "erasure.confirm")[-1]["detail"]
+    assert "retention_unknown=1" in detail and "retained_until" not in detail
+    Report(one_node).expect("retention", "not verifiable", f"unknown whether the retention period had ended: {SUBJECT}")

@@ -328,9 +328,9 @@ static void test_only_current_records_limit_the_search_for_the_last_write(void *
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     assert_int_equal(sr_view_open(fixture->store, &view, NULL), SR_OK);
     assert_int_equal(sr_due_find_last_write(view, &keys, 2, &last, NULL), SR_OK);
-    assert_true(last.is_known && last.revision == deleted);
+    assert_true(last.time_ms != SR_LAST_WRITE_UNKNOWN && last.revision == deleted);
     assert_int_equal(sr_due_find_last_write(view, &keys, 1, &last, NULL), SR_OK);
-    assert_false(last.is_known);
+    assert_int_equal(last.time_ms, SR_LAST_WRITE_UNKNOWN);
 }
 
 static void test_a_large_subject_is_hidden_at_once_and_erased_in_steps(void **state)
