@@ -53,7 +53,8 @@ static inline uint64_t sr_timeline_commit(struct sr_timeline *timeline, uint64_t
  * jump. */
 int64_t sr_first_revision(const struct sr_timeline *timeline, int64_t revision, uint64_t time_ms);
 /* Adds the newest gap. If that displaces the oldest one, raises @compact_revision to its end. Reads
- * in the forgotten gap thus still fail, at the cost of the history before it. */
+ * in the forgotten gap thus still fail, at the cost of the history before it. Reads of retained
+ * history, which ignore the compact revision, find that gap in the policy record. */
 void sr_timeline_add_gap(struct sr_timeline *timeline, struct sr_gap gap,
                          int64_t *compact_revision);
 /* Whether @revision is in a gap. */

@@ -303,6 +303,19 @@ int64_t sr_view_retained_from(const struct sr_view *view, const struct sr_interv
     return sr_retained_from(retention, prefix_of(keys));
 }
 
+/* Whether any takeover has skipped @revision. The timeline has only the latest ones. */
+static bool is_skipped(const struct sr_view *view, int64_t revision)
+{
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    for (size_t i = 0; retention.policy != NULL && i < retention.policy->n_gaps; i++) {
+        const Strongroom__V1__RevisionGap *gap = retention.policy->gaps[i];
+        if (revision > gap->after && revision < gap->until) {
+            return true;
+        }
+    }
+    return sr_timeline_skips(&view->state.timeline, revision);
+}
+
 bool sr_view_lacks_history(const struct sr_view *view, const struct sr_interval *keys,
                            int64_t revision)
 {
@@ -310,6 +323,5 @@ bool sr_view_lacks_history(const struct sr_view *view, const struct sr_interval 
         return false;
     }
     /* No retention has the revisions that a restore has skipped. */
-    return revision < sr_view_retained_from(view, keys) ||
-           sr_timeline_skips(&view->state.timeline, revision);
+    return revision < sr_view_retained_from(view, keys) || is_skipped(view, revision);
 }

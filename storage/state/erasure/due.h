@@ -51,7 +51,7 @@ int sr_due_list(struct sr_view *view, const struct sr_policy *policy, uint64_t n
                 struct sr_bytes token, struct sr_buf *body, struct sr_err *err);
 
 /* Apply thread: finds the last put or delete in @keys, which are those of one subject. It gives up
- * if the keys of the current records weigh more than @weight_max (sr_key_weight). Call
+ * if the weight of the current keys exceeds @weight_max (sr_key_weight). Call
  * sr_cost_subject first, so that a log entry has at most one long search.
  *
  * A delete that compaction removes does not count, because only some members still store it, and

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/check.h"
 #include "proto/internal_key.h"
 #include "proto/message.h"
@@ -183,6 +184,45 @@ int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__Policy
     record->holds = sr_hold_set_ref(holds);
     return sr_system_record_install(store, store->apply_context->hash, SR_SYSTEM_POLICY, record,
                                     err);
+}
+
+static bool has_gap(const Strongroom__V1__PolicyState *state, struct sr_gap gap)
+{
+    for (size_t i = 0; i < state->n_gaps; i++) {
+        if (state->gaps[i]->after == gap.after && state->gaps[i]->until == gap.until) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int sr_policy_state_keep_gaps(struct sr_store *store, struct sr_err *err)
+{
+    const struct sr_gap *gaps = store->apply.timeline.gaps;
+    /* Without a policy record, nothing is retained. */
+    if (gaps[SR_GAPS_MAX - 1].until == 0 || store->system_records[SR_SYSTEM_POLICY] == NULL) {
+        return SR_OK;
+    }
+    SR_SHARED const Strongroom__V1__PolicyState *old =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    SR_AUTO_PTR(sr_free)
+    Strongroom__V1__RevisionGap **list =
+        sr_calloc(old->n_gaps + SR_GAPS_MAX, sizeof(Strongroom__V1__RevisionGap *));
+    Strongroom__V1__RevisionGap added[SR_GAPS_MAX];
+    Strongroom__V1__PolicyState next = *old;
+    next.gaps = list;
+    for (size_t i = 0; i < old->n_gaps; i++) {
+        list[i] = old->gaps[i];
+    }
+    for (size_t i = SR_GAPS_MAX; i-- > 0;) { /* the timeline has the newest first */
+        if (!has_gap(old, gaps[i])) {
+            strongroom__v1__revision_gap__init(&added[i]);
+            added[i].after = gaps[i].after;
+            added[i].until = gaps[i].until;
+            list[next.n_gaps++] = &added[i];
+        }
+    }
+    return next.n_gaps > old->n_gaps ? sr_policy_state_install(store, next, err) : SR_OK;
 }
 
 /* For a restore whose old policy is unusable, for example because the keys of its administrators

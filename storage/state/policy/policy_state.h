@@ -71,6 +71,10 @@ int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState 
  * rewrite all of them. */
 int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__PolicyState next,
                                   struct sr_hold_set *holds, struct sr_err *err);
+/* Copies the gaps of a full timeline to the policy record, because the next takeover displaces the
+ * oldest, and retained history outlives that. Every takeover must call this after it has added its
+ * gap. Repeating it changes nothing. The thread and errors are those of sr_policy_state_install. */
+int sr_policy_state_keep_gaps(struct sr_store *store, struct sr_err *err);
 /* Removes the settings and the pending actions, so that a new cluster takes its initial policy.
  * Revocations, indexes, retained patterns, and holds stay, so that this neither admits a stolen
  * certificate nor releases history. Fails only if the store fails. A restore needs this if, for

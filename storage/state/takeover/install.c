@@ -28,6 +28,7 @@
 #include "storage/state/erasure/retain_until.h"
 #include "storage/state/erasure/shortenings.h"
 #include "storage/state/index/build.h"
+#include "storage/state/policy/policy_state.h"
 #include "storage/state/takeover/install_internal.h"
 
 /* Bounds the changes in memory in a restore or a recovery, whose store has no flush thread. A
@@ -585,6 +586,7 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
      * rows. */
     SR_TRY(sr_control_show_held_subjects(install, err));
     SR_TRY(drop_shortenings(install, err));
+    SR_TRY(sr_policy_state_keep_gaps(store, err));
     *ret = count_rows(install);
     return sr_control_install_flush(install, err);
 }

@@ -26,6 +26,7 @@
 #include "storage/state/backup/catalog.h"
 #include "storage/state/cluster/cluster_command.h"
 #include "storage/state/cluster/membership.h"
+#include "storage/state/policy/policy_state.h"
 
 /* The next membership. It points into the current one and the command. */
 struct builder {
@@ -208,6 +209,7 @@ static int promote(struct sr_store *store, struct sr_statehash *hash,
     skip_revisions(&store->apply, before->lineage, next->lineage);
     sr_message_append(&packed, &next->base);
     SR_TRY(sr_membership_install(store, hash, sr_buf_bytes(&packed), err));
+    SR_TRY(sr_policy_state_keep_gaps(store, err));
     return sr_backup_apply_promotion(store, hash, sr_lineage_last(next->lineage), err);
 }
 

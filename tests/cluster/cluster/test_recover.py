@@ -11,7 +11,7 @@ import subprocess
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.backup.recover import RecoverySource, add, move, recover
+from harness.backup.recover import RecoverySource, add, backdate, move, recover
 from harness.backup.takeover import JUST_STOPPED, accept_losses, losses
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import findings
@@ -226,3 +226,21 @@ def test_check_reads_everything(cluster):
     result = check(node)
     assert result.returncode == 1, result.stdout
     assert "authentic" in result.stderr or "revision" in result.stderr, result.stderr
+
+
+def test_a_lost_revision_of_retained_history_stays_unreadable(one_node):
+    """The timeline has the gaps of four takeovers, and retained history ignores the compaction that replaces an older one."""
+    [node] = one_node.nodes
+    one_node.start()
+    one_node.apply_policy({"storage.retention": [{"keys": "k/", "period": "3000d"}]})
+    one_node.put("k/1", "kept")
+    kept, _ = everything(node)
+    for number in range(5):
+        assert node.stop() == 0
+        source = RecoverySource(node)
+        backdate(move(node, f"recovered-{number}"))
+        done = recover(one_node, node, [source])
+        assert done.returncode == 0, done.stderr
+        one_node.start()
+    assert one_node.strongroom("get", "k/1", "--revision", str(kept)).stdout == "kept"
+    assert "compacted" in one_node.strongroom("get", "k/1", "--revision", str(kept + 1), check=False).stderr
