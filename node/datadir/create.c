@@ -203,6 +203,7 @@ static void add_counts(struct sr_control_installed *sum, const struct sr_control
     sum->conflicting_erasures += more->conflicting_erasures;
     sum->purges += more->purges;
     sum->held_purges += more->held_purges;
+    sum->dates += more->dates;
 }
 
 static int install_control_rows(struct sr_create *create, struct sr_store *store,
