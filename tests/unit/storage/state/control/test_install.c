@@ -512,6 +512,52 @@ static void a_hold_prevents_the_erasure_of_another_cluster(void **state)
     assert_int_equal(live_records("p/1/a") + live_records("p/2/a"), 2);
 }
 
+/* Runs the steps of a restore whose subject keys are those of another cluster. */
+static void doubt_the_keys(void)
+{
+    struct sr_audit_origin origin = {.time_ms = 1000};
+    struct sr_control_installed installed;
+    SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
+    fixture_flush(&own);
+    OK(sr_control_install_open(own.store, (struct sr_bytes){0}, &origin, &install, &failure));
+    OK(sr_control_install_override_keys(install, own.store,
+                                        (struct sr_keys_doubts){.may_be_behind = true}, &failure));
+    OK(sr_control_install_finish(install, own.store, (struct sr_keys_point){0}, &installed,
+                                 &failure));
+}
+
+static bool has_subject_key(const char *subject)
+{
+    return sr_subject_info_of(sr_store_subjects(own.store), sr_bytes_of(subject)).has_key;
+}
+
+static void doubtful_keys_stay_only_for_people_who_were_held_or_have_returned(void **state)
+{
+    (void)state;
+    put_record(&own, "p/1/a");
+    applied(&own, place_hold("p/1/"));
+    later(&other);
+    erase_completely(&other, "p/1/");
+    assert_int_equal(merge_other().held_erasures, 1);
+    applied(&own, release_hold("p/1/"));
+    applied(&own, policy_elapse(0));
+    applied(&own, policy_elapse(100));
+    erase_completely(&own, "p/2/");
+    put_record(&own, "p/2/a");
+    doubt_the_keys();
+    assert_int_equal(live_records("p/1/a") + live_records("p/2/a"), 2);
+
+    /* Without versions, only the keys show that p/2/ got its key after the erasure. */
+    applied(&own, del(delete_request("p/", "p0")));
+    put_record(&own, "p/3/a");
+    applied(&own, compact(sr_store_revision(own.store)));
+    fixture_flush(&own);
+    fixture_finish_compaction(&own);
+    doubt_the_keys();
+    assert_false(has_subject_key("p/1/"));
+    assert_true(has_subject_key("p/2/"));
+}
+
 static void a_hold_on_a_person_who_has_returned_revives_nothing(void **state)
 {
     (void)state;
@@ -736,6 +782,7 @@ int main(void)
         TEST(the_key_of_an_erased_subject_without_records_is_destroyed),
         TEST(an_erased_subject_without_records_leaves_the_conflicts_of_an_index),
         TEST(a_hold_prevents_the_erasure_of_another_cluster),
+        TEST(doubtful_keys_stay_only_for_people_who_were_held_or_have_returned),
         TEST(a_hold_on_a_person_who_has_returned_revives_nothing),
         TEST(such_a_hold_does_not_release_the_own_one),
         TEST(an_erasure_brings_its_pattern_if_another_policy_wins),
