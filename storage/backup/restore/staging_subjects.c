@@ -29,6 +29,7 @@
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/events.h"
 #include "storage/state/erasure/erasure_command.h"
+#include "storage/state/erasure/retain_until.h"
 #include "storage/state/kv/revision.h"
 #include "storage/state/subject/erasure_state.h"
 
@@ -209,12 +210,23 @@ static int mark_erasures(struct sweep *sweep, struct sr_change *change, struct s
     return SR_OK;
 }
 
+/* The unencrypted version @event keeps no key in use, but the date of its subject needs one. */
+static int keep_date(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
+{
+    struct sr_bytes subject = {event->key.data,
+                               sr_subject_patterns_match(&sweep->patterns, event->key, UINT32_MAX)};
+    if (subject.size == 0 || event->version.tombstone) {
+        return SR_OK;
+    }
+    return sr_retain_until_keep_key(event->view, subject, sweep->staged->state.revision, err);
+}
+
 static int visit_version(struct sweep *sweep, const struct sr_events *event, struct sr_err *err)
 {
     struct sr_version live;
     int result = check_version(sweep, event);
     if (result == SR_OK) {
-        return SR_OK;
+        return event->version.encrypted ? SR_OK : keep_date(sweep, event, err);
     }
 
     /* A deletion leaves the history. Reads recognize an encrypted version as erased, but they would

@@ -51,8 +51,10 @@ bool sr_retain_until_decrypt(struct sr_view *view, struct sr_bytes subject,
     return is_valid;
 }
 
-int sr_retain_until_get(struct sr_view *view, struct sr_bytes subject, struct sr_retain_until *ret,
-                        struct sr_err *err)
+/* As sr_retain_until_get. If there is a date, it also sets @ret_key (may be NULL) to identify the
+ * key. */
+static int read_date(struct sr_view *view, struct sr_bytes subject, struct sr_retain_until *ret,
+                     struct sr_subject *ret_key, struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     uint8_t id[SR_CONTROL_ID_BYTES];
@@ -75,8 +77,35 @@ int sr_retain_until_get(struct sr_view *view, struct sr_bytes subject, struct sr
     /* A date that cannot be decrypted belongs to records that are gone with their key. All members
      * have the same row, so failing for a malformed one would stop the entire cluster. */
     if (row.value.size > 0 && sr_control_value_unpack(&row, &arena, &value, &ignored) == SR_OK) {
-        (void)sr_retain_until_decrypt(view, subject, sr_bytes_from(value->retain_until),
-                                      &ret->date_ms);
+        struct sr_bytes encrypted = sr_bytes_from(value->retain_until);
+        if (sr_retain_until_decrypt(view, subject, encrypted, &ret->date_ms) && ret_key != NULL) {
+            SR_AUTO(sr_buf_wipe) struct sr_buf name = {0};
+            *ret_key = sr_subject_of(sr_view_cipher(view), name_date(subject, &name), encrypted);
+        }
+    }
+    return SR_OK;
+}
+
+int sr_retain_until_get(struct sr_view *view, struct sr_bytes subject, struct sr_retain_until *ret,
+                        struct sr_err *err)
+{
+    return read_date(view, subject, ret, NULL, err);
+}
+
+int sr_retain_until_keep_key(struct sr_view *view, struct sr_bytes subject, int64_t revision,
+                             struct sr_err *err)
+{
+    struct sr_subjects *table = sr_store_subjects(view->store);
+    struct sr_subject key = sr_subject_named(sr_view_cipher(view), subject);
+    struct sr_subject_info info = sr_subjects_info(table, key.id);
+    /* An erasure has removed all records that were older than the pattern. */
+    if (info.erased != 0 || (info.has_key && info.created <= revision)) {
+        return SR_OK;
+    }
+    struct sr_retain_until found = {0};
+    SR_TRY(read_date(view, subject, &found, &key, err));
+    if (found.date_ms > 0 && sr_subjects_has_space(table, key.id)) {
+        sr_subjects_use(table, &key, revision);
     }
     return SR_OK;
 }

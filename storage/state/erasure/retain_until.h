@@ -52,4 +52,11 @@ static inline Strongroom__RetainUntil sr_retain_until_state(uint64_t date_ms, ui
                               : STRONGROOM__RETAIN_UNTIL__DATE_PASSED;
 }
 
+/* Keeps the key of the date of @subject, if it has one, in a takeover of the state at @revision. A
+ * subject whose records are all older than its pattern gets its key only with a later put. Without
+ * that put, the new cluster would drop the key, or the epoch key from which it is derived, and so
+ * lose the date. Fails only if the row cannot be read. Writer thread. */
+int sr_retain_until_keep_key(struct sr_view *view, struct sr_bytes subject, int64_t revision,
+                             struct sr_err *err);
+
 #endif

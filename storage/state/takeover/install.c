@@ -20,6 +20,7 @@
 
 #include "base/check.h"
 #include "base/hex.h"
+#include "base/log.h"
 #include "base/secret.h"
 #include "storage/audit/key_list.h"
 #include "storage/encryption/aead.h"
@@ -430,15 +431,25 @@ static int keep_readable_date(struct sr_control_install *install, const struct s
     struct sr_bytes date = {0};
     SR_TRY(readable_date(install, row, subject, &date, err));
     if (row->value.size == 0 || date.size > 0) { /* a removal needs no key */
+        struct sr_store *store = install->store;
+        SR_TRY(
+            sr_retain_until_keep_key(sr_writer_view(store), subject, store->apply.revision, err));
+        store->apply.subjects = sr_subjects_point(store->subjects); /* it may have a new row */
         return SR_OK;
     }
     SR_TRY(
         readable_date(install, sr_control_index_find(&install->own, row->id), subject, &date, err));
+    /* A subject whose records are all older than its pattern has no key either, but is not erased.
+     */
+    struct sr_subject_info info = sr_subjects_info(install->store->subjects, row->id + 1);
     if (date.size > 0) {
         sr_control_stamp_date(install->store, row->id + 1, date);
-    } else if (!sr_subjects_info(install->store->subjects, row->id + 1).has_key) {
+    } else if (!info.has_key && info.erased != 0) {
         return SR_OK; /* the date was erased with its subject */
     }
+    /* A subject that is about to be erased needs no date, and so no warning. */
+    install->unreadable_dates +=
+        sr_control_find_newer(install, SR_CONTROL_KIND(ERASURE), subject) == NULL;
     SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
     sr_audit_detail(&description, "not_set", "other_key");
     sr_audit_keys_add_prefix(&description.keys, SR_AUDIT_ABOUT, subject);
@@ -461,6 +472,12 @@ static int audit_and_check_rows(struct sr_control_install *install, struct sr_er
         if (i % ROWS_PER_FLUSH == ROWS_PER_FLUSH - 1) {
             SR_TRY(sr_control_install_flush(install, err));
         }
+    }
+    if (install->unreadable_dates > 0) {
+        sr_log(SR_LOG_WARN, "erasure",
+               "later retain-until dates cannot be decrypted; set them again for the subjects of "
+               "the audit entries with not_set=other_key",
+               "count=%" PRIu64, install->unreadable_dates);
     }
     return SR_OK;
 }

@@ -283,7 +283,7 @@ static int record_result(const struct sr_control_install *install, struct sr_err
     Strongroom__PromotionMerge merge = STRONGROOM__PROMOTION_MERGE__INIT;
     merge.rows = install->newer.count;
     merge.omitted = install->omitted + install->held_erasures + install->conflicting_erasures +
-                    install->held_purges + install->dropped_actions;
+                    install->held_purges + install->dropped_actions + install->unreadable_dates;
     merge.losses = install->command->losses;
     merge.n_losses = install->command->n_losses;
     Strongroom__Membership next = *before;

@@ -46,8 +46,9 @@ struct sr_control_install {
     uint64_t held_erasures;
     uint64_t conflicting_erasures;
     uint64_t held_purges;
-    uint64_t dropped_actions; /* pending actions beyond SR_PENDING_ACTIONS_MAX */
-    uint64_t omitted;         /* see sr_control_install_omit */
+    uint64_t unreadable_dates; /* newer retain-until dates whose key this store lacks */
+    uint64_t dropped_actions;  /* pending actions beyond SR_PENDING_ACTIONS_MAX */
+    uint64_t omitted;          /* see sr_control_install_omit */
 };
 
 /* The store's current legal holds, until the next policy record is installed. */

@@ -257,6 +257,23 @@ def test_the_keys_of_a_successor_that_missed_erasures_revive_no_person(site):
     assert (readable(third), readable(third, revision=before), third.get("person/3/notes")) == ([3], [3], "returned")
 
 
+def test_a_restore_to_before_a_subject_had_a_key_has_its_date(site):
+    cluster = site.cluster
+    site.first.subjects = ["staff/*/"]
+    site.run()
+    cluster.put("person/1/notes", "older than its pattern")
+    point = cluster.revision()
+    cluster.apply_policy({"erasure.subjects": ["staff/*/", PATTERN]})
+    run(cluster, "put person/1/letter new", "retention set person/1/ --until 2151-03-14 --reason child")
+    back_up_changes(cluster)
+    site.first.kill()
+    spare = site.spare()
+    done = site.restore_on(spare, "--at", str(point))
+    assert done.returncode == 0, done.stdout + done.stderr
+    spare.start()
+    assert "2151-03-14" in spare.strongroom("retention", "show", "person/1/").stdout
+
+
 def test_overlapping_patterns_of_two_histories_are_a_loss(site):
     site.first.grace_period_ms = 0
     site.run()

@@ -331,3 +331,26 @@ def test_a_promotion_names_the_subject_of_a_merged_date(site):
     failover.promote(site.cluster)
     [entry] = audited.search(site.cluster, "--operation", "restore.merge", "--key", "person/1/notes")
     assert "sets=retain_until" in entry["detail"] and "app" in entry["detail"]
+
+
+def test_a_promotion_keeps_the_date_of_a_subject_without_a_key_or_warns(site):
+    """The standby can derive the key of staff/1/. An erasure replaces the epoch key before staff/2/ gets its key."""
+    cluster = site.cluster
+    audited.configure(cluster.nodes)
+    site.run()
+    run(cluster, "put staff/1/notes legacy", "put staff/2/notes legacy")
+    cluster.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"]})
+    stop_standbys(site)
+    run(cluster, "put staff/1/letter new", "put person/1/notes a")
+    erase(cluster, 1)
+    cluster.put("staff/2/letter", "new")
+    unwitnessed(cluster, *(f"retention set staff/{i}/ --until 2151-03-14 --reason claim" for i in (1, 2)))
+    back_up_changes(cluster)
+    site.first.kill()
+    start_standbys(site)
+    done = promote(site)
+    assert done.returncode == 1 and "1 later changes from the backups had no effect" in done.stderr, done.stderr
+    assert sum("not_set=other_key" in detail for detail in merge_entries(cluster)) == 1
+    assert site.standbys[0].stop() == 0
+    cluster.start()
+    assert "2151-03-14" in cluster.strongroom("retention", "show", "staff/1/").stdout
