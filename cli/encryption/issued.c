@@ -11,6 +11,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -298,7 +299,10 @@ static int copy_ca(const struct issued *one, const char *ca_certificate, struct 
     SR_AUTO(sr_buf_close) struct sr_buf content = {0};
     /* A new link would fail if the CA is kept on another file system, such as removable media. */
     SR_TRY(sr_file_read(ca_certificate, CA_FILE_BYTES_MAX, &content, err));
-    return sr_file_replace(SR_PATH(dirname(copy), "ca.crt"), content.data, content.size, err);
+    const char *path = SR_PATH(dirname(copy), "ca.crt");
+    SR_TRY(sr_file_replace(path, content.data, content.size, err));
+    /* The new file is private, but users other than its owner need it to verify the node. */
+    return chmod(path, 0644) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "chmod %s", path);
 }
 
 int issued_renew(struct issued *one, const char *ca_key, unsigned days, struct sr_err *err)

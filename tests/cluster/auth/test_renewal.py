@@ -125,6 +125,7 @@ def test_a_change_of_the_ca_keeps_the_names_and_updates_a_copied_directory(insta
         shutil.copy(f"new/{file}", "records/operator")
     installed.strongroom("cert", "renew", "--dir", "records", "n1")
     assert (installed.records / "n1/tls/ca.crt").read_text() == (tmp_path / "new/ca.crt").read_text()
+    assert (installed.records / "n1/tls/ca.crt").stat().st_mode & 0o777 == 0o644
 
 
 def test_what_is_not_renewed(installed, tmp_path):
