@@ -31,7 +31,7 @@
 
 /* Raise this when anything in the directory changes incompatibly, including the Raft log, the
  * catalog of backups, and the state hash. Otherwise older data is misread, or appears corrupt. */
-#define FORMAT_NUMBER 3
+#define FORMAT_NUMBER 4
 /* The longest file of this version, with a name of 63 bytes and all initial members, has about half
  * this size. */
 #define FORMAT_TEXT_MAX 1024

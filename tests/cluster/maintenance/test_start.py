@@ -164,10 +164,10 @@ def test_data_of_a_newer_format(one_node):
     def write(lines):
         path.write_text(f"{lines}crc32={zlib.crc32(lines.encode()):08x}\n")
     lines = text[:text.index("crc32=")]
-    write(lines.replace("format=3", "format=2"))
+    write(lines.replace("format=4", "format=3"))
     expect_exit(node, 1, "written by an earlier build", "etcdctl snapshot save", "strongroom cluster import-etcd")
-    write(lines.replace("format=3", "format=4"))
-    expect_exit(node, 1, "failed to start", "has format 4, written by a newer version")
+    write(lines.replace("format=4", "format=5"))
+    expect_exit(node, 1, "failed to start", "has format 5, written by a newer version")
     write(lines.replace("incompatible=0", "incompatible=8"))
     expect_exit(node, 1, "failed to start", "uses features 0x8 that this version does not support")
     path.write_text("something else\n")

@@ -179,9 +179,9 @@ static void a_newer_format_is_rejected(void **state)
 {
     struct fixture *fixture = *state;
     open_and_close(fixture, false);
-    write_in(fixture, "format", "strongroom data directory\nformat=4\nnew things\n");
+    write_in(fixture, "format", "strongroom data directory\nformat=5\nnew things\n");
     rejected(fixture, SR_FORMAT, "written by a newer version");
-    write_format(fixture, "strongroom data directory\nformat=3\ncompatible=9\nincompatible=4\n"
+    write_format(fixture, "strongroom data directory\nformat=4\ncompatible=9\nincompatible=4\n"
                           "cluster=4d\nmember=b\nincarnation=7\nremoved=0\nstarted=1\n");
     rejected(fixture, SR_FORMAT, "features 0x4");
     write_in(fixture, "format", "something else\n");
