@@ -40,9 +40,9 @@ static int read_newest_revision(struct takeover_target *target, uint64_t cluster
     SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
     int status = sr_plan_create(target->backups, &options, &plan, err);
     target->newest_revision = plan->newest_revision;
-    /* Only their names show the writes in the backups of a later version. Those are intact, so the
-     * operator must learn that this takeover would leave them behind. */
-    for (size_t i = 0; plan->unsupported > 0 && i < plan->cluster_count; i++) {
+    /* Only its name shows the writes of a manifest that is corrupt, unreadable, or of a later
+     * version. The operator must still learn that this takeover would leave them behind. */
+    for (size_t i = 0; plan->rejected + plan->unreadable > 0 && i < plan->cluster_count; i++) {
         if (plan->clusters[i].id == cluster_id) {
             target->newest_revision = plan->clusters[i].newest_revision;
         }

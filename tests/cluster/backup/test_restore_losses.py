@@ -9,8 +9,8 @@ import subprocess
 import pytest
 
 from harness.backup.access import back_up_changes, erase, hidden, hide, readable, run
-from harness.backup.site import Site
-from harness.backup.takeover import (KEYLESS, LOST_KEYS, SKIPPED_BACKUPS, STALE_KEYS, UNREACHABLE_TARGET,
+from harness.backup.site import Site, unreachable
+from harness.backup.takeover import (KEYLESS, LATER_BACKUPS, LOST_KEYS, SKIPPED_BACKUPS, STALE_KEYS, UNREACHABLE_TARGET,
                                      accept_losses, digest_of, losses)
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
 from harness.command import cli_json
@@ -95,6 +95,21 @@ def test_a_rehearsal_needs_consent_too(site):
     assert len(losses(rejected)) == 3 and "this rehearsal has the losses" in rejected.stderr
     assert_unchanged(site, new)
     assert_restored(accept_losses(rejected, SKIPPED_BACKUPS, LOST_KEYS, KEYLESS))
+
+
+def test_the_writes_of_corrupt_manifests_at_another_target_are_a_loss(site):
+    site.add_target("second")
+    site.run()
+    back_up_changes(site.cluster)
+    second = site.path / "second"
+    with unreachable(site.target):
+        earlier = set(second.glob("*/*/*.srm"))
+        back_up_changes(site.cluster, slice(1, None))
+        site.first.kill()
+    for manifest in set(second.glob("*/*/*.srm")) - earlier:
+        manifest.write_bytes(manifest.read_bytes()[:-1])
+    listed = losses(site.restore_on(site.spare()))
+    assert any(LATER_BACKUPS in loss for loss in listed), listed
 
 
 def test_another_target_replaces_what_is_lost(site):
