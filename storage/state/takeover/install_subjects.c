@@ -341,7 +341,7 @@ static bool needs_erasure(const struct sr_control_install *install,
     return info.erased == 0 || info.has_key;
 }
 
-/* The patterns of the subjects to look for. They are in the arena. */
+/* The patterns of the subjects to look for. They are borrowed from the arena or from a policy. */
 struct wanted_patterns {
     const char *list[SR_SUBJECT_PATTERNS_MAX];
     size_t count;
@@ -457,8 +457,16 @@ int sr_control_find_dated(struct sr_control_install *install, struct sr_buf *out
     if (sr_control_newer_dates(install).count == 0) {
         return SR_OK;
     }
-    return list_subjects(install, (struct sr_keys_point){0}, &(struct wanted_patterns){0},
-                         has_newer_date, out, err);
+    /* The store may not have the pattern of a date yet. Only the merged policy names that, and a
+     * subject that the scan missed would lose its date without a warning. */
+    SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
+    struct wanted_patterns wanted = {0};
+    bool is_valid = sr_control_later_policy(sr_buf_bytes(&install->merged_list),
+                                            &(struct sr_control_stamp){0}, &policy);
+    for (size_t i = 0; is_valid && i < policy.erasure.subjects_count; i++) {
+        wanted.list[wanted.count++] = policy.erasure.subjects[i];
+    }
+    return list_subjects(install, (struct sr_keys_point){0}, &wanted, has_newer_date, out, err);
 }
 
 /* Whether @prefix is a subject in this store. False if its pattern conflicts with the store's,

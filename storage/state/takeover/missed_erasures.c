@@ -14,8 +14,12 @@
  *    an erased version is readable                   repeat it
  *    none is readable                                repeat it, unless the keys show an erasure
  *
- * In the last case, the versions were compacted, but the key would still decrypt older backups.
+ * In the last case, the versions were compacted, but the key would still decrypt older backups. If
+ * the keys show an erasure, nothing here shows whether that was the last one. The key may be that
+ * of a person who has returned, and whose records are only in other backups. Destroying it cannot
+ * be undone, so it is kept with a warning.
  */
+#include "base/log.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/events.h"
 #include "storage/mvcc/history/retention.h"
@@ -132,10 +136,20 @@ int sr_control_select_missed_erasures(struct sr_control_install *install, struct
     }
     search.readable = sr_calloc(search.erasures.count, sizeof(*search.readable));
     SR_TRY(examine_versions(&search, view, err));
+    size_t undecided = 0;
     for (size_t i = 0; i < search.erasures.count; i++) {
         if (is_missed(&search, i, install->stopped_revision)) {
             sr_control_row_pack(&search.erasures.list[i], &install->newer_list);
+        } else if (is_doubtful(&search, &search.erasures.list[i]) &&
+                   !search.readable[i].has_kept_version) {
+            undecided++;
         }
+    }
+    if (undecided > 0) {
+        sr_log(SR_LOG_WARN, "erasure",
+               "the subject keys may lack a second erasure of subjects that have no records; "
+               "repeat the erasure of anyone who was erased twice and has not returned since",
+               "count=%zu", undecided);
     }
     return SR_OK;
 }

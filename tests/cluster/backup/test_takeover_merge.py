@@ -219,6 +219,26 @@ def test_a_restore_of_a_predecessor_has_the_changes_of_a_restored_successor(site
     assert readable(third) == readable(third, revision=point) == [1, 4]
 
 
+def restore_with_keys_of_successor(site, lagging, original, point):
+    """Restores a successor from the lagging copy of the target, and then the original cluster, whose own keys are gone.
+    Returns the last cluster and the result of its restore."""
+    complete = site.target.rename(site.path / "complete")
+    lagging.rename(site.target)
+    site.restored().nodes[0].kill()
+    shutil.rmtree(site.target / original)
+    (complete / original).rename(site.target / original)
+    for keys in list(site.target.glob(f"subjects/*/{original}-*")):
+        keys.unlink()
+    third = site.spare()
+    options = "--cluster", original, "--at", str(point)
+    done = accept_losses(site.restore_on(third, *options), SERVED_SINCE, STALE_KEYS)
+    if done.returncode != 0:  # that the keys are older appears only during the download
+        done = site.restore_on(third, *options, "--accept", digest_of(done, SERVED_SINCE, STALE_KEYS))
+    assert done.returncode == 0, done.stdout + done.stderr
+    third.start()
+    return third, done
+
+
 def test_the_keys_of_a_successor_that_missed_erasures_revive_no_person(site):
     """Person 1 is erased before the restored point, and person 2 after it, in the same backup. Person 3 has returned."""
     cluster, node = site.cluster, site.first
@@ -240,21 +260,33 @@ def test_the_keys_of_a_successor_that_missed_erasures_revive_no_person(site):
     site.back_up(cluster)
     node.kill()
 
-    complete = site.target.rename(site.path / "complete")
-    lagging.rename(site.target)
-    site.restored().nodes[0].kill()
-    shutil.rmtree(site.target / original)
-    (complete / original).rename(site.target / original)
-    for keys in list(site.target.glob(f"subjects/*/{original}-*")):
-        keys.unlink()
-    third = site.spare()
-    options = "--cluster", original, "--at", str(point)
-    done = accept_losses(site.restore_on(third, *options), SERVED_SINCE, STALE_KEYS)
-    if done.returncode != 0:  # that the keys are older appears only during the download
-        done = site.restore_on(third, *options, "--accept", digest_of(done, SERVED_SINCE, STALE_KEYS))
-    assert done.returncode == 0, done.stdout + done.stderr
-    third.start()
+    third, done = restore_with_keys_of_successor(site, lagging, original, point)
+    assert "second erasure" not in done.stderr
     assert (readable(third), readable(third, revision=before), third.get("person/3/notes")) == ([3], [3], "returned")
+
+
+def test_keys_that_may_lack_a_second_erasure_cause_a_warning(site):
+    cluster, node = site.cluster, site.first
+    site.run()
+    cluster.put("person/1/notes", "old")
+    erase(cluster, 1)
+    cluster.put("person/1/notes", "returned")
+    site.back_up(cluster)
+    original = node.stored_cluster_id()
+    assert node.stop() == 0
+    lagging = shutil.copytree(site.target, site.path / "lagging")
+    cluster.start()
+    erase(cluster, 1)
+    back_up_changes(cluster)
+    cluster.etcdctl("compact", "--physical", str(cluster.revision()))
+    run(cluster, "backup create")
+    back_up_changes(cluster)
+    point = cluster.revision()
+    node.kill()
+    third, done = restore_with_keys_of_successor(site, lagging, original, point)
+    assert "may lack a second erasure" in done.stderr, done.stdout + done.stderr
+    third.pki.client("root")
+    erase(third, 1)
 
 
 def test_a_restore_to_before_a_subject_had_a_key_has_its_date(site):
@@ -272,6 +304,20 @@ def test_a_restore_to_before_a_subject_had_a_key_has_its_date(site):
     assert done.returncode == 0, done.stdout + done.stderr
     spare.start()
     assert "2151-03-14" in spare.strongroom("retention", "show", "person/1/").stdout
+
+
+def test_a_recovery_from_before_the_first_pattern_warns_of_a_lost_date(site):
+    site.first.subjects = []
+    site.run()
+    site.cluster.put("person/1/notes", "older than its pattern")
+    stale = copy_disk(site)
+    site.cluster.apply_policy({"erasure.subjects": [PATTERN]})
+    run(site.cluster, "put person/1/letter new", "retention set person/1/ --until 2151-03-14 --reason child")
+    back_up_changes(site.cluster)
+    site.first.kill()
+    move(site.first, "recovered")
+    done = accept_losses(recover(site.cluster, site.first, [stale], "--takeover-key", site.key), LATER_BACKUPS)
+    assert done.returncode == 0 and "retain-until dates cannot be decrypted" in done.stderr, done.stdout + done.stderr
 
 
 def test_overlapping_patterns_of_two_histories_are_a_loss(site):
