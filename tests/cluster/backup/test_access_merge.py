@@ -11,6 +11,7 @@ import pytest
 
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.purges import confirm, request_purge
+from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.remainders import MAY_LACK_HOLDS, superseded, targets, wait_remainder
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import UNREACHABLE_TARGET, accept_losses
@@ -241,6 +242,44 @@ def test_a_merge_from_an_old_disk_has_what_was_never_witnessed(site):
     new.start()
     failed = merge(site, new, "--data-dir", own, "--config", new.nodes[0].config_path)
     assert failed.returncode == 1 and "has not superseded" in failed.stderr, failed.stderr
+
+
+def test_a_merge_has_the_changes_of_a_diverged_history(site):
+    """Follows docs/operations/diverged.md. Both histories have one cluster ID, and the kept one reuses the log indexes."""
+    cluster, node = site.cluster, site.first
+    run(cluster, "user add leaver --no-password")
+    back_up_changes(cluster)
+    assert node.stop() == 0
+    # The targets are rolled back too, so that only its disk has the other history.
+    folders = node.data_dir, site.target, site.path / "second"
+    for folder in folders:
+        shutil.copytree(folder, folder.with_suffix(".snapshot"))
+    cluster.start()
+    for line in "user delete leaver", "hold place person/1/ --case claim --reason case", "identity revoke thief":
+        cluster.change_access(*line.split())
+    erase(cluster, 3)
+    node.kill()
+    for folder in folders:
+        folder.rename(folder.with_suffix(".other"))
+        folder.with_suffix(".snapshot").rename(folder)
+    other = node.data_dir.with_suffix(".other")
+    cluster.start()
+    cluster.change_access("hold", "place", "person/2/", "--case", "claim", "--reason", "case")
+    for number in range(20):
+        cluster.put("bed/7", str(number))
+    node.kill()
+    kept = RecoverySource(node)
+    backdate(kept.data_dir)
+    move(node, "recovered")
+    done = recover(cluster, node, [kept], "--takeover-key", site.key)
+    assert done.returncode == 0, done.stdout + done.stderr
+    cluster.start()
+    assert (users(cluster), holds(cluster)) == (["leaver"], ["person/2/"])
+
+    disk = ("--data-dir", other, "--config", node.config_path)
+    accept(site, cluster, merge(site, cluster, *disk), *disk)
+    assert (users(cluster), holds(cluster), hidden(cluster)) == ([], ["person/1/", "person/2/"], [3])
+    assert [row["identity"] for row in cli_json(cluster, "identity", "list")] == ["thief"]
 
 
 def test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_are_reviewed(site):
