@@ -10,6 +10,9 @@
  * An export that was cut at the end of a line is still valid JSON. It lacks records, and also those
  * retractions, which come last. So lines of an export must be followed by its summary. Lines that
  * another program has written need none, and are recognized by having no revision.
+ *
+ * An export also has the subjects that were erased after it ended. The first read, which is the
+ * only one of a pipe, queries the cluster for those (import_erasures.h).
  */
 #include <ctype.h>
 #include <errno.h>
@@ -20,6 +23,7 @@
 
 #include "base/check.h"
 #include "base/hex.h"
+#include "cli/kv/import_erasures.h"
 #include "cli/kv/loader.h"
 #include "cli/kv/subject_set.h"
 #include "proto/blob.h"
@@ -43,6 +47,9 @@ struct pass {
     bool awaits_summary;    /* there are lines of an export since the last summary */
     struct sr_buf key;
     struct sr_buf value;
+    struct import_erasures *erasures; /* NULL: this read does not check for them */
+    int64_t revision; /* the current export is at least this recent; 0: it has no record yet */
+    bool is_rejected; /* the failure is that check's, and not a fault of the input */
     /* The last blob. Its lines of data follow it, in order. */
     json_int_t blob_size;
     json_int_t blob_offset;
@@ -177,6 +184,58 @@ static int process_omission(struct pass *pass, const json_t *object, const char 
     return SR_OK;
 }
 
+/* Fails if the records so far may be those of an erased subject. */
+static int reject_erased(struct pass *pass, bool checks_history, struct sr_err *err)
+{
+    if (pass->erasures == NULL || pass->revision == 0) {
+        return SR_OK;
+    }
+    /* The records of a retracted subject are skipped anyway. */
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach (pass->retracted, name, value) {
+        json_object_del(pass->erasures->found, name);
+    }
+    size_t count = json_object_size(pass->erasures->found);
+    int status =
+        checks_history ? import_erasures_check_history(pass->erasures, pass->revision, err) : SR_OK;
+    if (status == SR_OK && count > 0) {
+        status =
+            sr_err_set(err, SR_INVALID, "the import would bring back %zu erased subjects", count);
+    }
+    pass->is_rejected = status != SR_OK;
+    return status;
+}
+
+/* Checks the current key, which has @revision in an export, or 0 if it is not from one. */
+static int check_erasure(struct pass *pass, int64_t revision, struct sr_err *err)
+{
+    if (pass->erasures == NULL || revision <= 0) {
+        return SR_OK;
+    }
+    bool is_first = pass->revision == 0;
+    size_t listed = json_object_size(pass->erasures->listed);
+    pass->revision = revision > pass->revision ? revision : pass->revision;
+    int status = import_erasures_check_key(pass->erasures, text_of(&pass->key), err);
+    pass->is_rejected = status != SR_OK;
+    SR_TRY(status);
+    /* A file is validated at its summary, but a record from a pipe is about to be written. */
+    bool has_new_list = json_object_size(pass->erasures->listed) > listed;
+    return pass->loader != NULL ? reject_erased(pass, is_first || has_new_list, err) : SR_OK;
+}
+
+static int process_summary(struct pass *pass, const json_t *object, struct sr_err *err)
+{
+    int64_t revision = json_integer_value(json_object_get(object, "revision"));
+    if (pass->revision > 0 && revision > pass->revision) {
+        pass->revision = revision;
+    }
+    SR_TRY(reject_erased(pass, pass->loader == NULL, err));
+    pass->awaits_summary = false;
+    pass->revision = 0;
+    return SR_OK;
+}
+
 static int process_record(struct pass *pass, const json_t *object, struct sr_err *err)
 {
     pass->awaits_summary |=
@@ -188,8 +247,7 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
         return process_blob_data(pass, object, err);
     }
     if (has_type(object, "summary")) {
-        pass->awaits_summary = false;
-        return SR_OK;
+        return process_summary(pass, object, err);
     }
     if (has_type(object, "deleted") || has_type(object, "erased")) {
         return sr_err_set(err, SR_INVALID,
@@ -207,6 +265,7 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
     if (pass->key.size + pass->value.size > (size_t)SR_REQUEST_BYTES_CEILING) {
         return sr_err_set(err, SR_INVALID, "key and value have more than 3.5 MiB");
     }
+    SR_TRY(check_erasure(pass, json_integer_value(json_object_get(object, "mod_revision")), err));
     if (json_is_string(json_object_get(object, "lease")) &&
         !option_is_set(pass->ctx, "--with-leased")) {
         pass->leased++;
@@ -314,7 +373,19 @@ static int run_pass(struct pass *pass, struct sr_err *err)
                           "the export is truncated: it does not end with its summary; to import "
                           "only these lines, add --partial");
     }
-    return SR_OK;
+    return reject_erased(pass, pass->loader == NULL, err);
+}
+
+static int print_rejection(const struct import_erasures *erasures, const char *name,
+                           const char *outcome, const struct sr_err *err)
+{
+    if (erasures->has_failed_call) {
+        return command_fail(erasures->ctx);
+    }
+    return output_failure(erasures->ctx->command, EXIT_FAILED,
+                          "remove the lines of erased subjects, which `strongroom audit search "
+                          "--operation erasure` names. --with-erased imports without this check",
+                          "%s: %s; %s", name, err->text, outcome);
 }
 
 static int import_from(struct command_context *ctx, int fd, const char *name, json_t *retracted)
@@ -322,18 +393,28 @@ static int import_from(struct command_context *ctx, int fd, const char *name, js
     struct sr_err err = {0};
     struct pass check = {
         .ctx = ctx, .fd = fd, .retracted = retracted, .checked = {.verb = "checked"}};
+    SR_AUTO(import_erasures_close) struct import_erasures erasures;
+    import_erasures_init(&erasures, ctx);
+    check.erasures = option_is_set(ctx, "--with-erased") ? NULL : &erasures;
     off_t start = lseek(fd, 0, SEEK_CUR);
     if (start >= 0 && (run_pass(&check, &err) != SR_OK || lseek(fd, start, SEEK_SET) != start)) {
+        if (check.is_rejected) {
+            return print_rejection(&erasures, name, "nothing was written", &err);
+        }
         return output_failure(ctx->command, EXIT_USAGE,
                               "nothing was written: fix the file, and import it again", "%s: %s",
                               name, err.text);
     }
     struct loader loader;
     struct pass pass = {.ctx = ctx, .fd = fd, .retracted = retracted, .loader = &loader};
+    pass.erasures = start < 0 ? check.erasures : NULL;
     loader_open(&loader, ctx, check.checked.done);
     int status = run_pass(&pass, &err);
     if (loader_close(&loader) != EXIT_DONE) {
         return loader.exit_code;
+    }
+    if (pass.is_rejected) {
+        return print_rejection(&erasures, name, "the earlier lines were written", &err);
     }
     if (status != SR_OK) {
         return output_failure(ctx->command, EXIT_FAILED,
@@ -373,14 +454,16 @@ static int import_file(struct command_context *ctx)
 }
 
 const struct command import_commands[] = {
-    COMMAND("import", "FILE", import_file, "import records from JSON lines",
-            "Writes records in many transactions, replacing those with the same keys. FILE, or - "
-            "for standard input, has one record per line, as `strongroom export` prints them. A "
-            "file is validated before anything is written. To migrate from etcd, see `strongroom "
-            "cluster import-etcd`.\n"
-            "    {\"key\": \"person/1\", \"value\": \"Ann\"}",
-            OPTIONS(OPTION("--with-leased",
-                           "also import records that had a lease; they will never expire"),
-                    OPTION("--partial", "accept lines of an export without its summary")),
-            REMOTE_OPTIONS),
+    COMMAND(
+        "import", "FILE", import_file, "import records from JSON lines",
+        "Writes records in many transactions, replacing those with the same keys. FILE, or - "
+        "for standard input, has one record per line, as `strongroom export` prints them. A "
+        "file is validated before anything is written. To migrate from etcd, see `strongroom "
+        "cluster import-etcd`.\n"
+        "    {\"key\": \"person/1\", \"value\": \"Ann\"}",
+        OPTIONS(
+            OPTION("--with-leased", "also import records that had a lease; they will never expire"),
+            OPTION("--with-erased", "import an export even if that brings back erased subjects"),
+            OPTION("--partial", "accept lines of an export without its summary")),
+        REMOTE_OPTIONS),
     {0}};

@@ -113,7 +113,7 @@ def test_the_data_directory(released):
     released.still_serves()
     run(released, "audit", "verify", "--from", f"file://{released.dir}/backups", "--recovery-key", released.dir / "recovery.key")
     run(released, "put", "person/4711/allergy", "changed")
-    run(released, "import", released.dir / "records.export")
+    run(released, "import", released.dir / "records.export", "--with-erased")
     assert run(released, "get", "person/4711/allergy").stdout == "penicillin"
     # The target of the cluster's policy is where the archive was made.
     applied = released.change_access("policy", "apply", released.dir / "policy.yaml", "--json", client="root")

@@ -22,6 +22,7 @@ from harness import messages
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
+from harness.command import Command
 from harness.erasure.cluster import deployment  # noqa: F401
 from harness.erasure.cluster import send, start_with_subjects
 
@@ -224,7 +225,14 @@ def test_a_subject_that_is_written_again_no_longer_counts_as_erased(office, tmp_
     assert "erase status SUBJECT" in office.error("app", "put person/a-1/notes x")
     office.text("bea", "pending confirm person/a-1/ --reason checked --yes")
     assert state() == "complete"
-    office.text("app", f"import {tmp_path}/old")
+    old = (tmp_path / "old").read_text()
+    error = office.error("ward", f"import {tmp_path}/old")
+    assert "person/a-1/ was erased" in error and "nothing was written" in error
+    assert "person/a-1/ was erased" in Command(office.cluster).fails(1, "import", "-", stdin=old.encode())
+    (tmp_path / "others").write_text("".join(line for line in old.splitlines(True) if "person/a-1/" not in line))
+    office.text("ward", f"import {tmp_path}/others")
+    assert state() == "complete"
+    office.text("ward", f"import {tmp_path}/old --with-erased")
     assert state() == "none"
 
     office.text("portal", "erase person/a-1/ --reason again --yes")

@@ -349,3 +349,17 @@ def test_an_import_rejects_a_truncated_export(one_node, tmp_path):
     assert "truncated" in sr.fails(1, "import", "-", stdin=lines[0])
     sr("import", "-", "--partial", stdin=lines[1])
     assert receive(sr.json("export")) == {"a": "1", "b": "2"}
+
+
+def test_an_import_fails_if_a_compaction_may_have_removed_an_erasure(one_node, tmp_path):
+    sr = start(one_node, 0, {"person/1/a": "v", "person/2/a": "v"})
+    sr("export", "--file", tmp_path / "old")
+    erase(one_node, "person/1/")
+    node = one_node.nodes[0]
+    written = send(node, messages.PutRequest(key=b"other"))
+    send(node, messages.CompactionRequest(revision=written.header.revision, physical=True))
+    assert "lacks the history" in sr.fails(1, "import", tmp_path / "old")
+    assert "lacks the history" in sr.fails(1, "import", "-", stdin=(tmp_path / "old").read_bytes())
+    assert sr("list", "person/") == b"person/2/a\tv\n"
+    sr("export", "--file", tmp_path / "new")
+    sr("import", tmp_path / "new")
