@@ -299,7 +299,7 @@ def test_plain_values_are_exact_and_nothing_is_dropped(one_node, tmp_path):
     others = [b"secret", b"", b"{}\n{}", b"1\n2", b'"a\nb"', b'"\xff"', b"1\0", b'{"a":']
     sr = start(one_node, records={})
     for number, value in enumerate([*plain, *others]):
-        sr("put", f"k/{number:02}", stdin=value)
+        sr("put", f"k/{number:02}", *([] if value else [""]), stdin=value)  # an empty standard input is rejected
     sr("blob", "put", "k/blob", stdin=b"{}")
     expected = b"".join(line + b"\n" for line in plain.values())
     piped = sr.run(["export", "--plain"], 1, b"", {})
