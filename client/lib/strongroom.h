@@ -39,8 +39,7 @@
  * OUTCOME_UNKNOWN. The library then cancels its request ID in the cluster, and holds back the
  * client's later writes until that is committed, so the canceled write cannot overwrite them. A
  * repeat returns the original response, or CANCELLED if the write had no effect. A write without a
- * request ID, such as one to etcd, may still take effect later. So may one of a client that has no
- * user or is revoked when it cancels, if an administrator changes that before the write arrives.
+ * request ID, such as one to etcd, may still take effect later.
  *
  * Replacement. A restore, recovery, or new bootstrap creates a cluster with a different ID, which
  * may lack writes that the old one acknowledged. If, for three seconds, an endpoint belongs to

@@ -165,15 +165,31 @@ static size_t list_trailers(const struct rpc_call *call, nghttp2_nv out[TRAILERS
     return count;
 }
 
-/* Whether @call is a cancellation that lacked the resources to reach the log, as even a delete
- * would. Its client must send it again, or the canceled write could still overwrite later ones. Any
- * other call fails at once with these errors (decision 0302). */
+/* Whether @call is a cancellation that failed for lack of resources or of an accepted caller, as
+ * even a delete would. Its client must send it again, or the canceled write could overwrite later
+ * ones once that has changed. Any other call fails at once with these errors (decision 0302). */
 static bool must_cancel_again(const struct sr_call *call, const struct sr_failure *failure)
 {
-    enum sr_api_error error = failure->error;
-    return call->cancels_request && !call->may_have_applied &&
-           (error == SR_API_NO_SPACE || error == SR_API_SHARE_EXCEEDED ||
-            error == SR_API_TOO_MANY_CALLS);
+    if (!call->cancels_request || call->may_have_applied) {
+        return false;
+    }
+    switch (failure->error) {
+    case SR_API_NO_SPACE:
+    case SR_API_SHARE_EXCEEDED:
+    case SR_API_TOO_MANY_CALLS:
+    case SR_API_USER_EMPTY:
+    case SR_API_IDENTITY_REVOKED:
+    case SR_API_ADMINISTRATOR_REVOKED:
+    case SR_API_CERTIFICATE_REVOKED:
+    case SR_API_KEY_NOT_BOUND:
+        return true;
+    case SR_API_INVALID_TOKEN:
+        /* Apply also returns this if a certificate's user has just been deleted. A client with a
+         * token must log in again instead. */
+        return call->token[0] == 0;
+    default:
+        return false;
+    }
 }
 
 void rpc_respond_status(struct rpc_call *call, const char *http_status,

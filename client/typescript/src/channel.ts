@@ -12,7 +12,7 @@ import type { Config } from "./config.js";
 import { positive } from "./encode.js";
 import { AbortError, InvalidError, LimitError, OutcomeUnknownError, StrongroomError, TimeoutError } from "./errors.js";
 import { Failure } from "./failure.js";
-import { isExpiredToken, Login } from "./login.js";
+import { Login } from "./login.js";
 import { identityHash, RequestId } from "./request-id.js";
 import { Router } from "./routing.js";
 import { Latch, Scope } from "./scope.js";
@@ -224,7 +224,6 @@ export class Channel {
 /** Starts from the server's advice. The meaning of a few errors also depends on the call or the client. */
 function retryOf(message: Message<wire.Method>, failure: Failure, tries: number): Failure["retry"] {
   const reason = failure.error.reason;
-  if (isExpiredToken(reason)) return "never"; // the client has no user to log in as
   if (reason === "OTHER_CLUSTER") return "other_node"; // the probes determine whether the cluster was replaced
   if (reason === "FUTURE_REVISION" && message.isStale && message.hasKnownRevision) return "other_node";
   if (reason === "NO_SPACE" && tries < 2) return "other_node"; // perhaps only this node is full

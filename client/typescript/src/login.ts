@@ -81,6 +81,6 @@ export class Login {
   }
 }
 
-export function isExpiredToken(reason: string): boolean {
+function isExpiredToken(reason: string): boolean {
   return reason === "INVALID_TOKEN" || reason === "AUTH_REVISION_OLD";
 }

@@ -24,9 +24,16 @@ def test_a_cancellation_needs_a_user_and_affects_no_other(tmp_path):
     with contextlib.closing(Cluster(tmp_path, 1)) as cluster:
         store = Store(cluster)
         store.set_up()
-        assert "USER_EMPTY" in put("gateway", cancels=True)
+        rejection = put("gateway", cancels=True)
+        assert "USER_EMPTY" in rejection and "other_node" in rejection
         assert "REQUEST_CANCELED" in put("app", cancels=True)
         assert "header" in json.loads(put("root", cancels=False))
         assert "REQUEST_CANCELED" in put("app", cancels=True)
         entries = [entry for entry in audit.search(cluster, client="root") if entry["operation"] == "cancel_request"]
         assert [(entry["certificate"], entry["outcome"]) for entry in entries] == [("app", "REQUEST_CANCELED")]
+
+        # Unlike other revoked callers, an administrator still completes the TLS handshake.
+        store.command("identity", "revoke", "officer", "--reason", "a test")
+        wait_for(lambda: "ADMINISTRATOR_REVOKED" in put("officer", cancels=True), "the revocation")
+        assert "other_node" in put("officer", cancels=True)
+        assert "other_node" not in put("officer", cancels=False)

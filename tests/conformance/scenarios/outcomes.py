@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each write takes effect at most once, and the library reports no more about its outcome than it can know."""
 
+import copy
 import json
 import threading
 
@@ -186,6 +187,28 @@ class Outcomes:
         client.put(key=key, value=b"newer")
         proxy.forward(held[0])
         assert store.values(key) == [b"first"] + [b"canceled"] * arrives_first + [b"newer"]
+
+    def test_a_cancellation_is_retried_until_its_caller_has_a_user(self, store, proxy, client, subject):
+        key, responses = f"{subject}plan", []
+
+        def cancel_without_user(request):
+            if not request.metadata(CANCEL):
+                return SILENCE if request.body == held[0].body else proxy.forward(request)
+            if len(responses) < 4:  # more than the attempts that a library makes to renew a login
+                request = copy.copy(request)
+                request.certificate = "gateway"
+            responses.append(response := proxy.forward(request))
+            return response
+
+        held = faults.swallow(proxy, ["put"])
+        put = client.start("put", key=key, value=b"canceled")
+        wait_for(lambda: held, "the first attempt")
+        proxy.rules["put"] = cancel_without_user
+        client.cancel(put)
+        put.error(outcome="unknown")
+        client.put(key=key, value=b"newer")
+        proxy.forward(held[0])
+        assert store.values(key) == [b"newer"]
 
     def test_an_empty_prefix_deletes_nothing(self, client):
         """If the library sent the range of all keys, the call would be denied instead."""

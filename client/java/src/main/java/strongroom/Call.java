@@ -87,7 +87,7 @@ final class Call {
         return kind != Kind.LOGIN && kind != Kind.CANCELLATION;
     }
 
-    /** The cluster identifies and authorizes a request by its message, so the cancellation has the same one. */
+    /** It has the same message, because it continues as a retry if the write came first. */
     Call cancellation() {
         Call cancellation = new Call(Kind.CANCELLATION, path, body, metadata, requestId, RequestIds.WINDOW_MS);
         cancellation.markRepeated(ageMs());
