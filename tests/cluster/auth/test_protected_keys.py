@@ -207,7 +207,7 @@ def test_one_administrator_does_not_make_a_subject_due(cluster):
     assert not cluster.run("officer", "retention set person/1/ --until 2151-03-14 --reason child")[0]["pending_id"]
     assert not cluster.run("app", f"retention set person/2/ --until {soon} --reason death")[0]["pending_id"]
     # A period for a part of a subject does not make it due either.
-    cluster.apply_policy({"storage.retention": [{"keys": "person/*/drafts/", "period": "1s"}]})
+    cluster.apply_policy({"storage.retention": [{"keys": "person/*/scans/", "period": "1s"}]})
     cluster.run("app", "put person/3/notes kept")
     assert cluster.run("officer", f"retention set person/3/ --until {soon} --reason death")[0]["pending_id"]
 
