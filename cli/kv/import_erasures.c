@@ -18,6 +18,7 @@
 #include "proto/message.h"
 
 #define FIRST_KEY_EPOCH 1 /* each erasure starts a later one */
+#define FIRST_REVISION  1 /* that of an empty store */
 
 void import_erasures_init(struct import_erasures *erasures, struct command_context *ctx)
 {
@@ -106,6 +107,9 @@ static int list_prefix(struct import_erasures *erasures, struct strongroom_bytes
     SR_AUTO(sr_buf_close) struct sr_buf after = {0};
     do {
         if (!request_page(erasures->ctx, prefix, 0, sr_buf_bytes(&after))) {
+            if (erasures->ctx->result->grpc_code == SR_GRPC_UNIMPLEMENTED) {
+                break; /* an etcd server, which has no erasures */
+            }
             set_buf(denied, prefix.data, prefix.size);
             return sr_api_error_of_name(erasures->ctx->result->reason) == SR_API_PERMISSION_DENIED
                        ? SR_OK
@@ -159,7 +163,16 @@ int import_erasures_check_history(struct import_erasures *erasures, int64_t revi
         return SR_OK;
     }
     enum sr_api_error error = sr_api_error_of_name(erasures->ctx->result->reason);
-    return error == SR_API_SINCE_COMPACTED || error == SR_API_REVISION_BOUNDS
+    if (error == SR_API_REVISION_BOUNDS) {
+        /* This cluster has not reached the revision, so the export is from another one, and any
+         * erasure here may be later. The list has them all if no history was removed. */
+        if (request_page(erasures->ctx, text_of(&erasures->probe), FIRST_REVISION,
+                         (struct sr_bytes){0})) {
+            return SR_OK;
+        }
+        error = sr_api_error_of_name(erasures->ctx->result->reason);
+    }
+    return error == SR_API_SINCE_COMPACTED
                ? sr_err_set(err, SR_INVALID,
                             "the export may have erased subjects: this cluster lacks the history "
                             "since revision %lld",

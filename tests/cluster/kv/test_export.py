@@ -355,10 +355,17 @@ def test_an_import_fails_if_a_compaction_may_have_removed_an_erasure(one_node, t
     sr = start(one_node, 0, {"person/1/a": "v", "person/2/a": "v"})
     sr("export", "--file", tmp_path / "old")
     erase(one_node, "person/1/")
+    # The export of another cluster has revisions that this one has not reached.
+    foreign = b'{"key": "person/2/a", "value": "v", "mod_revision": 900}\n{"type": "summary", "revision": 1000}\n'
+    (tmp_path / "foreign").write_bytes(foreign)
+    sr("import", tmp_path / "foreign")
+    sr("import", "-", stdin=foreign)
+    assert "1 erased subjects" in sr.fails(1, "import", "-", stdin=foreign.replace(b"/2/", b"/1/"))
     node = one_node.nodes[0]
     written = send(node, messages.PutRequest(key=b"other"))
     send(node, messages.CompactionRequest(revision=written.header.revision, physical=True))
     assert "lacks the history" in sr.fails(1, "import", tmp_path / "old")
+    assert "lacks the history" in sr.fails(1, "import", tmp_path / "foreign")
     assert "lacks the history" in sr.fails(1, "import", "-", stdin=(tmp_path / "old").read_bytes())
     assert sr("list", "person/") == b"person/2/a\tv\n"
     sr("export", "--file", tmp_path / "new")
