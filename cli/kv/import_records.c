@@ -197,14 +197,17 @@ static int reject_erased(struct pass *pass, bool checks_history, struct sr_err *
         json_object_del(pass->erasures->found, name);
     }
     size_t count = json_object_size(pass->erasures->found);
-    int status =
-        checks_history ? import_erasures_check_history(pass->erasures, pass->revision, err) : SR_OK;
-    if (status == SR_OK && count > 0) {
-        status =
-            sr_err_set(err, SR_INVALID, "the import would bring back %zu erased subjects", count);
+    if (checks_history) {
+        int status = import_erasures_check_history(pass->erasures, pass->revision, err);
+        pass->is_rejected = status != SR_OK;
+        SR_TRY(status);
     }
-    pass->is_rejected = status != SR_OK;
-    return status;
+    if (count > 0) {
+        pass->is_rejected = true;
+        return sr_err_set(err, SR_INVALID, "the import would bring back %zu erased subjects",
+                          count);
+    }
+    return SR_OK;
 }
 
 /* Checks the current key, which has @revision in an export, or 0 if it is not from one. */

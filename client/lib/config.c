@@ -117,7 +117,8 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
 int client_configure(struct strongroom *client, const struct strongroom_config *config,
                      struct sr_err *err)
 {
-    if (USES_RESERVED(config) || USES_RESERVED(config->caller)) {
+    if (reserved_is_used(config->reserved, sizeof(config->reserved)) ||
+        USES_RESERVED(config->caller)) {
         return sr_err_set(err, SR_INVALID, RESERVED_ERROR);
     }
     client->timeout_ms = config->timeout_ms != 0 ? config->timeout_ms : 10000;
