@@ -63,12 +63,15 @@ def test_the_audit_log_and_the_keys_survive_a_jump_and_a_restart(node):
     wait_rounds(node)
     assert state() == before and metric(node, "clock_jumped") == 1
 
+    # Rotation must be off before the time is confirmed. Otherwise the key is due in between, and its rotation restarts
+    # the only node during a later command.
     node.encryption = {"data_key.max_age": "0"}
+    reload(node, {})
     confirm(node, JUMP_S)
     wait_for(lambda: audited.status(cluster)["log"]["first"] > before[0], "pruning")
     node.write_config()
     restart(node)
-    assert metric(node, "clock_jumped") == 0
+    assert metric(node, "clock_jumped") == 0 and state()[1] == before[1]
 
     node.encryption = {"data_key.max_age": "30d"}
     reload(node, {})
