@@ -23,7 +23,7 @@ EXIT_TESTS_FAILED = (1, 8)  # of pytest and CTest; any other code is a failure t
 DETAILED_MAX = 10  # failures of a suite whose output is printed
 DETAIL_LINES = 60
 LISTED_MAX = 15  # failures in the summary, which must fit on a screen
-REASON_CHARACTERS = 160
+REASON_CHARACTERS = 320
 # What the compilers, the sanitizers, cmocka, and our programs print for a failure. The most specific is first.
 REASONS = (r"^SUMMARY: \w+Sanitizer.*", r"^\[  ERROR   \] --- .*(\n\[   LINE   \] .*)?", r"^\[   LINE   \] .*",
            r"^(critical|warning)  .*", r"^quickstart: .*",
@@ -132,11 +132,19 @@ def print_progress(logs):
     print("running:", ", ".join(suites) or "between two suites")
 
 
+def shorten(reason):
+    """Fits a reason on one line. Its start names the statement, and its end usually has the cause, such as a command's
+    error, so it loses its temporary directories first, and then its middle."""
+    text = re.sub(r"[\w./-]*/sr-tests-[^\s'\"]*/", "", " ".join(reason.split()))
+    half = REASON_CHARACTERS // 2
+    return text if len(text) <= REASON_CHARACTERS else f"{text[:half]} ... {text[-half:]}"
+
+
 def print_failures(logs, suites):
     failures = [(suite, result) for suite, results in suites.items() for result in results if result.status == "failed"]
     for suite, result in failures[:LISTED_MAX]:
         name = result.name if result.name == suite else f"{result.name} ({suite})"
-        print(f"FAILED {name}: {' '.join(result.reason.split())[:REASON_CHARACTERS]}")
+        print(f"FAILED {name}: {shorten(result.reason)}")
     if len(failures) > LISTED_MAX:
         print(f"... and {len(failures) - LISTED_MAX} more, listed in {os.path.relpath(logs)}/*.failed")
     if failures:
