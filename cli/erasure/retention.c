@@ -4,9 +4,13 @@
  * docs/operations/retention.md.
  */
 #include <inttypes.h>
+#include <string.h>
 
 #include "cli/erasure/hold.h"
 #include "proto/message.h"
+
+/* What the API returns for a date that a takeover could not decrypt. */
+#define LOST_DATE "9999-12-31"
 
 static ProtobufCBinaryData subject_of(struct command_context *ctx)
 {
@@ -45,7 +49,10 @@ static int show_date(struct command_context *ctx)
     const char *date = response->retain_until[0] != 0 ? response->retain_until : NULL;
     json_t *result =
         json_pack("{ss? sI}", "retain_until", date, "pending_id", (json_int_t)response->pending_id);
-    if (date != NULL) {
+    if (date != NULL && strcmp(date, LOST_DATE) == 0) {
+        output_result(result, "retained until %s, because a takeover lost its date: set it again\n",
+                      date);
+    } else if (date != NULL) {
         output_result(result, "retained until %s\n", date);
     } else {
         output_result(result, "no retain-until date\n");

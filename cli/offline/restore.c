@@ -692,6 +692,9 @@ static int take_over(const struct command_context *ctx, struct restore *restore)
     request.subjects.distrusted_count = restore->takeover.distrusted_count;
     request.subjects.fallbacks =
         (struct sr_targets){restore->locations.keys, restore->locations.keys_count};
+    SR_AUTO(sr_buf_wipe) struct sr_buf erasures = {0};
+    takeover_list_erasures(&restore->takeover, request.subjects.current_id, &erasures);
+    request.subjects.current_erasures = sr_buf_bytes(&erasures);
     request.control_rows = sr_buf_bytes(&restore->takeover.control_rows);
     request.takeover = takeover_for_create(&restore->takeover);
     struct sr_restored created;

@@ -194,6 +194,10 @@ void takeover_list_other_histories(struct takeover *takeover, const struct takeo
 int takeover_read_again(struct takeover *takeover, struct sr_err *err);
 /* Step 8: completes takeover->inherited. */
 void takeover_list_inherited(struct takeover *takeover, const struct sr_create_history *history);
+/* Sets the empty @out to a merged list of the erasures that were read from the backups of
+ * @cluster_id. */
+void takeover_list_erasures(const struct takeover *takeover, uint64_t cluster_id,
+                            struct sr_buf *out);
 void takeover_close_reads(struct takeover *takeover);
 /* Sets @ret to the stamp of the policy in the flushed @store, or to zero. Fails as sr_control_read.
  * A recovery needs it for takeover_parent.policy_stamp. The disk's last index would not do, because

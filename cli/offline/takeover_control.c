@@ -47,6 +47,7 @@ struct takeover_read {
     uint8_t signers[2][SR_SIGNING_BYTES];
     struct sr_archive_keyring keyrings[TAKEOVER_KEYRINGS_MAX];
     struct sr_fetched_backups fetched;
+    struct sr_buf erasures; /* their rows of that kind, unsorted */
 };
 
 /* Copies the signers and the keyrings, which are on the caller's stack, for the second read. */
@@ -75,6 +76,7 @@ void takeover_close_reads(struct takeover *takeover)
 {
     while (takeover->reads != NULL) {
         struct takeover_read *next = takeover->reads->next;
+        sr_buf_wipe(&takeover->reads->erasures);
         sr_free(takeover->reads);
         takeover->reads = next;
     }
@@ -120,6 +122,32 @@ static void skip_distrusted(struct takeover *takeover, uint64_t cluster_id)
     }
 }
 
+/* Copies the erasures in @rows from the offset @start on, because a merged list no longer shows
+ * which cluster had them. */
+static void note_erasures(struct takeover_read *read, const struct sr_buf *rows, size_t start)
+{
+    if (rows->size == start) {
+        return;
+    }
+    struct sr_reader reader = sr_reader_of(rows->data + start, rows->size - start);
+    for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
+        if (row.id[0] == SR_CONTROL_KIND(ERASURE)) {
+            sr_control_row_pack(&row, &read->erasures);
+        }
+    }
+}
+
+void takeover_list_erasures(const struct takeover *takeover, uint64_t cluster_id,
+                            struct sr_buf *out)
+{
+    for (const struct takeover_read *read = takeover->reads; read != NULL; read = read->next) {
+        if (read->source.cluster_id == cluster_id) {
+            sr_buf_append(out, read->erasures.data, read->erasures.size);
+        }
+    }
+    sr_control_merge(out);
+}
+
 /* Merges the rows of @read into @rows. A failure is a loss and not an error, because a takeover
  * must work with whatever a disaster has left. It also sets has_missed_sources, which makes the new
  * cluster check its targets for unread backups before it erases anything. A loss that the list has
@@ -133,8 +161,10 @@ static void fetch(struct takeover *takeover, struct takeover_read *read, struct 
     struct sr_err err = {0};
     char loss[2 * SR_ERR_TEXT_MAX];
     progress_show("reading the users, holds, and erasures at %s", read->url);
+    size_t start = rows->size;
     int status = sr_control_fetch(&read->source, rows, &read->fetched, &err);
     /* Even a failed fetch returns the authentic rows that it could read. */
+    note_erasures(read, rows, start);
     sr_control_merge(rows);
     if (status == SR_OK) {
         return;

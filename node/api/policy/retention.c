@@ -51,6 +51,24 @@ static bool parse_date(const char *text, uint64_t *ret_ms)
            *ret_ms <= sr_clock_wall_ms() + SR_RETAIN_UNTIL_YEARS_MAX * YEAR_MS;
 }
 
+/* Sets @ret_ms to the date in another cluster's row. If that cluster has another key for @subject,
+ * the date is lost, as in a takeover: skipping it could make the person due early. */
+static enum sr_api_error merged_date(struct sr_view *view, struct sr_subject_info info,
+                                     struct sr_bytes subject, struct sr_bytes stored,
+                                     uint64_t *ret_ms)
+{
+    if (stored.size != SR_ENCRYPTED_DATE_BYTES && stored.size != SR_LOST_DATE_BYTES) {
+        return SR_API_RETENTION_DATE;
+    }
+    if (info.erased != 0 && !info.has_key) {
+        return SR_API_RETENTION_ERASED;
+    }
+    if (!info.has_key || !sr_retain_until_decrypt(view, subject, stored, ret_ms)) {
+        *ret_ms = SR_LOST_DATE_MS;
+    }
+    return SR_API_NONE;
+}
+
 enum sr_api_error api_retention_prepare(struct sr_api *api,
                                         const Strongroom__V1__SetRetentionRequest *request,
                                         struct api_retention_change *ret)
@@ -69,12 +87,12 @@ enum sr_api_error api_retention_prepare(struct sr_api *api,
     }
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     enum sr_api_error error = open_subject(api, subject, &view);
+    if (error == SR_API_NONE && is_encrypted) {
+        error = merged_date(view, sr_subject_info_of(sr_store_subjects(api->env->store), subject),
+                            subject, sr_bytes_from(request->encrypted_date), &date_ms);
+    }
     if (error != SR_API_NONE) {
         return error;
-    }
-    if (is_encrypted &&
-        !sr_retain_until_decrypt(view, subject, sr_bytes_from(request->encrypted_date), &date_ms)) {
-        return SR_API_RETENTION_ERASED;
     }
     /* Each change adds a version, as a put does. */
     if (!api_accepts_puts(api)) {
@@ -116,8 +134,9 @@ static enum sr_api_error read_date(struct sr_api *api, struct sr_bytes subject,
     if (info.is_hidden) { /* the date is hidden with the records */
         return SR_API_RETENTION_HIDDEN;
     }
-    return info.has_key ? error_of_read(sr_retain_until_get(view, subject, ret, NULL))
-                        : SR_API_RETENTION_NO_SUBJECT;
+    error = error_of_read(sr_retain_until_get(view, subject, ret, NULL));
+    bool is_known = info.has_key || ret->date_ms == SR_LOST_DATE_MS;
+    return error != SR_API_NONE || is_known ? error : SR_API_RETENTION_NO_SUBJECT;
 }
 
 void api_retention_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)

@@ -211,7 +211,9 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
         .are_incomplete = result.keys_corruption.lacks_pages || result.keys_corruption.is_total,
         .may_be_behind =
             result.keys_corruption.is_stale || point.cluster_id != stage->plan->cluster_id,
-        .are_distrusted = sr_subject_source_distrusts(&source, point.cluster_id)};
+        .are_distrusted = sr_subject_source_distrusts(&source, point.cluster_id),
+        .are_foreign = point.cluster_id != stage->plan->cluster_id,
+        .foreign_erasures = source.current_erasures};
     /* Staging assumes that the keys show all erasures up to this log entry, and does not repeat
      * those. Incomplete or distrusted keys may not show them, so they get no such point. */
     stage->staged.keys_point = doubts.are_incomplete || doubts.are_distrusted ? none : point;

@@ -51,6 +51,9 @@ struct sr_subject_source {
     /* The cluster that has taken over last; 0: it is unknown. It deletes the keys of a cluster
      * whose backups it has inherited, so those backups then need its own keys. */
     uint64_t current_id;
+    /* A merged list of the control rows of the erasures in that cluster's backups. Its keys may
+     * lack any other erasure. */
+    struct sr_bytes current_erasures;
     /* The takeovers that led to that cluster, or NULL. If it was promoted from the restored one,
      * its keys are preferred, because they show later erasures. That does not apply if the
      * promotion may have lost subjects or erasures that the restore needs. */

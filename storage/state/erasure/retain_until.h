@@ -8,6 +8,9 @@
  * it with the subject's key, and the Raft log, a pending action, and the row have only that
  * ciphertext. An erasure thus destroys the date everywhere, without changing the row.
  *
+ * A takeover can get a date without its key. It then marks the date as lost, which keeps the
+ * subject from becoming due until its date is set again (decision 0337).
+ *
  * In memory, a date is the last millisecond of its day in UTC, since 1970. 0 means no date.
  */
 #ifndef SR_STORAGE_STATE_ERASURE_RETAIN_UNTIL_H
@@ -18,7 +21,12 @@
 #include "storage/mvcc/view.h"
 
 #define SR_ENCRYPTED_DATE_BYTES (sizeof(uint64_t) + SR_SUBJECT_OVERHEAD_BYTES)
+/* The size of the marker that a row has in place of a lost date. */
+#define SR_LOST_DATE_BYTES (SR_ENCRYPTED_DATE_BYTES + sizeof(uint32_t))
+/* A lost date reads as 9999-12-31, which is later than any date that a client can specify. */
+#define SR_LOST_DATE_MS UINT64_C(253402300799999)
 
+struct sr_audit_destruction;
 struct sr_change;
 
 struct sr_retain_until {
@@ -43,6 +51,17 @@ int sr_retain_until_get(struct sr_view *view, struct sr_bytes subject, struct sr
  * takes a revision of its own, so @change must have no events. Fails only if the store fails. */
 int sr_retain_until_set(const struct sr_change *change, struct sr_bytes subject,
                         struct sr_bytes encrypted, struct sr_err *err);
+/* As sr_retain_until_set, for a lost date. */
+int sr_retain_until_set_lost(const struct sr_change *change, struct sr_bytes subject,
+                             struct sr_err *err);
+/* Writer thread, in a takeover: marks the date in the row of @subject as lost, if there is one. The
+ * row keeps its stamp, so a later takeover that has the key prefers the original. Fails only if the
+ * row cannot be read. */
+int sr_retain_until_mark_lost(struct sr_view *view, struct sr_bytes subject, struct sr_err *err);
+
+/* Adds @date_ms to the otherwise complete @destruction. A lost date may have passed or not, so the
+ * audit log then records the retention as unknown. */
+void sr_retain_until_audit(uint64_t date_ms, struct sr_audit_destruction *destruction);
 
 /* Returns what may be stored about @date_ms without the subject's key. */
 static inline Strongroom__RetainUntil sr_retain_until_state(uint64_t date_ms, uint64_t now_ms)
@@ -55,7 +74,8 @@ static inline Strongroom__RetainUntil sr_retain_until_state(uint64_t date_ms, ui
 /* Keeps the key of the date of @subject, if it has one, in a takeover of the state at @revision. A
  * subject whose records are all older than its pattern gets its key only with a later put. Without
  * that put, the new cluster would drop the key, or the epoch key from which it is derived, and so
- * lose the date. Fails only if the row cannot be read. Writer thread. */
+ * lose the date. If the key is already gone, this marks the date as lost. Fails only if the row
+ * cannot be read. Writer thread. */
 int sr_retain_until_keep_key(struct sr_view *view, struct sr_bytes subject, int64_t revision,
                              struct sr_err *err);
 

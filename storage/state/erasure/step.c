@@ -171,9 +171,9 @@ static void audit_erasure(const struct step *step, uint64_t records, uint64_t la
     audit->erasure = (struct sr_audit_destruction){.records = records,
                                                    .retained_until_ms = end.time_ms,
                                                    .is_retention_unknown = end.is_unknown,
-                                                   .own_date_ms = step->own_date.date_ms,
                                                    .is_continued = step->hidden != NULL &&
                                                                    step->hidden->deleted > 0};
+    sr_retain_until_audit(step->own_date.date_ms, &audit->erasure);
 }
 
 /* ---- Hiding ---- */

@@ -47,8 +47,7 @@ static int audit_destruction(struct sr_policy_step *step, const Strongroom__V1__
     SR_TRY(sr_retain_until_get(view, sr_view_subject(view, key), &own, step->err));
     struct sr_audit_destruction destruction = {.records = 1,
                                                .retained_until_ms = purge->retained_until_ms,
-                                               .is_retention_unknown = purge->retention_unknown,
-                                               .own_date_ms = own.date_ms};
+                                               .is_retention_unknown = purge->retention_unknown};
     /* The record's own last write gives the earliest possible end. That matters if the policy has a
      * longer period now than at the request, or if it shows that an unknown end is still ahead. */
     struct sr_period_end earliest = sr_period_end_of(sr_record_period(step->current, key),
@@ -58,6 +57,7 @@ static int audit_destruction(struct sr_policy_step *step, const Strongroom__V1__
         destruction.retained_until_ms = earliest.time_ms;
         destruction.is_retention_unknown = false;
     }
+    sr_retain_until_audit(own.date_ms, &destruction);
     sr_audit_describe_destruction(sr_step_entry(step), destruction, step->command->wall_ms);
     return SR_OK;
 }

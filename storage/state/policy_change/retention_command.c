@@ -5,7 +5,7 @@
  * A subject's retention ends at its date. Without one, it ends when its period has passed since the
  * last write, or now if it has no period either. A change that moves this end to an earlier time
  * could have the person erased too early, so it waits for a second person or for the grace period.
- * So does one whose effect is unknown, because the last write is.
+ * So does one whose effect is unknown, because the last write is, or the old date is lost.
  *
  * Any other change applies at once, and cancels a waiting one. The exception is a near first date
  * that would let one person erase a subject without a period (decision 0299).
@@ -37,6 +37,9 @@ static int store_date(struct sr_policy_step *step, const Strongroom__V1__Retenti
                       uint64_t date_ms)
 {
     step->is_changed = true;
+    if (date_ms == SR_LOST_DATE_MS) {
+        return sr_retain_until_set_lost(step->change, sr_bytes_from(request->subject), step->err);
+    }
     return sr_retain_until_set(
         step->change, sr_bytes_from(request->subject),
         date_ms > 0 ? sr_bytes_from(request->encrypted_date) : (struct sr_bytes){0}, step->err);
@@ -154,6 +157,10 @@ static bool lacks_grant(const struct sr_policy_step *step, struct sr_bytes subje
 static int find_effect(struct sr_policy_step *step, struct sr_bytes subject, uint64_t old_ms,
                        uint64_t new_ms, enum effect *ret)
 {
+    if (old_ms == SR_LOST_DATE_MS) {
+        *ret = EFFECT_UNKNOWN;
+        return SR_OK;
+    }
     uint64_t period_ms = sr_subject_period(step->current, subject);
     /* Without a pattern that covers it in full, a subject is never due. With a date of today, a
      * routine job would request its erasure tomorrow, and this caller could confirm that as the
@@ -193,10 +200,12 @@ static enum sr_api_error check_request(const struct sr_policy_step *step,
     if (sr_view_find_hidden(step->change->view, subject) != NULL) {
         return SR_API_RETENTION_HIDDEN;
     }
-    if (!sr_subject_info_of(step->store->subjects, subject).has_key) {
+    bool is_decrypted = decrypt(step, request, ret_ms);
+    /* The marker of a lost date is not encrypted, and so needs no key. */
+    if (!sr_subject_info_of(step->store->subjects, subject).has_key && *ret_ms != SR_LOST_DATE_MS) {
         return SR_API_RETENTION_NO_SUBJECT;
     }
-    return decrypt(step, request, ret_ms) ? SR_API_NONE : SR_API_RETENTION_ERASED;
+    return is_decrypted ? SR_API_NONE : SR_API_RETENTION_ERASED;
 }
 
 int sr_retention_request(struct sr_policy_step *step, Strongroom__V1__RetentionChange *request)
@@ -217,7 +226,10 @@ int sr_retention_request(struct sr_policy_step *step, Strongroom__V1__RetentionC
     bool is_same = date_ms == old.date_ms;
     enum effect effect = EFFECT_NONE;
     SR_TRY(is_same ? SR_OK : find_effect(step, subject, old.date_ms, date_ms, &effect));
-    sr_audit_detail(description, "date", "%s", date_ms > 0 ? "set" : "removed");
+    sr_audit_detail(description, "date", "%s",
+                    date_ms == SR_LOST_DATE_MS ? "lost"
+                    : date_ms > 0              ? "set"
+                                               : "removed");
     sr_audit_detail(description, "effect", "%s", effect_names[effect]);
 
     Strongroom__V1__PendingAction wanted = SR_ACTION(SHORTEN_RETENTION, shorten_retention, request);
@@ -230,5 +242,6 @@ int sr_retention_request(struct sr_policy_step *step, Strongroom__V1__RetentionC
         sr_audit_detail(description, "canceled_action", "%" PRIu64, waiting->id);
     }
     step->keeps_record = waiting == NULL;
-    return is_same ? SR_OK : store_date(step, request, date_ms);
+    /* A lost date needs a new stamp, or the merge that has sent it would list it again. */
+    return is_same && date_ms != SR_LOST_DATE_MS ? SR_OK : store_date(step, request, date_ms);
 }

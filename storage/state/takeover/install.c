@@ -185,7 +185,7 @@ int sr_control_install_override_keys(struct sr_control_install *install, struct 
         select_disputed(install, store->subjects, &stored, doubts.are_distrusted);
     }
     if (doubts.may_be_behind) {
-        SR_TRY(sr_control_select_missed_erasures(install, view, &stored, err));
+        SR_TRY(sr_control_select_missed_erasures(install, view, &stored, doubts, err));
     }
     /* Without other sources, the own rows may not have been read. If they were, that list must
      * stay: the rules are installed by now, so the new one lacks the names of what they removed,
@@ -402,51 +402,42 @@ static int name_dates(struct sr_control_install *install, struct sr_buf *found,
     return SR_OK;
 }
 
-/* Sets @ret to the encrypted date in @row, which may be NULL, if the key of @subject decrypts it.
- * Otherwise it is empty. The result is in the arena. */
-static int readable_date(struct sr_control_install *install, const struct sr_control_row *row,
-                         struct sr_bytes subject, struct sr_bytes *ret, struct sr_err *err)
+/* Whether the subject keys show that the date in @row was erased with @subject. A subject whose
+ * records are all older than its pattern has no key either, but is not erased. */
+static bool is_date_erased(const struct sr_control_install *install,
+                           const struct sr_control_row *row, struct sr_bytes subject)
 {
-    Strongroom__ControlValue *value = NULL;
-    *ret = (struct sr_bytes){0};
-    if (row == NULL || row->value.size == 0) {
-        return SR_OK;
-    }
-    sr_arena_reset(&install->arena);
-    SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));
-    struct sr_bytes encrypted = sr_bytes_from(value->retain_until);
-    if (sr_retain_until_decrypt(sr_writer_view(install->store), subject, encrypted,
-                                &(uint64_t){0})) {
-        *ret = encrypted;
-    }
-    return SR_OK;
+    struct sr_subject_info info = sr_subjects_info(install->store->subjects, row->id + 1);
+    const struct sr_control_row *erasure =
+        sr_control_find_newer(install, SR_CONTROL_KIND(ERASURE), subject);
+    bool precedes_erasure =
+        erasure != NULL && sr_control_stamp_compare(row->stamp, erasure->stamp) < 0;
+    return info.erased != 0 && (!info.has_key || precedes_erasure);
 }
 
-/* Two clusters that have each created @subject have different keys for it. The newer @row would
- * then stand for no date, and the person would become due early. So the store keeps its own date.
- * That cannot be decided when the row is stored, because a restore has no subject keys yet. */
-static int keep_readable_date(struct sr_control_install *install, const struct sr_control_row *row,
-                              struct sr_bytes subject, struct sr_err *err)
+/* This store may lack the key of the date in the newer @row, as when two clusters have each created
+ * @subject. With no date, or with the store's older one, the person could become due early, so the
+ * date is marked as lost. That cannot be decided when the row is stored, because a restore has no
+ * subject keys yet. */
+static int check_date(struct sr_control_install *install, const struct sr_control_row *row,
+                      struct sr_bytes subject, struct sr_err *err)
 {
-    struct sr_bytes date = {0};
-    SR_TRY(readable_date(install, row, subject, &date, err));
-    if (row->value.size == 0 || date.size > 0) { /* a removal needs no key */
-        struct sr_store *store = install->store;
-        SR_TRY(
-            sr_retain_until_keep_key(sr_writer_view(store), subject, store->apply.revision, err));
+    struct sr_store *store = install->store;
+    struct sr_view *view = sr_writer_view(store);
+    struct sr_retain_until found = {0};
+    if (row->value.size == 0) { /* a removal needs no key */
+        return SR_OK;
+    }
+    SR_TRY(sr_retain_until_get(view, subject, &found, err));
+    if (found.date_ms != 0 && found.date_ms != SR_LOST_DATE_MS) {
+        SR_TRY(sr_retain_until_keep_key(view, subject, store->apply.revision, err));
         store->apply.subjects = sr_subjects_point(store->subjects); /* it may have a new row */
         return SR_OK;
     }
-    SR_TRY(
-        readable_date(install, sr_control_index_find(&install->own, row->id), subject, &date, err));
-    /* A subject whose records are all older than its pattern has no key either, but is not erased.
-     */
-    struct sr_subject_info info = sr_subjects_info(install->store->subjects, row->id + 1);
-    if (date.size > 0) {
-        sr_control_stamp_date(install->store, row->id + 1, date);
-    } else if (!info.has_key && info.erased != 0) {
-        return SR_OK; /* the date was erased with its subject */
+    if (is_date_erased(install, row, subject)) {
+        return SR_OK;
     }
+    SR_TRY(sr_retain_until_mark_lost(view, subject, err));
     /* A subject that is about to be erased needs no date, and so no warning. */
     install->unreadable_dates +=
         sr_control_find_newer(install, SR_CONTROL_KIND(ERASURE), subject) == NULL;
@@ -467,7 +458,7 @@ static int audit_and_check_rows(struct sr_control_install *install, struct sr_er
     for (size_t i = 0; i < install->newer.count; i++) {
         SR_TRY(audit_row(install, &install->newer.rows[i], subjects[i], err));
         if (subjects[i].size > 0) {
-            SR_TRY(keep_readable_date(install, &install->newer.rows[i], subjects[i], err));
+            SR_TRY(check_date(install, &install->newer.rows[i], subjects[i], err));
         }
         if (i % ROWS_PER_FLUSH == ROWS_PER_FLUSH - 1) {
             SR_TRY(sr_control_install_flush(install, err));
@@ -475,8 +466,8 @@ static int audit_and_check_rows(struct sr_control_install *install, struct sr_er
     }
     if (install->unreadable_dates > 0) {
         sr_log(SR_LOG_WARN, "erasure",
-               "later retain-until dates cannot be decrypted; set them again for the subjects of "
-               "the audit entries with not_set=other_key",
+               "later retain-until dates cannot be decrypted, so their subjects are not due until "
+               "you set them again; see the audit entries with not_set=other_key",
                "count=%" PRIu64, install->unreadable_dates);
     }
     return SR_OK;

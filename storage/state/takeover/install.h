@@ -58,6 +58,9 @@ struct sr_keys_doubts {
     bool are_incomplete; /* some or all of their pages are lost */
     bool may_be_behind;  /* they are older than the records, or of another cluster */
     bool are_distrusted; /* a compromised member may have written them */
+    bool are_foreign;    /* they are of another cluster, which implies may_be_behind */
+    /* A merged list of the erasures in that cluster's backups. It is borrowed. */
+    struct sr_bytes foreign_erasures;
 };
 
 struct sr_control_install;

@@ -199,6 +199,7 @@ int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_
 /* Appends to install->newer_list each erasure in @stored, the rows of @view, that the imported
  * subject keys lack. It reads all versions if any erased subject has a key. */
 int sr_control_select_missed_erasures(struct sr_control_install *install, struct sr_view *view,
-                                      const struct sr_control_index *stored, struct sr_err *err);
+                                      const struct sr_control_index *stored,
+                                      struct sr_keys_doubts doubts, struct sr_err *err);
 
 #endif

@@ -12,14 +12,13 @@
  *    the erasure follows the restored revision       repeat it: it covers all versions here
  *    a version that was not erased is readable       keep the key
  *    an erased version is readable                   repeat it
- *    none is readable                                repeat it, unless the keys show an erasure
+ *    none is readable                                repeat it, unless the keys have this erasure
  *
  * In the last case, the versions were compacted, but the key would still decrypt older backups. If
- * the keys show an erasure, nothing here shows whether that was the last one. The key may be that
- * of a person who has returned, and whose records are only in other backups. Destroying it cannot
- * be undone, so it is kept with a warning.
+ * the keys have the erasure, the key is that of a person who has returned, and whose records are
+ * only in other backups. The keys do not show which of a person's erasures they have, so their
+ * cluster's backups must have its row (decision 0338).
  */
-#include "base/log.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/events.h"
 #include "storage/mvcc/history/retention.h"
@@ -37,11 +36,14 @@ struct search {
     struct sr_control_rows erasures; /* in stored */
     struct readable *readable;       /* for each of those */
     struct sr_buf plain;
+    bool are_keys_foreign;
+    struct sr_control_index foreign; /* the erasures of the keys' cluster */
 };
 
 static void search_close(struct search *search)
 {
     sr_free(search->readable);
+    sr_control_index_close(&search->foreign);
     sr_buf_wipe(&search->plain);
 }
 
@@ -104,6 +106,16 @@ static int examine_versions(struct search *search, struct sr_view *view, struct 
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
+/* What a cluster's own keys lack follows from their log index, and is selected by
+ * sr_control_install_select_after_keys. */
+static bool keys_have(const struct search *search, const struct sr_control_row *erasure)
+{
+    const struct sr_control_row *known = sr_control_index_find(&search->foreign, erasure->id);
+    return sr_subjects_info(search->table, erasure->id + 1).erased != 0 &&
+           (!search->are_keys_foreign ||
+            (known != NULL && sr_control_stamp_compare(known->stamp, erasure->stamp) >= 0));
+}
+
 static bool is_missed(const struct search *search, size_t at, int64_t stopped_revision)
 {
     const struct sr_control_row *erasure = &search->erasures.list[at];
@@ -115,17 +127,19 @@ static bool is_missed(const struct search *search, size_t at, int64_t stopped_re
         return true;
     }
     return !readable.has_kept_version &&
-           (readable.has_erased_version ||
-            sr_subjects_info(search->table, erasure->id + 1).erased == 0);
+           (readable.has_erased_version || !keys_have(search, erasure));
 }
 
 int sr_control_select_missed_erasures(struct sr_control_install *install, struct sr_view *view,
-                                      const struct sr_control_index *stored, struct sr_err *err)
+                                      const struct sr_control_index *stored,
+                                      struct sr_keys_doubts doubts, struct sr_err *err)
 {
     SR_AUTO(search_close)
     struct search search = {
         .table = view->store->subjects,
         .stored = stored,
+        .are_keys_foreign = doubts.are_foreign,
+        .foreign = sr_control_index_of(doubts.foreign_erasures),
         .erasures = sr_control_rows_of(stored, SR_CONTROL_KIND(ERASURE), SR_CONTROL_KIND(ERASURE))};
     bool has_doubts = false;
     for (size_t i = 0; !has_doubts && i < search.erasures.count; i++) {
@@ -136,20 +150,10 @@ int sr_control_select_missed_erasures(struct sr_control_install *install, struct
     }
     search.readable = sr_calloc(search.erasures.count, sizeof(*search.readable));
     SR_TRY(examine_versions(&search, view, err));
-    size_t undecided = 0;
     for (size_t i = 0; i < search.erasures.count; i++) {
         if (is_missed(&search, i, install->stopped_revision)) {
             sr_control_row_pack(&search.erasures.list[i], &install->newer_list);
-        } else if (is_doubtful(&search, &search.erasures.list[i]) &&
-                   !search.readable[i].has_kept_version) {
-            undecided++;
         }
-    }
-    if (undecided > 0) {
-        sr_log(SR_LOG_WARN, "erasure",
-               "the subject keys may lack a second erasure of subjects that have no records; "
-               "repeat the erasure of anyone who was erased twice and has not returned since",
-               "count=%zu", undecided);
     }
     return SR_OK;
 }

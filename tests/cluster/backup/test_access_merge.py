@@ -117,14 +117,16 @@ def test_a_merge_repeats_holds_erasures_and_deletions_and_adds_no_user(site):
 
 def test_a_restore_keeps_retain_until_dates_and_a_merge_adds_the_later_ones(site):
     def dates():
-        return [cli_json(new, "retention", "show", f"person/{i}/")[0]["retain_until"] for i in (1, 2, 3)]
+        return [cli_json(new, "retention", "show", f"person/{i}/")[0]["retain_until"] for i in (1, 2, 3, 5)]
     run(site.cluster, "retention set person/1/ --until 2151-01-01 --reason child", "backup create",
         "retention set person/2/ --until 2152-01-01 --reason child")
-    new = miss(site, lambda old: run(old, *(f"retention set person/{i}/ --until 2153-01-01 --reason child" for i in (2, 3))))
-    assert dates() == ["2151-01-01", "2152-01-01", None]
+    new = miss(site, lambda old: run(old, "put person/5/notes a",
+                                     *(f"retention set person/{i}/ --until 2153-01-01 --reason child" for i in (2, 3, 5))))
+    new.put("person/5/notes", "entered again, with another key")
+    assert dates() == ["2151-01-01", "2152-01-01", None, None]
     done = accept(site, new, merge(site, new))
-    assert texts(done) == ["set retain-until date of person/2/", "set retain-until date of person/3/"]
-    assert dates() == ["2151-01-01", "2153-01-01", "2153-01-01"]
+    assert texts(done) == [f"set retain-until date of person/{i}/" for i in (2, 3, 5)]
+    assert dates() == ["2151-01-01", "2153-01-01", "2153-01-01", "9999-12-31"]
 
 
 def test_a_merge_only_narrows_roles(site):

@@ -15,8 +15,8 @@ from harness.auth.tls import connect
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import (LATER_BACKUPS, SERVED_SINCE, STALE_KEYS, UNREADABLE_BACKUPS, accept_losses, digest_of, losses,
-                                     wait_announced)
+from harness.backup.takeover import (KEYLESS, LATER_BACKUPS, LOST_KEYS, SERVED_SINCE, STALE_KEYS, UNREADABLE_BACKUPS, accept_losses,
+                                     digest_of, losses, wait_announced)
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 from harness.command import cli_json, findings
@@ -221,7 +221,7 @@ def test_a_restore_of_a_predecessor_has_the_changes_of_a_restored_successor(site
 
 def restore_with_keys_of_successor(site, lagging, original, point):
     """Restores a successor from the lagging copy of the target, and then the original cluster, whose own keys are gone.
-    Returns the last cluster and the result of its restore."""
+    Returns the last cluster."""
     complete = site.target.rename(site.path / "complete")
     lagging.rename(site.target)
     site.restored().nodes[0].kill()
@@ -236,7 +236,7 @@ def restore_with_keys_of_successor(site, lagging, original, point):
         done = site.restore_on(third, *options, "--accept", digest_of(done, SERVED_SINCE, STALE_KEYS))
     assert done.returncode == 0, done.stdout + done.stderr
     third.start()
-    return third, done
+    return third
 
 
 def test_the_keys_of_a_successor_that_missed_erasures_revive_no_person(site):
@@ -260,33 +260,33 @@ def test_the_keys_of_a_successor_that_missed_erasures_revive_no_person(site):
     site.back_up(cluster)
     node.kill()
 
-    third, done = restore_with_keys_of_successor(site, lagging, original, point)
-    assert "second erasure" not in done.stderr
+    third = restore_with_keys_of_successor(site, lagging, original, point)
     assert (readable(third), readable(third, revision=before), third.get("person/3/notes")) == ([3], [3], "returned")
 
 
-def test_keys_that_may_lack_a_second_erasure_cause_a_warning(site):
+def test_a_restore_repeats_a_second_erasure_that_the_keys_lack(site):
+    """Neither person has a version left. Both have returned after an erasure, but only person 1 was erased again."""
     cluster, node = site.cluster, site.first
     site.run()
-    cluster.put("person/1/notes", "old")
-    erase(cluster, 1)
-    cluster.put("person/1/notes", "returned")
+    for i in (1, 2):
+        cluster.put(f"person/{i}/notes", "old")
+        erase(cluster, i)
+        run(cluster, f"put person/{i}/notes returned", f"retention set person/{i}/ --until 2151-03-14 --reason child")
     site.back_up(cluster)
     original = node.stored_cluster_id()
     assert node.stop() == 0
     lagging = shutil.copytree(site.target, site.path / "lagging")
     cluster.start()
     erase(cluster, 1)
+    cluster.etcdctl("del", "person/2/notes")
     back_up_changes(cluster)
     cluster.etcdctl("compact", "--physical", str(cluster.revision()))
     run(cluster, "backup create")
     back_up_changes(cluster)
     point = cluster.revision()
     node.kill()
-    third, done = restore_with_keys_of_successor(site, lagging, original, point)
-    assert "may lack a second erasure" in done.stderr, done.stdout + done.stderr
-    third.pki.client("root")
-    erase(third, 1)
+    third = restore_with_keys_of_successor(site, lagging, original, point)
+    assert ["2151" in third.strongroom("retention", "show", f"person/{i}/", check=False).stdout for i in (1, 2)] == [False, True]
 
 
 def test_a_restore_to_before_a_subject_had_a_key_has_its_date(site):
@@ -306,7 +306,24 @@ def test_a_restore_to_before_a_subject_had_a_key_has_its_date(site):
     assert "2151-03-14" in spare.strongroom("retention", "show", "person/1/").stdout
 
 
-def test_a_recovery_from_before_the_first_pattern_warns_of_a_lost_date(site):
+def test_a_restore_without_subject_keys_marks_the_date_of_the_remaining_records_as_lost(site):
+    site.first.subjects = ["staff/*/"]
+    site.run()
+    site.cluster.put("person/1/notes", "older than its pattern")
+    site.cluster.apply_policy({"erasure.subjects": ["staff/*/", PATTERN]})
+    run(site.cluster, "put person/1/letter new", "retention set person/1/ --until 2151-03-14 --reason child", "backup create")
+    back_up_changes(site.cluster)
+    site.first.kill()
+    shutil.rmtree(site.target / "subjects")
+    spare = site.spare()
+    done = accept_losses(site.restore_on(spare), LOST_KEYS, KEYLESS)
+    assert done.returncode == 0, done.stdout + done.stderr
+    spare.start()
+    assert "a takeover lost its date" in spare.strongroom("retention", "show", "person/1/").stdout
+
+
+def test_a_recovery_from_before_the_first_pattern_keeps_a_person_whose_date_is_lost(site):
+    audited.configure([site.first])
     site.first.subjects = []
     site.run()
     site.cluster.put("person/1/notes", "older than its pattern")
@@ -318,6 +335,19 @@ def test_a_recovery_from_before_the_first_pattern_warns_of_a_lost_date(site):
     move(site.first, "recovered")
     done = accept_losses(recover(site.cluster, site.first, [stale], "--takeover-key", site.key), LATER_BACKUPS)
     assert done.returncode == 0 and "retain-until dates cannot be decrypted" in done.stderr, done.stdout + done.stderr
+    cluster = site.cluster
+    cluster.start()
+    cluster.apply_policy({"storage.retention": [{"keys": PATTERN, "period": "1s"}]})
+    cluster.put("person/2/notes", "has no date")
+    wait_for(lambda: "person/2/" in cluster.strongroom("erase", "due").stdout, "the period to expire")
+    assert "person/1/" not in cluster.strongroom("erase", "due").stdout
+    assert "a takeover lost its date" in cluster.strongroom("retention", "show", "person/1/").stdout
+    hide(cluster, 1, "--wait 0")
+    assert "retention_unknown=1" in str(audited.search(cluster, "--key", "person/1/notes"))
+    run(cluster, "pending cancel person/1/ --reason mistake", "put person/1/letter again")
+    [request] = cli_json(cluster, "retention", "set", "person/1/", "--until", "2151-03-14", "--reason", "child")
+    run(cluster, f"pending confirm {request['pending_id']}", client="root")
+    assert "2151-03-14" in cluster.strongroom("retention", "show", "person/1/").stdout
 
 
 def test_overlapping_patterns_of_two_histories_are_a_loss(site):

@@ -354,3 +354,4 @@ def test_a_promotion_keeps_the_date_of_a_subject_without_a_key_or_warns(site):
     assert site.standbys[0].stop() == 0
     cluster.start()
     assert "2151-03-14" in cluster.strongroom("retention", "show", "staff/1/").stdout
+    assert "a takeover lost its date" in cluster.strongroom("retention", "show", "staff/2/").stdout

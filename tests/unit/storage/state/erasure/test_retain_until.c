@@ -183,7 +183,7 @@ static void an_erasure_destroys_the_date_in_every_copy(void **state)
     apply_fails(&own, delayed, SR_API_RETENTION_ERASED);
     applied(&other, delayed);
     (void)merge_other();
-    assert_int_equal(date_of(ADA), 0);
+    assert_int_equal(date_of(ADA), SR_LOST_DATE_MS);
 }
 
 /* Requests a shortening for ADA in @requesting, and erases her in @erasing before that is due. */
@@ -301,15 +301,18 @@ static void set_dates_under_two_keys(void)
     applied(&other, under_first_key);
 }
 
-static void a_date_under_another_key_does_not_replace_the_own_one(void **state)
+static void a_date_under_another_key_keeps_its_subject_from_becoming_due(void **state)
 {
     (void)state;
     set_dates_under_two_keys();
     assert_int_equal(merge_other().dates, 1);
-    assert_int_equal(date_of(ADA), 9000);
+    assert_int_equal(count_due(9400), 0);
+    assert_int_equal(date_of(ADA), SR_LOST_DATE_MS);
+    assert_true(waits(ADA, 9500));
+    assert_int_equal(count_due(9501), 1);
 }
 
-static void nor_does_it_in_a_promotion(void **state)
+static void a_promotion_marks_such_a_date_as_lost_too(void **state)
 {
     (void)state;
     add_standby();
@@ -317,7 +320,19 @@ static void nor_does_it_in_a_promotion(void **state)
     CHANGES changes = later_changes();
     assert_int_equal(changes.count, 1);
     assert_int_equal(promote_with(&changes), SR_API_NONE);
-    assert_int_equal(date_of(ADA), 9000);
+    assert_int_equal(date_of(ADA), SR_LOST_DATE_MS);
+}
+
+static void an_erasure_ends_a_lost_date(void **state)
+{
+    (void)state;
+    set_dates_under_two_keys();
+    (void)merge_other();
+    applied(&own, hide(ADA));
+    end_grace_period();
+    applied(&own, destroy(ADA));
+    put_record(&own, ADA "a");
+    assert_int_equal(date_of(ADA), 0);
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, open_with_period, close_both)
@@ -338,8 +353,9 @@ int main(void)
         TEST(a_takeover_keeps_an_extension_and_drops_an_earlier_request),
         TEST(a_promotion_gets_the_date_and_a_later_request),
         TEST(a_promotion_can_omit_only_the_dates),
-        TEST(a_date_under_another_key_does_not_replace_the_own_one),
-        TEST(nor_does_it_in_a_promotion),
+        TEST(a_date_under_another_key_keeps_its_subject_from_becoming_due),
+        TEST(a_promotion_marks_such_a_date_as_lost_too),
+        TEST(an_erasure_ends_a_lost_date),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
