@@ -183,7 +183,9 @@ static void check_unknown_retention(struct report *report)
     const struct report_entries *unknown = &report->found[REPORT_TOPIC_UNKNOWN_RETENTION];
     if (unknown->effective_count > 0) {
         report_not_verifiable(
-            report, "Find the last write of each with `strongroom audit search --prefix`.",
+            report,
+            "Find the last write of each with `strongroom audit search --prefix`. If a takeover "
+            "had lost its retain-until date, get that from your application.",
             "Erased or purged while it was unknown whether the retention period had ended: %s.",
             report_names(report, unknown->subjects));
         report_add_audit_entries(report, REPORT_TOPIC_UNKNOWN_RETENTION);

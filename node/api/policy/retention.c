@@ -169,7 +169,7 @@ static int review_purge(struct sr_store *store, Strongroom__V1__PendingPurge *pu
     SR_TRY(sr_retain_until_get(view, sr_view_subject(view, sr_bytes_from(purge->key)), &own, NULL));
     if (own.date_ms > 0) {
         purge->retained_until_ms = own.date_ms;
-        purge->retention_unknown = false;
+        purge->retention_unknown = own.date_ms == SR_LOST_DATE_MS;
     }
     return SR_OK;
 }
@@ -212,9 +212,11 @@ enum sr_api_error api_retention_review_erasures(struct sr_api *api,
         struct sr_retain_until own = {0};
         status = sr_retain_until_get(view, sr_bytes_from(requests[i].subject), &own, NULL);
         if (own.date_ms > 0) {
-            requests[i].own_date = sr_retain_until_state(own.date_ms, sr_clock_wall_ms());
+            bool is_lost = own.date_ms == SR_LOST_DATE_MS; /* it may have passed or not */
+            requests[i].own_date =
+                sr_retain_until_state(is_lost ? 0 : own.date_ms, sr_clock_wall_ms());
             requests[i].retained_until_ms = own.date_ms;
-            requests[i].retention_unknown = false;
+            requests[i].retention_unknown = is_lost;
         }
     }
     return error_of_read(status);

@@ -101,8 +101,11 @@ static void reply_hidden(const struct step *step, const struct sr_hidden_subject
     Strongroom__HiddenSubject message = sr_grace_period_describe(
         &step->builder->state, sr_policy_current(step->change.store), hidden);
     /* The response is stored for retries, without the subject's key, so it omits the date. */
-    message.own_date = sr_retain_until_state(step->own_date.date_ms, step->wall_ms);
-    if (step->own_date.date_ms > 0) {
+    if (step->own_date.date_ms == SR_LOST_DATE_MS) {
+        message.retained_until_ms = SR_LOST_DATE_MS;
+        message.retention_unknown = true;
+    } else if (step->own_date.date_ms > 0) {
+        message.own_date = sr_retain_until_state(step->own_date.date_ms, step->wall_ms);
         message.retained_until_ms = 0;
         message.retention_unknown = false;
     }
@@ -321,8 +324,12 @@ static int delete_some(struct step *step, struct sr_err *err)
 static void describe_retention(const struct step *step, uint64_t last_write_ms,
                                Strongroom__ErasureEntry *entry)
 {
-    entry->own_date = sr_retain_until_state(step->own_date.date_ms, step->wall_ms);
-    if (step->own_date.date_ms == 0) {
+    if (step->own_date.date_ms == SR_LOST_DATE_MS) { /* it may have passed or not */
+        entry->retained_until_ms = SR_LOST_DATE_MS;
+        entry->retention_unknown = true;
+    } else if (step->own_date.date_ms > 0) {
+        entry->own_date = sr_retain_until_state(step->own_date.date_ms, step->wall_ms);
+    } else {
         struct sr_period_end end = period_end(step, last_write_ms);
         entry->retained_until_ms = end.time_ms;
         entry->retention_unknown = end.is_unknown;

@@ -227,6 +227,8 @@ void sr_control_install_close(struct sr_control_install *install)
         sr_buf_wipe(&install->own_list);
         sr_buf_wipe(&install->newer_list);
         sr_buf_wipe(&install->merged_list);
+        sr_control_index_close(&install->returned);
+        sr_buf_wipe(&install->returned_list);
         sr_arena_close(&install->arena);
         sr_secret_wipe(install->seed, sizeof(install->seed));
         sr_free(install);

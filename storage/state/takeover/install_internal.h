@@ -47,8 +47,12 @@ struct sr_control_install {
     uint64_t conflicting_erasures;
     uint64_t held_purges;
     uint64_t unreadable_dates; /* newer retain-until dates whose key this store lacks */
-    uint64_t dropped_actions;  /* pending actions beyond SR_PENDING_ACTIONS_MAX */
-    uint64_t omitted;          /* see sr_control_install_omit */
+    /* The erasures that another cluster's subject keys already have, of people who have returned.
+     */
+    struct sr_buf returned_list;
+    struct sr_control_index returned;
+    uint64_t dropped_actions; /* pending actions beyond SR_PENDING_ACTIONS_MAX */
+    uint64_t omitted;         /* see sr_control_install_omit */
 };
 
 /* The store's current legal holds, until the next policy record is installed. */
@@ -197,7 +201,8 @@ int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_
 /* ---- missed_erasures.c ---- */
 
 /* Appends to install->newer_list each erasure in @stored, the rows of @view, that the imported
- * subject keys lack. It reads all versions if any erased subject has a key. */
+ * subject keys lack, and sets install->returned. Call it only once. It reads all versions if any
+ * erased subject has a key. */
 int sr_control_select_missed_erasures(struct sr_control_install *install, struct sr_view *view,
                                       const struct sr_control_index *stored,
                                       struct sr_keys_doubts doubts, struct sr_err *err);

@@ -336,6 +336,12 @@ static bool needs_erasure(const struct sr_control_install *install,
     if (row == NULL || row->value.size == 0 || is_in_keys(row, keys)) {
         return false;
     }
+    /* Trusted keys also have the erasures that their cluster has inherited. Its own erasures can be
+     * later than the keys, so only is_in_keys decides those. */
+    if (keys.cluster_id != 0 && row->stamp.cluster_id != keys.cluster_id &&
+        sr_control_index_find(&install->returned, row->id) != NULL) {
+        return false;
+    }
     struct sr_subject_info info = info_of(install, row);
     /* A subject that was erased here, but has a key, has returned since, and is erased again. */
     return info.erased == 0 || info.has_key;

@@ -9,16 +9,18 @@
  * erasure in an earlier takeover. The key epochs of two clusters cannot be compared, so the
  * versions must distinguish these cases:
  *
+ *    no version is readable                          repeat it only if the keys lack it
  *    the erasure follows the restored revision       repeat it: it covers all versions here
  *    a version that was not erased is readable       keep the key
- *    an erased version is readable                   repeat it
- *    none is readable                                repeat it, unless the keys have this erasure
+ *    only erased versions are readable               repeat it
  *
- * In the last case, the versions were compacted, but the key would still decrypt older backups. If
- * the keys have the erasure, the key is that of a person who has returned, and whose records are
- * only in other backups. The keys do not show which of a person's erasures they have, so their
- * cluster's backups must have its row (decision 0338).
+ * In the first case, the key decrypts only other backups. If the keys have the erasure, those are
+ * the records of a person who has returned. Not even a newer row may then destroy the key, or a
+ * restore to a later point with the new cluster's keys would drop that person as erased. The keys
+ * do not show which of a person's erasures they have, but their cluster's backups do. Without
+ * those, the key is kept with a warning, because destroying it cannot be undone (decision 0338).
  */
+#include "base/log.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/events.h"
 #include "storage/mvcc/history/retention.h"
@@ -32,17 +34,18 @@ struct readable {
 
 struct search {
     struct sr_subjects *table;
-    const struct sr_control_index *stored;
-    struct sr_control_rows erasures; /* in stored */
-    struct readable *readable;       /* for each of those */
+    struct sr_buf list; /* the last erasure of each subject, whether stored or newer */
+    struct sr_control_index erasures;
+    struct readable *readable; /* for each of those */
     struct sr_buf plain;
-    bool are_keys_foreign;
-    struct sr_control_index foreign; /* the erasures of the keys' cluster */
+    struct sr_control_index foreign; /* the erasures of the keys' cluster, if that is another */
 };
 
 static void search_close(struct search *search)
 {
     sr_free(search->readable);
+    sr_control_index_close(&search->erasures);
+    sr_buf_wipe(&search->list);
     sr_control_index_close(&search->foreign);
     sr_buf_wipe(&search->plain);
 }
@@ -76,7 +79,7 @@ static int examine_version(struct search *search, const struct sr_events *event,
     }
     uint8_t id[SR_CONTROL_ID_BYTES];
     sr_control_id(SR_CONTROL_KIND(ERASURE), subject, id);
-    const struct sr_control_row *erasure = sr_control_index_find(search->stored, id);
+    const struct sr_control_row *erasure = sr_control_index_find(&search->erasures, id);
     if (!is_doubtful(search, erasure) || !is_readable(search, event)) {
         return SR_OK;
     }
@@ -84,7 +87,7 @@ static int examine_version(struct search *search, const struct sr_events *event,
      * but no marker. */
     int64_t bound = event->version.mod_revision;
     SR_TRY(sr_view_marker_bound(event->view, SR_MARKER_ERASE, subject, INT64_MAX, &bound, err));
-    struct readable *readable = &search->readable[erasure - search->erasures.list];
+    struct readable *readable = &search->readable[erasure - search->erasures.rows];
     if (bound > event->version.mod_revision && erasure->revision >= event->version.mod_revision) {
         readable->has_erased_version = true;
     } else {
@@ -106,54 +109,85 @@ static int examine_versions(struct search *search, struct sr_view *view, struct 
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
 
-/* What a cluster's own keys lack follows from their log index, and is selected by
- * sr_control_install_select_after_keys. */
-static bool keys_have(const struct search *search, const struct sr_control_row *erasure)
+/* Returns the last erasure that the keys' cluster had of the subject of @erasure, or NULL if that
+ * is unknown. A row without a time was derived from subject keys, and lacks its real stamp. */
+static const struct sr_control_row *find_foreign(const struct search *search,
+                                                 const struct sr_control_row *erasure)
 {
     const struct sr_control_row *known = sr_control_index_find(&search->foreign, erasure->id);
-    return sr_subjects_info(search->table, erasure->id + 1).erased != 0 &&
-           (!search->are_keys_foreign ||
-            (known != NULL && sr_control_stamp_compare(known->stamp, erasure->stamp) >= 0));
+    return known != NULL && known->time_ms != 0 ? known : NULL;
 }
 
-static bool is_missed(const struct search *search, size_t at, int64_t stopped_revision)
+/* Whether the keys certainly lack @erasure. What a cluster's own keys lack also follows from their
+ * log index, and is selected by sr_control_install_select_after_keys. */
+static bool keys_lack(const struct search *search, const struct sr_control_row *erasure)
 {
-    const struct sr_control_row *erasure = &search->erasures.list[at];
-    struct readable readable = search->readable[at];
-    if (!is_doubtful(search, erasure)) {
-        return false;
+    const struct sr_control_row *known = find_foreign(search, erasure);
+    return sr_subjects_info(search->table, erasure->id + 1).erased == 0 ||
+           (known != NULL && sr_control_stamp_compare(known->stamp, erasure->stamp) < 0);
+}
+
+static void select_erasures(struct sr_control_install *install, const struct search *search,
+                            bool are_keys_foreign)
+{
+    size_t undecided = 0;
+    for (size_t i = 0; i < search->erasures.count; i++) {
+        const struct sr_control_row *erasure = &search->erasures.rows[i];
+        if (!is_doubtful(search, erasure)) {
+            continue;
+        }
+        struct readable readable = search->readable[i];
+        bool has_version = readable.has_kept_version || readable.has_erased_version;
+        bool is_later =
+            install->stopped_revision > 0 && erasure->revision > install->stopped_revision;
+        if (has_version ? is_later || !readable.has_kept_version : keys_lack(search, erasure)) {
+            sr_control_row_pack(erasure, &install->newer_list);
+        } else if (!has_version && are_keys_foreign) {
+            sr_control_row_pack(erasure, &install->returned_list);
+            undecided += find_foreign(search, erasure) == NULL;
+        }
     }
-    if (stopped_revision > 0 && erasure->revision > stopped_revision) {
-        return true;
+    install->returned = sr_control_index_of(sr_buf_bytes(&install->returned_list));
+    if (undecided > 0) {
+        sr_log(SR_LOG_WARN, "erasure",
+               "the subject keys may lack a second erasure of subjects that have no records; "
+               "repeat the erasure of anyone who was erased twice and has not returned since",
+               "count=%zu", undecided);
     }
-    return !readable.has_kept_version &&
-           (readable.has_erased_version || !keys_have(search, erasure));
+}
+
+static void append_erasures(const struct sr_control_index *index, struct sr_buf *out)
+{
+    for (size_t i = 0; i < index->count; i++) {
+        if (index->rows[i].id[0] == SR_CONTROL_KIND(ERASURE)) {
+            sr_control_row_pack(&index->rows[i], out);
+        }
+    }
 }
 
 int sr_control_select_missed_erasures(struct sr_control_install *install, struct sr_view *view,
                                       const struct sr_control_index *stored,
                                       struct sr_keys_doubts doubts, struct sr_err *err)
 {
-    SR_AUTO(search_close)
-    struct search search = {
-        .table = view->store->subjects,
-        .stored = stored,
-        .are_keys_foreign = doubts.are_foreign,
-        .foreign = sr_control_index_of(doubts.foreign_erasures),
-        .erasures = sr_control_rows_of(stored, SR_CONTROL_KIND(ERASURE), SR_CONTROL_KIND(ERASURE))};
+    SR_AUTO(search_close) struct search search = {.table = view->store->subjects};
+    if (doubts.are_foreign) {
+        search.foreign = sr_control_index_of(doubts.foreign_erasures);
+        SR_AUTO(sr_control_index_close)
+        struct sr_control_index newer = sr_control_index_of(sr_buf_bytes(&install->newer_list));
+        append_erasures(&newer, &search.list);
+    }
+    append_erasures(stored, &search.list);
+    sr_control_merge(&search.list);
+    search.erasures = sr_control_index_of(sr_buf_bytes(&search.list));
     bool has_doubts = false;
     for (size_t i = 0; !has_doubts && i < search.erasures.count; i++) {
-        has_doubts = is_doubtful(&search, &search.erasures.list[i]);
+        has_doubts = is_doubtful(&search, &search.erasures.rows[i]);
     }
     if (!has_doubts) {
         return SR_OK;
     }
     search.readable = sr_calloc(search.erasures.count, sizeof(*search.readable));
     SR_TRY(examine_versions(&search, view, err));
-    for (size_t i = 0; i < search.erasures.count; i++) {
-        if (is_missed(&search, i, install->stopped_revision)) {
-            sr_control_row_pack(&search.erasures.list[i], &install->newer_list);
-        }
-    }
+    select_erasures(install, &search, doubts.are_foreign);
     return SR_OK;
 }

@@ -289,6 +289,46 @@ def test_a_restore_repeats_a_second_erasure_that_the_keys_lack(site):
     assert ["2151" in third.strongroom("retention", "show", f"person/{i}/", check=False).stdout for i in (1, 2)] == [False, True]
 
 
+@pytest.mark.parametrize("has_backups", [True, False])
+def test_a_restore_to_an_earlier_point_keeps_the_keys_of_people_who_return_later(site, has_backups):
+    """Person 1 is erased before that point, and person 2 after it. Each restore has only the keys of the cluster before it."""
+    cluster = site.cluster
+    site.run()
+    run(cluster, "put person/1/notes old", "put person/2/notes old")
+    erase(cluster, 1)
+    back_up_changes(cluster)
+    earlier, original = cluster.revision(), site.first.stored_cluster_id()
+    erase(cluster, 2)
+    run(cluster, "put person/1/notes returned", "put person/2/notes returned", "retention set person/2/ --until 2151-03-14 --reason child")
+    back_up_changes(cluster)
+    later = cluster.revision()
+    site.first.kill()
+    successor = site.restored().nodes[0]
+    successor.kill()
+    for keys in list(site.target.glob(f"subjects/*/{original}-*")):
+        keys.unlink()
+    if not has_backups:
+        for archive in list((site.target / successor.stored_cluster_id()).rglob("*.sra")):
+            archive.unlink()
+
+    def restore(point):
+        new = site.spare()
+        done = accept_losses(site.restore_on(new, "--cluster", original, "--at", str(point)), SERVED_SINCE, UNREADABLE_BACKUPS)
+        assert done.returncode == 0, done.stdout + done.stderr
+        new.start()
+        return new, done.stderr
+
+    third, warnings = restore(earlier)
+    assert readable(third) == readable(third, revision=earlier) == []
+    site.back_up(third)
+    wait_announced(site.target, third.nodes[0].stored_cluster_id())
+    third.nodes[0].kill()
+    fourth, _ = restore(later)
+    assert (readable(fourth), readable(fourth, revision=earlier)) == ([1, 2], [])
+    assert "2151-03-14" in fourth.strongroom("retention", "show", "person/2/").stdout
+    assert ("may lack a second erasure" in warnings) != has_backups
+
+
 def test_a_restore_to_before_a_subject_had_a_key_has_its_date(site):
     cluster = site.cluster
     site.first.subjects = ["staff/*/"]
@@ -342,7 +382,9 @@ def test_a_recovery_from_before_the_first_pattern_keeps_a_person_whose_date_is_l
     wait_for(lambda: "person/2/" in cluster.strongroom("erase", "due").stdout, "the period to expire")
     assert "person/1/" not in cluster.strongroom("erase", "due").stdout
     assert "a takeover lost its date" in cluster.strongroom("retention", "show", "person/1/").stdout
-    hide(cluster, 1, "--wait 0")
+    requested = cluster.strongroom(*"erase person/1/ --reason request --yes --wait 0".split())
+    assert "retention: UNKNOWN" in requested.stdout, requested.stdout
+    assert [one.retention_unknown for one in status(site.first).hidden] == [True]
     assert "retention_unknown=1" in str(audited.search(cluster, "--key", "person/1/notes"))
     run(cluster, "pending cancel person/1/ --reason mistake", "put person/1/letter again")
     [request] = cli_json(cluster, "retention", "set", "person/1/", "--until", "2151-03-14", "--reason", "child")
