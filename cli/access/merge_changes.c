@@ -12,6 +12,9 @@
  * 2. Rows with equal values are skipped, and both values of the others are unpacked.
  * 3. The row's kind selects a translation, which adds a call, lists the row, or omits it.
  *
+ * A row that is not newer may still be the later change, if the histories have diverged. It is then
+ * a conflict, which the operator must decide (decision 0340).
+ *
  * An attacker may have controlled the other cluster. So a row becomes a call only in three cases:
  * it narrows access; it prevents a change, as a hold or a cancellation does; or the server makes it
  * wait for a grace period or a second administrator if it weakens protection. Everything else is
@@ -276,12 +279,58 @@ static struct sr_buf *add(const struct difference *difference, enum merge_phase 
     return &change->text;
 }
 
+static const char *verb_of(const struct difference *difference)
+{
+    return difference->own == NULL ? "new" : difference->other == NULL ? "removed" : "changed";
+}
+
 static void list_only(const struct difference *difference)
 {
-    const char *verb = difference->own == NULL     ? "new"
-                       : difference->other == NULL ? "removed"
-                                                   : "changed";
-    add_without_call(difference, MERGE_LIST_ONLY, verb);
+    add_without_call(difference, MERGE_LIST_ONLY, verb_of(difference));
+}
+
+/* ---- Conflicts ---- */
+
+static bool is_newer(const struct merge_changes *changes, const struct sr_control_row *row)
+{
+    return sr_control_index_find(&changes->newer, row->id) != NULL;
+}
+
+/* Whether the other cluster's @row, which is not newer, may be a change that the own history has
+ * never seen. A cluster whose disks were rolled back reuses its log indexes, so two stamps of one
+ * cluster prove no order. And a superseded cluster can continue to serve, which only the times
+ * show. */
+static bool may_be_unseen(const struct merge_changes *changes, const struct sr_control_row *row)
+{
+    const struct sr_control_row *own = sr_control_index_find(&changes->own, row->id);
+    sr_check(own != NULL); /* or @row would be newer */
+    return own->stamp.cluster_id == row->stamp.cluster_id || row->time_ms > own->time_ms;
+}
+
+/* Whether the own history has carried out an erasure after its last request for the subject of
+ * @row. */
+static bool is_erased(const struct merge_changes *changes, const struct sr_control_row *row)
+{
+    const struct sr_control_row *erasure =
+        find_sibling(&changes->own, SR_CONTROL_KIND(ERASURE), row);
+    const struct sr_control_row *request =
+        find_sibling(&changes->own, SR_CONTROL_KIND(HIDDEN), row);
+    return erasure != NULL && request != NULL &&
+           sr_control_stamp_compare(erasure->stamp, request->stamp) >= 0;
+}
+
+/* Lists the difference, unless the running cluster already has its effect. */
+static void add_conflict(const struct difference *difference)
+{
+    Strongroom__ControlValue__KindCase kind = difference->named->kind_case;
+    bool is_request = kind == SR_CONTROL_KIND(HIDDEN);
+    /* Two values of these kinds differ only in details, such as the reason. */
+    bool is_in_both =
+        difference->own != NULL && difference->other != NULL &&
+        (is_request || kind == SR_CONTROL_KIND(HOLD) || kind == SR_CONTROL_KIND(REVOKED_IDENTITY));
+    if (!is_in_both && !(is_request && is_erased(difference->changes, difference->row))) {
+        add_without_call(difference, MERGE_CONFLICT, verb_of(difference));
+    }
 }
 
 /* ---- Users and roles ---- */
@@ -604,12 +653,14 @@ static void merge_hidden(const struct difference *difference)
 /* Notes the ID of a subject that the other cluster has erased. Its row has no name, so the caller
  * must resolve it. The own row of a merged erasure is a `hidden` one. Without the comparison of
  * stamps, a repeated merge would request an erasure again that an administrator has canceled
- * since. */
+ * since. A cancellation by the erasing cluster itself does not count: it is from a diverged
+ * history, which has never seen the erasure. */
 static void note_erasure(struct merge_changes *changes, const struct sr_control_row *row)
 {
     const struct sr_control_row *own = find_sibling(&changes->own, SR_CONTROL_KIND(HIDDEN), row);
     bool is_decided =
-        has_value(own) || (own != NULL && sr_control_stamp_compare(own->stamp, row->stamp) > 0);
+        has_value(own) || (own != NULL && own->stamp.cluster_id != row->stamp.cluster_id &&
+                           sr_control_stamp_compare(own->stamp, row->stamp) > 0);
     if (has_value(row) && !is_decided &&
         !has_value(find_sibling(&changes->newer, SR_CONTROL_KIND(HIDDEN), row))) {
         sr_buf_append(&changes->erased_ids, row->id + 1, SR_CONTROL_ID_BYTES - 1);
@@ -686,7 +737,7 @@ void merge_changes_add_date(struct merge_changes *changes, struct sr_bytes subje
     struct difference difference = {
         .changes = changes,
         .arena = &arena,
-        .row = find_named(&changes->newer, SR_CONTROL_KIND(RETAIN_UNTIL), subject)};
+        .row = find_named(&changes->other, SR_CONTROL_KIND(RETAIN_UNTIL), subject)};
     if (difference.row == NULL) {
         return;
     }
@@ -698,8 +749,15 @@ void merge_changes_add_date(struct merge_changes *changes, struct sr_bytes subje
     request.remove = difference.other == NULL;
     request.encrypted_date = difference.named->retain_until;
     size_t before = changes->list.size;
-    struct sr_buf *text = add(&difference, MERGE_RESTRICT, request.remove ? "remove" : "set",
-                              SR_METHOD_POLICY_SET_RETENTION, &request.base);
+    struct sr_buf *text = NULL;
+    if (is_newer(changes, difference.row)) {
+        text = add(&difference, MERGE_RESTRICT, request.remove ? "remove" : "set",
+                   SR_METHOD_POLICY_SET_RETENTION, &request.base);
+    } else {
+        text =
+            &add_without_call(&difference, MERGE_CONFLICT, request.remove ? "removed" : "changed")
+                 ->text;
+    }
     append_name(text, " of ", subject);
     terminate_texts(changes, before);
 }
@@ -708,6 +766,12 @@ void merge_changes_add_date(struct merge_changes *changes, struct sr_bytes subje
 
 static void translate(const struct difference *difference)
 {
+    /* The conflict of a date is added later, when its subject has been resolved. */
+    if (!is_newer(difference->changes, difference->row) &&
+        difference->named->kind_case != SR_CONTROL_KIND(RETAIN_UNTIL)) {
+        add_conflict(difference);
+        return;
+    }
     switch (difference->named->kind_case) {
     case SR_CONTROL_KIND(AUTHENTICATION):
         merge_authentication(difference);
@@ -794,11 +858,19 @@ int merge_changes_list(struct merge_changes *changes, struct sr_bytes own, struc
     sr_control_newer(own, other, &changes->newer_rows);
     changes->caller = caller;
     changes->own = sr_control_index_of(own);
+    changes->other = sr_control_index_of(other);
     changes->newer = sr_control_index_of(sr_buf_bytes(&changes->newer_rows));
     (void)sr_control_later_policy(own, &(struct sr_control_stamp){0}, &changes->own_policy);
-    for (size_t i = 0; i < changes->newer.count; i++) {
-        SR_TRY(check_pattern(changes, &changes->newer.rows[i], err));
-        SR_TRY(compare_row(changes, &changes->newer.rows[i], err));
+    for (size_t i = 0; i < changes->other.count; i++) {
+        const struct sr_control_row *row = &changes->other.rows[i];
+        if (is_newer(changes, row)) {
+            SR_TRY(check_pattern(changes, row, err));
+            SR_TRY(compare_row(changes, row, err));
+        } else if (row->id[0] != SR_CONTROL_KIND(ERASURE) && may_be_unseen(changes, row)) {
+            /* An erasure that is not newer is no conflict, because both have erased that subject.
+             */
+            SR_TRY(compare_row(changes, row, err));
+        }
     }
     terminate_texts(changes, 0);
     return SR_OK;
@@ -818,6 +890,7 @@ void merge_changes_close(struct merge_changes *changes)
         sr_buf_close(&list[i].text);
     }
     sr_control_index_close(&changes->own);
+    sr_control_index_close(&changes->other);
     sr_control_index_close(&changes->newer);
     sr_policy_close(&changes->own_policy);
     sr_hold_set_unref(changes->released);

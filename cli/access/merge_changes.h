@@ -31,6 +31,8 @@ enum merge_phase {
     MERGE_REVOKE,    /* has no call of its own: the record of the merge carries the revocations */
     MERGE_ERASE, /* releases and erasures, which the server may reject until the merge is recorded
                   */
+    /* Has no call, but needs consent: the own row stays, although the other one may be later. */
+    MERGE_CONFLICT,
     MERGE_LIST_ONLY /* has no call */
 };
 
@@ -45,7 +47,7 @@ struct merge_change {
     const struct sr_control_row *row; /* that causes it */
 };
 
-/* Zero it first, and close it. It borrows from the list of own rows. */
+/* Zero it first, and close it. It borrows from both lists of rows. */
 struct merge_changes {
     struct sr_buf list; /* of struct merge_change */
     /* The sorted hashes of erased subjects, whose rows have no name. The caller has the cluster
@@ -63,7 +65,7 @@ struct merge_changes {
      * calls would fail. */
     const char *caller;
     struct sr_buf newer_rows;
-    struct sr_control_index own, newer;
+    struct sr_control_index own, other, newer;
     struct sr_policy own_policy;
     struct sr_hold_set *released; /* the own holds that the other cluster has released */
 };
@@ -74,7 +76,8 @@ int merge_changes_list(struct merge_changes *changes, struct sr_bytes own, struc
                        const char *caller, struct sr_err *err);
 /* Adds the erasure of @subject, whose ID is in erased_ids. Its row has only that ID. */
 void merge_changes_add_erasure(struct merge_changes *changes, struct sr_bytes subject);
-/* Adds the change of the retain-until date of @subject, whose ID is in dated_ids. */
+/* Adds the change of the retain-until date of @subject, whose ID is in dated_ids, or its conflict.
+ */
 void merge_changes_add_date(struct merge_changes *changes, struct sr_bytes subject);
 /* Whether the other cluster has released an own hold on the subject of the erasure @change. If so,
  * a rejection because of a hold only means that the release is still pending, and the merge must be

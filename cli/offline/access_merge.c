@@ -14,8 +14,8 @@
  * 1. Wait until the target has all of the running cluster's control rows, and read them there.
  * 2. Read the rows of each remainder, or of an old member's disk, and translate the newer ones into
  *    ordinary calls (merge_changes.h).
- * 3. Print the changes and each unverified signer (merge_signers.h), and get the operator's consent
- *    to exactly that list.
+ * 3. Print the changes, the conflicts, and each unverified signer (merge_signers.h), and get the
+ * operator's consent to exactly that list.
  * 4. Make the calls, record the merge, and request the erasures. Then wait for the witnesses (all
  *    targets and standby regions), so that the next takeover cannot lose the changes again.
  *
@@ -325,7 +325,10 @@ static void print_change(const struct merge_change *change)
     struct sr_bytes name = change->row->author;
     /* A change that would widen access at once, such as a new user, is only listed. It could give
      * an attacker access to the running cluster. */
-    bool is_merged = change->phase != MERGE_LIST_ONLY;
+    bool is_listed = change->phase == MERGE_LIST_ONLY;
+    bool is_conflict = change->phase == MERGE_CONFLICT;
+    const char *type = is_listed ? "not_merged" : is_conflict ? "conflict" : "change";
+    const char *label = is_listed ? "not merged" : is_conflict ? "CONFLICT" : "CHANGE";
     char time[SR_RFC3339_CHARS];
     SR_AUTO(sr_buf_close) struct sr_buf author = {0};
     /* An attacker may have chosen the name, and must not be able to alter the list on the
@@ -334,12 +337,11 @@ static void print_change(const struct merge_change *change)
     sr_buf_append_u8(&author, 0);
     (void)sr_rfc3339_text(change->row->time_ms, time);
 
-    json_t *json = json_pack("{ss ss}", "type", is_merged ? "change" : "not_merged", "time", time);
+    json_t *json = json_pack("{ss ss}", "type", type, "time", time);
     sr_json_set_text(json, "text", text_of_change(change));
     sr_json_set_text(json, "author", (const char *)author.data);
-    output_result(json, "  %-12s %s (%s%s%s)\n", is_merged ? "CHANGE" : "not merged",
-                  text_of_change(change), (const char *)author.data, name.size > 0 ? ", " : "",
-                  time);
+    output_result(json, "  %-12s %s (%s%s%s)\n", label, text_of_change(change),
+                  (const char *)author.data, name.size > 0 ? ", " : "", time);
 }
 
 /* This needs consent even without changes, because recording the merge lets erasures continue. */
@@ -360,6 +362,21 @@ static void add_unverified_signer(const struct remainder *remainder, struct loss
                    remainder->cluster_id, remainder->fetched.fingerprint);
 }
 
+static void warn_of_conflicts(const struct merge_changes *changes)
+{
+    const struct merge_change *change = NULL;
+    for (size_t i = 0; (change = merge_changes_at(changes, i)) != NULL; i++) {
+        if (change->phase == MERGE_CONFLICT) {
+            (void)fflush(stdout); /* the list precedes the warning */
+            output_warning(
+                "a CONFLICT is NOT merged: this cluster has a different change of the same thing, "
+                "and either may be the later one. Before you accept, repeat each one that must "
+                "apply, such as a hold or a revocation");
+            return;
+        }
+    }
+}
+
 static int get_consent(struct merge *merge)
 {
     static const struct consent_wording wording = {
@@ -373,7 +390,7 @@ static int get_consent(struct merge *merge)
                 print_change(change);
             }
             /* The consent is a digest of these texts. It covers only the changes that will be
-             * made. */
+             * made, and the conflicts. */
             if (change->phase == phase && phase != MERGE_LIST_ONLY) {
                 losses_add_unprinted(&list, text_of_change(change));
             }
@@ -384,6 +401,7 @@ static int get_consent(struct merge *merge)
             add_unverified_signer(&merge->remainders[i], &list);
         }
     }
+    warn_of_conflicts(&merge->changes);
     if (losses_get_consent_as(&list, &wording, option_text(merge->ctx, "--accept", NULL), &err) !=
         SR_OK) {
         return output_failure(
@@ -615,7 +633,8 @@ const struct command access_merge_commands[] = {
         "Reads the backups of superseded clusters at a target, and repeats their later legal "
         "holds, erasures, revocations, policy, and removals of access in the running cluster. A "
         "changed password is cleared. Other changes, such as new users, are only "
-        "listed. If the signer of the backups cannot be verified, the command reports that, and "
+        "listed. So is a conflict, which both histories may have changed; it needs your consent. "
+        "If the signer of the backups cannot be verified, the command reports that, and "
         "needs your consent even without changes.\n"
         "The merge ends with a pending action. Until that or `strongroom backup discard` is "
         "carried out, erasures and the merged revocations wait. The command is safe to repeat.",

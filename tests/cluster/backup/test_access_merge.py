@@ -249,17 +249,22 @@ def test_a_merge_from_an_old_disk_has_what_was_never_witnessed(site):
 def test_a_merge_has_the_changes_of_a_diverged_history(site):
     """Follows docs/operations/diverged.md. Both histories have one cluster ID, and the kept one reuses the log indexes."""
     cluster, node = site.cluster, site.first
-    run(cluster, "user add leaver --no-password")
+    run(cluster, "user add leaver --no-password", "user add ann --no-password")
+    hide(cluster, 3)
     back_up_changes(cluster)
+    in_both = "user delete ann", "hold place person/4/ --case claim --reason case", "identity revoke laptop"
     assert node.stop() == 0
     # The targets are rolled back too, so that only its disk has the other history.
     folders = node.data_dir, site.target, site.path / "second"
     for folder in folders:
         shutil.copytree(folder, folder.with_suffix(".snapshot"))
     cluster.start()
-    for line in "user delete leaver", "hold place person/1/ --case claim --reason case", "identity revoke thief":
+    for line in "user delete leaver", "hold place person/1/ --case claim --reason case", "identity revoke thief", *in_both:
         cluster.change_access(*line.split())
-    erase(cluster, 3)
+    cluster.change_access(*"retention set person/1/ --until 2153-01-01 --reason child".split())
+    cluster.change_access(*"pending confirm person/3/ --reason checked --yes".split(), client="root")
+    wait_for(lambda: hidden(cluster) == [], "the erasure")
+    last_index = node.status().raftIndex
     node.kill()
     for folder in folders:
         folder.rename(folder.with_suffix(".other"))
@@ -267,8 +272,13 @@ def test_a_merge_has_the_changes_of_a_diverged_history(site):
     other = node.data_dir.with_suffix(".other")
     cluster.start()
     cluster.change_access("hold", "place", "person/2/", "--case", "claim", "--reason", "case")
-    for number in range(20):
-        cluster.put("bed/7", str(number))
+    # The kept history changes the same rows with higher log indexes, and then undoes that.
+    while node.status().raftIndex <= last_index:
+        cluster.put("bed/7", "taken")
+    for line in (*in_both, "user add ann --no-password", "hold release person/4/ --case claim --reason closed", "identity reinstate laptop",
+                 "retention set person/1/ --until 2151-01-01 --reason child", "pending cancel person/3/ --reason mistake"):
+        cluster.change_access(*line.split())
+    confirm_all(cluster, "release", "reinstate")
     node.kill()
     kept = RecoverySource(node)
     backdate(kept.data_dir)
@@ -276,12 +286,22 @@ def test_a_merge_has_the_changes_of_a_diverged_history(site):
     done = recover(cluster, node, [kept], "--takeover-key", site.key)
     assert done.returncode == 0, done.stdout + done.stderr
     cluster.start()
-    assert (users(cluster), holds(cluster)) == (["leaver"], ["person/2/"])
+    assert (users(cluster), holds(cluster)) == (["ann", "leaver"], ["person/2/"])
 
     disk = ("--data-dir", other, "--config", node.config_path)
-    accept(site, cluster, merge(site, cluster, *disk), *disk)
-    assert (users(cluster), holds(cluster), hidden(cluster)) == ([], ["person/1/", "person/2/"], [3])
+    rejected = merge(site, cluster, *disk)
+    conflicts = ["changed retain-until date of person/1/", "new hold on person/4/ for case claim",
+                 "new revocation of the identity laptop", "removed user ann"]
+    assert texts(rejected, "conflict") == conflicts and "NOT merged" in rejected.stderr, rejected.stdout
+    accept(site, cluster, rejected, *disk)
+    assert (users(cluster), holds(cluster), hidden(cluster)) == (["ann"], ["person/1/", "person/2/"], [3])
     assert [row["identity"] for row in cli_json(cluster, "identity", "list")] == ["thief"]
+
+    # A conflict needs consent even without changes, until the operator has repeated it.
+    for line in in_both:
+        cluster.change_access(*line.split())
+    again = merge(site, cluster, *disk)
+    assert (again.returncode, texts(again), texts(again, "conflict")) == (1, [], conflicts[:1])
 
 
 def test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_are_reviewed(site):
