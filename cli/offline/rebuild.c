@@ -163,9 +163,9 @@ static int write_file(struct rebuild *rebuild, const char *name, const void *dat
     return sr_destination_chown(&rebuild->destination, path, &rebuild->err);
 }
 
-/* Moves the old directory aside, and creates the new one. A seal applies to the machine, and not to
- * its data, so it is carried over. Otherwise a machine that is under suspicion would receive all
- * records at its next start, and the audit log would show no unseal. */
+/* Moves the old data aside, and creates the directory if necessary. A seal applies to the machine,
+ * and not to its data, so its marker stays in place. Otherwise a machine that is under suspicion
+ * would receive all records at its next start, and the audit log would show no unseal. */
 static int replace_directory(struct rebuild *rebuild, const Members *members)
 {
     char note[SR_SEAL_NOTE_BYTES];
@@ -175,7 +175,10 @@ static int replace_directory(struct rebuild *rebuild, const Members *members)
     if (!is_sealed) {
         return SR_OK;
     }
-    SR_TRY(write_file(rebuild, SR_FILE_SEALED, note, strlen(note)));
+    /* A failed disk may have left the marker only in the runtime directory. */
+    if (!sr_file_exists(rebuild->destination.path, SR_FILE_SEALED)) {
+        SR_TRY(write_file(rebuild, SR_FILE_SEALED, note, strlen(note)));
+    }
     output_warning("%s stays sealed: it joins only after `strongroom node unseal`",
                    rebuild->self->name);
     return SR_OK;

@@ -267,13 +267,19 @@ int sr_destination_chown(const struct sr_destination *dest, const char *path, st
 /* The entries of a mount point are moved in three groups. A node rejects a directory that has a log
  * or a state, but no format file (datadir.c). So the data arrives first and leaves last, and the
  * format file does the opposite. In another order, a crash could leave only files such as `joined`,
- * and a node would start there as a new, empty member. */
-enum entry_group { GROUP_DATA, GROUP_OTHER, GROUP_FORMAT };
+ * and a node would start there as a new, empty member.
+ *
+ * A fourth group belongs to the machine, and never leaves (decision 0341): the seal, and the events
+ * that are not yet in the audit log. */
+enum entry_group { GROUP_DATA, GROUP_OTHER, GROUP_FORMAT, GROUP_MACHINE };
 
 static enum entry_group group_of(const char *name)
 {
     if (strcmp(name, SR_DIR_LOG) == 0 || strcmp(name, SR_DIR_STATE) == 0) {
         return GROUP_DATA;
+    }
+    if (strcmp(name, SR_FILE_SEALED) == 0 || strcmp(name, SR_FILE_AUDIT_SPOOL) == 0) {
+        return GROUP_MACHINE;
     }
     return strcmp(name, SR_FILE_FORMAT) == 0 ? GROUP_FORMAT : GROUP_OTHER;
 }
@@ -310,10 +316,11 @@ static int fill_mount(const struct sr_destination *dest, const char *from, struc
 {
     SR_TRY(move_group(dest, GROUP_DATA, from, dest->path, err));
     SR_TRY(move_group(dest, GROUP_OTHER, from, dest->path, err));
+    SR_TRY(move_group(dest, GROUP_MACHINE, from, dest->path, err));
     return move_group(dest, GROUP_FORMAT, from, dest->path, err);
 }
 
-static int empty_mount(const struct sr_destination *dest, const char *to, struct sr_err *err)
+static int move_entries_out(const struct sr_destination *dest, const char *to, struct sr_err *err)
 {
     SR_TRY(move_group(dest, GROUP_FORMAT, dest->path, to, err));
     SR_TRY(move_group(dest, GROUP_OTHER, dest->path, to, err));
@@ -334,14 +341,20 @@ int sr_destination_install(const struct sr_destination *dest, const char *from, 
     return sr_file_sync_parent(dest->path, err);
 }
 
-static int stop_at_first(const struct sr_destination *dest, const char *dir, const char *name,
-                         void *arg, struct sr_err *err)
+struct contents {
+    bool has_leaving; /* entries that are to be moved aside */
+    bool has_staying; /* entries of GROUP_MACHINE */
+};
+
+static int note_entry(const struct sr_destination *dest, const char *dir, const char *name,
+                      void *arg, struct sr_err *err)
 {
     (void)dest;
     (void)dir;
-    (void)name;
     (void)err;
-    *(bool *)arg = true;
+    struct contents *contents = arg;
+    contents->has_leaving |= group_of(name) != GROUP_MACHINE;
+    contents->has_staying |= group_of(name) == GROUP_MACHINE;
     return SR_OK;
 }
 
@@ -352,10 +365,10 @@ int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_M
     struct tm utc;
     struct stat info;
     time_t now = time(NULL);
-    bool has_entries = false;
+    struct contents contents = {0};
     ret[0] = 0;
-    SR_TRY(for_each_entry(dest, dest->path, stop_at_first, &has_entries, err));
-    if (!has_entries) {
+    SR_TRY(for_each_entry(dest, dest->path, note_entry, &contents, err));
+    if (!contents.has_leaving) {
         return SR_OK;
     }
     gmtime_r(&now, &utc);
@@ -367,13 +380,17 @@ int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_M
     if (lstat(ret, &info) == 0) {
         return sr_err_set(err, SR_EXISTS, "%s: already exists", ret);
     }
-    if (!dest->is_mount) {
+    if (!dest->is_mount && !contents.has_staying) {
         return rename(dest->path, ret) == 0
                    ? SR_OK
                    : sr_err_errno(err, SR_IO, errno, "%s: failed to move it aside", dest->path);
     }
-    return mkdir(ret, 0700) == 0 ? empty_mount(dest, ret, err)
-                                 : sr_err_errno(err, SR_IO, errno, "create %s", ret);
+    if (mkdir(ret, 0700) != 0) {
+        return sr_err_errno(err, SR_IO, errno, "create %s", ret);
+    }
+    SR_TRY(sr_destination_chown(dest, ret, err));
+    SR_TRY(sr_file_sync_parent(ret, err));
+    return move_entries_out(dest, ret, err);
 }
 
 int sr_destination_create(const struct sr_destination *dest, struct sr_err *err)

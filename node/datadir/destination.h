@@ -55,7 +55,8 @@ bool sr_destination_find_work(const char *data_dir, char ret[PATH_MAX]);
  * SR_IO. */
 int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err);
 /* Moves the existing contents aside, on the same file system. @ret is their new path; "": there
- * were none. SR_EXISTS, SR_IO. */
+ * were none. The seal and the audit spool stay in place, so no interruption loses them. SR_EXISTS,
+ * SR_IO. */
 int sr_destination_move_aside(const struct sr_destination *dest, char ret[PATH_MAX],
                               struct sr_err *err);
 /* Creates the directory if it is missing, with the owner and mode of @dest. */

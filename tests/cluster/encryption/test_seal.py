@@ -149,6 +149,7 @@ def test_a_rebuild_keeps_the_seal(three):
     *others, node = three.nodes
     node.kill()
     (node.data_dir / "sealed").write_text("incident 4711")
+    (node.data_dir / "audit-spool").write_bytes(b"node.unseal_failed".ljust(32, b"\0") + b"before the rebuild".ljust(992, b"\0"))
     result = three.strongroom("node", "rebuild", "--config", node.config_path, nodes=others)
     assert "n3 stays sealed" in result.stderr
     node.start()
@@ -157,6 +158,7 @@ def test_a_rebuild_keeps_the_seal(three):
     three.wait_ready()
     wait_entry(node, "node.seal", "incident 4711")
     wait_entry(node, "node.unseal", "by uid")
+    wait_entry(node, "node.unseal_failed", "before the rebuild")
 
 
 def test_a_malicious_member_cannot_confirm_for_another(tmp_path):

@@ -382,6 +382,34 @@ static void no_node_starts_on_a_partly_emptied_mount_point(void **state)
     assert_int_equal(sr_destination_check(&dest, NULL), SR_OK);
 }
 
+/* A rebuild can be interrupted right after the move, and is then repeated. */
+static void check_that_the_seal_stays(struct fixture *fixture, bool is_mount)
+{
+    struct sr_destination dest = create_mount(fixture);
+    char aside[PATH_MAX];
+    dest.is_mount = is_mount;
+    write_in(fixture, "sealed", "incident");
+    write_in(fixture, "audit-spool", "event");
+    moving = fixture;
+    assert_int_equal(sr_destination_move_aside(&dest, aside, NULL), SR_OK);
+    moving = NULL;
+    assert_true(sr_file_exists(aside, "format"));
+    assert_int_equal(sr_destination_move_aside(&dest, aside, NULL), SR_OK);
+    assert_string_equal(aside, "");
+    assert_true(sr_file_exists(dest.path, "sealed"));
+    assert_true(sr_file_exists(dest.path, "audit-spool"));
+}
+
+static void the_seal_and_the_audit_spool_stay_in_a_directory(void **state)
+{
+    check_that_the_seal_stays(*state, false);
+}
+
+static void the_seal_and_the_audit_spool_stay_in_a_mount_point(void **state)
+{
+    check_that_the_seal_stays(*state, true);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -401,6 +429,8 @@ int main(void)
         TEST(the_master_key_must_be_valid_and_private),
         TEST(no_node_starts_on_a_partly_filled_mount_point),
         TEST(no_node_starts_on_a_partly_emptied_mount_point),
+        TEST(the_seal_and_the_audit_spool_stay_in_a_directory),
+        TEST(the_seal_and_the_audit_spool_stay_in_a_mount_point),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
