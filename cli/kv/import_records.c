@@ -50,6 +50,7 @@ struct pass {
     struct import_erasures *erasures; /* NULL: this read does not check for them */
     int64_t revision; /* the current export is at least this recent; 0: it has no record yet */
     bool is_rejected; /* the failure is that check's, and not a fault of the input */
+    bool has_warned;  /* of what that check does not cover */
     /* The last blob. Its lines of data follow it, in order. */
     json_int_t blob_size;
     json_int_t blob_offset;
@@ -227,6 +228,20 @@ static int check_erasure(struct pass *pass, int64_t revision, struct sr_err *err
     return pass->loader != NULL ? reject_erased(pass, is_first || has_new_list, err) : SR_OK;
 }
 
+/* Warns once, before the first record of an export is written. A successful import would otherwise
+ * suggest that it has brought back nothing that was removed (decision 0342). */
+static void warn_of_unchecked(struct pass *pass)
+{
+    if (pass->loader != NULL && pass->awaits_summary && !pass->has_warned) {
+        pass->has_warned = true;
+        output_warning("the import does not check for purged values, or for subjects that another "
+                       "cluster has erased: "
+                       "run `strongroom audit search --operation erasure,policy.purge` on the "
+                       "cluster that made the export, "
+                       "and repeat the later ones here");
+    }
+}
+
 static int process_summary(struct pass *pass, const json_t *object, struct sr_err *err)
 {
     int64_t revision = json_integer_value(json_object_get(object, "revision"));
@@ -269,6 +284,7 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
         return sr_err_set(err, SR_INVALID, "key and value have more than 3.5 MiB");
     }
     SR_TRY(check_erasure(pass, json_integer_value(json_object_get(object, "mod_revision")), err));
+    warn_of_unchecked(pass);
     if (json_is_string(json_object_get(object, "lease")) &&
         !option_is_set(pass->ctx, "--with-leased")) {
         pass->leased++;

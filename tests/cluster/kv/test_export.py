@@ -358,8 +358,9 @@ def test_an_import_fails_if_a_compaction_may_have_removed_an_erasure(one_node, t
     # The export of another cluster has revisions that this one has not reached.
     foreign = b'{"key": "person/2/a", "value": "v", "mod_revision": 900}\n{"type": "summary", "revision": 1000}\n'
     (tmp_path / "foreign").write_bytes(foreign)
-    sr("import", tmp_path / "foreign")
-    sr("import", "-", stdin=foreign)
+    for source in tmp_path / "foreign", "-":
+        assert sr.run(["import", source], 0, foreign, {}).stderr.count(b"does not check for purged values") == 1
+    assert b"purged" not in sr.run(["import", "-"], 0, b'{"key": "other", "value": "v"}', {}).stderr
     assert "1 erased subjects" in sr.fails(1, "import", "-", stdin=foreign.replace(b"/2/", b"/1/"))
     node = one_node.nodes[0]
     written = send(node, messages.PutRequest(key=b"other"))
