@@ -72,12 +72,12 @@ static const struct {
     [REPORT_TOPIC_EMERGENCIES] = {.title = "Emergency accesses, including denied requests",
                                   .query = {.operation = "policy.open_emergency"}},
     [REPORT_TOPIC_EARLY_REMOVALS] =
-        {.title = "Erasures and purges before the end of the retention, including requests",
+        {.title = "Erasures and purges before the retention expired, including requests",
          .query = {.operation = "erasure,policy.purge,pending"},
          .detail = "retained_until",
          .is_effective = report_entry_removes_records},
     [REPORT_TOPIC_UNKNOWN_RETENTION] =
-        {.title = "Erasures and purges with an unknown end of the retention, including requests",
+        {.title = "Erasures and purges with an unknown expiry of the retention, including requests",
          .query = {.operation = "erasure,policy.purge,pending"},
          .detail = "retention_unknown",
          .is_effective = report_entry_removes_records,

@@ -186,7 +186,7 @@ static void check_unknown_retention(struct report *report)
             report,
             "Find the last write of each with `strongroom audit search --prefix`. If a takeover "
             "had lost its retain-until date, get that from your application.",
-            "Erased or purged while it was unknown whether the retention period had ended: %s.",
+            "Erased or purged while it was unknown whether the retention period had expired: %s.",
             report_names(report, unknown->subjects));
         report_add_audit_entries(report, REPORT_TOPIC_UNKNOWN_RETENTION);
     }
@@ -219,12 +219,12 @@ void report_retention(struct report *report)
     list_unchecked_purges(report);
     if (early->effective_count > 0) {
         report_not_met(report, "File the legal basis of each with this report.",
-                       "Erased or purged before the end of the retention period: %s.",
+                       "Erased or purged before the retention period expired: %s.",
                        report_names(report, early->subjects));
     } else if (report->result == REPORT_NOTE) {
         report_prove(
             report,
-            "The verified audit log has no erasure or purge before the end of a retention period.");
+            "The verified audit log has no erasure or purge before a retention period expired.");
     }
     report_add_audit_entries(report, REPORT_TOPIC_EARLY_REMOVALS);
 }

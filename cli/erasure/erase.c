@@ -363,10 +363,10 @@ static void warn_of_mistakes(const struct erase_list *list)
         output_warning("%zu subjects had no current records: check their spelling", list->empty);
     }
     if (list->retained > 0) {
-        output_warning("the retention period of %zu subjects has not ended", list->retained);
+        output_warning("the retention period of %zu subjects has not expired", list->retained);
     }
     if (list->maybe_retained > 0) {
-        output_warning("it is unknown whether the retention period of %zu subjects has ended",
+        output_warning("it is unknown whether the retention period of %zu subjects has expired",
                        list->maybe_retained);
     }
 }

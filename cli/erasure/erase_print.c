@@ -69,19 +69,19 @@ static void print_retention(FILE *out, uint64_t until_ms, bool is_unknown,
 {
     char until[SR_RFC3339_CHARS];
     if (until_ms == 0 && own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD) {
-        fputs("  retention: NOT ENDED, its retain-until date has not passed\n", out);
+        fputs("  retention: NOT EXPIRED, its retain-until date has not passed\n", out);
     } else if (until_ms == 0 && own_date == STRONGROOM__RETAIN_UNTIL__DATE_PASSED) {
-        fputs("  retention: ended at its retain-until date\n", out);
+        fputs("  retention: expired at its retain-until date\n", out);
     } else if (until_ms == 0) {
         fputs("  retention: none\n", out);
     } else if (until_ms > sr_clock_wall_ms() && is_unknown) {
         fprintf(out, "  retention: UNKNOWN, may be retained until %s\n",
                 sr_rfc3339_text(until_ms, until));
     } else if (until_ms > sr_clock_wall_ms()) {
-        fprintf(out, "  retention: NOT ENDED, retained until %s\n",
+        fprintf(out, "  retention: NOT EXPIRED, retained until %s\n",
                 sr_rfc3339_text(until_ms, until));
     } else {
-        fprintf(out, "  retention: ended %s %s\n", is_unknown ? "by" : "at",
+        fprintf(out, "  retention: expired %s %s\n", is_unknown ? "by" : "at",
                 sr_rfc3339_text(until_ms, until));
     }
 }

@@ -79,7 +79,7 @@ const struct command retention_commands[] = {
                     REASON_OPTION),
             REMOTE_OPTIONS),
     COMMAND("retention remove", "SUBJECT", remove_date, "remove the retain-until date of a subject",
-            "The period in storage.retention applies again. If that ends earlier, the removal "
+            "The period in storage.retention applies again. If that expires earlier, the removal "
             "waits for erasure.grace_period, or for a confirmation.",
             OPTIONS(REASON_OPTION), REMOTE_OPTIONS),
     COMMAND("retention show", "SUBJECT", show_date, "print the retain-until date of a subject",

@@ -57,7 +57,7 @@ static void print_date(json_t *object, const char *field, char sign, uint64_t da
     (void)sr_rfc3339_date(date_ms, date);
     json_object_set_new(object, field, date_ms > 0 ? json_string(date) : json_null());
     output_result(NULL, "%c retained until %s\n", sign,
-                  date_ms > 0 ? date : "the end of its period");
+                  date_ms > 0 ? date : "the expiry of its period");
 }
 
 static void print_shortening(json_t *object, const Strongroom__V1__RetentionChange *change)

@@ -19,7 +19,7 @@ from harness.initialized import Initialized, run
 
 INSTALL = (pathlib.Path(__file__).parents[3] / "docs/operations/install.md").read_text()
 CA = "r/operator/ca.crt"
-EARLY = "Erasures and purges before the end of the retention, including requests"
+EARLY = "Erasures and purges before the retention expired, including requests"
 
 
 class Inspected(Initialized):
@@ -141,7 +141,7 @@ def test_removals_before_the_end_of_the_retention_are_reported(site):
     site.confirm_all()
     report = Report(site, "--since", since)
     assert "by root and officer, on" in report.conclusion("erasure")
-    report.expect("retention", "not met", "before the end of the retention period: person/1/notes and person/2/.")
+    report.expect("retention", "not met", "before the retention period expired: person/1/notes and person/2/.")
     assert "2 early removals in the period, by root and officer, the last" in report.conclusion("retention")
 
 

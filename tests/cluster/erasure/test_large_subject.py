@@ -124,11 +124,11 @@ def test_an_unknown_last_write_is_not_reported_as_an_early_erasure(one_node):
     one_node.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "3000d"}]})
     one_node.strongroom("purge", "person/1/plan", "--reason", "misfiled")
     assert one_node.strongroom("pending", "list").stdout.count("retention: UNKNOWN") == 2
-    # The purged record is recent itself, which proves that the period has not ended.
+    # The purged record is recent itself, which proves that the period has not expired.
     assert "retained_until=" in audited.search(one_node, "--operation", "policy.purge")[-1]["detail"]
 
     done = one_node.strongroom("pending", "confirm", SUBJECT, "--reason", "checked", "--yes", "--json", client="root")
     assert json.loads(done.stdout)["retention_unknown"]
     detail = audited.search(one_node, "--operation", "erasure.confirm")[-1]["detail"]
     assert "retention_unknown=1" in detail and "retained_until" not in detail
-    Report(one_node).expect("retention", "not verifiable", f"unknown whether the retention period had ended: {SUBJECT}")
+    Report(one_node).expect("retention", "not verifiable", f"unknown whether the retention period had expired: {SUBJECT}")

@@ -141,7 +141,7 @@ def test_a_confirmation_shows_the_reason_the_records_and_the_retention(office):
     assert "other than its requester" in office.error("ann", confirm)
     shown += [office.text("bea", line) for line in ("pending list", "erase status", "erase status person/a-1/", confirm)]
     for text in shown:
-        assert "request 9" in text and "2 current" in text and f"NOT ENDED, retained until {until:%FT%T}" in text
+        assert "request 9" in text and "2 current" in text and f"NOT EXPIRED, retained until {until:%FT%T}" in text
     for operation in "erasure.erase", "erasure.confirm":
         assert f"records=2 retained_until={until:%FT%T}" in office.details(operation)
     assert office.rows("bea", "erase status person/a-1/")[0]["state"] == "complete"
@@ -182,7 +182,7 @@ def test_officers_purge_a_record_and_erase_what_is_due(office, tmp_path):
     wait_for(lambda: office.rows("ann", "erase due"), "the subject to be due")
     office.text("ann", "erase due --all --reason schedule --yes")
     (tmp_path / "due").write_text("person/old-1/\n")
-    assert "retention: ended" in office.text("bea", f"pending confirm --from {tmp_path}/due --reason checked --yes")
+    assert "retention: expired" in office.text("bea", f"pending confirm --from {tmp_path}/due --reason checked --yes")
     assert office.details("erasure.confirm").endswith("records=1")
 
 
@@ -292,12 +292,12 @@ def test_an_application_extends_a_retention_and_an_officer_confirms_a_shortening
     office.text("app", "put person/a-1/plan corrected")
     office.text("ann", "purge person/a-1/plan --reason misfiled")
     office.text("ann", extend)
-    assert "NOT ENDED" in office.text("ann", "erase person/a-1/ --reason order --yes")
-    assert office.text("bea", "pending list").count("NOT ENDED, retained until 2151-03-14") == 2
+    assert "NOT EXPIRED" in office.text("ann", "erase person/a-1/ --reason order --yes")
+    assert office.text("bea", "pending list").count("NOT EXPIRED, retained until 2151-03-14") == 2
     assert "until 2151-03-14" in office.text("bea", "pending confirm person/a-1/ --reason checked --yes")
 
     report = Report(office.cluster, client="ann")
-    report.expect("retention", "not met", "before the end of the retention period: person/a-1/")
+    report.expect("retention", "not met", "before the retention period expired: person/a-1/")
     assert report.results("retention", "retain-until date: person/a-1/") == ["not verifiable"]
     assert "effect=extends" in office.details("retention.set")
     log = json.dumps(audited.search(office.cluster, client="ann"))
