@@ -262,7 +262,7 @@ def test_a_merge_has_the_changes_of_a_diverged_history(site):
     for line in "user delete leaver", "hold place person/1/ --case claim --reason case", "identity revoke thief", *in_both:
         cluster.change_access(*line.split())
     cluster.change_access(*"retention set person/1/ --until 2153-01-01 --reason child".split())
-    cluster.change_access(*"pending confirm person/3/ --reason checked --yes".split(), client="root")
+    run(cluster, "pending confirm person/3/ --reason checked --yes --wait 0", client="root", check=False)
     wait_for(lambda: hidden(cluster) == [], "the erasure")
     last_index = node.status().raftIndex
     node.kill()
