@@ -190,7 +190,7 @@ static void describe_action(const Strongroom__V1__PendingAction *action, struct 
     }
 }
 
-static void describe(const Strongroom__ControlValue *value, struct sr_buf *text)
+void merge_changes_describe(const Strongroom__ControlValue *value, struct sr_buf *text)
 {
     switch (value->kind_case) {
     case SR_CONTROL_KIND(USER):
@@ -263,7 +263,7 @@ static struct merge_change *add_without_call(const struct difference *difference
     *change = (struct merge_change){.phase = phase, .row = difference->row};
     sr_buf_append_text(&change->text, verb);
     sr_buf_append_text(&change->text, " ");
-    describe(difference->named, &change->text);
+    merge_changes_describe(difference->named, &change->text);
     return change;
 }
 

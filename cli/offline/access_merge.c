@@ -15,7 +15,7 @@
  * 2. Read the rows of each remainder, or of an old member's disk, and translate the newer ones into
  *    ordinary calls (merge_changes.h).
  * 3. Print the changes, the conflicts, and each unverified signer (merge_signers.h), and get the
- * operator's consent to exactly that list.
+ *    operator's consent to exactly that list.
  * 4. Make the calls, record the merge, and request the erasures. Then wait for the witnesses (all
  *    targets and standby regions), so that the next takeover cannot lose the changes again.
  *

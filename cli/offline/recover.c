@@ -38,6 +38,8 @@
 #include "node/datadir/lineage_file.h"
 #include "proto/lineage.h"
 #include "proto/message.h"
+#include "storage/mvcc/control/control_table.h"
+#include "storage/mvcc/view.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/policy/policy_state.h"
@@ -168,6 +170,13 @@ static void add_sign_of_life(void *arg, const char *text)
                "the old cluster may be running: %s", text);
 }
 
+static int read_control_rows(struct sr_store *store, struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_TRY(sr_view_open(store, &view, err));
+    return sr_control_read(view, 0, out, err);
+}
+
 /* Describes the old cluster, the parent, and plans the takeover from it. @best has applied its log,
  * so it has the last policy and signing key. */
 static int plan_takeover(struct recover *recover, const struct sr_recovery_source *best)
@@ -216,6 +225,8 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
      * passed on. */
     sr_inherited_add_catalog(&takeover->inherited, catalog, parent.generation.cluster_id);
     takeover->has_missed_sources |= sr_backup_has_missed_sources(catalog);
+    SR_TRY(read_control_rows(best->store, &takeover->disk_rows, &recover->err));
+    takeover->disk_cluster_id = parent.generation.cluster_id;
     /* Superseded disks are a loss and not an error, because recovering them is how an operator
      * undoes a mistaken takeover. */
     if (sr_generation_is_higher(&recover->newest, &parent.generation)) {

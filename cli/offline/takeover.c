@@ -643,5 +643,6 @@ void takeover_close(struct takeover *takeover)
     takeover_clusters_close(&takeover->clusters);
     sr_buf_wipe(&takeover->control_rows);
     sr_buf_wipe(&takeover->later_rows);
+    sr_buf_wipe(&takeover->disk_rows);
     losses_close(&takeover->losses);
 }

@@ -88,6 +88,10 @@ struct takeover {
     uint64_t distrusted[TAKEOVER_DISTRUSTED_MAX];
     size_t distrusted_count;
     struct sr_inherited inherited; /* the caller adds what its source had inherited */
+    /* A recovery sets these to the merged control rows of its disk, and the ID of that cluster,
+     * whose backups are then checked for conflicts (takeover_conflicts.h). */
+    struct sr_buf disk_rows;
+    uint64_t disk_cluster_id;
     /* The caller sets it if subject keys were lost. Then no backup's records count as inherited,
      * because another target may have the only copy of those keys. */
     bool may_lack_keys;

@@ -29,6 +29,7 @@
 #include <string.h>
 
 #include "cli/offline/takeover.h"
+#include "cli/offline/takeover_conflicts.h"
 #include "cli/util/output.h"
 #include "cli/util/progress.h"
 #include "storage/backup/takeover/takeover_key.h"
@@ -108,6 +109,37 @@ int takeover_check_distrusted(const struct takeover *takeover, struct sr_err *er
     return SR_OK;
 }
 
+/* Whether the disk's own catalog has recorded these backups. A failed fetch has no digests, and so
+ * passes, because it is listed as a loss already. */
+static bool is_recorded(const struct takeover *takeover, const struct sr_fetched_backups *fetched)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < fetched->digest_count; i++) {
+        for (size_t k = 0; k < takeover->inherited.count; k++) {
+            const Strongroom__InheritedBackup *known = takeover->inherited.list[k];
+            found += known->has_records &&
+                     memcmp(known->manifest_sha256.data, fetched->digests[i], SR_SHA256_BYTES) == 0;
+        }
+    }
+    return found == fetched->digest_count;
+}
+
+/* Compares a recovery's disk with the rows that @read has appended to @rows at the offset @start.
+ * Backups that the disk has recorded are of its own history. The read after the announcement only
+ * continues the history that the first one has compared, and lacks its earlier rows. */
+static void list_conflicts(struct takeover *takeover, const struct takeover_read *read,
+                           const struct sr_buf *rows, size_t start)
+{
+    bool is_own_history = read->fetched.digest_count > 0 && is_recorded(takeover, &read->fetched);
+    if (read->source.cluster_id == takeover->disk_cluster_id && read->source.skipped_index == 0 &&
+        rows->size > start && !is_own_history) {
+        struct takeover_histories histories = {.cluster_id = takeover->disk_cluster_id,
+                                               .disk = sr_buf_bytes(&takeover->disk_rows),
+                                               .backups = {rows->data + start, rows->size - start}};
+        takeover_list_conflicts(&takeover->losses, &histories);
+    }
+}
+
 static void skip_distrusted(struct takeover *takeover, uint64_t cluster_id)
 {
     char loss[SR_ERR_TEXT_MAX];
@@ -163,6 +195,7 @@ static void fetch(struct takeover *takeover, struct takeover_read *read, struct 
     progress_show("reading the users, holds, and erasures at %s", read->url);
     size_t start = rows->size;
     int status = sr_control_fetch(&read->source, rows, &read->fetched, &err);
+    list_conflicts(takeover, read, rows, start);
     /* Even a failed fetch returns the authentic rows that it could read. */
     note_erasures(read, rows, start);
     sr_control_merge(rows);
@@ -372,21 +405,6 @@ int takeover_read_again(struct takeover *takeover, struct sr_err *err)
 }
 
 /* ---- Inheritance ---- */
-
-/* Whether the disk's own catalog has recorded these backups. A failed fetch has no digests, and so
- * passes, because it is listed as a loss already. */
-static bool is_recorded(const struct takeover *takeover, const struct sr_fetched_backups *fetched)
-{
-    size_t found = 0;
-    for (size_t i = 0; i < fetched->digest_count; i++) {
-        for (size_t k = 0; k < takeover->inherited.count; k++) {
-            const Strongroom__InheritedBackup *known = takeover->inherited.list[k];
-            found += known->has_records &&
-                     memcmp(known->manifest_sha256.data, fetched->digests[i], SR_SHA256_BYTES) == 0;
-        }
-    }
-    return found == fetched->digest_count;
-}
 
 /* Disks that were rolled back reuse revisions, so a lower revision does not show that a backup is a
  * part of their history. The digest in their catalog does, or the same commit time for that

@@ -14,7 +14,7 @@ from harness.backup.purges import confirm, request_purge
 from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.remainders import MAY_LACK_HOLDS, superseded, targets, wait_remainder
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import UNREACHABLE_TARGET, accept_losses
+from harness.backup.takeover import CONFLICT, UNREACHABLE_TARGET, accept_losses, losses
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 from harness.command import cli_json
@@ -302,6 +302,61 @@ def test_a_merge_has_the_changes_of_a_diverged_history(site):
         cluster.change_access(*line.split())
     again = merge(site, cluster, *disk)
     assert (again.returncode, texts(again), texts(again, "conflict")) == (1, [], conflicts[:1])
+
+
+def test_a_recovery_lists_the_restrictions_that_the_backups_of_another_history_would_drop(site):
+    """Follows docs/operations/diverged.md, and keeps the history with the lower log indexes."""
+    cluster, node = site.cluster, site.first
+
+    def change(*lines):
+        for line in lines:
+            cluster.change_access(*line.split())
+
+    def restrict():
+        change("user delete ann", "hold place person/1/ --case claim --reason case", "identity revoke laptop")
+        hide(cluster, 3, "--wait 0")
+    # Both histories have this hold, so its release is no conflict.
+    change("user add ann --no-password", "hold place person/2/ --case claim --reason case")
+    back_up_changes(cluster)
+    assert node.stop() == 0
+    folders = node.data_dir, site.target, site.path / "second"
+    for folder in folders:
+        shutil.copytree(folder, folder.with_suffix(".snapshot"))
+    cluster.start()
+    restrict()
+    last_index, old = node.status().raftIndex, node.stored_cluster_id()
+    node.kill()
+    for folder in folders:
+        folder.rename(folder.with_suffix(".kept"))
+        folder.with_suffix(".snapshot").rename(folder)
+    cluster.start()
+    while node.status().raftIndex <= last_index:
+        cluster.put("bed/7", "taken")
+    restrict()
+    change("user add ann --no-password", "identity reinstate laptop", "pending cancel person/3/ --reason mistake",
+           *(f"hold release person/{i}/ --case claim --reason closed" for i in (1, 2)), "hold place person/4/ --case claim --reason case")
+    confirm_all(cluster, "release", "reinstate")
+    back_up_changes(cluster)
+    node.kill()
+    kept = RecoverySource(node)
+    kept.data_dir = move(node, "recovered").with_suffix(".kept")
+    backdate(kept.data_dir)
+
+    rejected = recover(cluster, node, [kept], "--takeover-key", site.key)
+    assert sorted(loss.removeprefix(CONFLICT) for loss in losses(rejected) if CONFLICT in loss) == [
+        "the erasure of person/3/", "the hold on person/1/ for case claim", "the removal of the user ann",
+        "the revocation of the identity laptop"], rejected.stdout + rejected.stderr
+    assert rejected.returncode == 1 and f"--distrust {old}" in rejected.stdout
+
+    done = accept_losses(recover(cluster, node, [kept], "--takeover-key", site.key, "--distrust", old), "is distrusted", "has later backups")
+    assert done.returncode == 0, done.stdout + done.stderr
+    cluster.start()
+    assert (users(cluster), holds(cluster), hidden(cluster)) == ([], ["person/1/", "person/2/"], [3])
+    assert [row["identity"] for row in cli_json(cluster, "identity", "list")] == ["laptop"]
+    back_up_changes(cluster)
+    assert wait_remainder(cluster, old, "second")["remainder"] == "unread"
+    assert {"place hold on person/4/ for case claim", "release hold on person/1/ for case claim",
+            "cancel erasure of person/3/"} < set(texts(merge(site, cluster)))
 
 
 def test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_are_reviewed(site):
