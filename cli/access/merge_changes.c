@@ -303,8 +303,8 @@ static bool is_newer(const struct merge_changes *changes, const struct sr_contro
 static bool may_be_unseen(const struct merge_changes *changes, const struct sr_control_row *row)
 {
     const struct sr_control_row *own = sr_control_index_find(&changes->own, row->id);
-    sr_check(own != NULL); /* or @row would be newer */
-    return own->stamp.cluster_id == row->stamp.cluster_id || row->time_ms > own->time_ms;
+    return own == NULL || own->stamp.cluster_id == row->stamp.cluster_id ||
+           row->time_ms > own->time_ms;
 }
 
 /* Whether the own history has carried out an erasure after its last request for the subject of
