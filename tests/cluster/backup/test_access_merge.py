@@ -259,9 +259,8 @@ def test_a_merge_has_the_changes_of_a_diverged_history(site):
     for folder in folders:
         shutil.copytree(folder, folder.with_suffix(".snapshot"))
     cluster.start()
-    for line in "user delete leaver", "hold place person/1/ --case claim --reason case", "identity revoke thief", *in_both:
-        cluster.change_access(*line.split())
-    cluster.change_access(*"retention set person/1/ --until 2153-01-01 --reason child".split())
+    run(cluster, "user delete leaver", "hold place person/1/ --case claim --reason case", "identity revoke thief", *in_both,
+        "retention set person/1/ --until 2153-01-01 --reason child")
     run(cluster, "pending confirm person/3/ --reason checked --yes --wait 0", client="root", check=False)
     wait_for(lambda: hidden(cluster) == [], "the erasure")
     last_index = node.status().raftIndex
@@ -271,14 +270,14 @@ def test_a_merge_has_the_changes_of_a_diverged_history(site):
         folder.with_suffix(".snapshot").rename(folder)
     other = node.data_dir.with_suffix(".other")
     cluster.start()
-    cluster.change_access("hold", "place", "person/2/", "--case", "claim", "--reason", "case")
+    run(cluster, "hold place person/2/ --case claim --reason case")
     # The kept history changes the same rows with higher log indexes, and then undoes that.
     while node.status().raftIndex <= last_index:
         cluster.put("bed/7", "taken")
-    for line in (*in_both, "user add ann --no-password", "hold release person/4/ --case claim --reason closed", "identity reinstate laptop",
-                 "retention set person/1/ --until 2151-01-01 --reason child", "pending cancel person/3/ --reason mistake"):
-        cluster.change_access(*line.split())
+    run(cluster, *in_both, "user add ann --no-password", "hold release person/4/ --case claim --reason closed", "identity reinstate laptop",
+        "retention set person/1/ --until 2151-01-01 --reason child", "pending cancel person/3/ --reason mistake")
     confirm_all(cluster, "release", "reinstate")
+    back_up_changes(cluster)  # otherwise the recovery may find the disk in conflict with its own backups
     node.kill()
     kept = RecoverySource(node)
     backdate(kept.data_dir)
@@ -287,6 +286,7 @@ def test_a_merge_has_the_changes_of_a_diverged_history(site):
     assert done.returncode == 0, done.stdout + done.stderr
     cluster.start()
     assert (users(cluster), holds(cluster)) == (["ann", "leaver"], ["person/2/"])
+    back_up_changes(cluster)
 
     disk = ("--data-dir", other, "--config", node.config_path)
     rejected = merge(site, cluster, *disk)
@@ -298,8 +298,7 @@ def test_a_merge_has_the_changes_of_a_diverged_history(site):
     assert [row["identity"] for row in cli_json(cluster, "identity", "list")] == ["thief"]
 
     # A conflict needs consent even without changes, until the operator has repeated it.
-    for line in in_both:
-        cluster.change_access(*line.split())
+    run(cluster, *in_both)
     again = merge(site, cluster, *disk)
     assert (again.returncode, texts(again), texts(again, "conflict")) == (1, [], conflicts[:1])
 
@@ -308,15 +307,14 @@ def test_a_recovery_lists_the_restrictions_that_the_backups_of_another_history_w
     """Follows docs/operations/diverged.md, and keeps the history with the lower log indexes."""
     cluster, node = site.cluster, site.first
 
-    def change(*lines):
-        for line in lines:
-            cluster.change_access(*line.split())
+    def full_backups():
+        return {path for target in (site.target, site.path / "second") for path in target.glob("*/full/*.srm")}
 
     def restrict():
-        change("user delete ann", "hold place person/1/ --case claim --reason case", "identity revoke laptop")
+        run(cluster, "user delete ann", "hold place person/1/ --case claim --reason case", "identity revoke laptop")
         hide(cluster, 3, "--wait 0")
     # Both histories have this hold, so its release is no conflict.
-    change("user add ann --no-password", "hold place person/2/ --case claim --reason case")
+    run(cluster, "user add ann --no-password", "hold place person/2/ --case claim --reason case")
     back_up_changes(cluster)
     assert node.stop() == 0
     folders = node.data_dir, site.target, site.path / "second"
@@ -333,8 +331,9 @@ def test_a_recovery_lists_the_restrictions_that_the_backups_of_another_history_w
     while node.status().raftIndex <= last_index:
         cluster.put("bed/7", "taken")
     restrict()
-    change("user add ann --no-password", "identity reinstate laptop", "pending cancel person/3/ --reason mistake",
-           *(f"hold release person/{i}/ --case claim --reason closed" for i in (1, 2)), "hold place person/4/ --case claim --reason case")
+    before_release = full_backups()
+    run(cluster, "user add ann --no-password", "identity reinstate laptop", "pending cancel person/3/ --reason mistake",
+        *(f"hold release person/{i}/ --case claim --reason closed" for i in (1, 2)), "hold place person/4/ --case claim --reason case")
     confirm_all(cluster, "release", "reinstate")
     back_up_changes(cluster)
     node.kill()
@@ -343,7 +342,10 @@ def test_a_recovery_lists_the_restrictions_that_the_backups_of_another_history_w
     backdate(kept.data_dir)
 
     rejected = recover(cluster, node, [kept], "--takeover-key", site.key)
-    assert sorted(loss.removeprefix(CONFLICT) for loss in losses(rejected) if CONFLICT in loss) == [
+    dropped = [loss.removeprefix(CONFLICT) for loss in losses(rejected) if CONFLICT in loss]
+    if full_backups() != before_release:  # as at midnight; the backups may then no longer show the shared hold
+        dropped = [text for text in dropped if "person/2/" not in text]
+    assert sorted(dropped) == [
         "the erasure of person/3/", "the hold on person/1/ for case claim", "the removal of the user ann",
         "the revocation of the identity laptop"], rejected.stdout + rejected.stderr
     assert rejected.returncode == 1 and f"--distrust {old}" in rejected.stdout

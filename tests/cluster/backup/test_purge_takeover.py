@@ -11,7 +11,7 @@ from harness.backup.access import back_up_changes, hide, run
 from harness.backup.purges import KEY, RETENTION, confirm, request_purge, values
 from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import LATER_BACKUPS, accept_losses
+from harness.backup.takeover import CONFLICT, LATER_BACKUPS, accept_losses
 from harness.cluster import EXIT_UNKNOWN, wait_for
 from harness.command import cli_json, findings
 from harness.erasure.cluster import PATTERN
@@ -169,7 +169,7 @@ def test_a_cancellation_does_not_copy_a_value_out_of_a_decided_purge(site):
         back_up_changes(cluster, slice(0, 1))
         node.kill()
     move(node, "recovered")
-    assert accept_losses(recover(cluster, node, [stale], "--takeover-key", site.key), LATER_BACKUPS).returncode == 0
+    assert accept_losses(recover(cluster, node, [stale], "--takeover-key", site.key), LATER_BACKUPS, CONFLICT).returncode == 0
     cluster.start()
     wait_purged(cluster)
     assert values(cluster) == []

@@ -15,8 +15,8 @@ from harness.auth.tls import connect
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import (KEYLESS, LATER_BACKUPS, LOST_KEYS, SERVED_SINCE, STALE_KEYS, UNREADABLE_BACKUPS, accept_losses,
-                                     digest_of, losses, wait_announced)
+from harness.backup.takeover import (CONFLICT, KEYLESS, LATER_BACKUPS, LOST_KEYS, SERVED_SINCE, STALE_KEYS, UNREADABLE_BACKUPS,
+                                     accept_losses, digest_of, losses, wait_announced)
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 from harness.command import cli_json, findings
@@ -124,8 +124,8 @@ def test_a_recovery_from_a_stale_disk_has_the_changes_that_were_backed_up_later(
 
     move(node, "recovered")  # the new configuration has no revocation list
     rejected = recover(cluster, node, [stale], "--takeover-key", site.key, "-o", "json")
-    assert [f"{LATER_BACKUPS}, up to revision {last}:" in loss for loss in losses(rejected)] == [True]
-    assert merged(accept_losses(rejected, LATER_BACKUPS)) == {"users": 1, "policy": 1, "holds": 1, "revocations": 1, "erasures": 5}
+    assert [f"{LATER_BACKUPS}, up to revision {last}:" in loss for loss in losses(rejected) if CONFLICT not in loss] == [True]
+    assert merged(accept_losses(rejected, LATER_BACKUPS, CONFLICT)) == {"users": 1, "policy": 1, "holds": 1, "revocations": 1, "erasures": 5}
     cluster.start()
     assert_has_the_changes(cluster)
     assert not connect(stolen, node.client_port)
@@ -473,7 +473,7 @@ def test_a_recovery_has_later_revocations_and_reinstatements_of_identities(site)
     site.back_up(cluster)
     node.kill()
     move(node, "recovered")
-    accept_losses(recover(cluster, node, [stale], "--takeover-key", site.key, "-o", "json"), LATER_BACKUPS)
+    accept_losses(recover(cluster, node, [stale], "--takeover-key", site.key, "-o", "json"), LATER_BACKUPS, CONFLICT)
     cluster.start()
     assert {row["identity"]: row["by"] for row in cli_json(cluster, "identity", "list")} == {"waiter": "app", "leaver": "root"}
     assert [action["identity"] for action in cli_json(cluster, "pending", "list")] == ["waiter"]

@@ -12,6 +12,8 @@ SERVED_SINCE = "has served since"
 TAKEN_OVER_SINCE = "has taken over since"
 LATER_BACKUPS = "has later backups"
 OTHER_HISTORY = "has backups that are not known to be of the disks' history"
+# Also listed within one history, if a restriction was lifted after the disk was copied and a full backup has followed, or if the
+# disk has lifted it and has not recorded the last backup. Both can depend on timing, so such tests must allow it.
 CONFLICT = "the disk and the backups disagree: this drops "
 UNREACHABLE_TARGET = "cannot be read: any later changes"
 UNREADABLE_BACKUPS = "that cannot be read: their changes"

@@ -10,7 +10,7 @@ import shutil
 
 from harness import failover
 from harness.backup import remainders
-from harness.backup.takeover import JUST_STOPPED, accept_losses
+from harness.backup.takeover import CONFLICT, JUST_STOPPED, accept_losses
 from harness.cluster import LONG_TIMEOUT_S, wait_for
 from harness.consistency import wait_equal, wait_everything
 from harness.erasure.cluster import record_wipes
@@ -72,7 +72,7 @@ def recover(deployment):
     done = cluster.strongroom("cluster", "recover", "--config", first.config_path, "--from-dir", f"{old}={first.master_key_path}",
                               "--takeover-key", deployment.key, check=False)
     if done.returncode != 0:
-        done = accept_losses(done, JUST_STOPPED)
+        done = accept_losses(done, JUST_STOPPED, CONFLICT)
     assert done.returncode == 0, done.stderr
     start_from_first_voter(cluster)
 
