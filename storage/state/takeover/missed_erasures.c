@@ -118,13 +118,18 @@ static const struct sr_control_row *find_foreign(const struct search *search,
     return known != NULL && known->time_ms != 0 ? known : NULL;
 }
 
-/* Whether the keys certainly lack @erasure. What a cluster's own keys lack also follows from their
- * log index, and is selected by sr_control_install_select_after_keys. */
+/* Whether the keys lack @erasure. Their cluster's backups decide that if they can, because a sweep
+ * removes an old erasure from the keys, and the person may have returned since. What a cluster's
+ * own keys lack also follows from their log index (sr_control_install_select_after_keys). */
 static bool keys_lack(const struct search *search, const struct sr_control_row *erasure)
 {
     const struct sr_control_row *known = find_foreign(search, erasure);
-    return sr_subjects_info(search->table, erasure->id + 1).erased == 0 ||
-           (known != NULL && sr_control_stamp_compare(known->stamp, erasure->stamp) < 0);
+    if (known != NULL) {
+        return sr_control_stamp_compare(known->stamp, erasure->stamp) < 0;
+    }
+    /* Even a row without its real stamp shows that the cluster had an erasure. */
+    return sr_subjects_info(search->table, erasure->id + 1).erased == 0 &&
+           sr_control_index_find(&search->foreign, erasure->id) == NULL;
 }
 
 static void select_erasures(struct sr_control_install *install, const struct search *search,

@@ -289,9 +289,8 @@ def test_a_restore_repeats_a_second_erasure_that_the_keys_lack(site):
     assert ["2151" in third.strongroom("retention", "show", f"person/{i}/", check=False).stdout for i in (1, 2)] == [False, True]
 
 
-@pytest.mark.parametrize("has_backups", [True, False])
-def test_a_restore_to_an_earlier_point_keeps_the_keys_of_people_who_return_later(site, has_backups):
-    """Person 1 is erased before that point, and person 2 after it. Each restore has only the keys of the cluster before it."""
+def test_a_restore_without_the_backups_of_a_successor_keeps_the_keys_of_people_who_return_later(site):
+    """Person 1 is erased before the earlier point, and person 2 after it. Each restore has only the keys of the cluster before it."""
     cluster = site.cluster
     site.run()
     run(cluster, "put person/1/notes old", "put person/2/notes old")
@@ -307,9 +306,8 @@ def test_a_restore_to_an_earlier_point_keeps_the_keys_of_people_who_return_later
     successor.kill()
     for keys in list(site.target.glob(f"subjects/*/{original}-*")):
         keys.unlink()
-    if not has_backups:
-        for archive in list((site.target / successor.stored_cluster_id()).rglob("*.sra")):
-            archive.unlink()
+    for archive in list((site.target / successor.stored_cluster_id()).rglob("*.sra")):
+        archive.unlink()
 
     def restore(point):
         new = site.spare()
@@ -326,7 +324,7 @@ def test_a_restore_to_an_earlier_point_keeps_the_keys_of_people_who_return_later
     fourth, _ = restore(later)
     assert (readable(fourth), readable(fourth, revision=earlier)) == ([1, 2], [])
     assert "2151-03-14" in fourth.strongroom("retention", "show", "person/2/").stdout
-    assert ("may lack a second erasure" in warnings) != has_backups
+    assert "may lack a second erasure" in warnings
 
 
 def test_a_restore_to_before_a_subject_had_a_key_has_its_date(site):

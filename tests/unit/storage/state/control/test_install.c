@@ -512,16 +512,18 @@ static void a_hold_prevents_the_erasure_of_another_cluster(void **state)
     assert_int_equal(live_records("p/1/a") + live_records("p/2/a"), 2);
 }
 
-/* Runs the steps of a restore whose subject keys are those of another cluster. */
-static void doubt_the_keys(void)
+/* Runs the steps of a restore whose subject keys are those of another cluster. The backups of
+ * that cluster have the rows @erasures. */
+static void doubt_the_keys(struct sr_bytes erasures)
 {
+    struct sr_keys_doubts doubts = {
+        .may_be_behind = true, .are_foreign = true, .foreign_erasures = erasures};
     struct sr_audit_origin origin = {.time_ms = 1000};
     struct sr_control_installed installed;
     SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
     fixture_flush(&own);
     OK(sr_control_install_open(own.store, (struct sr_bytes){0}, &origin, &install, &failure));
-    OK(sr_control_install_override_keys(install, own.store,
-                                        (struct sr_keys_doubts){.may_be_behind = true}, &failure));
+    OK(sr_control_install_override_keys(install, own.store, doubts, &failure));
     OK(sr_control_install_finish(install, own.store, (struct sr_keys_point){0}, &installed,
                                  &failure));
 }
@@ -544,16 +546,22 @@ static void doubtful_keys_stay_only_for_people_who_were_held_or_have_returned(vo
     applied(&own, policy_elapse(100));
     erase_completely(&own, "p/2/");
     put_record(&own, "p/2/a");
-    doubt_the_keys();
+    doubt_the_keys((struct sr_bytes){0});
     assert_int_equal(live_records("p/1/a") + live_records("p/2/a"), 2);
 
-    /* Without versions, only the keys show that p/2/ got its key after the erasure. */
+    /* The keys show no erasure of p/1/, as also after a sweep and a return. Without versions, only
+     * the backups show that their cluster has not missed it. */
     applied(&own, del(delete_request("p/", "p0")));
     put_record(&own, "p/3/a");
     applied(&own, compact(sr_store_revision(own.store)));
     fixture_flush(&own);
     fixture_finish_compaction(&own);
-    doubt_the_keys();
+    LIST rows = rows_of(&own);
+    doubt_the_keys(sr_buf_bytes(&rows));
+    assert_true(has_subject_key("p/1/"));
+
+    /* Without those too, only the keys show that p/2/ got its key after the erasure. */
+    doubt_the_keys((struct sr_bytes){0});
     assert_false(has_subject_key("p/1/"));
     assert_true(has_subject_key("p/2/"));
 }
