@@ -127,8 +127,11 @@ static bool keys_lack(const struct search *search, const struct sr_control_row *
     if (known != NULL) {
         return sr_control_stamp_compare(known->stamp, erasure->stamp) < 0;
     }
-    /* Even a row without its real stamp shows that the cluster had an erasure. */
-    return sr_subjects_info(search->table, erasure->id + 1).erased == 0 &&
+    /* A key that was created after the erasure is that of a returned person. Another history cannot
+     * have created it, because the import has dropped the subjects after the restored revision. And
+     * even a row without its real stamp shows that the cluster had an erasure. */
+    struct sr_subject_info info = sr_subjects_info(search->table, erasure->id + 1);
+    return info.erased == 0 && info.created <= erasure->revision &&
            sr_control_index_find(&search->foreign, erasure->id) == NULL;
 }
 

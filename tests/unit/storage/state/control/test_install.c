@@ -546,11 +546,16 @@ static void doubtful_keys_stay_only_for_people_who_were_held_or_have_returned(vo
     applied(&own, policy_elapse(100));
     erase_completely(&own, "p/2/");
     put_record(&own, "p/2/a");
+    /* p/4/ returns after a sweep has removed its erasure from the keys. */
+    erase_completely(&own, "p/4/");
+    struct sr_subjects *table = sr_store_subjects(own.store);
+    sr_subjects_remove(table, sr_subject_info_of(table, sr_bytes_of("p/4/")).row);
+    put_record(&own, "p/4/a");
     doubt_the_keys((struct sr_bytes){0});
     assert_int_equal(live_records("p/1/a") + live_records("p/2/a"), 2);
 
-    /* The keys show no erasure of p/1/, as also after a sweep and a return. Without versions, only
-     * the backups show that their cluster has not missed it. */
+    /* The keys show no erasure of p/1/. Without versions, only the backups show that their cluster
+     * has not missed it. */
     applied(&own, del(delete_request("p/", "p0")));
     put_record(&own, "p/3/a");
     applied(&own, compact(sr_store_revision(own.store)));
@@ -560,10 +565,11 @@ static void doubtful_keys_stay_only_for_people_who_were_held_or_have_returned(vo
     doubt_the_keys(sr_buf_bytes(&rows));
     assert_true(has_subject_key("p/1/"));
 
-    /* Without those too, only the keys show that p/2/ got its key after the erasure. */
+    /* Without those too, only the keys show who got a key after the erasure. */
     doubt_the_keys((struct sr_bytes){0});
     assert_false(has_subject_key("p/1/"));
     assert_true(has_subject_key("p/2/"));
+    assert_true(has_subject_key("p/4/"));
 }
 
 static void a_hold_on_a_person_who_has_returned_revives_nothing(void **state)
