@@ -180,7 +180,8 @@ def test_crashes_at_any_moment(three):
     records = fill(three, 50)
     for node in three.nodes:
         node.encryption = {"data_key.max_age": "1ms"}  # rotate continuously
-        reload(node, {})
+        node.write_config()
+    three.apply_policy()  # only once, because from then on any node can be restarting
     messages = ["data key rotated", "draining", "re-encrypted state", "storage open", "destroyed"]
     with Load(three.nodes, 4, 0, 0.005) as load:
         for message in messages * 4:
