@@ -5,6 +5,7 @@ import json
 import os
 import re
 import subprocess
+import time
 
 import pytest
 
@@ -185,11 +186,17 @@ def test_leases(sr):
     sr.fails(3, "get", "leased")
     sr("import", "-", "--with-leased", stdin=exported)
     assert sr("get", "leased") == b"x"
-    lease = sr("lease", "grant", "5").strip()
-    with sr.start("lease", "keep-alive", lease) as keep_alive:
-        assert "renewed" in next_line(keep_alive)
-        sr("lease", "revoke", lease)
-        assert keep_alive.wait(WAIT_TIMEOUT_S) == 6
+    # Only the next renewal notices a revocation, so a short lease saves time. On a slow machine it can expire first.
+    for ttl_s in 5, WAIT_TIMEOUT_S:
+        began = time.monotonic()
+        lease = sr("lease", "grant", str(ttl_s)).strip()
+        with sr.start("lease", "keep-alive", lease) as keep_alive:
+            line = next_line(keep_alive)
+            revoked = sr.cluster.strongroom("lease", "revoke", lease, check=False)
+            code = keep_alive.wait(WAIT_TIMEOUT_S) if revoked.returncode == 0 else None
+        if ("renewed" in line and revoked.returncode == 0) or time.monotonic() - began < ttl_s:
+            break
+    assert "renewed" in line and (revoked.returncode, code) == (0, 6), revoked.stderr
 
 
 def test_an_unknown_outcome_is_resolved(cluster):
