@@ -28,11 +28,11 @@ trap 'find "$own" -depth -type d -delete' EXIT
 """
 
 
-def sh(script, prefix=(), cwd=ROOT, env=None):
+def sh(script, prefix=(), cwd=ROOT, env=None, timeout_s=2 * LONG_TIMEOUT_S):
     """Its output and errors. It must succeed. A script that downloads packages needs env=USER."""
     result = subprocess.run([*prefix, "bash", "-euo", "pipefail", "-c", script], cwd=cwd, text=True,
                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                            timeout=2 * LONG_TIMEOUT_S, check=False, env=env)
+                            timeout=timeout_s, check=False, env=env)
     assert result.returncode == 0, f"{script}\n{result.stdout[-4000:]}"
     return result.stdout
 

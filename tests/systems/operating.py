@@ -4,8 +4,7 @@
 import itertools
 import re
 
-from harness.cluster import ROOT
-from harness.runbook import blocks
+from systems.guides import blocks
 from systems.machines import sh
 
 CONFIG = "/etc/strongroom/strongroom.yaml"
@@ -32,14 +31,6 @@ def follow(name, node, before=None, **variables):
         node.run((before or {}).get(number, ""))
         enter(block, node, **variables)
     assert "penicillin" in enter("strongroom get ada", node)
-
-
-def commands_in(name):
-    """The commands of a page that has them in its prose, indented or in backquotes, in order."""
-    text = (ROOT / f"docs/operations/{name}.md").read_text().replace("\\\n", "")
-    program = r"(?:strongroom|etcdctl|etcdutl|systemctl|ldd)\s"
-    found = re.findall(rf"^    +({program}.*)|`({program}[^`]*)`", text, re.M)
-    return [" ".join((indented or quoted).split()) for indented, quoted in found]
 
 
 def configure(site, section, text):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The life of a cluster from the packages, under real systemd. Each test builds on those before it.
 
-A runbook that leaves the three nodes running needs only a line in ROUTINES.
+A runbook that leaves the three nodes running needs only a line in ROUTINES, and one in guides.py.
 """
 
 import contextlib
@@ -13,9 +13,10 @@ import pytest
 
 from harness.audit import cluster as audited
 from harness.cluster import ROOT, wait_for
-from harness.runbook import blocks, blocks_of
+from harness.runbook import blocks_of
+from systems.guides import blocks, commands_for_alerts, commands_in, master_key_drop_ins, tarball_installation
 from systems.machines import Site, sh
-from systems.operating import (CLIENT, CONFIG, DATA, KEY, MAKE_DIR, POLICY, TARGET, commands_in, configure, enter,
+from systems.operating import (CLIENT, CONFIG, DATA, KEY, MAKE_DIR, POLICY, TARGET, configure, enter,
                                follow, give_login, join, new_machine)
 
 # Runbooks for n2, with the arguments of `follow`.
@@ -87,8 +88,8 @@ def test_sandbox_credential_and_journal(site):
     node.run(f"chmod 600 {KEY}; systemctl restart strongroom; chmod 640 {KEY}")
     node.run(f"cp {CONFIG} good; echo wrong: 1 >>{CONFIG}; ! systemctl restart strongroom; cp good {CONFIG}")
     assert node.unit("ActiveState") == "failed"  # and not about to restart
-    node.run(f"mv {KEY} key; strongroom key generate master --out {KEY}; ! systemctl start strongroom; mv key {KEY}")
-    node.run("systemctl reset-failed; systemctl restart strongroom; journalctl --sync")
+    node.run(f"mv {KEY} key; strongroom key generate master --out {KEY}; ! systemctl start strongroom")
+    node.run(f"mv key {KEY}; systemctl reset-failed; systemctl restart strongroom; journalctl --sync")
     assert "failed to lock" not in node.run("journalctl -t strongroomd")
     assert node.unit("MemorySwapMax") == "0"
     grave = node.run("journalctl -t strongroomd -p crit")
@@ -132,14 +133,14 @@ def test_debug_reads_the_journal(site):
 
 
 def test_the_status_page_through_ssh(site):
-    tunnel = re.search(r"ssh -N -L .*", (ROOT / "docs/operations/monitoring.md").read_text())[0]
+    tunnel, = commands_in("monitoring")
     assert "<title>Strongroom" in site.operator.run(f"""{tunnel} >/dev/null 2>&1 & trap "kill $!" EXIT
         timeout 60 bash -c 'until exec 3<>/dev/tcp/127.0.0.1/2382; do sleep 0.1; done
                             printf "GET / HTTP/1.0\\r\\n\\r\\n" >&3; cat <&3'""")
 
 
 def test_runtime_packages(site):
-    command, = (line for line in commands_in("packages") if line.startswith("ldd"))
+    command, = commands_in("packages")
     assert "liblmdb0" in site.operator.run(command.replace("/usr/local", "/usr")).split()
 
 
@@ -151,7 +152,7 @@ def test_runbook(site, name):
 def test_keys(site):
     """From the package's credential to an encrypted one, to a token, and back."""
     node = site.nodes[1]
-    for_token, for_credential = blocks_of(ROOT / "docs/operations/keys.md", "ini")
+    for_token, for_credential = master_key_drop_ins()
     restart = "systemctl reset-failed; systemctl restart strongroom; strongroom member wait n2"
     rotate, rewrap = "strongroom node rotate-key", "strongroom key rewrap n2"
 
@@ -192,13 +193,11 @@ def test_keys(site):
 
 
 def test_users(site):
-    node, commands = site.nodes[1], commands_in("users")
+    node = site.nodes[1]
     typed = {"STRONGROOM_NEW_PASSWORD": "A rather long 1", "STRONGROOM_PASSWORD": "A rather long 1"}
     assert "required: true" in (node.root / POLICY[1:]).read_text()
-    commands = commands[commands.index("strongroom user add root") + 1:]
-    on = commands.index("strongroom auth enable") + 1
-    disable, without_password, _spiffe_user, unlock, certify, _role_get = commands[on:]
-    enter("\n".join(commands[:on]), node, **typed)
+    *enable, disable, without_password, _spiffe_user, unlock, certify = commands_in("users")
+    enter("\n".join(enable), node, **typed)
     enter("strongroom put care/1 x --user billing", node, **typed)
     assert "denied" in enter("! strongroom get ada --user billing", node, **typed)
     enter(unlock.replace("NAME", "billing"), node)
@@ -257,7 +256,7 @@ def test_reload(site):
 
 def test_seal(site):
     seal, unseal = blocks("seal")
-    by_signal, = (line for line in commands_in("seal") if line.startswith("systemctl kill"))
+    by_signal, = commands_in("seal")
 
     def unseal_all(nodes):
         for node in nodes:
@@ -275,11 +274,7 @@ def test_seal(site):
 
 
 def test_commands_for_alerts(site):
-    values = {"NAME": "n2", "URL": f"file://{TARGET}", "FILE": "/srv/paper"}
-    commands = dict.fromkeys(commands_in("alerts"))
-    assert len(commands) >= 6
-    for command in commands:
-        line = " ".join(values.get(word, word) for word in command.split())
+    for line in commands_for_alerts("n2", f"file://{TARGET}", "/srv/paper"):
         # This cluster audits no reads, so a search that could include them is incomplete.
         enter(f"{line} || test $? = 5" if "audit search" in line else line, site.nodes[0])
 
@@ -287,8 +282,12 @@ def test_commands_for_alerts(site):
 def test_disaster(site):
     for node in site.nodes:
         node.run(f"systemctl stop strongroom; find {DATA} -mindepth 1 -delete")
-    site.nodes[0].run("cp -p /srv/paper /srv/spare-paper")  # the runbook destroys its key file
-    follow("disaster", site.nodes[0], FROM=f"file://{TARGET}", RECOVERY_KEY="/srv/paper")
+    first = site.nodes[0]
+    # The guide has root restore, so the command must leave its files to the service's user.
+    first.run("\n".join(['cp /srv/paper "$RECOVERY_KEY"', *blocks("disaster")]), **CLIENT,
+              NAME=first.name, CONFIG=CONFIG, FROM=f"file://{TARGET}", RECOVERY_KEY="/root/recovery.key")
+    assert first.run(f"find {DATA} {TARGET} ! -user strongroom") == ""
+    assert "penicillin" in enter("strongroom get ada", first)
 
 
 def test_add_and_replace_nodes(site):
@@ -407,7 +406,7 @@ def test_lost_majority(site):
         node.run("systemctl stop strongroom")
     a_minute_later = f"find {DATA}.old -exec touch -d '2 minutes ago' {{}} +"  # or `cluster recover` lists a loss
     follow("lost-quorum", site.nodes[0], {0: f"mv {DATA} {DATA}.old; {MAKE_DIR} {DATA}", 1: a_minute_later},
-           DATA_DIR=f"{DATA}.old", MASTER_KEY=KEY, TAKEOVER_KEY="/srv/spare-paper")
+           DATA_DIR=f"{DATA}.old", MASTER_KEY=KEY, TAKEOVER_KEY="/srv/paper")
 
 
 def test_remove_and_purge_keep_records_and_key(site):
@@ -423,14 +422,13 @@ def test_remove_and_purge_keep_records_and_key(site):
 
 def test_a_new_cluster_from_the_tarball(site):
     """Replaces the packages, and installs with --no-start, as the disaster runbook does."""
-    as_service = re.search(r"^    ln -s .*?\n\n", (ROOT / "docs/operations/packages.md").read_text(), re.M | re.S)[0]
     site.operator.run("apt-get install -y /opt/strongroom_*.deb; rm -r records\n" +
                       re.search("strongroom cluster init .*", blocks("install")[0])[0])
     for node in site.nodes:
         sh(f"tar -xf dist/strongroom-*-linux-x86_64.tar.gz -C {node.root}/opt")
         node.run(f"""apt-get purge -y --autoremove strongroom; userdel strongroom
                      rm -rf {DATA} /etc/strongroom /etc/systemd/system/strongroom.service.d
-                     cd /opt/strongroom-*-linux-x86_64; {as_service}""")
+                     cd /opt/strongroom-*-linux-x86_64; {tarball_installation()}""")
         site.operator.run(f"scp -r records/install.sh records/{node.name} {node.name}.example:")
         node.run(f"sh install.sh {node.name} --no-start; test -z \"$(ls {DATA})\"")
         assert (node.unit("UnitFileState"), node.unit("ActiveState")) == ("enabled", "inactive")

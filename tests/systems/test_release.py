@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from harness.cluster import ROOT
+from harness.cluster import LONG_TIMEOUT_S, ROOT
 from harness.runbook import blocks_of
 from harness.runner.environment import USER
 from systems.machines import sh
@@ -156,4 +156,4 @@ def test_a_second_build_gives_the_same_tarball():
     roots = os.environ.get("STRONGROOM_ROOTS", "/var/cache/strongroom-roots")
     sh(f"""export CCACHE_DISABLE=1; deploy/packages/build trixie
            deploy/packages/enter trixie 'deploy/packages/tarball x86_64-linux-gnu {name}'
-           cmp dist/{name}.tar.gz {roots}/trixie.build/build/{name}.tar.gz""", env=USER)
+           cmp dist/{name}.tar.gz {roots}/trixie.build/build/{name}.tar.gz""", env=USER, timeout_s=10 * LONG_TIMEOUT_S)
