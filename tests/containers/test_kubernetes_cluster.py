@@ -166,8 +166,10 @@ def test_a_backup_is_enough(kube):
     assert_serve(kube, "n1", "n2", "n4")
     pending = json.loads(kube.run(f"{COMMAND} pending list --json"))["id"]
     assert f"pending confirm {pending}" in kube.run(POLICY)
+    # The command after cat keeps the shell's output open. containerd stops passing input once the output is closed.
     kube.run(f"""for file in officer.crt officer.key; do
-                     kubectl exec -i deploy/records-console -- sh -c "umask 077; cat >/tmp/$file" <records/operator/$file
+                     kubectl exec -i deploy/records-console -- \
+                         sh -c "umask 077; cat >/tmp/$file && test -s /tmp/$file" <records/operator/$file
                  done
                  {COMMAND} pending confirm {pending} --cert /tmp/officer.crt --key /tmp/officer.key""")
     kube.run(f"{COMMAND} backup create")
