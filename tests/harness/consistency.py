@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares the state of the members, and makes it diverge."""
 
+import re
 import subprocess
 
 import grpc
@@ -15,6 +16,27 @@ def checks(cluster):
     return sum(metric(node, "consistency_check_passed_total") for node in cluster.nodes if node.process)
 
 
+def unflushed_entries(node):
+    """Returns the number of entries that a stopped node has in its log, but not in its database."""
+    report = node.cluster.strongroom("cluster", "recover", "--report", "--config", node.config_path,
+                                     "--from-dir", f"{node.data_dir}={node.master_key_path}").stdout
+    log, state = (int(re.search(rf"{part} +up to entry (\d+)", report)[1]) for part in ("log", "state"))
+    return log - state
+
+
+def kill_with_unflushed_entries(cluster, node, count):
+    """A kill just after a flush leaves too few such entries, so it is repeated."""
+    for _ in range(10):
+        with Workload(cluster) as workload:
+            workload.wait_writes(200)
+            node.kill()
+        if unflushed_entries(node) >= count:
+            return
+        node.start()
+        wait_for(lambda: cluster.can_read(node), "the node to catch up")
+    raise AssertionError(f"{node.name} never had {count} unflushed entries")
+
+
 def lose_entries(checked, node):
     """Makes the node skip two log entries. It is killed during writes, so that its log has entries that its database
     lacks. At least one of two consecutive entries is a write."""
@@ -23,9 +45,7 @@ def lose_entries(checked, node):
     for number in range(10):
         checked.put("k", str(number))
     wait_for(lambda: metric(node, "durable_index") >= 10, "the initial entries to be durable")
-    with Workload(checked) as workload:
-        workload.wait_writes(200)
-        node.kill()
+    kill_with_unflushed_entries(checked, node, 2)
     for _ in range(2):
         subprocess.run([BUILD / "tests" / "harness" / "programs" / "lose_entry", node.config_path, term],
                        check=True, capture_output=True)

@@ -104,6 +104,7 @@ def diverged(there):
     odd = there.cluster.followers()[0]
     lose_entries(there.cluster, odd)
     odd.start()
+    time.sleep(35)  # on a busy machine, the steps above use up the time that the plan leaves for the alert
     yield
 
 
