@@ -8,7 +8,7 @@ import pytest
 
 from harness.audit import cluster as audited
 from harness.backup.restore import BackedUpCluster
-from harness.cluster import wait_for
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.command import cli_json
 from harness.erasure import cluster as erasing
 from harness.settings import reload
@@ -27,7 +27,9 @@ def add_users(cluster):
 
 
 def as_ann(cluster, *words, password="right"):
-    return cluster.strongroom(*words, "--user", "ann", check=False, env={"STRONGROOM_PASSWORD": password})
+    """On a busy machine, hashing the password can take longer than the command's default timeout."""
+    return cluster.strongroom(*words, "--user", "ann", "--timeout", str(WAIT_TIMEOUT_S), check=False,
+                              env={"STRONGROOM_PASSWORD": password})
 
 
 def change_master_key(node):
