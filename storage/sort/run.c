@@ -225,7 +225,7 @@ static int read_bytes(struct sr_run *run, uint8_t *out, size_t size, struct sr_e
         SR_TRY(sr_reader_left(&run->unread) == 0 ? read_block(run, err) : SR_OK);
         size_t left = sr_reader_left(&run->unread);
         struct sr_bytes part = sr_read_bytes(&run->unread, size < left ? size : left);
-        memcpy(out, part.data, part.size);
+        memcpy(out, part.data, part.size); /* NOLINT: reading what is left cannot fail */
         out += part.size;
         size -= part.size;
     }

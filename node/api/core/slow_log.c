@@ -123,7 +123,7 @@ static void copy_traceparent(const struct sr_call *call, char out[TRACEPARENT_BY
         text = sr_attribution_get(call->attribution, SR_CORRELATION_ID);
     }
     if (is_traceparent(text)) {
-        memcpy(out, text.data, TRACEPARENT_BYTES);
+        memcpy(out, text.data, TRACEPARENT_BYTES); /* NOLINT: a valid text is not NULL */
     }
 }
 
