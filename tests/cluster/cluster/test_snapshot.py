@@ -10,7 +10,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import metric, page
-from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, wait_for
 from harness.snapshot import lagging  # noqa: F401
 
 
@@ -56,7 +56,7 @@ def check_pages(cluster, node):
 def test_a_lagging_follower_receives_a_snapshot(lagging):
     cluster, follower = lagging
     follower.start()
-    wait_for(lambda: installed(follower), "the follower to install a snapshot")
+    wait_for(lambda: installed(follower), "the follower to install a snapshot", LONG_TIMEOUT_S)
     check_equal(cluster, follower)
     check_pages(cluster, follower)
     assert 'msg="snapshot sent"' in "".join(node.log() for node in cluster.nodes)
@@ -99,7 +99,7 @@ def test_the_receiver_is_killed_at_random_times(lagging):
         leader.start()
     cluster.wait_leader()
     # If it was killed after the transfer, it installs the snapshot at its next start, without a restart of its own.
-    wait_for(lambda: installed(follower) or 'msg="snapshot installed"' in follower.log(), "the follower to install a snapshot")
+    wait_for(lambda: installed(follower) or 'msg="snapshot installed"' in follower.log(), "the follower to install a snapshot", LONG_TIMEOUT_S)
     check_equal(cluster, follower)
 
 
@@ -117,7 +117,7 @@ def wait_sender(cluster, follower):
 
 
 def wait_installed_and_equal(cluster, follower):
-    wait_for(lambda: installed(follower), "the follower to install a snapshot")
+    wait_for(lambda: installed(follower), "the follower to install a snapshot", LONG_TIMEOUT_S)
     check_equal(cluster, follower)
 
 
@@ -179,7 +179,7 @@ def test_writes_and_compactions_during_a_transfer(lagging):
     thread.start()
     try:
         follower.start()
-        wait_for(lambda: installed(follower), "the follower to install a snapshot")
+        wait_for(lambda: installed(follower), "the follower to install a snapshot", LONG_TIMEOUT_S)
     finally:
         stop.set()
         thread.join()

@@ -32,7 +32,8 @@ from harness.faults.takeovers import TAKEOVERS, take_over
 from harness.runner.soak import seed_of_run
 
 IS_LONG = MINUTES >= LONG_MINUTES
-SETTLE_TIMEOUT_S = 300
+# An erasure completes only after the data key rotations, which run at a low priority.
+SETTLE_TIMEOUT_S = 900
 
 
 class Administrator:
