@@ -74,7 +74,11 @@ def full(_, node):
     node.disk.empty()
 
 
-def frozen(_, node):
+def frozen(there, node):
+    """Freezes the disk of a follower. A leader would hand over, block while it stores the new term, and count as down."""
+    if there.cluster.wait_leader() is node:
+        there.cluster.strongroom("cluster", "move-leader", there.cluster.followers()[0].name)
+        wait_for(lambda: there.cluster.wait_leader() is not node, "another leader")
     node.disk.freeze()
     yield
     node.disk.thaw()
