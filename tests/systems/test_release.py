@@ -99,6 +99,8 @@ def test_arm64_under_qemu(tmp_path):
     (runtime / "ld.so").chmod(0o755)
     # Each write starts an emulated process, so 100 of them would exceed the tour's timeout.
     sh("sed -i s/^writes_per_phase=.*/writes_per_phase=10/ deploy/quickstart-tour.bash", cwd=system.home)
+    # Six emulated nodes can take minutes to start on a busy machine.
+    sh(f"sed -i s/^ready_within_s=.*/ready_within_s={LONG_TIMEOUT_S}/ deploy/quickstart", cwd=system.home)
     assert "All checks passed" in system.run("deploy/quickstart tour")
 
 
