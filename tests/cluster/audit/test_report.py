@@ -326,7 +326,7 @@ def test_a_subject_that_is_kept_beyond_its_retention_is_reported(one_node):
     one_node.put("person/1/notes", "x")
     wait_report(one_node, "retention", "Kept beyond").expect("retention", "not met", "the retention period: person/1/.")
     erasing.erase(one_node, "person/1/")
-    Report(one_node).expect("retention", "proved", "no erasure or purge before the end")
+    Report(one_node).expect("retention", "proved", "no erasure or purge before a retention period expired")
 
 
 def start_with_retention(cluster, period, *patterns):
