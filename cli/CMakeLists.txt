@@ -1,7 +1,8 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
     commands.c completion.c help.c main.c manual.c parse.c profile.c
-    access/emergency.c access/identity.c access/merge_changes.c access/merge_signers.c access/witness.c
+    access/emergency.c access/identity.c access/merge_changes.c access/merge_signers.c access/row_text.c
+    access/witness.c
     audit/audit.c audit/audit_follow.c audit/audit_log.c audit/audit_search.c audit/coverage.c audit/detail.c audit/operations.c
     audit/report.c audit/report_access.c audit/report_audit.c audit/report_encryption.c audit/report_entries.c
     audit/report_entry.c audit/report_history.c

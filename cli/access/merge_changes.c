@@ -23,11 +23,11 @@
  */
 #include "cli/access/merge_changes.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "cli/access/row_text.h"
 #include "cli/auth/auth.h"
 #include "proto/access_change.h"
 #include "proto/erasure.pb-c.h"
@@ -121,136 +121,6 @@ static bool stays(const struct difference *difference, Strongroom__ControlValue_
            (newer == NULL || is_principal(value_of(difference, newer), principal));
 }
 
-/* ---- Texts ---- */
-
-/* Names are escaped, because an attacker could otherwise forge lines of the list that the operator
- * reviews. */
-static void append_name(struct sr_buf *text, const char *label, struct sr_bytes name)
-{
-    sr_buf_append_text(text, label);
-    text_escape((struct strongroom_bytes){(const char *)name.data, name.size}, false, text);
-}
-
-static void append_range(struct sr_buf *text, const Strongroom__ControlPrincipal *role,
-                         const Authpb__Permission *range)
-{
-    const char *kind = auth_kind_of_range(range);
-    append_name(text, " of role ", sr_bytes_of(role->name));
-    append_name(text, " on ", sr_bytes_from(range->key));
-    if (strcmp(kind, "end") == 0) {
-        append_name(text, " up to ", sr_bytes_from(range->range_end));
-    } else {
-        append_name(text, " (", sr_bytes_of(kind));
-        sr_buf_append_text(text, ")");
-    }
-}
-
-static void append_id(struct sr_buf *text, const char *label, uint64_t id)
-{
-    char digits[2 * sizeof(id) + 1];
-    (void)snprintf(digits, sizeof(digits), "%016" PRIx64, id);
-    append_name(text, label, sr_bytes_of(digits));
-}
-
-static void describe_action(const Strongroom__V1__PendingAction *action, struct sr_buf *text)
-{
-    append_name(text, "pending action to ", sr_bytes_of(sr_action_kind_of(action).effect));
-    switch (action->kind_case) {
-    case SR_ACTION_KIND(DISCARD):
-        append_id(text, ": ", action->discard->cluster_id);
-        break;
-    case SR_ACTION_KIND(MERGE):
-        append_id(text, ": ", action->merge->cluster_id);
-        break;
-    case SR_ACTION_KIND(REINSTATE):
-        append_name(text, ": ", sr_bytes_of(action->reinstate->name));
-        break;
-    case SR_ACTION_KIND(DROP_INDEX):
-        append_name(text, ": ", sr_bytes_of(action->drop_index));
-        break;
-    case SR_ACTION_KIND(CREATE_INDEX):
-        append_name(text, ": ", sr_bytes_of(action->create_index->name));
-        break;
-    case SR_ACTION_KIND(ACCESS):
-        sr_buf_append_text(text, ": ");
-        sr_access_change_describe(action->access, text);
-        break;
-    case SR_ACTION_KIND(RELEASE_HOLD):
-        append_name(text, ": ", sr_bytes_from(action->release_hold->subject));
-        append_name(text, " for case ", sr_bytes_of(action->release_hold->case_name));
-        break;
-    case SR_ACTION_KIND(SHORTEN_RETENTION):
-        append_name(text, ": ", sr_bytes_from(action->shorten_retention->subject));
-        break;
-    case SR_ACTION_KIND(PURGE):
-        append_name(text, ": ", sr_bytes_from(action->purge->key));
-        break;
-    default:
-        break;
-    }
-}
-
-void merge_changes_describe(const Strongroom__ControlValue *value, struct sr_buf *text)
-{
-    switch (value->kind_case) {
-    case SR_CONTROL_KIND(USER):
-        append_name(text, "user ", sr_bytes_of(value->user->user->name));
-        break;
-    case SR_CONTROL_KIND(PASSWORD):
-        append_name(text, "password of user ", sr_bytes_of(value->password->user->name));
-        break;
-    case SR_CONTROL_KIND(GRANT):
-        append_name(text, "role ", sr_bytes_of(value->grant->role->name));
-        append_name(text, " of user ", sr_bytes_of(value->grant->user->name));
-        break;
-    case SR_CONTROL_KIND(ROLE):
-        append_name(text, "role ", sr_bytes_of(value->role->name));
-        break;
-    case SR_CONTROL_KIND(PERMISSION):
-        append_name(text, "permission ",
-                    sr_bytes_of(auth_access_name(value->permission->permission)));
-        append_range(text, value->permission->role, value->permission->permission);
-        break;
-    case SR_CONTROL_KIND(RULE):
-        append_name(text, "rule ", sr_bytes_of(auth_rule_name(value->rule->rule)));
-        append_range(text, value->rule->role,
-                     &(Authpb__Permission){.key = value->rule->rule->key,
-                                           .range_end = value->rule->rule->range_end});
-        break;
-    case SR_CONTROL_KIND(HOLD):
-        append_name(text, "hold on ", sr_bytes_from(value->hold->subject));
-        append_name(text, " for case ", sr_bytes_of(value->hold->case_name));
-        break;
-    case SR_CONTROL_KIND(REVOCATION):
-        append_id(text, "certificate revocation ", value->revocation);
-        break;
-    case SR_CONTROL_KIND(REVOKED_IDENTITY):
-        append_name(text, "revocation of the identity ",
-                    sr_bytes_of(value->revoked_identity->name));
-        break;
-    case SR_CONTROL_KIND(PENDING):
-        describe_action(value->pending, text);
-        break;
-    case SR_CONTROL_KIND(INDEX):
-        append_name(text, "index ", sr_bytes_of(value->index->name));
-        break;
-    case SR_CONTROL_KIND(HIDDEN):
-        append_name(text, "erasure of ", sr_bytes_from(value->hidden->request->subject));
-        break;
-    case SR_CONTROL_KIND(RETAIN_UNTIL):
-        sr_buf_append_text(text, "retain-until date");
-        break;
-    case SR_CONTROL_KIND(PURGE):
-        append_id(text, "purge of the key whose SHA-256 starts with ",
-                  sr_get_u64(value->purge->key_id.data));
-        break;
-    default:
-        sr_buf_append_text(text, value->kind_case == SR_CONTROL_KIND(POLICY) ? "policy"
-                                                                             : "authentication");
-        break;
-    }
-}
-
 /* ---- Changes ---- */
 
 /* Adds a change without a call, whose text is @verb and the row's name. The result is valid until
@@ -263,7 +133,7 @@ static struct merge_change *add_without_call(const struct difference *difference
     *change = (struct merge_change){.phase = phase, .row = difference->row};
     sr_buf_append_text(&change->text, verb);
     sr_buf_append_text(&change->text, " ");
-    merge_changes_describe(difference->named, &change->text);
+    row_text_describe(difference->named, &change->text);
     return change;
 }
 
@@ -487,8 +357,8 @@ static void append_missing(const Strongroom__V1__PolicyApplyRequest *from,
                        strcmp(other->settings[k]->value, setting->value) == 0;
         }
         if (!is_found) {
-            append_name(text, label, sr_bytes_of(setting->path));
-            append_name(text, "=", sr_bytes_of(setting->value));
+            row_text_append(text, label, sr_bytes_of(setting->path));
+            row_text_append(text, "=", sr_bytes_of(setting->value));
         }
     }
 }
@@ -758,7 +628,7 @@ void merge_changes_add_date(struct merge_changes *changes, struct sr_bytes subje
             &add_without_call(&difference, MERGE_CONFLICT, request.remove ? "removed" : "changed")
                  ->text;
     }
-    append_name(text, " of ", subject);
+    row_text_append(text, " of ", subject);
     terminate_texts(changes, before);
 }
 

@@ -21,7 +21,6 @@
 #include "proto/methods.h"
 #include "storage/mvcc/control/rows.h"
 #include "storage/policy/policy.h"
-#include "storage/state/control/values.h"
 
 /* The calls are made in this order. */
 enum merge_phase {
@@ -85,8 +84,6 @@ void merge_changes_add_date(struct merge_changes *changes, struct sr_bytes subje
  * repeated. Otherwise the hold rightly prevails. @change must have a request. */
 bool merge_changes_follows_release(const struct merge_changes *changes,
                                    const struct merge_change *change);
-/* Appends the escaped name of the fact @value, such as "user ann", without a terminating 0. */
-void merge_changes_describe(const Strongroom__ControlValue *value, struct sr_buf *text);
 /* Returns the change at @index, or NULL after the last. */
 const struct merge_change *merge_changes_at(const struct merge_changes *changes, size_t index);
 void merge_changes_close(struct merge_changes *changes);

@@ -19,7 +19,7 @@
 
 #include "base/alloc.h"
 #include "base/hex.h"
-#include "cli/access/merge_changes.h"
+#include "cli/access/row_text.h"
 #include "proto/limits.h"
 #include "storage/state/control/values.h"
 
@@ -100,7 +100,7 @@ static void add_named(struct losses *losses, const struct conflict *conflict)
                                 &(struct sr_err){0}) != SR_OK) {
         sr_buf_append_text(&what, "invalid row");
     } else {
-        merge_changes_describe(value, &what);
+        row_text_describe(value, &what);
     }
     /* The row of a date has only a hash of its subject. */
     if (loser->id[0] == SR_CONTROL_KIND(RETAIN_UNTIL)) {
