@@ -83,22 +83,22 @@ struct sr_call {
     uint64_t revocation_id; /* of the certificate (node/net/tls_revoked.h); 0: none */
     const uint8_t *key_fingerprint; /* of the certificate (proto/identity.h); NULL: none */
     struct sr_bytes attribution;    /* packed, from the metadata (proto/attribution.h) */
-    bool is_anonymous;              /* the client presented no certificate, and actor is "" */
     /* If is_anonymous, the service sets this after a valid password or token. Until then, the
      * connection counts as a pending handshake (node/net/handshakes.h). */
     bool *has_logged_in;
-    bool is_secret; /* set by the service: the request contains a password and is wiped */
-    void *state;    /* owned by the service; initially NULL */
-    void *stream;   /* likewise, for streaming calls */
+    bool is_anonymous; /* the client presented no certificate, and actor is "" */
+    bool is_secret;    /* set by the service: the request contains a password and is wiped */
+    void *state;       /* owned by the service; initially NULL */
+    void *stream;      /* likewise, for streaming calls */
 
     /* Set by the service when it knows more about the outcome than an error's retry class does. */
     bool is_settled;       /* the result is stored under the request ID */
     bool may_have_applied; /* a write that was made for this call has no known result */
 
-    /* Set by the service for auditing. Called before an error is sent to the client. */
+    /* Set by the service for auditing. on_fail is called before an error is sent to the client. */
+    bool is_recorded;
     void (*on_fail)(void *arg, const struct sr_call *call, const struct sr_failure *failure);
     void *on_fail_arg;
-    bool is_recorded;
     /* Set by the service, or NULL. Called before each attempt to send a response message. */
     void (*on_response)(const struct sr_call *call, struct sr_bytes message);
 
