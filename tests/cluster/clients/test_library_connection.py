@@ -218,13 +218,21 @@ def with_auth(tmp_path_factory):
         yield cluster
 
 
+def earliest_expiry(cluster, lease):
+    """Returns a monotonic time in seconds, before which @lease does not expire."""
+    asked_at = time.monotonic()
+    return asked_at + cluster.etcdctl_json(*ROOT, "lease", "timetolive", f"{lease:x}")["ttl"]
+
+
 def test_tokens_are_renewed(with_auth):
     with connect(with_auth, user="writer", password="www") as writer, \
             connect(with_auth, user="reader", password="rrr") as reader:
         reader.watch("care/n")
-        lease = writer.lease_grant(ttl=4).lease
+        lease = writer.lease_grant(ttl=30).lease  # a short one would expire whenever the machine stalls
+        first_expiry = time.monotonic() + 30
         writer.counter_add("care/n")
-        writer.lease_wait(id=lease, timeout_ms=4500, expect="TIMEOUT")
+        wait_for(lambda: earliest_expiry(with_auth, lease) > first_expiry + 4, "a keep-alive after the first token has expired")
+        writer.lease_wait(id=lease, timeout_ms=1, expect="TIMEOUT")
         writer.counter_add("care/n")
         assert reader.values(2) == ["1", "2"]
         with_auth.etcdctl(*ROOT, "user", "passwd", "writer", "--interactive=false", stdin="new\n")

@@ -23,6 +23,7 @@ from harness.erasure.cluster import erase, send
 from harness.faults import disk
 from harness.faults.clock import wait_rounds
 from harness.faults.disk import MIB, Disk
+from harness.faults.inject import give_clocks, set_clock
 from harness.faults.space import EXCEEDED, get, put, rejects_puts
 from harness.initialized import Initialized  # noqa: F401
 from harness.initialized import stack  # noqa: F401
@@ -253,16 +254,18 @@ def test_an_audit_log_over_its_budget_throttles_only_its_heavy_readers(one_node)
 
 
 def test_history_retention_survives_a_restart(one_node):
-    node = start_alone(one_node, history_retention="4s")
-    old = one_node.revision()
-    wait_for(lambda: put(node, "k") is None and metric(node, "compact_revision") >= old, "a compaction")
-    before_restart = one_node.revision()
+    """A node that had lost the times of its revisions would compact both writes, or neither."""
+    give_clocks(one_node)
+    node = start_alone(one_node, history_retention="30m")
+    expired = one_node.revision()
+    set_clock(node, 20 * 60)
+    assert put(node, "recent") is None
+    assert metric(node, "compact_revision") < expired
     assert node.stop() == 0
-    start_alone(one_node, history_retention="1s")
-    # A node that had lost its samples would first compact to a revision from after its start.
-    first = wait_for(lambda: re.search(r"history compacted.*revision=(\d+)",
-                                       node.log().rpartition('msg="storage open"')[2]), "the next compaction")
-    assert old <= int(first[1]) <= before_restart
+    set_clock(node, 40 * 60)
+    one_node.start()
+    wait_for(lambda: metric(node, "compact_revision") >= expired, "a compaction")
+    assert metric(node, "compact_revision") == expired
 
 
 def test_the_kubernetes_recipe_permits_compaction_and_nothing_else(stack):  # noqa: F811
