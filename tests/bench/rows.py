@@ -277,7 +277,9 @@ def warm_all(cluster, options):
 def backup(cluster, options):
     warm_all(cluster, options)
     result = timed(cluster, cluster.back_up)
-    cluster.filled["backup"] = [path for path in (cluster.dir / "backups").rglob("*") if path.is_file()]
+    # A running cluster keeps replacing its heartbeats, so those files may be gone when they are read.
+    cluster.filled["backup"] = [path for path in (cluster.dir / "backups").rglob("*")
+                                if path.is_file() and "heartbeats" not in path.parts]
     return {**result, "note": f"{sum(path.stat().st_size for path in cluster.filled['backup']) / 1e6:,.0f} MB"}
 
 
@@ -285,9 +287,7 @@ def restore(cluster, options):
     if "backup" not in cluster.filled:
         backup(cluster, options)
     command = cluster.restorer()
-    os.sync()
-    for path in cluster.filled["backup"]:
-        read_into_cache(path)
+    people.warm(cluster.dir / "backups")
     started = time.monotonic()
     run(*command)
     cluster.start_node(RESTORED)
