@@ -220,8 +220,8 @@ def with_auth(tmp_path_factory):
 
 def earliest_expiry(cluster, lease):
     """Returns a monotonic time in seconds, before which @lease does not expire."""
-    asked_at = time.monotonic()
-    return asked_at + cluster.etcdctl_json(*ROOT, "lease", "timetolive", f"{lease:x}")["ttl"]
+    queried_at = time.monotonic()
+    return queried_at + cluster.etcdctl_json(*ROOT, "lease", "timetolive", f"{lease:x}")["ttl"]
 
 
 def test_tokens_are_renewed(with_auth):
