@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(strongroom VERSION 0.9.0 LANGUAGES C)
+project(strongroom VERSION 0.10.0 LANGUAGES C)
 
 set(STRONGROOM_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 option(STRONGROOM_CLIENT_ONLY "build only libstrongroom, which needs OpenSSL, nghttp2, and protobuf-c" OFF)
@@ -41,7 +41,7 @@ foreach(package openssl libprotobuf-c libnghttp2)
 endforeach()
 if(NOT STRONGROOM_CLIENT_ONLY)
     foreach(package libuv lmdb libcurl expat libzstd zlib libargon2 libcrypt jansson libisal
-            libdw raft)
+            libdw raft cjose)
         pkg_check_modules(${package} REQUIRED IMPORTED_TARGET ${package})
     endforeach()
     pkg_check_modules(libllhttp IMPORTED_TARGET libllhttp>=9.2)

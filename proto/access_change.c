@@ -137,14 +137,33 @@ static void describe_permission(const Etcdserverpb__AuthRoleGrantPermissionReque
     }
 }
 
+const char *sr_rule_kind_name(Strongroom__V1__Rule__Kind kind)
+{
+    switch (kind) {
+    case STRONGROOM__V1__RULE__KIND__ERASE:
+        return "erase";
+    case STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION:
+        return "require-attribution";
+    case STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER:
+        return "require-verified-end-user";
+    default:
+        return "?";
+    }
+}
+
+bool sr_rule_kind_restricts(Strongroom__V1__Rule__Kind kind)
+{
+    return kind == STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION ||
+           kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER;
+}
+
 static void describe_rule(const Strongroom__V1__RoleChangeRuleRequest *request,
                           struct sr_bytes role, struct sr_buf *out)
 {
     const Strongroom__V1__Rule *rule = request->rule;
     if (rule != NULL) {
         sr_buf_append_text(out, request->revoke ? "remove " : "add ");
-        sr_buf_append_text(
-            out, rule->kind == STRONGROOM__V1__RULE__KIND__ERASE ? "erase" : "require-attribution");
+        sr_buf_append_text(out, sr_rule_kind_name(rule->kind));
         append_range(out, rule->key, rule->range_end);
     }
     append_quoted(out, request->revoke ? " from the role " : " to the role ", role);

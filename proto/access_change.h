@@ -19,6 +19,11 @@
 #define SR_AUTH_CHANGE_KIND(KIND) STRONGROOM__AUTH_CHANGE__CHANGE_##KIND
 
 bool sr_role_is_built_in(const char *role);
+
+/* Returns a static name such as "erase", or "?" for a kind that this version does not know. */
+const char *sr_rule_kind_name(Strongroom__V1__Rule__Kind kind);
+/* Whether a rule of @kind demands something of calls, so that removing it widens access. */
+bool sr_rule_kind_restricts(Strongroom__V1__Rule__Kind kind);
 /* The longest name that a user like this may have (proto/limits.h). */
 size_t sr_user_name_bytes_max(const char *name, bool no_password);
 

@@ -407,7 +407,7 @@ enum sr_retry_class {
     X(CERTIFICATE_REVOKED, PERMISSION_DENIED, NEVER,                                               \
       "strongroom: the client's certificate is revoked")                                           \
     X(REQUESTER_REVOKED, FAILED_PRECONDITION, NEVER,                                               \
-      "strongroom: the certificate that requested this action is revoked: cancel the action")      \
+      "strongroom: the credential that requested this action is revoked: cancel the action")       \
     X(KEY_NOT_BOUND, PERMISSION_DENIED, NEVER,                                                     \
       "strongroom: cluster.public_keys binds the certificate's name to another key")               \
     X(IDENTITY_REVOKED, PERMISSION_DENIED, NEVER, "strongroom: the client's identity is revoked")  \
@@ -523,7 +523,29 @@ enum sr_retry_class {
       "strongroom: compare: its value is not that of its target, whose default is VERSION")        \
     X(JSON_INVALID, INVALID_ARGUMENT, NEVER, "strongroom: the JSON is not a valid request")        \
     X(TRANSFER_INVALID, INVALID_ARGUMENT, NEVER,                                                   \
-      "strongroom: the URL, headers, or length of the blob transfer are not valid")
+      "strongroom: the URL, headers, or length of the blob transfer are not valid")                \
+    X(TOKEN_REJECTED, UNAUTHENTICATED, NEVER, "strongroom: the identity token is not valid")       \
+    X(TOKEN_EXPIRED, UNAUTHENTICATED, NEVER, "strongroom: the identity token has expired")         \
+    X(TOO_MANY_INVALID_TOKENS, RESOURCE_EXHAUSTED, AGAIN,                                          \
+      "strongroom: this connection has sent too many invalid tokens: try again later")             \
+    X(ISSUER_KEY_UNAVAILABLE, UNAVAILABLE, AGAIN,                                                  \
+      "strongroom: the cluster has not been able to fetch the key of this token yet: try again")   \
+    X(END_USER_REJECTED, PERMISSION_DENIED, NEVER,                                                 \
+      "strongroom: the end user's token is not valid")                                             \
+    X(END_USER_REQUIRED, PERMISSION_DENIED, NEVER,                                                 \
+      "strongroom: a role requires the end user's token and a purpose for these keys")             \
+    X(POLICY_CHANGED, UNAVAILABLE, WHEN_READY,                                                     \
+      "strongroom: the policy changed after the token was verified: try again")                    \
+    X(NAME_RESERVED, PERMISSION_DENIED, NEVER,                                                     \
+      "strongroom: a name of the form oidc:ISSUER:ACCOUNT needs a token of that issuer")           \
+    X(CERTIFICATE_REQUIRED, PERMISSION_DENIED, NEVER,                                              \
+      "strongroom: this needs an administrator's certificate instead of an identity token")        \
+    X(SECOND_PERSON_UNPROVEN, PERMISSION_DENIED, NEVER,                                            \
+      "strongroom: if the requester or the approver uses an identity token, the other must use "   \
+      "an administrator's certificate that the issuer's `people` lists as a different person")     \
+    X(UPGRADE_INCOMPLETE, FAILED_PRECONDITION, NEVER,                                              \
+      "strongroom: this needs a higher feature level: upgrade all nodes, and remove "              \
+      "cluster.max_feature_level")
 
 enum sr_api_error {
 #define X(name, code, retry, text) SR_API_##name,
@@ -543,11 +565,12 @@ static inline bool sr_api_error_has_body(enum sr_api_error error)
 }
 
 /* Whether apply has only deferred the command: its log entry had no budget left, or it was built
- * from a blob that has changed since. The receiving node then builds and proposes it again, so
- * apply neither audits this attempt nor stores its outcome under the request ID. */
+ * from a blob or a policy that has changed since. The receiving node then builds and proposes it
+ * again, so apply neither audits this attempt nor stores its outcome under the request ID. */
 static inline bool sr_api_error_defers_command(enum sr_api_error error)
 {
-    return error == SR_API_ENTRY_FULL || error == SR_API_BLOB_SOURCE_CHANGED;
+    return error == SR_API_ENTRY_FULL || error == SR_API_BLOB_SOURCE_CHANGED ||
+           error == SR_API_POLICY_CHANGED;
 }
 
 enum sr_grpc_code sr_api_error_code(enum sr_api_error error);

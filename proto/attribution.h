@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Defines the attribution of a call: the end user, purpose, and correlation ID that its client
- * states in metadata (decision 0117). The cluster records them, but cannot verify them.
+ * states in metadata (decision 0117). The cluster records them. It can verify only the end user,
+ * and only if the call has that person's token (decision 0347).
  *
  *    packed: for each field that is set, in any order: field u8, size u8, text
  */
@@ -18,7 +19,8 @@ enum sr_attribution_field {
     SR_ON_BEHALF_OF,
     SR_PURPOSE,
     SR_CORRELATION_ID,
-    SR_TRACEPARENT, /* W3C Trace Context; the correlation ID, unless there is one */
+    SR_TRACEPARENT,       /* W3C Trace Context; the correlation ID, unless there is one */
+    SR_END_USER_VERIFIED, /* "1". Only the receiving node sets it; no metadata does. */
 };
 
 /* Reads one UTF-8 character. Returns 0 if it is truncated or not in its shortest form. */

@@ -21,7 +21,10 @@ char *sr_author_of(const char *actor, const Strongroom__Caller *caller, char out
 {
     const char *user = caller != NULL ? caller->user : "";
     out[0] = 0;
-    if (actor[0] == 0) {
+    if (caller != NULL && caller->token != NULL) {
+        append(out, user);
+        append(out, actor[0] != 0 ? SR_AUTHOR_VIA : "");
+    } else if (actor[0] == 0) {
         append(out, SR_REQUESTER_USER_PREFIX);
         append(out, user);
     } else if (caller != NULL && caller->password_revision != 0 && !caller->administrator &&

@@ -8,6 +8,7 @@
  *    NAME                  a certificate that acts as itself, or as an administrator
  *    USER via CERTIFICATE  a login over a certificate with another name
  *    user:USER             a login without a certificate
+ *    oidc:ISSUER:ACCOUNT   an identity token; " via CERTIFICATE" follows if there is one
  *
  * All functions are pure.
  */

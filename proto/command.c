@@ -136,6 +136,9 @@ static bool allows_standby(const Strongroom__Command *command, uint64_t member)
                command->erasure->member->id == member;
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
         return change_allows_standby(command->cluster, member);
+    case STRONGROOM__COMMAND__OPERATION_POLICY: /* the leader still fetches the keys itself */
+        return command->policy->change_case ==
+               STRONGROOM__V1__POLICY_CHANGE__CHANGE_REQUEST_ISSUER_KEYS;
     default:
         return false;
     }

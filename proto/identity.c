@@ -5,6 +5,7 @@
  */
 #include "proto/identity.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,6 +19,36 @@ bool sr_identity_name_is_valid(const char *name)
         size++;
     }
     return name[size] == 0 && size > 0 && size <= SR_ACTOR_BYTES_MAX;
+}
+
+bool sr_token_identity_parse(const char *text, struct sr_token_identity *ret)
+{
+    if (strncmp(text, SR_TOKEN_IDENTITY_PREFIX, strlen(SR_TOKEN_IDENTITY_PREFIX)) != 0) {
+        return false;
+    }
+    const char *issuer = text + strlen(SR_TOKEN_IDENTITY_PREFIX);
+    const char *colon = strchr(issuer, ':');
+    if (colon != NULL && ret != NULL) {
+        /* An account has no spaces, so the first one begins " via CERTIFICATE". */
+        (void)snprintf(ret->issuer, sizeof(ret->issuer), "%.*s", (int)(colon - issuer), issuer);
+        (void)snprintf(ret->account, sizeof(ret->account), "%.*s", (int)strcspn(colon + 1, " "),
+                       colon + 1);
+    }
+    return colon != NULL;
+}
+
+/* Returns the size of "oidc:ISSUER:" in the token identity @name. */
+static size_t issuer_part_size(const char *name)
+{
+    size_t prefix_size = strlen(SR_TOKEN_IDENTITY_PREFIX);
+    return prefix_size + strcspn(name + prefix_size, ":") + 1;
+}
+
+bool sr_token_identity_covers(const char *name, const char *text)
+{
+    return sr_token_identity_parse(name, NULL) &&
+           strcmp(name + issuer_part_size(name), SR_ALL_ACCOUNTS) == 0 &&
+           strncmp(name, text, issuer_part_size(name)) == 0;
 }
 
 bool sr_binding_parse(const char *text, struct sr_identity_rule *ret)
@@ -71,7 +102,7 @@ static size_t lower_bound(const struct sr_identity_rules *rules, const char *nam
     return from;
 }
 
-enum sr_api_error sr_identity_check(const struct sr_identity_rules *rules, const char *name,
+static enum sr_api_error check_name(const struct sr_identity_rules *rules, const char *name,
                                     const uint8_t *fingerprint)
 {
     enum sr_api_error revocation = SR_API_NONE;
@@ -88,4 +119,19 @@ enum sr_api_error sr_identity_check(const struct sr_identity_rules *rules, const
         }
     }
     return is_bound && !has_key ? SR_API_KEY_NOT_BOUND : revocation;
+}
+
+enum sr_api_error sr_identity_check(const struct sr_identity_rules *rules, const char *name,
+                                    const uint8_t *fingerprint)
+{
+    enum sr_api_error error = check_name(rules, name, fingerprint);
+    if (error != SR_API_NONE || !rules->has_token_identities ||
+        !sr_token_identity_parse(name, NULL) || issuer_part_size(name) > SR_ACTOR_BYTES_MAX) {
+        return error;
+    }
+    char all[SR_ACTOR_BYTES_MAX + sizeof(SR_ALL_ACCOUNTS)];
+    size_t size = issuer_part_size(name);
+    memcpy(all, name, size);
+    memcpy(all + size, SR_ALL_ACCOUNTS, sizeof(SR_ALL_ACCOUNTS));
+    return check_name(rules, all, NULL);
 }

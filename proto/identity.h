@@ -28,7 +28,25 @@ struct sr_identity_rule {
 struct sr_identity_rules {
     struct sr_identity_rule *list; /* owned; sorted by name */
     size_t count;
+    bool has_token_identities; /* PolicyState.has_had_issuers */
 };
+
+/* The holder of an identity token is named oidc:ISSUER:ACCOUNT, where ISSUER is a name in
+ * auth.issuers. A revocation of the account "*" covers all accounts of its issuer. */
+#define SR_TOKEN_IDENTITY_PREFIX "oidc:"
+#define SR_ALL_ACCOUNTS          "*"
+
+struct sr_token_identity {
+    char issuer[SR_ACTOR_BYTES_MAX + 1];
+    char account[SR_ACTOR_BYTES_MAX + 1];
+};
+
+/* Whether @text, which is a name or an author (proto/author.h), begins with such a name. If so,
+ * @ret gets its parts, unless it is NULL. Until a cluster has had an issuer, a certificate or a
+ * user can also have a name of this form. */
+bool sr_token_identity_parse(const char *text, struct sr_token_identity *ret);
+/* Whether @name is oidc:ISSUER:*, and @text begins with an identity of that issuer. */
+bool sr_token_identity_covers(const char *name, const char *text);
 
 /* Whether @name has 1 to SR_ACTOR_BYTES_MAX bytes, and no control characters. */
 bool sr_identity_name_is_valid(const char *name);

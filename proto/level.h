@@ -11,7 +11,10 @@
 #define SR_PROTO_LEVEL_H
 
 /* The highest level that this binary supports. */
-#define SR_FEATURE_LEVEL 1
+#define SR_FEATURE_LEVEL 2
+
+/* Release 0.10.0 added issuers, their key sets, and verified end users. */
+#define SR_LEVEL_IDENTITY_TOKENS 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

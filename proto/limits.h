@@ -161,8 +161,8 @@
 #define SR_BODY_RATE_MIN UINT64_C(8192)
 /* Maximum time from the first byte of a request's headers to the last. */
 #define SR_HEAD_TIMEOUT_MS 10000
-/* Header block of one request. */
-#define SR_HEADER_BYTES_MAX (16 * 1024)
+/* Header block of one request. It has space for two identity tokens of the largest size. */
+#define SR_HEADER_BYTES_MAX (40 * 1024)
 /* Maximum time from TCP accept to the end of TLS handshake and HTTP/2 preface, or to a member's
  * hello. */
 #define SR_HANDSHAKE_TIMEOUT_MS 10000
@@ -359,6 +359,23 @@
  * two per second, they would take three months. A faulty peer needs 2^40 such steps, each with a
  * disk write, to exhaust the terms. */
 #define SR_TERM_JUMP_MAX ((uint64_t)1 << 24)
+
+/* ---- Identity providers ---- */
+
+/* Entries of auth.issuers. */
+#define SR_ISSUERS_MAX 8
+/* Rules of one issuer. */
+#define SR_ISSUER_RULES_MAX 64
+/* Roles that one such rule gives. */
+#define SR_ISSUER_RULE_ROLES_MAX 8
+/* Signing keys of one issuer. */
+#define SR_KEY_SET_KEYS_MAX 32
+/* Those keys as JSON, without their certificates. */
+#define SR_KEY_SET_BYTES_MAX ((size_t)16 * 1024)
+/* An identity token. One of Keycloak with 200 groups has about 12 KB. */
+#define SR_IDENTITY_TOKEN_BYTES_MAX ((size_t)16 * 1024)
+/* The name `oidc:ISSUER:ACCOUNT` of its holder. */
+#define SR_TOKEN_IDENTITY_BYTES_MAX 200
 
 /* ---- Users ---- */
 

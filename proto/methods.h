@@ -153,6 +153,9 @@ enum sr_method_audit {
     X(AUTH_USER_UNLOCK, "/strongroom.v1.Auth/UserUnlock",                                          \
       V1(user_unlock_request), V1(user_unlock_response),                                           \
       "/strongroom/auth/user-unlock", "auth.unlock", AS_CHANGE)                                    \
+    X(AUTH_DESCRIBE_CALLER, "/strongroom.v1.Auth/DescribeCaller",                                  \
+      V1(describe_caller_request), V1(describe_caller_response),                                   \
+      "/strongroom/auth/describe-caller", "auth.describe_caller", IF_REJECTED)                     \
                                                                                                    \
     X(LOCK, "/v3lockpb.Lock/Lock",                                                                 \
       LOCK(lock_request), LOCK(lock_response),                                                     \

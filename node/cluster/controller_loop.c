@@ -14,6 +14,7 @@
 #include "node/cluster/blob/task.h"
 #include "node/cluster/erasure.h"
 #include "node/cluster/index/task.h"
+#include "node/cluster/policy/key_fetcher.h"
 #include "node/cluster/policy/task.h"
 #include "proto/command.h"
 #include "storage/state/policy/policy_state.h"
@@ -37,6 +38,7 @@ struct sr_controller_loop {
     struct sr_erasure_task erasure;
     struct sr_index_pacer index_pacer;
     struct sr_policy_task policy;
+    struct sr_key_fetchers key_fetchers;
     struct sr_worker worker;
 };
 
@@ -229,6 +231,7 @@ static void *run_rounds(void *arg)
             struct sr_controller_options options = describe_controller(loop);
             sr_controller_configure(loop->controller, &options);
         }
+        sr_key_fetchers_tick(&loop->key_fetchers, &loop->options);
         bool is_set_up =
             sr_controller_tick(loop->controller) && loop->options.config->policy_version > 0;
         uint64_t tick_ms = is_set_up ? TICK_MS : BOOTSTRAP_TICK_MS;
@@ -265,6 +268,7 @@ void sr_controller_loop_stop(struct sr_controller_loop *loop)
         return;
     }
     sr_worker_close(&loop->worker);
+    sr_key_fetchers_close(&loop->key_fetchers);
     sr_erasure_task_close(&loop->erasure);
     sr_controller_free(loop->controller);
     sr_free(loop);

@@ -1,4 +1,4 @@
 pkg_check_modules(libyaml REQUIRED IMPORTED_TARGET yaml-0.1)
 strongroom_library(sr_config
     SOURCES backup.c config.c merge.c redact.c schema.c source.c validate.c
-    LINK sr_policy sr_encryption sr_base sr_proto sr_target PkgConfig::libyaml PkgConfig::openssl)
+    LINK sr_oidc sr_policy sr_encryption sr_base sr_proto sr_target PkgConfig::libyaml PkgConfig::openssl)

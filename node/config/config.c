@@ -21,6 +21,7 @@
 #include "node/config/validate.h"
 #include "storage/encryption/algorithms.h"
 #include "storage/encryption/archive_key.h"
+#include "storage/oidc/key_set.h"
 
 /* ---- IDs ---- */
 
@@ -125,6 +126,7 @@ static int load_policy(const char *path, struct sr_config *config, struct sr_err
     SR_TRY(read_public_keys(&source, "backup.recovery_keys[", err));
     SR_TRY(read_public_keys(&source, "cluster.takeover_keys[", err));
     SR_TRY(sr_policy_load(&source, &config->policy, err));
+    SR_TRY(sr_static_keys_check(&source, &config->policy, err));
     config->backup = sr_config_backup_with_access(config->policy.backup, config->target_access,
                                                   config->target_access_count);
     return sr_config_check_targets(&source, config->backup, err);

@@ -35,6 +35,14 @@ struct sr_config_member {
     uint64_t id; /* derived: first 8 bytes of SHA-256 over cluster name and member name */
 };
 
+/* How this node reaches some URLs of the policy's issuers. All but `url` may be NULL. */
+struct sr_config_provider {
+    char *url;        /* a prefix that ends with a slash */
+    char *token_file; /* a bearer token, which is read again for each request */
+    char *ca_file;    /* unless the issuer has `ca` */
+    char *proxy;
+};
+
 struct sr_config {
     char *name; /* of this node; it is in cluster.members */
     char *data_dir;
@@ -121,6 +129,8 @@ struct sr_config {
     /* Only the names and the local settings: how this node reaches the policy's backup targets. */
     struct sr_config_target *target_access;
     unsigned target_access_count;
+    struct sr_config_provider *identity_providers; /* the first match applies */
+    unsigned identity_providers_count;
     struct {
         enum sr_log_level level;
         enum sr_log_format format;

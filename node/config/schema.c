@@ -33,6 +33,14 @@ static const char *confirmation_code(const char *text)
                : "must be a confirmation_code from `strongroom pending list --json`";
 }
 
+/* Without the slash, the prefix would also match other hosts, which would get the token. */
+static const char *url_prefix(const char *text)
+{
+    return sr_issuer_check_url(text) == NULL && text[strlen(text) - 1] == '/'
+               ? NULL
+               : "must be an https:// URL that ends with a slash";
+}
+
 /* A relative path would depend on the directory in which the node was started. */
 static const char *path(const char *text)
 {
@@ -87,6 +95,15 @@ static const struct sr_config_key join_keys[] = {
 static const struct sr_config_key override_keys[] = {
     TEXT("name", name, .check = sr_schema_check_name, REQUIRED),
     TEXT("peer_address", peer_address, .check = address, REQUIRED),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_config_provider
+static const struct sr_config_key provider_keys[] = {
+    TEXT("url", url, .check = url_prefix, REQUIRED),
+    TEXT("token_file", token_file, .check = path),
+    TEXT("ca_file", ca_file, .check = path),
+    TEXT("proxy", proxy),
     {0}};
 #undef OWNER
 
@@ -160,6 +177,7 @@ static const struct sr_config_key config_keys[] = {
     DURATION("storage.scrub_interval", storage.scrub_interval_ms, 100, 366 * DAY, DAY, RELOAD),
 
     LIST("backup.targets", target_access, OF_STRUCT(sr_config_target, target_keys), 1, SR_BACKUP_TARGETS_MAX, RELOAD),
+    LIST("identity_providers", identity_providers, OF_STRUCT(sr_config_provider, provider_keys), 0, 16, RELOAD),
 
     CHOICE("log.level", log.level, log_levels, .fallback = SR_LOG_INFO, RELOAD),
     CHOICE("log.format", log.format, log_formats, RELOAD),

@@ -63,6 +63,7 @@ struct rpc_call *rpc_call_new(struct rpc_connection *connection, int32_t stream_
     call->call.key_fingerprint = connection->has_key ? connection->key_fingerprint : NULL;
     call->call.is_anonymous = connection->is_anonymous;
     call->call.has_logged_in = &connection->has_logged_in;
+    call->call.token_debt_ms = &connection->token_debt_ms;
     call->call.client = (struct sr_bytes){connection->client, connection->client_size};
     call->call.started_ns = sr_clock_monotonic_ns();
     call->call.deadline_ns = UINT64_MAX;
@@ -163,6 +164,8 @@ void rpc_call_free(struct rpc_call *call)
     recycle_buf(&call->encoding);
     sr_secret_wipe(call->token.data, call->token.size);
     recycle_buf(&call->token);
+    sr_buf_wipe(&call->end_user_token);
+    sr_call_release(&call->call);
     if (loop->free_call_count == FREE_CALLS_MAX) {
         rpc_call_destroy(call);
         return;

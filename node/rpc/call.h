@@ -62,21 +62,22 @@ struct sr_call {
     /* The request, valid until the response is sent. For a streaming request: the current message,
      * valid until the handler returns. */
     struct sr_bytes message;
-    const char *actor;    /* the identity in the client's certificate */
-    const char *token;    /* secret, from the metadata token or authorization; or "" */
-    uint64_t started_ns;  /* monotonic */
-    uint64_t deadline_ns; /* monotonic; UINT64_MAX when the client set none */
-    struct sr_http *http; /* NULL unless it is such a transfer */
-    bool has_leader;      /* metadata hasleader: true */
-    bool is_json;         /* it came through the JSON gateway */
-    bool has_api_3_6;     /* metadata client-api-version: 3.6 or later */
-    bool has_request_id;  /* metadata strongroom-request-id: 32 hex digits, or a UUID */
-    bool has_request_tag; /* metadata strongroom-request-tag, of the same form */
-    bool cancels_request; /* metadata strongroom-request-cancel; implies has_request_id */
-    bool reads_retained;  /* metadata strongroom-retained */
-    bool is_strict;       /* metadata strongroom-strict: true */
-    uint64_t cluster_id;  /* metadata strongroom-cluster-id; 0: any */
-    uint64_t page_bytes;  /* metadata strongroom-page-bytes; 0: no limit */
+    const char *actor;          /* the identity in the client's certificate */
+    const char *token;          /* secret, from the metadata token or authorization; or "" */
+    const char *end_user_token; /* secret, from strongroom-end-user-token; or NULL */
+    uint64_t started_ns;        /* monotonic */
+    uint64_t deadline_ns;       /* monotonic; UINT64_MAX when the client set none */
+    struct sr_http *http;       /* NULL unless it is such a transfer */
+    bool has_leader;            /* metadata hasleader: true */
+    bool is_json;               /* it came through the JSON gateway */
+    bool has_api_3_6;           /* metadata client-api-version: 3.6 or later */
+    bool has_request_id;        /* metadata strongroom-request-id: 32 hex digits, or a UUID */
+    bool has_request_tag;       /* metadata strongroom-request-tag, of the same form */
+    bool cancels_request;       /* metadata strongroom-request-cancel; implies has_request_id */
+    bool reads_retained;        /* metadata strongroom-retained */
+    bool is_strict;             /* metadata strongroom-strict: true */
+    uint64_t cluster_id;        /* metadata strongroom-cluster-id; 0: any */
+    uint64_t page_bytes;        /* metadata strongroom-page-bytes; 0: no limit */
     uint8_t request_id[16];
     uint8_t request_tag[16];
     struct sr_bytes client; /* serial number length (u8), certificate serial number, address */
@@ -90,6 +91,12 @@ struct sr_call {
     bool is_secret;    /* set by the service: the request contains a password and is wiped */
     void *state;       /* owned by the service; initially NULL */
     void *stream;      /* likewise, for streaming calls */
+
+    /* Set by the service once it has examined an identity token. sr_call_release frees them. */
+    struct api_call_tokens *tokens;
+    void (*free_tokens)(struct api_call_tokens *tokens);
+    /* Belongs to the connection, and limits the rate of its invalid tokens. NULL: no limit. */
+    uint64_t *token_debt_ms;
 
     /* Set by the service when it knows more about the outcome than an error's retry class does. */
     bool is_settled;       /* the result is stored under the request ID */
@@ -114,6 +121,16 @@ struct sr_call {
     size_t request_size;
     size_t response_size;
 };
+
+/* Frees what the service has attached to @call. Its transport calls this before it reuses or frees
+ * the call. Repeating it has no effect. */
+static inline void sr_call_release(struct sr_call *call)
+{
+    if (call->tokens != NULL) {
+        call->free_tokens(call->tokens);
+        call->tokens = NULL;
+    }
+}
 
 /* Moves @call to @stage at the monotonic time @now_ns. */
 static inline void sr_call_enter(struct sr_call *call, enum sr_call_stage stage, uint64_t now_ns)

@@ -59,9 +59,10 @@ struct rpc_call {
     size_t content_length; /* SIZE_MAX: unknown */
     struct sr_buf path;    /* NUL-terminated */
     struct sr_buf content_type;
-    struct sr_buf encoding; /* grpc-encoding */
-    struct sr_buf token;    /* NUL-terminated; wiped after use */
-    bool has_token;         /* the metadata token takes precedence over authorization */
+    struct sr_buf encoding;       /* grpc-encoding */
+    struct sr_buf token;          /* NUL-terminated; wiped after use */
+    struct sr_buf end_user_token; /* likewise */
+    bool has_token;               /* the metadata token takes precedence over authorization */
 
     bool is_web;                   /* not gRPC (web.c) */
     const struct sr_method *json;  /* the gateway method; NULL for a page */

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/base64.h"
+#include "base/secret.h"
 #include "node/rpc/transfer.h"
 #include "node/rpc/web.h"
 #include "proto/attribution.h"
@@ -98,29 +99,37 @@ static void parse_api_version(struct rpc_call *call, struct sr_bytes value)
 }
 
 /* etcd clients send the bare token; generic HTTP clients prefix it with "Bearer ". */
-static void set_token(struct rpc_call *call, struct sr_bytes value)
+static const char *copy_token(struct sr_buf *out, struct sr_bytes value)
 {
     static const char bearer[] = "Bearer ";
     size_t skipped = sizeof(bearer) - 1;
     if (value.size >= skipped && strncasecmp((const char *)value.data, bearer, skipped) == 0) {
         value = (struct sr_bytes){value.data + skipped, value.size - skipped};
     }
-    sr_buf_clear(&call->token);
-    sr_buf_append(&call->token, value.data, value.size);
-    sr_buf_append_u8(&call->token, 0);
-    call->call.token = (const char *)call->token.data;
+    sr_secret_wipe(out->data, out->size);
+    sr_buf_clear(out);
+    sr_buf_reserve(out, value.size + 1); /* growing later would leave a copy behind */
+    sr_buf_append(out, value.data, value.size);
+    sr_buf_append_u8(out, 0);
+    return (const char *)out->data;
+}
+
+static void parse_end_user_token(struct rpc_call *call, struct sr_bytes value)
+{
+    call->attribution_malformed |= call->call.end_user_token != NULL; /* two end users */
+    call->call.end_user_token = copy_token(&call->end_user_token, value);
 }
 
 static void parse_token(struct rpc_call *call, struct sr_bytes value)
 {
     call->has_token = true;
-    set_token(call, value);
+    call->call.token = copy_token(&call->token, value);
 }
 
 static void parse_authorization(struct rpc_call *call, struct sr_bytes value)
 {
     if (!call->has_token) {
-        set_token(call, value);
+        call->call.token = copy_token(&call->token, value);
     }
 }
 
@@ -259,6 +268,7 @@ static const struct known_header {
     {"strongroom-page-bytes", parse_page_bytes, true},
     {"strongroom-retained", parse_retained, true},
     {"strongroom-strict", parse_strict, true},
+    {"strongroom-end-user-token", parse_end_user_token, true},
 };
 
 static bool starts_with(struct sr_bytes name, const char *prefix)

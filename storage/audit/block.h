@@ -52,7 +52,8 @@ enum sr_audit_field {
                             */
     SR_AUDIT_PURPOSE,
     SR_AUDIT_CORRELATION_ID,
-    SR_AUDIT_KEYS, /* key_list.h */
+    SR_AUDIT_KEYS,              /* key_list.h */
+    SR_AUDIT_END_USER_VERIFIED, /* "1" if the call had that end user's token (feature level 2) */
     SR_AUDIT_FIELDS
 };
 

@@ -46,6 +46,8 @@ static json_t *entry_json(const struct sr_audit_entry *entry, json_t *keys)
     for (unsigned i = 0; i < SR_AUDIT_KEYS; i++) {
         sr_json_set_bytes(object, sr_audit_field_names[i], sr_audit_field_text(entry, i, hex));
     }
+    sr_json_set_bool(object, "end_user_verified",
+                     entry->fields[SR_AUDIT_END_USER_VERIFIED].size > 0);
     json_object_set_new(object, "keys", keys);
     return object;
 }

@@ -4,6 +4,7 @@
  * (proto/author.h), and the end user and the purpose that the call stated (proto/attribution.h).
  *
  *    packed: for the name, the end user, and the purpose: size u8, text
+ *            for a verified end user, a fourth such field with the text "1" (feature level 2)
  *
  * Empty fields at the end are omitted, so a version that the cluster wrote by itself has no bytes.
  * The rest of the store treats the packed form as opaque. It is not encrypted with the key of a
@@ -16,13 +17,14 @@
 
 #include "base/buf.h"
 
-#define SR_VERSION_AUTHOR_BYTES_MAX (3 * (1 + UINT8_MAX))
+#define SR_VERSION_AUTHOR_BYTES_MAX (3 * (1 + UINT8_MAX) + 2)
 
 /* The texts are borrowed, and each may be empty. */
 struct sr_version_author {
     struct sr_bytes name;
     struct sr_bytes on_behalf_of;
     struct sr_bytes purpose;
+    bool is_end_user_verified;
 };
 
 /* Returns the packed form of @author, which is in @out. Each text is truncated to 255 bytes, which
@@ -30,10 +32,11 @@ struct sr_version_author {
 static inline struct sr_bytes sr_version_author_pack(const struct sr_version_author *author,
                                                      uint8_t out[SR_VERSION_AUTHOR_BYTES_MAX])
 {
-    const struct sr_bytes texts[] = {author->name, author->on_behalf_of, author->purpose};
+    const struct sr_bytes texts[] = {author->name, author->on_behalf_of, author->purpose,
+                                     sr_bytes_of(author->is_end_user_verified ? "1" : "")};
     size_t at = 0;
     size_t used = 0;
-    for (size_t i = 0; i < 3; i++) {
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         size_t size = texts[i].size < UINT8_MAX ? texts[i].size : UINT8_MAX;
         out[at++] = (uint8_t)size;
         if (size > 0) {
@@ -53,6 +56,7 @@ static inline struct sr_version_author sr_version_author_unpack(struct sr_bytes 
     author.name = sr_read_bytes(&reader, sr_read_u8(&reader));
     author.on_behalf_of = sr_read_bytes(&reader, sr_read_u8(&reader));
     author.purpose = sr_read_bytes(&reader, sr_read_u8(&reader));
+    author.is_end_user_verified = sr_read_bytes(&reader, sr_read_u8(&reader)).size > 0;
     return author;
 }
 

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/duration.h"
+#include "base/json/object.h"
 #include "base/siphash.h"
 #include "proto/message.h"
 
@@ -86,11 +87,16 @@ static void add_key(struct sr_policy_settings *settings, const struct sr_config_
     }
 }
 
-void sr_policy_settings_open(struct sr_policy_settings *ret, const struct sr_policy *policy)
+static void open_empty(struct sr_policy_settings *ret)
 {
     strongroom__v1__policy_apply_request__init(&ret->request);
     ret->entries = sr_calloc(SETTINGS_MAX, sizeof(*ret->entries));
     ret->request.settings = sr_calloc(SETTINGS_MAX, sizeof(Strongroom__V1__PolicySetting *));
+}
+
+void sr_policy_settings_open(struct sr_policy_settings *ret, const struct sr_policy *policy)
+{
+    open_empty(ret);
     add_key(ret, &sr_policy_schema, "", (const char *)policy);
 }
 
@@ -202,28 +208,121 @@ static void report(struct comparison *comparison, const struct sr_policy_entry *
     }
 }
 
+/* Reports the differences between the two lists of @comparison, and closes them. */
+static void compare_lists(struct comparison *comparison)
+{
+    for (size_t i = 0; i < comparison->from.request.n_settings; i++) {
+        const struct sr_policy_entry *old = &comparison->from.entries[i];
+        const struct sr_policy_entry *next = find(&comparison->to, old);
+        if (next == NULL || strcmp(old->setting.value, next->setting.value) != 0) {
+            report(comparison, old, old, next);
+        }
+    }
+    for (size_t i = 0; i < comparison->to.request.n_settings; i++) {
+        const struct sr_policy_entry *next = &comparison->to.entries[i];
+        if (find(&comparison->from, next) == NULL) {
+            report(comparison, next, NULL, next);
+        }
+    }
+    sr_policy_settings_close(&comparison->from);
+    sr_policy_settings_close(&comparison->to);
+}
+
+/* ---- Issuers ----
+ *
+ * Other lists of sections are compared by position. Removing an issuer or a rule would then look
+ * like a change of all later ones, and would wait, although it is how one administrator stops an
+ * attack. So issuers are matched by name, and their lists are compared as sets of statements. */
+
+/* Adds @statement, which this releases, to the set @list of @issuer. As JSON, no value can pass for
+ * another part of it. */
+static void add_statement(struct sr_policy_settings *settings, const struct sr_issuer *issuer,
+                          const char *list, json_t *statement)
+{
+    char path[SR_CONFIG_PATH_MAX];
+    (void)snprintf(path, sizeof(path), "auth.issuers[0].%s", list);
+    const struct sr_config_key *key = sr_schema_find(&sr_policy_schema, path);
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    sr_json_dump(statement, &text);
+    sr_buf_append_u8(&text, 0);
+    (void)snprintf(path, sizeof(path), "auth.issuers.%s.%s", issuer->name, list);
+    add(settings, key, path, (const char *)text.data, 0);
+}
+
+static json_t *with_text(json_t *statement, const char *name, const char *text)
+{
+    return sr_json_set_bytes(statement, name, sr_bytes_of(text));
+}
+
+static json_t *statement_of(const struct sr_claim_test *test)
+{
+    return with_text(with_text(json_object(), "claim", test->claim), "value", test->value);
+}
+
+static void add_issuer(struct sr_policy_settings *settings, const struct sr_issuer *issuer)
+{
+    char path[SR_CONFIG_PATH_MAX];
+    struct sr_issuer values = *issuer;
+    values.name = NULL;
+    values.required_claims_count = values.rules_count = values.people_count = 0;
+    (void)snprintf(path, sizeof(path), "auth.issuers.%s", issuer->name);
+    add_key(settings, sr_schema_find(&sr_policy_schema, "auth.issuers[0]"), path,
+            (const char *)&values);
+    for (unsigned i = 0; i < issuer->required_claims_count; i++) {
+        add_statement(settings, issuer, "required_claims",
+                      statement_of(&issuer->required_claims[i]));
+    }
+    for (unsigned i = 0; i < issuer->rules_count; i++) {
+        const struct sr_issuer_rule *rule = &issuer->rules[i];
+        for (unsigned k = 0; k < rule->roles_count; k++) {
+            add_statement(settings, issuer, "rules",
+                          with_text(statement_of(&rule->test), "role", rule->roles[k]));
+        }
+        if (rule->administrator) {
+            json_t *statement = statement_of(&rule->test);
+            sr_json_set_bool(statement, "administrator", true);
+            add_statement(settings, issuer, "rules", statement);
+        }
+    }
+    for (unsigned i = 0; i < issuer->people_count; i++) {
+        const struct sr_issuer_person *person = &issuer->people[i];
+        json_t *statement = with_text(json_object(), "certificate", person->certificate);
+        json_t *accounts = sr_json_set_array(statement, "accounts");
+        for (unsigned k = 0; k < person->accounts_count; k++) {
+            json_array_append_new(accounts, sr_json_string(person->accounts[k]));
+        }
+        add_statement(settings, issuer, "people", statement);
+    }
+}
+
+/* Lists the stored settings of @policy, but of its issuers only the names. */
+static void open_outline(struct sr_policy_settings *ret, const struct sr_policy *policy)
+{
+    struct sr_policy outline = sr_policy_without_declarations(policy);
+    outline.auth.issuers_count = 0;
+    sr_policy_settings_open(ret, &outline);
+    for (unsigned i = 0; i < policy->auth.issuers_count; i++) {
+        add(ret, sr_schema_find(&sr_policy_schema, "auth.issuers"), "auth.issuers",
+            policy->auth.issuers[i].name, 0);
+    }
+}
+
 enum sr_policy_order sr_policy_compare(const struct sr_policy *from, const struct sr_policy *to,
                                        sr_policy_each *each, void *arg)
 {
     struct comparison comparison = {.each = each, .arg = arg};
-    const struct sr_policy stored_from = sr_policy_without_declarations(from);
-    const struct sr_policy stored_to = sr_policy_without_declarations(to);
-    sr_policy_settings_open(&comparison.from, &stored_from);
-    sr_policy_settings_open(&comparison.to, &stored_to);
-    for (size_t i = 0; i < comparison.from.request.n_settings; i++) {
-        const struct sr_policy_entry *old = &comparison.from.entries[i];
-        const struct sr_policy_entry *next = find(&comparison.to, old);
-        if (next == NULL || strcmp(old->setting.value, next->setting.value) != 0) {
-            report(&comparison, old, old, next);
+    open_outline(&comparison.from, from);
+    open_outline(&comparison.to, to);
+    compare_lists(&comparison);
+    for (unsigned i = 0; i < to->auth.issuers_count; i++) {
+        const struct sr_issuer *old = sr_issuer_find(from, to->auth.issuers[i].name);
+        open_empty(&comparison.from);
+        open_empty(&comparison.to);
+        if (old != NULL) {
+            add_issuer(&comparison.from, old);
         }
+        add_issuer(&comparison.to, &to->auth.issuers[i]);
+        compare_lists(&comparison);
     }
-    for (size_t i = 0; i < comparison.to.request.n_settings; i++) {
-        const struct sr_policy_entry *next = &comparison.to.entries[i];
-        if (find(&comparison.from, next) == NULL) {
-            report(&comparison, next, NULL, next);
-        }
-    }
-    sr_policy_settings_close(&comparison.from);
-    sr_policy_settings_close(&comparison.to);
     return comparison.order;
 }

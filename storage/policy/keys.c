@@ -138,6 +138,7 @@ static const struct sr_config_key role_keys[] = {
     PREFIXES("readwrite", readwrite),
     PREFIXES("erase", erase),
     PREFIXES("require_attribution", require_attribution),
+    PREFIXES("require_verified_end_user", require_verified_end_user),
     {0}};
 #undef OWNER
 
@@ -167,6 +168,54 @@ static const struct sr_config_key index_keys[] = {
     BOOLEAN("unique", unique),
     TEXT("unique_within", unique_within),
     BOOLEAN("allow_empty", allow_empty),
+    {0}};
+#undef OWNER
+
+#define SHORT_TEXT(key, member, ...) VALUE(key, member, TEXT, .min = 1, .max = SR_ISSUER_TEXT_BYTES_MAX, __VA_ARGS__)
+#define SHORT_TEXTS OF_TEXT(1, SR_ISSUER_TEXT_BYTES_MAX, NULL)
+
+#define OWNER struct sr_claim_test
+static const struct sr_config_key claim_test_keys[] = {
+    SHORT_TEXT("claim", claim, REQUIRED),
+    SHORT_TEXT("value", value, REQUIRED),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_issuer_rule
+static const struct sr_config_key issuer_rule_keys[] = {
+    SHORT_TEXT("claim", test.claim, REQUIRED, UNLESS_REMOVED),
+    SHORT_TEXT("value", test.value, REQUIRED, UNLESS_REMOVED),
+    LIST("roles", roles, OF_TEXT(1, SR_USER_NAME_BYTES_MAX, NULL), 0, SR_ISSUER_RULE_ROLES_MAX, HIGHER),
+    BOOLEAN("administrator", administrator, HIGHER),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_issuer_person
+static const struct sr_config_key person_keys[] = {
+    SHORT_TEXT("certificate", certificate, REQUIRED),
+    LIST("accounts", accounts, OF_TEXT(1, SR_TOKEN_IDENTITY_BYTES_MAX, sr_issuer_check_account), 0, 8),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_issuer
+static const struct sr_config_key issuer_keys[] = {
+    TEXT("name", name, .check = sr_schema_check_name, REQUIRED),
+    SHORT_TEXT("issuer", issuer, REQUIRED),
+    SHORT_TEXT("audience", audience, REQUIRED),
+    LIST("end_user_audiences", end_user_audiences, SHORT_TEXTS, 0, 32, HIGHER),
+    LIST("algorithms", algorithms, OF(sr_issuer_check_algorithm), 1, 9, REQUIRED, HIGHER),
+    TEXT("discovery_url", discovery_url, .check = sr_issuer_check_url),
+    TEXT("keys_url", keys_url, .check = sr_issuer_check_url),
+    VALUE("keys", keys, TEXT, .min = 1, .max = SR_KEY_SET_BYTES_MAX),
+    VALUE("ca", ca, TEXT, .min = 1, .max = 16 * KIB, .check = sr_issuer_check_ca),
+    SHORT_TEXT("account_claim", account_claim),
+    SHORT_TEXT("token_type", token_type),
+    DURATION("max_token_lifetime", max_token_lifetime_ms, SECOND, 30 * DAY, DAY, HIGHER),
+    DURATION("refresh_interval", refresh_interval_ms, SECOND, HOUR, 30 * SECOND),
+    DURATION("outage_extension", outage_extension_ms, 0, DAY, HOUR, HIGHER),
+    LIST("required_claims", required_claims, OF_STRUCT(sr_claim_test, claim_test_keys), 0, 8, LOWER),
+    LIST("rules", rules, OF_STRUCT(sr_issuer_rule, issuer_rule_keys), 0, SR_ISSUER_RULES_MAX, HIGHER),
+    LIST("people", people, OF_STRUCT(sr_issuer_person, person_keys), 0, SR_ADMINISTRATORS_MAX),
     {0}};
 #undef OWNER
 
@@ -214,6 +263,7 @@ static const struct sr_config_key policy_keys[] = {
     DURATION("auth.token_max_age", auth.token_max_age_ms, SECOND, 365 * DAY, DAY),
     DURATION("auth.emergency_access.max_duration", auth.emergency_max_duration_ms, 0, DAY, 4 * HOUR, HIGHER),
     NUMBER("auth.emergency_access.max_per_day", auth.emergency_max_per_day, 1, SR_EMERGENCIES_MAX, 3, HIGHER),
+    LIST("auth.issuers", auth.issuers, OF_STRUCT(sr_issuer, issuer_keys), 0, SR_ISSUERS_MAX, HIGHER),
 
     LIST("erasure.subjects", erasure.subjects, OF(pattern), 0, SR_SUBJECT_PATTERNS_MAX),
     DURATION("erasure.grace_period", erasure.grace_period_ms, 0, 365 * DAY, 7 * DAY),

@@ -9,6 +9,7 @@
 #include <strings.h>
 
 #include "proto/identity.h"
+#include "proto/level.h"
 #include "proto/subject.h"
 #include "storage/policy/declarations.h"
 #include "storage/policy/diff.h"
@@ -112,6 +113,7 @@ static int validate(const struct sr_config_source *source, const struct sr_polic
                                 "can be optional only with auth.required: true");
     }
     SR_TRY(check_public_keys(source, policy, err));
+    SR_TRY(sr_issuers_validate(source, policy, err));
     SR_TRY(sr_declarations_validate(source, policy, err));
     return check_size(source, policy, err);
 }
@@ -222,6 +224,15 @@ struct sr_policy sr_policy_without_declarations(const struct sr_policy *policy)
     stored.indexes = NULL;
     stored.indexes_count = 0;
     return stored;
+}
+
+unsigned sr_policy_feature_level(const struct sr_policy *policy)
+{
+    bool uses_tokens = policy->auth.issuers_count > 0;
+    for (unsigned i = 0; policy->access != NULL && i < policy->access->roles_count; i++) {
+        uses_tokens |= policy->access->roles[i].require_verified_end_user_count > 0;
+    }
+    return uses_tokens ? SR_LEVEL_IDENTITY_TOKENS : 1;
 }
 
 bool sr_policy_lists(char *const *names, size_t count, const char *name)

@@ -10,6 +10,7 @@
 #include "proto/audit.pb-c.h"
 #include "proto/policy.pb-c.h"
 #include "storage/policy/backup.h"
+#include "storage/policy/issuers.h"
 #include "storage/policy/schema.h"
 
 /* Names the dictionary that compresses the values of some keys. */
@@ -49,6 +50,8 @@ struct sr_declared_role {
     unsigned erase_count;
     char **require_attribution;
     unsigned require_attribution_count;
+    char **require_verified_end_user;
+    unsigned require_verified_end_user_count;
 };
 
 /* The section `access`. */
@@ -89,6 +92,8 @@ struct sr_login_rules {
     uint64_t max_staleness_ms;          /* of the permissions that authorize a call */
     uint64_t emergency_max_duration_ms; /* 0: there is no emergency access */
     unsigned emergency_max_per_day;     /* of one administrator */
+    struct sr_issuer *issuers;          /* the identity providers (issuers.h) */
+    unsigned issuers_count;
 };
 
 struct sr_policy {
@@ -166,6 +171,9 @@ void sr_policy_close(struct sr_policy *policy);
 
 /* Returns @policy without its declarations. The result borrows from it, and must not be closed. */
 struct sr_policy sr_policy_without_declarations(const struct sr_policy *policy);
+
+/* Returns the lowest feature level (proto/level.h) at which a cluster can have @policy. */
+unsigned sr_policy_feature_level(const struct sr_policy *policy);
 
 /* Whether @name is one of the @count @names. */
 bool sr_policy_lists(char *const *names, size_t count, const char *name);

@@ -23,6 +23,7 @@
     (SR_USERS_BYTES_MAX + SR_DICTIONARIES_BYTES_MAX + (size_t)SR_DICTIONARIES_MAX * 144 +          \
      (size_t)(SR_SESSIONS_MAX + SR_FAILED_LOGINS_MAX) * (SR_USER_NAME_BYTES_MAX + 80) +            \
      (size_t)SR_AUDIT_READS_MAX * (SR_AUDIT_PREFIX_BYTES_MAX + 3) + 2 * SR_POLICY_BYTES_MAX +      \
+     SR_ISSUERS_MAX * (SR_KEY_SET_BYTES_MAX + 3072) +                                              \
      (size_t)SR_INDEXES_MAX * (512 + SR_INDEX_PATHS_BYTES_MAX) + (size_t)2 * SR_KEY_BYTES_MAX +    \
      (size_t)(SR_INDEX_ALL_CONFLICTS_MAX + SR_INDEXES_MAX) *                                       \
          (2 * SR_INDEX_CONFLICT_KEY_BYTES_MAX + 16) +                                              \

@@ -6,7 +6,8 @@ strongroom_library(sr_state
         auth/access.c auth/access_check.c auth/key_ranges.c auth/protected_keys.c auth/users_lists.c auth/widening.c
         pending/pending_list.c pending/pending_purge.c pending/validate.c
         control/stamp.c control/values.c
-        policy/admission.c policy/identities.c policy/policy_state.c policy/retention_edit.c policy/safeguards.c
+        policy/admission.c policy/confirmation.c policy/identities.c policy/issuer_keys.c
+        policy/policy_state.c policy/retention_edit.c policy/safeguards.c
         users/reconcile.c users/sessions_command.c users/users_command.c users/users_state.c
         values/command_values.c values/dictionaries.c
         subject/erasure_state.c subject/subject_command.c subject/subject_result.c
@@ -30,7 +31,7 @@ strongroom_library(sr_state
         policy_change/discard.c policy_change/emergency.c policy_change/hold_command.c policy_change/identity_command.c
         policy_change/index_command.c policy_change/merge_action.c policy_change/pending_command.c
         policy_change/policy_command.c policy_change/policy_effects.c policy_change/purge_command.c
-        policy_change/revocations.c policy_change/settings_command.c policy_change/step.c
+        policy_change/issuer_command.c policy_change/revocations.c policy_change/settings_command.c policy_change/step.c
         takeover/from_keys.c takeover/install.c takeover/install_command.c takeover/install_context.c
         takeover/install_policy.c takeover/install_purges.c takeover/install_subjects.c takeover/install_users.c
         takeover/missed_erasures.c takeover/promotion.c

@@ -24,6 +24,7 @@
 #include "base/clock.h"
 #include "proto/batch.h"
 #include "proto/command.h"
+#include "proto/level.h"
 #include "proto/limits.h"
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/state/apply_internal.h"
@@ -90,10 +91,27 @@ static void keep_outcome(struct sr_apply_context *context, const struct sr_outco
     context->body_bytes += outcome->body.size;
 }
 
+/* A member of 0.9.0 proposes a rule of any kind, rejects those that it does not know, and audits
+ * their kind as "?". Until the level rises, this version must do the same, or the states would
+ * diverge. The command is this thread's own copy. */
+static void hide_later_rule_kind(const struct sr_store *store, const Strongroom__Command *command)
+{
+    if (command->operation_case != STRONGROOM__COMMAND__OPERATION_AUTH ||
+        command->auth->change_case != STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_RULE ||
+        sr_apply_feature_level(store) >= SR_LEVEL_IDENTITY_TOKENS) {
+        return;
+    }
+    Strongroom__V1__Rule *rule = command->auth->role_rule->rule;
+    if (rule != NULL && rule->kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER) {
+        rule->kind = (Strongroom__V1__Rule__Kind)INT32_MAX;
+    }
+}
+
 static int execute_and_audit(struct sr_store *store, const Strongroom__Command *command,
                              struct sr_apply_context *context, bool wanted,
                              struct sr_outcome *outcome, struct sr_err *err)
 {
+    hide_later_rule_kind(store, command);
     int status = sr_execute_once(store, command, wanted, outcome, err);
     /* A rejected command counts too, because measuring its cost has taken time. */
     context->entry_cost += sr_cost_end(&context->cost);
@@ -140,9 +158,11 @@ static int apply_command(struct sr_store *store, const Strongroom__Command *comm
                           ? command->actor
                           : sr_author_of(command->actor, command->user, context->author_text);
     context->change_ms = command->wall_ms;
+    context->caller = command->user;
     int status = execute_and_audit(store, command, context, wanted, &outcome, err);
     /* The text may be part of the command, which is about to be freed. */
     context->author = NULL;
+    context->caller = NULL;
     sr_usage_end(store, command, &usage, wanted);
     if (status == SR_OK && wanted) {
         keep_outcome(context, &outcome);

@@ -237,9 +237,11 @@ static struct sr_bytes author_of_versions(const Strongroom__Command *command,
         name = sr_author_of(command->actor, &caller, text);
     }
     struct sr_bytes stated = sr_bytes_from(command->attribution);
-    struct sr_version_author author = {.name = sr_bytes_of(name),
-                                       .on_behalf_of = sr_attribution_get(stated, SR_ON_BEHALF_OF),
-                                       .purpose = sr_attribution_get(stated, SR_PURPOSE)};
+    struct sr_version_author author = {
+        .name = sr_bytes_of(name),
+        .on_behalf_of = sr_attribution_get(stated, SR_ON_BEHALF_OF),
+        .purpose = sr_attribution_get(stated, SR_PURPOSE),
+        .is_end_user_verified = sr_attribution_get(stated, SR_END_USER_VERIFIED).size > 0};
     return sr_version_author_pack(&author, out);
 }
 

@@ -69,7 +69,7 @@ const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
         sr_audit_describe(description, message);
     }
     (void)api_identify(api, call, &caller);
-    return caller.user;
+    return caller.user[0] != 0 ? caller.user : api_token_identity(call);
 }
 
 void api_audit_fill_client(const struct sr_call *call, Strongroom__Command *command)

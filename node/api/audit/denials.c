@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Audits calls that fail before they reach the log. A client must not be able to fill the disks
- * with rejections, or crowd out those of others. So each certificate identity has a budget for each
- * kind of rejection. Rejections beyond it are counted, and the count becomes an entry.
+ * with rejections, or crowd out those of others. So each certificate or account has a budget for
+ * each kind of rejection. Rejections beyond it are counted, and the count becomes an entry.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -48,9 +48,10 @@ static struct api_audit_budget *budget_of(struct api_audit *audit, const char *a
 /* Harmless errors must not use up the entries for guessed passwords and forbidden keys. */
 static const char *kind_of(const char *outcome)
 {
-    static const enum sr_api_error separate[] = {SR_API_AUTHENTICATION_FAILED,
-                                                 SR_API_PERMISSION_DENIED, SR_API_NOT_ADMINISTRATOR,
-                                                 SR_API_EXPORT_DENIED, SR_API_ATTRIBUTION_REQUIRED};
+    static const enum sr_api_error separate[] = {
+        SR_API_AUTHENTICATION_FAILED, SR_API_PERMISSION_DENIED,    SR_API_NOT_ADMINISTRATOR,
+        SR_API_EXPORT_DENIED,         SR_API_ATTRIBUTION_REQUIRED, SR_API_TOKEN_REJECTED,
+        SR_API_END_USER_REJECTED,     SR_API_END_USER_REQUIRED};
     for (size_t i = 0; i < sizeof(separate) / sizeof(separate[0]); i++) {
         if (strcmp(outcome, sr_audit_outcome(separate[i])) == 0) {
             return sr_audit_outcome(separate[i]);
@@ -73,7 +74,7 @@ static bool charge_entry(struct sr_api *api, const struct sr_call *call, const c
 
 bool api_audit_has_space(struct sr_api *api, const struct sr_call *call)
 {
-    return !api_audit_is_on(api) || api_accepts_puts(api) || api_is_listed_admin(api, call) ||
+    return !api_audit_is_on(api) || api_accepts_puts(api) || api_is_named_admin(api, call) ||
            (api->env->policy->cluster.administrators_count == 0 &&
             api_permits_root(api, call) == SR_API_NONE) ||
            charge_entry(api, call, "space");
@@ -106,7 +107,7 @@ void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const ch
                         const char *outcome)
 {
     struct sr_audit_description *description = &api_audit(api)->description;
-    struct api_audit_budget *budget = budget_of(api_audit(api), call->actor, kind_of(outcome));
+    struct api_audit_budget *budget = budget_of(api_audit(api), api_actor(call), kind_of(outcome));
     truncate_detail(&description->detail);
     if (sr_audit_keys_truncate(&description->keys, DENIAL_BYTES_MAX)) {
         sr_audit_detail(description, "more_keys", "1");

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Authenticates the caller and checks its permissions. The user is that of the token's session, or
- * without a token, the one named by the certificate's identity.
+ * without a token, the one named by the certificate's identity. An identity token needs no user
+ * (tokens.c).
  *
  * A denial is final only if this node is caught up, since it may not have applied a login or a
  * grant yet. Reads are authorized again for each batch, and commands when they are applied
@@ -113,9 +114,18 @@ static const char *user_of_token(struct sr_api *api, const char *token)
     return session->record->user;
 }
 
+/* Otherwise an administrator or the CA could act under the name of a provider's account. */
+static bool is_reserved(const struct sr_api *api, const char *name)
+{
+    return api->policy.identities.has_token_identities && sr_token_identity_parse(name, NULL);
+}
+
 /* Returns why the certificate of @call does not count as the identity that it names. */
 static enum sr_api_error check_certificate(const struct sr_api *api, const struct sr_call *call)
 {
+    if (is_reserved(api, call->actor)) {
+        return SR_API_NAME_RESERVED;
+    }
     return sr_policy_cache_revokes(&api->policy, call->revocation_id)
                ? SR_API_CERTIFICATE_REVOKED
                : sr_identity_check(&api->policy.identities, call->actor, call->key_fingerprint);
@@ -126,29 +136,45 @@ static bool is_revoked_administrator(const struct sr_api *api, const struct sr_c
     return check_certificate(api, call) == SR_API_ADMINISTRATOR_REVOKED;
 }
 
-enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
-                               Strongroom__Caller *ret)
+static enum sr_api_error identify_user(struct sr_api *api, const struct sr_call *call,
+                                       Strongroom__Caller *ret)
 {
-    const struct sr_access *access = api_access(api);
-    strongroom__caller__init(ret);
-    enum sr_api_error error = check_certificate(api, call);
-    if (error != SR_API_NONE) {
-        return error; /* its connection is about to be closed */
-    }
-    if (!sr_access_auth_state(access)->enabled) {
-        return api_awaits_authentication(api) ? SR_API_AUTH_PENDING : SR_API_NONE;
-    }
     bool has_token = call->token[0] != 0;
     const char *name = has_token ? user_of_token(api, call->token) : call->actor;
-    const Strongroom__User *user = name == NULL ? NULL : sr_access_user(access, name);
+    const Strongroom__User *user = name == NULL ? NULL : sr_access_user(api_access(api), name);
     if (user == NULL) {
         return has_token ? SR_API_INVALID_TOKEN : SR_API_USER_EMPTY;
+    }
+    if (has_token && is_reserved(api, name)) {
+        return SR_API_NAME_RESERVED;
     }
     if (has_token && sr_identity_check(&api->policy.identities, name, NULL) != SR_API_NONE) {
         return SR_API_IDENTITY_REVOKED;
     }
     ret->user = user->name;
     ret->password_revision = has_token ? user->password_revision : 0;
+    return SR_API_NONE;
+}
+
+enum sr_api_error api_identify(struct sr_api *api, const struct sr_call *call,
+                               Strongroom__Caller *ret)
+{
+    strongroom__caller__init(ret);
+    enum sr_api_error error = check_certificate(api, call);
+    if (error != SR_API_NONE) {
+        return error; /* its connection is about to be closed */
+    }
+    if (!api_auth_is_enabled(api)) {
+        return api_awaits_authentication(api) ? SR_API_AUTH_PENDING : SR_API_NONE;
+    }
+    if ((error = api_identify_end_user(api, call, ret)) != SR_API_NONE) {
+        return error;
+    }
+    error = api_has_identity_token(api, call) ? api_identify_token(api, call, ret)
+                                              : identify_user(api, call, ret);
+    if (error != SR_API_NONE) {
+        return error;
+    }
     ret->is_attributed = call->attribution.size > 0 &&
                          sr_attribution_get(call->attribution, SR_ON_BEHALF_OF).size > 0 &&
                          sr_attribution_get(call->attribution, SR_PURPOSE).size > 0;
@@ -176,9 +202,19 @@ static enum sr_api_error permit_if_current(struct sr_api *api)
     return api_access_is_stale(api) ? SR_API_PERMISSIONS_STALE : SR_API_NONE;
 }
 
-static enum sr_api_error denial(bool is_permitted_with_attribution)
+/* Adds the next thing that a rule can demand to the denied @caller, and returns the error that
+ * applies if that is enough. SR_API_PERMISSION_DENIED: nothing is left to add. */
+static enum sr_api_error assume_more(Strongroom__Caller *caller)
 {
-    return is_permitted_with_attribution ? SR_API_ATTRIBUTION_REQUIRED : SR_API_PERMISSION_DENIED;
+    if (!caller->is_attributed) {
+        caller->is_attributed = true;
+        return SR_API_ATTRIBUTION_REQUIRED;
+    }
+    if (!caller->is_end_user_verified) {
+        caller->is_end_user_verified = true;
+        return SR_API_END_USER_REQUIRED;
+    }
+    return SR_API_PERMISSION_DENIED;
 }
 
 enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, enum sr_right right,
@@ -193,8 +229,11 @@ enum sr_api_error api_permits(struct sr_api *api, const struct sr_call *call, en
         sr_access_permits(api_access(api), &caller, right, key, range_end)) {
         return permit_if_current(api);
     }
-    caller.is_attributed = true;
-    return denial(sr_access_permits(api_access(api), &caller, right, key, range_end));
+    do {
+        error = assume_more(&caller);
+    } while (error != SR_API_PERMISSION_DENIED &&
+             !sr_access_permits(api_access(api), &caller, right, key, range_end));
+    return error;
 }
 
 static bool accesses_keys(const ProtobufCMessage *message)
@@ -215,7 +254,7 @@ static bool accesses_keys(const ProtobufCMessage *message)
 static bool permits_all(struct sr_access *access, const Strongroom__Caller *caller)
 {
     return sr_access_permits(access, caller, SR_RIGHT_READ, all_keys, all_keys) ||
-           (sr_access_is_root(access, caller->user) &&
+           (sr_access_is_root(access, caller) &&
             !sr_access_needs_attribution(access, caller, all_keys, all_keys));
 }
 
@@ -288,8 +327,10 @@ enum sr_api_error api_permits_request(struct sr_api *api, const struct sr_call *
     if (!api_auth_is_enabled(api) || permits_keys(api_access(api), &caller, message)) {
         return accesses_keys(message) ? permit_if_current(api) : SR_API_NONE;
     }
-    caller.is_attributed = true;
-    return denial(permits_keys(api_access(api), &caller, message));
+    do {
+        error = assume_more(&caller);
+    } while (error != SR_API_PERMISSION_DENIED && !permits_keys(api_access(api), &caller, message));
+    return error;
 }
 
 enum sr_api_error api_reidentify(struct sr_api *api, const struct sr_call *call)
@@ -306,13 +347,14 @@ enum sr_api_error api_permits_root(struct sr_api *api, const struct sr_call *cal
     if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
         return error;
     }
-    return sr_access_is_root(api_access(api), caller.user) ? SR_API_NONE : SR_API_PERMISSION_DENIED;
+    return sr_access_is_root(api_access(api), &caller) ? SR_API_NONE : SR_API_PERMISSION_DENIED;
 }
 
 /* A client that logs in gets the rights of that user, as in etcd. */
 enum sr_api_error api_permits_user_management(struct sr_api *api, const struct sr_call *call)
 {
-    return api_auth_is_enabled(api) && call->token[0] == 0 && api_is_listed_admin(api, call)
+    bool has_session = call->token[0] != 0 && !api_has_identity_token(api, call);
+    return api_auth_is_enabled(api) && !has_session && api_is_named_admin(api, call)
                ? SR_API_NONE
                : api_permits_root(api, call);
 }
@@ -324,11 +366,11 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
     if (error != SR_API_NONE || !api_auth_is_enabled(api)) {
         return error;
     }
-    if (!sr_access_has_role(api_access(api), caller.user, SR_ROLE_EXPORT)) {
+    if (!sr_access_has_role(api_access(api), &caller, SR_ROLE_EXPORT)) {
         return SR_API_EXPORT_DENIED;
     }
     if (sr_access_needs_attribution(api_access(api), &caller, all_keys, all_keys)) {
-        return SR_API_ATTRIBUTION_REQUIRED;
+        return assume_more(&caller);
     }
     /* The role permits the format. Only a grant permits the protected keys in it. */
     return sr_access_withholds(api_access(api), &caller, "") ? SR_API_PERMISSION_DENIED
@@ -339,7 +381,7 @@ enum sr_api_error api_fill_caller(struct sr_api *api, const struct sr_call *call
                                   Strongroom__Caller *ret)
 {
     enum sr_api_error error = api_identify(api, call, ret);
-    ret->administrator = api_is_listed_admin(api, call) || is_revoked_administrator(api, call);
+    ret->administrator |= api_is_listed_admin(api, call) || is_revoked_administrator(api, call);
     return error;
 }
 
@@ -348,18 +390,26 @@ enum sr_api_error api_fill_caller(struct sr_api *api, const struct sr_call *call
 bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call)
 {
     return sr_policy_lists_administrator(api_policy(api), call->actor) &&
-           check_certificate(api, call) == SR_API_NONE;
+           check_certificate(api, call) == SR_API_NONE && !api_has_identity_token(api, call);
+}
+
+bool api_is_named_admin(struct sr_api *api, const struct sr_call *call)
+{
+    Strongroom__Caller caller;
+    return api_has_identity_token(api, call)
+               ? api_identify(api, call, &caller) == SR_API_NONE && caller.administrator
+               : api_is_listed_admin(api, call);
 }
 
 static bool is_administrator(struct sr_api *api, const struct sr_call *call)
 {
-    if (!lists_administrators(api) || api_is_listed_admin(api, call)) {
+    if (!lists_administrators(api) || api_is_named_admin(api, call)) {
         return true;
     }
     unsigned suppressed = 0;
     if (sr_log_rate_allows(&api_auth(api)->denials, &suppressed)) {
         sr_log(SR_LOG_WARN, "audit", "call denied: the client is not an administrator",
-               "actor=\"%s\" method=%s suppressed=%u", call->actor, call->path, suppressed);
+               "actor=\"%s\" method=%s suppressed=%u", api_actor(call), call->path, suppressed);
     }
     return false;
 }
@@ -394,12 +444,14 @@ static ProtobufCBinaryData subject_of(const ProtobufCMessage *message)
 }
 
 /* A rule applies to calls about a subject whatever permits them, also to an administrator's. */
-static bool subject_needs_attribution(struct sr_api *api, const struct sr_call *call,
-                                      const ProtobufCMessage *message)
+static enum sr_api_error check_subject_rules(struct sr_api *api, const struct sr_call *call,
+                                             const ProtobufCMessage *message)
 {
     Strongroom__Caller caller;
-    return subject_of(message).len > 0 && api_identify(api, call, &caller) == SR_API_NONE &&
-           sr_access_subject_needs_attribution(api_access(api), &caller, subject_of(message));
+    bool is_unmet =
+        subject_of(message).len > 0 && api_identify(api, call, &caller) == SR_API_NONE &&
+        sr_access_subject_needs_attribution(api_access(api), &caller, subject_of(message));
+    return is_unmet ? assume_more(&caller) : SR_API_NONE;
 }
 
 /* Whether a role of @caller permits a call with @flags that otherwise needs an administrator. */
@@ -408,7 +460,7 @@ static bool is_delegated(struct sr_api *api, const Strongroom__Caller *caller,
 {
     for (size_t i = 0; i < API_DELEGATIONS; i++) {
         if ((flags & api_delegations[i].flags) != 0 &&
-            sr_access_has_role(api_access(api), caller->user, api_delegations[i].role)) {
+            sr_access_has_role(api_access(api), caller, api_delegations[i].role)) {
             return true;
         }
     }
@@ -432,7 +484,7 @@ bool api_may_read_audit(struct sr_api *api, const struct sr_call *call)
         is_delegated(api, &caller, NULL, READS_AUDIT)) {
         return true;
     }
-    return lists_administrators(api) ? api_is_listed_admin(api, call)
+    return lists_administrators(api) ? api_is_named_admin(api, call)
                                      : api_permits_root(api, call) == SR_API_NONE;
 }
 
@@ -496,6 +548,11 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
     if (api_request_must_cancel(call)) {
         return authorize_cancellation(api, call);
     }
+    /* This follows the pacing, so that the caller's share pays for the verification. */
+    if (call->end_user_token != NULL && (flags & LOGIN) == 0 &&
+        !api_authenticate_end_user(api, call, flags)) {
+        return false;
+    }
     if ((flags & OPEN) != 0 ||
         ((flags & FOR_REVOKED) != 0 && is_revoked_administrator(api, call))) {
         return true;
@@ -511,12 +568,12 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
         sr_call_fail_api(call, SR_API_NOT_ADMINISTRATOR);
         return false;
     }
-    enum sr_api_error error =
-        subject_needs_attribution(api, call, message) ? SR_API_ATTRIBUTION_REQUIRED
-        : (flags & DELEGATED) != 0  ? authorize_delegated(api, call, message, flags)
-        : (flags & ADMIN_ONLY) != 0 ? authorize_admin(api, call)
-        : (flags & ROOT) != 0       ? api_permits_user_management(api, call)
-                                    : api_permits_request(api, call, message);
+    enum sr_api_error error = check_subject_rules(api, call, message);
+    error = error != SR_API_NONE        ? error
+            : (flags & DELEGATED) != 0  ? authorize_delegated(api, call, message, flags)
+            : (flags & ADMIN_ONLY) != 0 ? authorize_admin(api, call)
+            : (flags & ROOT) != 0       ? api_permits_user_management(api, call)
+                                        : api_permits_request(api, call, message);
     if (error == SR_API_NONE && needs_current_users(api, call, message, flags)) {
         error = permit_if_current(api);
     }
@@ -533,13 +590,16 @@ bool api_authenticate_call(struct sr_api *api, struct sr_call *call, unsigned fl
     api_access_refresh(api);
     /* This also covers the methods that check the certificate's name themselves. */
     enum sr_api_error error = check_certificate(api, call);
-    if (error == SR_API_KEY_NOT_BOUND) {
+    if (error == SR_API_KEY_NOT_BOUND || error == SR_API_NAME_RESERVED) {
         call->on_fail = NULL; /* an audit entry would name a person who has not made this call */
     }
     if (error != SR_API_NONE &&
         (error != SR_API_ADMINISTRATOR_REVOKED || (flags & FOR_REVOKED) == 0)) {
         sr_call_fail_api(call, error);
         return false;
+    }
+    if ((flags & LOGIN) == 0 && api_has_identity_token(api, call) && api_auth_is_enabled(api)) {
+        return api_authenticate_token(api, call, flags);
     }
     error = api_admit_anonymous(api, call);
     if (error == SR_API_NONE || (flags & LOGIN) != 0) {

@@ -17,7 +17,9 @@
 #include "node/api/core/request_id.h"
 #include "proto/auth.pb-c.h"
 #include "proto/command.h"
+#include "proto/level.h"
 #include "proto/strongroom.pb-c.h"
+#include "storage/state/cluster/cluster.h"
 
 /* ---- Changes ---- */
 
@@ -32,6 +34,18 @@ static void handle_auth_change(struct sr_api *api, struct sr_call *call, Protobu
     Strongroom__AuthChange change = STRONGROOM__AUTH_CHANGE__INIT;
     sr_message_set_oneof(&change.base, message);
     auth_propose(api, call, &change);
+}
+
+/* Apply would reject a kind that some members do not know, but could not give the reason. */
+static void handle_change_rule(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    const Strongroom__V1__Rule *rule = ((Strongroom__V1__RoleChangeRuleRequest *)message)->rule;
+    if (rule != NULL && rule->kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER &&
+        sr_store_feature_level(api->env->store) < SR_LEVEL_IDENTITY_TOKENS) {
+        api_reject_after_catch_up(api, call, SR_API_UPGRADE_INCOMPLETE);
+        return;
+    }
+    handle_auth_change(api, call, message);
 }
 
 /* Apply rejects this if the policy requires authentication. After a restore with --new-policy,
@@ -92,6 +106,28 @@ static void handle_auth_status(struct sr_api *api, struct sr_call *call, Protobu
     reply(api, call, &response.base);
 }
 
+static void handle_describe_caller(struct sr_api *api, struct sr_call *call,
+                                   ProtobufCMessage *message)
+{
+    (void)message;
+    Strongroom__Caller caller;
+    if (api_fill_caller(api, call, &caller) == SR_API_INVALID_TOKEN) {
+        sr_call_fail_api(call, SR_API_INVALID_TOKEN);
+        return;
+    }
+    struct sr_role_names roles = sr_access_roles(api_access(api), &caller);
+    Strongroom__V1__DescribeCallerResponse response =
+        STRONGROOM__V1__DESCRIBE_CALLER_RESPONSE__INIT;
+    response.user = caller.user;
+    response.certificate = sr_unconst(call->actor);
+    response.roles = sr_unconst(roles.list);
+    response.n_roles = roles.count;
+    response.administrator = caller.administrator;
+    response.expires_ms = api_token_expiry_ms(call);
+    response.end_user = sr_unconst(api_end_user_identity(call));
+    reply(api, call, &response.base);
+}
+
 /* Users may read their own entry. */
 static void handle_user_get(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
@@ -136,14 +172,9 @@ static enum sr_api_error authorize_role_get(struct sr_api *api, const struct sr_
 {
     Strongroom__Caller caller;
     enum sr_api_error error = api_identify(api, call, &caller);
-    const Strongroom__User *user =
-        error == SR_API_NONE ? sr_access_user(api_access(api), caller.user) : NULL;
-    for (size_t i = 0; user != NULL && i < user->n_roles; i++) {
-        if (strcmp(user->roles[i], role) == 0) {
-            return SR_API_NONE;
-        }
-    }
-    return api_permits_user_management(api, call);
+    return error == SR_API_NONE && sr_access_has_role(api_access(api), &caller, role)
+               ? SR_API_NONE
+               : api_permits_user_management(api, call);
 }
 
 /* Responds with the ranges between the protected keys, and then with what was granted to @role. */
@@ -337,6 +368,7 @@ static void close_auth(void *state)
 {
     struct api_auth *auth = state;
     api_logins_free(auth->logins);
+    api_tokens_free(auth->tokens);
     sr_access_free(auth->access);
     sr_free(auth);
 }
@@ -360,7 +392,8 @@ static const struct api_method methods[] = {
     {SR_METHOD_AUTH_ROLE_DELETE, handle_auth_change, .flags = ROOT},
     {SR_METHOD_AUTH_ROLE_GRANT_PERMISSION, handle_auth_change, .flags = ROOT},
     {SR_METHOD_AUTH_ROLE_REVOKE_PERMISSION, handle_auth_change, .flags = ROOT},
-    {SR_METHOD_AUTH_ROLE_CHANGE_RULE, handle_auth_change, .flags = ROOT},
+    {SR_METHOD_AUTH_ROLE_CHANGE_RULE, handle_change_rule, .flags = ROOT},
+    {SR_METHOD_AUTH_DESCRIBE_CALLER, handle_describe_caller, .flags = LINEARIZABLE},
     {SR_METHOD_AUTH_ROLE_RULES, handle_role_rules, .flags = LINEARIZABLE},
     {SR_METHOD_AUTH_USER_CLEAR_PASSWORD, handle_clear_password, .flags = ROOT},
     {SR_METHOD_AUTH_USER_UNLOCK, handle_user_unlock, .flags = ADMIN_ONLY | LINEARIZABLE},

@@ -8,6 +8,7 @@
 #define SR_NODE_API_AUTH_AUTH_H
 
 #include "base/log.h"
+#include "node/api/auth/tokens.h"
 #include "node/api/core/core.h"
 #include "storage/state/auth/users.h"
 
@@ -16,6 +17,7 @@ extern const struct api_service api_auth_service;
 struct api_auth {
     struct sr_access *access; /* this loop's copy of the users, roles, and sessions */
     struct api_logins *logins;
+    struct api_tokens *tokens; /* NULL until a call has an identity token */
     uint64_t rules_checked_ns;
     uint64_t confirmation_ns; /* of the last api_confirm_state */
     uint64_t uses_reported_ns;
@@ -100,8 +102,16 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
 bool api_may_read_audit(struct sr_api *api, const struct sr_call *call);
 /* Authorizes a running ADMIN_ONLY call again. */
 enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call);
-/* Whether the client's certificate identity is in cluster.administrators. */
+/* Whether the client's certificate identity is in cluster.administrators. False for a call with an
+ * identity token, which has only the rights of that token. */
 bool api_is_listed_admin(const struct sr_api *api, const struct sr_call *call);
+/* The same, or the call has a valid identity token of an administrator. */
+bool api_is_named_admin(struct sr_api *api, const struct sr_call *call);
+/* Names the client for logs: by its identity token, or else by its certificate. */
+static inline const char *api_actor(const struct sr_call *call)
+{
+    return api_token_identity(call)[0] != 0 ? api_token_identity(call) : call->actor;
+}
 /* Describes the caller for a command. Returns the result of api_identify. After an error, @ret has
  * no user, and apply rejects a command that needs one. */
 enum sr_api_error api_fill_caller(struct sr_api *api, const struct sr_call *call,

@@ -21,7 +21,8 @@ static enum sr_identity_kind kind_of(const struct sr_api *api, const char *name)
     const Strongroom__AuthState *state = sr_access_auth_state(api_access(api));
     const Strongroom__User *user = state->enabled ? sr_access_user(api_access(api), name) : NULL;
     if (sr_policy_lists_administrator(api_policy(api), name) ||
-        (user != NULL && sr_access_is_root(api_access(api), name))) {
+        (user != NULL &&
+         sr_access_is_root(api_access(api), &(Strongroom__Caller){.user = user->name}))) {
         return SR_IDENTITY_ADMINISTRATOR;
     }
     for (size_t i = 0; user != NULL && state->n_roles > 0 && i < user->n_roles; i++) {

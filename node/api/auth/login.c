@@ -276,7 +276,9 @@ static bool count_failure(struct sr_api *api, const Etcdserverpb__AuthenticateRe
 static const Strongroom__User *unlocked_user(struct sr_api *api, const char *name)
 {
     return sr_access_is_locked(api_access(api), &api_policy(api)->auth, name, sr_clock_wall_ms()) ||
-                   sr_identity_check(&api->policy.identities, name, NULL) != SR_API_NONE
+                   sr_identity_check(&api->policy.identities, name, NULL) != SR_API_NONE ||
+                   (api->policy.identities.has_token_identities &&
+                    sr_token_identity_parse(name, NULL))
                ? NULL
                : sr_access_user(api_access(api), name);
 }

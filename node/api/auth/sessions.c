@@ -68,6 +68,7 @@ void api_sessions_tick(struct sr_api *api, uint64_t now_ns)
 {
     api_access_refresh(api);
     confirm_permissions(api, now_ns);
+    api_tokens_tick(api);
     if (now_ns < api_auth(api)->rules_checked_ns + SECOND_NS) {
         return;
     }

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "node/api/auth/auth.h"
 #include "node/api/policy/policy.h"
 #include "node/backup/scheduler.h"
 #include "node/backup/witnesses.h"
@@ -86,7 +87,7 @@ static void handle_backup_create(struct sr_api *api, struct sr_call *call,
     }
     response.targets = names;
     response.n_targets = view.count;
-    sr_log(SR_LOG_INFO, "audit", "full backup requested", "actor=\"%s\"", call->actor);
+    sr_log(SR_LOG_INFO, "audit", "full backup requested", "actor=\"%s\"", api_actor(call));
     int64_t revision = sr_store_revision(env->store);
     env->start_backup(env->arg);
     api_reply(api, call, revision, &response.base);
@@ -130,7 +131,7 @@ static void handle_backup_remove_target(struct sr_api *api, struct sr_call *call
     Strongroom__BackupChange change = SR_BACKUP_CHANGE(REMOVE_TARGET, remove_target, &removal);
     Strongroom__Command command = SR_COMMAND(BACKUP, backup, &change);
     sr_log(SR_LOG_INFO, "audit", "backup target removal requested", "actor=\"%s\" target=%s",
-           call->actor, request->target);
+           api_actor(call), request->target);
     api_propose(api, call, &command);
 }
 

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "node/api/auth/auth.h"
 #include "node/api/cluster/cluster.h"
 #include "node/cluster/join_token.h"
 #include "node/cluster/member_health.h"
@@ -290,7 +291,8 @@ static void handle_member_promote(struct sr_api *api, struct sr_call *call,
 
 static void start_drain(struct sr_api *api, struct sr_call *call, bool forced)
 {
-    sr_log(SR_LOG_INFO, "audit", "drain requested", "actor=\"%s\" forced=%d", call->actor, forced);
+    sr_log(SR_LOG_INFO, "audit", "drain requested", "actor=\"%s\" forced=%d", api_actor(call),
+           forced);
     Strongroom__V1__DrainResponse response = STRONGROOM__V1__DRAIN_RESPONSE__INIT;
     api_reply(api, call, 0, &response.base);
     api->env->request_stop(api->env->arg);

@@ -88,7 +88,7 @@ bool api_change_validate(struct sr_api *api, struct sr_call *call,
         return false;
     }
     sr_log(SR_LOG_WARN, "audit", forced ? "safety rule overridden" : "membership change rejected",
-           "actor=\"%s\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"", call->actor,
+           "actor=\"%s\" action=%s member=%016" PRIx64 " rule=%s reason=\"%s\"", api_actor(call),
            sr_rule_action_name(action), target, sr_rule_name(rule), reason);
     if (rule == SR_RULE_QUORUM && !sr_method_is_own(sr_method_find(call->path)->id)) {
         sr_call_fail_api(call, etcd_quorum_error(membership, progress, count));
@@ -261,8 +261,8 @@ void api_change(struct sr_api *api, struct sr_call *call, const Strongroom__Memb
     }
     *change_of(pending) = *params;
     sr_log(SR_LOG_INFO, "audit", "membership change proposed",
-           "actor=\"%s\" action=\"%s\" member=%016" PRIx64 " forced=%d epoch=%" PRIu64, call->actor,
-           name_of(change), params->member, change->forced, membership->epoch);
+           "actor=\"%s\" action=\"%s\" member=%016" PRIx64 " forced=%d epoch=%" PRIu64,
+           api_actor(call), name_of(change), params->member, change->forced, membership->epoch);
 }
 
 /* A wrong peer address would cut a member off, and two would permanently cost a cluster of three

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "node/api/auth/auth.h"
 #include "node/api/cluster/cluster.h"
 #include "node/cluster/consistency_compare.h"
 #include "node/cluster/member_health.h"
@@ -89,7 +90,7 @@ static bool validate(struct sr_api *api, struct sr_call *call,
     }
     sr_log(SR_LOG_WARN, "audit",
            request->force ? "safety rule overridden" : "membership change rejected",
-           "actor=\"%s\" action=switchover region=%s rule=%s reason=\"%s\"", call->actor,
+           "actor=\"%s\" action=switchover region=%s rule=%s reason=\"%s\"", api_actor(call),
            request->region, sr_rule_name(rule), reason);
     if (!request->force) {
         reject(call, reason);

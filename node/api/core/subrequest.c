@@ -93,6 +93,10 @@ void api_subrequest_start(struct sr_api *api, struct api_subrequest *subrequest,
      * the client's call too, so one denial would otherwise be recorded twice. */
     call->on_fail = NULL;
     subrequest->token = sr_strdup(call->token);
+    if (call->end_user_token != NULL) {
+        sr_buf_append(&subrequest->end_user_token, call->end_user_token,
+                      strlen(call->end_user_token) + 1);
+    }
     subrequest->step = step;
     sr_list_init(&subrequest->ready);
     sr_list_init(&subrequest->all);
@@ -275,6 +279,7 @@ void api_subrequest_send(struct api_subrequest *subrequest, enum sr_method_id me
     sr_message_append(&subrequest->request, request);
     subrequest->step = step;
     subrequest->in_flight = true;
+    sr_call_release(&subrequest->call);
     /* The subrequest has no deadline of its own. The RPC server enforces that of the client's call,
      * and a subrequest that undoes an effect must still run after it. */
     subrequest->call = (struct sr_call){
@@ -287,6 +292,7 @@ void api_subrequest_send(struct api_subrequest *subrequest, enum sr_method_id me
         .client = {subrequest->client.data, subrequest->client.size},
         .attribution = {subrequest->attribution.data, subrequest->attribution.size},
         .token = subrequest->token,
+        .end_user_token = (const char *)subrequest->end_user_token.data,
         .started_ns = sr_clock_monotonic_ns(),
         .deadline_ns = UINT64_MAX};
     if (subrequest->request_id != NULL) {
@@ -363,6 +369,8 @@ static void free_subrequest(struct api_subrequest *subrequest)
     sr_buf_close(&subrequest->response);
     sr_secret_wipe(subrequest->token, strlen(subrequest->token));
     sr_free(subrequest->token);
+    sr_buf_wipe(&subrequest->end_user_token);
+    sr_call_release(&subrequest->call);
     sr_free(subrequest->actor);
     sr_buf_close(&subrequest->client);
     sr_buf_close(&subrequest->attribution);

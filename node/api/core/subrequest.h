@@ -63,7 +63,8 @@ struct api_subrequest {
     bool has_key;
     uint8_t key_fingerprint[SR_KEY_FINGERPRINT_BYTES];
     struct sr_buf attribution;
-    char *token; /* a secret */
+    char *token;                  /* a secret */
+    struct sr_buf end_user_token; /* likewise, with its NUL; empty: there is none */
 
     /* The current subrequest. */
     struct sr_call call;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/api/auth/auth.h"
 #include "node/api/core/worker.h"
 #include "node/api/encryption/encryption.h"
 #include "node/api/encryption/placement.h"
@@ -186,7 +187,7 @@ static void start_rotation(struct sr_api *api, struct sr_call *call, enum sr_key
     struct rotation *rotation = sr_zalloc(sizeof(*rotation));
     rotation->env = api->env;
     rotation->kind = kind;
-    rotation->actor = sr_strdup(call->actor);
+    rotation->actor = sr_strdup(api_actor(call));
     if (!api_worker_start(api, &rotation->worker, call, &worker_kind)) {
         free_rotation(&rotation->worker);
     }

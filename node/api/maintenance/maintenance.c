@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "node/api/auth/auth.h"
 #include "node/api/cluster/cluster.h"
 #include "node/cluster/defragment_queue.h"
 #include "proto/gateway.h"
@@ -53,7 +54,7 @@ static void handle_defragment(struct sr_api *api, struct sr_call *call, Protobuf
         .tick = poll_result, .free = free_call, .ignores_node_state = true};
     (void)message;
     struct defragment_call *waiter = sr_zalloc(sizeof(*waiter));
-    sr_log(SR_LOG_INFO, "api", "defragmentation requested", "by=\"%s\"", call->actor);
+    sr_log(SR_LOG_INFO, "api", "defragmentation requested", "by=\"%s\"", api_actor(call));
     waiter->number = sr_defragment_request(api->env->defragment);
     api_stream_open(api, &waiter->stream, call, &kind);
 }

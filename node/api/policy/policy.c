@@ -20,6 +20,8 @@
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/compression.h"
 #include "storage/mvcc/history/retention.h"
+#include "storage/oidc/key_set.h"
+#include "storage/state/cluster/cluster.h"
 
 /* A page of holds ends with this many, or at SR_PAGE_BYTES. */
 #define PAGE_HOLDS 256
@@ -112,9 +114,13 @@ static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMess
         sr_policy_unpack(change.apply->settings, change.apply->n_settings, &policy, &err) ==
             SR_OK &&
         sr_config_check_algorithms(policy.backup, &err) == SR_OK &&
-        sr_config_check_targets(&(struct sr_config_source){0}, policy.backup, &err) == SR_OK;
+        sr_config_check_targets(&(struct sr_config_source){0}, policy.backup, &err) == SR_OK &&
+        sr_static_keys_check(&(struct sr_config_source){0}, &policy, &err) == SR_OK;
+    unsigned level = is_valid ? sr_policy_feature_level(&policy) : 1;
     sr_policy_close(&policy);
-    if (is_valid) {
+    if (level > 1 && level > sr_store_feature_level(api->env->store)) {
+        api_reject_after_catch_up(api, call, SR_API_UPGRADE_INCOMPLETE);
+    } else if (is_valid) {
         api_policy_propose(api, call, change);
     } else {
         char text[SR_ERR_TEXT_MAX + 16];

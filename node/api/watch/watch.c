@@ -150,7 +150,8 @@ static enum watch_permission watch_authorize(struct api_watches *watches,
         return WATCH_DEFERRED;
     }
     stream->was_admitted |= error == SR_API_NONE || error == SR_API_PERMISSION_DENIED ||
-                            error == SR_API_ATTRIBUTION_REQUIRED;
+                            error == SR_API_ATTRIBUTION_REQUIRED ||
+                            error == SR_API_END_USER_REQUIRED;
     bool is_final = stream->is_caught_up;
     bool is_recorded = stream->is_recorded;
     stream->is_caught_up = false;
@@ -187,7 +188,7 @@ static void watch_check_credential(struct api_watches *watches, struct watch_str
     Strongroom__Caller caller;
     const struct sr_call *call = stream->stream.call;
     api_access_refresh(watches->api);
-    if (stream->was_admitted && call->token[0] != 0 &&
+    if (stream->was_admitted && (call->token[0] != 0 || call->end_user_token != NULL) &&
         api_identify(watches->api, call, &caller) == SR_API_INVALID_TOKEN) {
         stream->denied = SR_API_INVALID_TOKEN;
     } else if (!sr_list_is_empty(&stream->watchers) && api_access_is_stale(watches->api)) {

@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/siphash.h"
+#include "proto/identity.h"
 
 /* Removing a lease costs about as much as deleting this many keys. */
 #define LEASE_KEYS 4
@@ -32,8 +33,8 @@ const char *sr_resource_name(enum sr_resource resource)
     return names[resource];
 }
 
-/* Returns the account of @name, or NULL and its free slot. Clients cannot choose their names, so
- * the hash needs no secret. The table is at most half full, so the search always ends. */
+/* Returns the account of @name, or NULL and its free slot. Clients cannot freely choose their
+ * names, so the hash needs no secret. The table is at most half full, so the search always ends. */
 static struct sr_share *find(const struct sr_shares *shares, const char *name, size_t *ret_slot)
 {
     static const uint8_t key[SR_SIPHASH_KEY_BYTES];
@@ -66,6 +67,17 @@ static struct sr_share *new_share(struct sr_shares *shares, const char *name)
     return share;
 }
 
+/* A provider can have any number of accounts, which must leave space for the cluster's users. */
+static const char *name_of_new_share(const struct sr_shares *shares, const char *name)
+{
+    if (shares->count >= SR_SHARES_MAX - 1) {
+        return "*";
+    }
+    return shares->count >= SR_SHARES_MAX / 2 && sr_token_identity_parse(name, NULL)
+               ? SR_TOKEN_IDENTITY_PREFIX "*"
+               : name;
+}
+
 struct sr_share *sr_shares_get(struct sr_shares *shares, const char *name)
 {
     size_t slot = 0;
@@ -76,7 +88,7 @@ struct sr_share *sr_shares_get(struct sr_shares *shares, const char *name)
     pthread_mutex_lock(&shares->mutex);
     /* The last account is shared by all further identities, which bounds the memory. The search
      * is repeated because another thread may have added the name, or taken the slot. */
-    name = shares->count < SR_SHARES_MAX - 1 ? name : "*";
+    name = name_of_new_share(shares, name);
     share = find(shares, name, &slot);
     if (share == NULL) {
         share = new_share(shares, name);

@@ -280,6 +280,7 @@ static void fill_attribution(const Strongroom__Command *command, struct sr_bytes
     struct sr_bytes id = sr_attribution_get(packed, SR_CORRELATION_ID);
     fields[SR_AUDIT_ON_BEHALF_OF] = sr_attribution_get(packed, SR_ON_BEHALF_OF);
     fields[SR_AUDIT_PURPOSE] = sr_attribution_get(packed, SR_PURPOSE);
+    fields[SR_AUDIT_END_USER_VERIFIED] = sr_attribution_get(packed, SR_END_USER_VERIFIED);
     fields[SR_AUDIT_CORRELATION_ID] = id.size > 0 ? id : sr_attribution_get(packed, SR_TRACEPARENT);
 }
 

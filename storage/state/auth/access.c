@@ -17,6 +17,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "base/siphash.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/mvcc/store_internal.h"
@@ -32,13 +33,23 @@
 #define RANGES_MAX 50000
 
 /* Besides one set of ranges for each right, a user has the set in which its calls need attribution:
- * they must state an end user and a purpose for the audit log. */
-enum { NEEDS_ATTRIBUTION = SR_RIGHT_ERASE + 1, RANGE_SETS };
+ * they must state an end user and a purpose for the audit log. In the last set, that end user must
+ * also be verified. */
+enum { NEEDS_ATTRIBUTION = SR_RIGHT_ERASE + 1, NEEDS_VERIFICATION, RANGE_SETS };
 
 struct rights {
     bool is_ready;
-    struct sr_key_ranges of[RANGE_SETS]; /* by enum sr_right, and NEEDS_ATTRIBUTION */
+    struct sr_key_ranges of[RANGE_SETS]; /* by enum sr_right, and the two above */
     uint8_t *successors;                 /* the ends of single keys */
+};
+
+/* The holders of identity tokens have no users, and many have the same roles. So their ranges are
+ * cached for each combination of roles, in the slot that its hash selects. */
+#define COMBINATIONS_MAX 256
+
+struct combination {
+    struct sr_buf roles; /* their names, each with a NUL */
+    struct rights rights;
 };
 
 struct sr_access {
@@ -53,8 +64,9 @@ struct sr_access {
     struct sr_arena users_arena;
     struct sr_arena sessions_arena;
     const Strongroom__AuthState *users;
-    struct rights *rights; /* one for each user */
-    size_t range_count;    /* of all users */
+    struct rights *rights;            /* one for each user */
+    struct combination *combinations; /* COMBINATIONS_MAX; NULL until one is needed */
+    size_t range_count;               /* of all users */
     struct sr_user_session *sessions;
     size_t session_count;
     /* A second order of `sessions`, which are sorted by ID, because a request brings only a
@@ -82,12 +94,21 @@ static void *unpack_system_record(struct sr_arena *arena,
     return record;
 }
 
+static void clear_rights(struct rights *rights)
+{
+    sr_free(rights->of[0].list); /* one allocation for all sets */
+    sr_free(rights->successors);
+    *rights = (struct rights){0};
+}
+
 static void clear_ranges(struct sr_access *access)
 {
     for (size_t i = 0; access->range_count > 0 && i < access->users->n_users; i++) {
-        sr_free(access->rights[i].of[0].list); /* one allocation for all sets */
-        sr_free(access->rights[i].successors);
-        access->rights[i] = (struct rights){0};
+        clear_rights(&access->rights[i]);
+    }
+    for (size_t i = 0; access->combinations != NULL && i < COMBINATIONS_MAX; i++) {
+        clear_rights(&access->combinations[i].rights);
+        sr_buf_close(&access->combinations[i].roles);
     }
     access->range_count = 0;
 }
@@ -123,6 +144,7 @@ static void load_policy(struct sr_access *access, struct sr_system_record *polic
                         struct sr_system_record *erasure)
 {
     bool had_emergencies = policy_of(access)->n_emergencies > 0;
+    uint64_t old_version = policy_of(access)->version;
     /* One of the two may be the same record as before, so the old references are released last. */
     struct sr_system_record *before[] = {access->policy_record, access->erasure_record};
     access->policy_record = sr_system_record_ref(policy);
@@ -133,10 +155,11 @@ static void load_policy(struct sr_access *access, struct sr_system_record *polic
         sr_protected_keys_new(policy_of(access), erasure != NULL ? erasure->message : NULL);
     if (access->protected_keys != NULL && sr_protected_keys_equal(keys, access->protected_keys)) {
         sr_protected_keys_free(keys);
-        /* An emergency access may have been closed, or an identity revoked. Open watches are
-         * authorized again only if this counter changes. The first emergency access need not count,
-         * because it takes no permission away. */
-        access->updates += had_emergencies || policy_of(access)->n_revoked_identities > 0;
+        /* An emergency access may have been closed, an identity revoked, or the rule of an issuer
+         * removed. Open watches are authorized again only if this counter changes. The first
+         * emergency access need not count, because it takes no permission away. */
+        access->updates += had_emergencies || policy_of(access)->n_revoked_identities > 0 ||
+                           policy_of(access)->version != old_version;
         return;
     }
     clear_ranges(access); /* those of root's users point into the old keys */
@@ -216,6 +239,7 @@ void sr_access_free(struct sr_access *access)
         return;
     }
     clear_ranges(access);
+    sr_free(access->combinations);
     sr_free(access->rights);
     sr_free(access->sessions);
     sr_free(access->by_token);
@@ -275,13 +299,24 @@ void sr_access_refresh(struct sr_access *access, struct sr_store *store)
     }
 }
 
+static uint64_t hash_roles(const Strongroom__TokenGrant *grant)
+{
+    uint8_t key[SR_SIPHASH_KEY_BYTES] = {0};
+    for (size_t i = 0; i < grant->n_roles; i++) {
+        sr_put_u64(key, sr_siphash(key, sr_bytes_of(grant->roles[i])));
+    }
+    return sr_get_u64(key);
+}
+
 /* The policy counts too, because it selects the protected keys. Its version has at most 32 bits
  * (sr_policy_state_check), so the shift loses nothing. Cached checks of the keys of a lease are
  * valid for one version. Threads share those, so they cannot use `updates`, which each thread
  * counts separately. */
-uint64_t sr_access_version(const struct sr_access *access)
+uint64_t sr_access_version(const struct sr_access *access, const Strongroom__Caller *caller)
 {
-    return (policy_of(access)->version << 32) + access->users->epoch;
+    /* Two tokens of one account can bring different roles. */
+    uint64_t roles = caller != NULL && caller->token != NULL ? hash_roles(caller->token) : 0;
+    return roles + (policy_of(access)->version << 32) + access->users->epoch;
 }
 
 uint64_t sr_access_updates(const struct sr_access *access)
@@ -369,19 +404,29 @@ bool sr_access_is_locked(const struct sr_access *access, const struct sr_login_r
            (now_ms < failed->last_ms || now_ms - failed->last_ms <= rules->lockout_duration_ms);
 }
 
-bool sr_access_has_role(const struct sr_access *access, const char *user, const char *role)
+struct sr_role_names sr_access_roles(const struct sr_access *access,
+                                     const Strongroom__Caller *caller)
 {
-    const Strongroom__User *record = sr_access_user(access, user);
-    bool found = false;
-    if (record != NULL) {
-        (void)sr_users_find_name(record->roles, record->n_roles, role, &found);
+    if (caller->token != NULL) {
+        return (struct sr_role_names){caller->token->roles, caller->token->n_roles};
     }
+    const Strongroom__User *user = sr_access_user(access, caller->user);
+    return user != NULL ? (struct sr_role_names){user->roles, user->n_roles}
+                        : (struct sr_role_names){0};
+}
+
+bool sr_access_has_role(const struct sr_access *access, const Strongroom__Caller *caller,
+                        const char *role)
+{
+    struct sr_role_names roles = sr_access_roles(access, caller);
+    bool found = false;
+    (void)sr_users_find_name(roles.list, roles.count, role, &found);
     return found;
 }
 
-bool sr_access_is_root(const struct sr_access *access, const char *user)
+bool sr_access_is_root(const struct sr_access *access, const Strongroom__Caller *caller)
 {
-    return sr_access_has_role(access, user, SR_ROOT);
+    return sr_access_has_role(access, caller, SR_ROOT);
 }
 
 /* ---- Permissions ---- */
@@ -393,15 +438,15 @@ static bool grants(const Authpb__Permission *permission, enum sr_right right)
                                                            : AUTHPB__PERMISSION__TYPE__WRITE);
 }
 
-/* Returns the number of permissions and rules in the roles of @user. @ret_bytes gets the space for
+/* Returns the number of permissions and rules in @roles. @ret_bytes gets the space for
  * their successors: the range of a single key ends at that key followed by a zero byte. */
-static size_t count_permissions(const struct sr_access *access, const Strongroom__User *user,
+static size_t count_permissions(const struct sr_access *access, struct sr_role_names roles,
                                 size_t *ret_bytes)
 {
     size_t count = 0;
     *ret_bytes = 0;
-    for (size_t i = 0; i < user->n_roles; i++) {
-        const Strongroom__Role *role = sr_access_role(access, user->roles[i]);
+    for (size_t i = 0; i < roles.count; i++) {
+        const Strongroom__Role *role = sr_access_role(access, roles.list[i]);
         for (size_t k = 0; role != NULL && k < role->n_permissions; k++) {
             *ret_bytes += role->permissions[k]->key.len + 1;
             count++;
@@ -436,16 +481,21 @@ static void add_role(const Strongroom__Role *role, struct rights *rights, uint8_
         ranges->list[ranges->count++] =
             sr_key_range_of(sr_bytes_from(rule->key), sr_bytes_from(rule->range_end), *successor);
         *successor += rule->key.len + 1;
+        if (rule->kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER) {
+            struct sr_key_ranges *verified = &rights->of[NEEDS_VERIFICATION];
+            verified->list[verified->count++] = ranges->list[ranges->count - 1];
+        }
     }
 }
 
-static void join_ranges(struct sr_access *access, const Strongroom__User *user,
+static void join_ranges(struct sr_access *access, const Strongroom__Caller *caller,
                         struct rights *rights)
 {
+    struct sr_role_names roles = sr_access_roles(access, caller);
     size_t bytes = 0;
     const struct sr_key_ranges *others = &access->protected_keys->others;
-    size_t implied = sr_access_is_root(access, user->name) ? others->count : 0;
-    size_t count = count_permissions(access, user, &bytes) + implied;
+    size_t implied = sr_access_is_root(access, caller) ? others->count : 0;
+    size_t count = count_permissions(access, roles, &bytes) + implied;
     if (access->range_count + count + 1 > RANGES_MAX) {
         clear_ranges(access);
     }
@@ -465,8 +515,8 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
         rights->of[right].count = implied;
     }
     uint8_t *successor = rights->successors;
-    for (size_t i = 0; i < user->n_roles; i++) {
-        const Strongroom__Role *role = sr_access_role(access, user->roles[i]);
+    for (size_t i = 0; i < roles.count; i++) {
+        const Strongroom__Role *role = sr_access_role(access, roles.list[i]);
         /* The role root can be granted without having been created. */
         if (role != NULL) {
             add_role(role, rights, &successor);
@@ -477,14 +527,52 @@ static void join_ranges(struct sr_access *access, const Strongroom__User *user,
     }
 }
 
-/* Returns the RANGE_SETS sets of @user, or NULL if there is no such user. They are valid until the
- * next call, which may evict them. */
-static const struct sr_key_ranges *sets_of(struct sr_access *access, const char *user)
+static bool is_combination_of(const struct combination *combination,
+                              const Strongroom__TokenGrant *grant)
 {
+    size_t at = 0;
+    for (size_t i = 0; i < grant->n_roles; i++) {
+        if (at == combination->roles.size ||
+            strcmp((const char *)combination->roles.data + at, grant->roles[i]) != 0) {
+            return false;
+        }
+        at += strlen(grant->roles[i]) + 1;
+    }
+    return combination->rights.is_ready && at == combination->roles.size;
+}
+
+static const struct sr_key_ranges *sets_of_token(struct sr_access *access,
+                                                 const Strongroom__Caller *caller)
+{
+    const Strongroom__TokenGrant *grant = caller->token;
+    if (access->combinations == NULL) {
+        access->combinations = sr_calloc(COMBINATIONS_MAX, sizeof(*access->combinations));
+    }
+    struct combination *slot = &access->combinations[hash_roles(grant) % COMBINATIONS_MAX];
+    if (!is_combination_of(slot, grant)) {
+        /* The evicted ranges stay in range_count, which only clears the cache sooner. */
+        clear_rights(&slot->rights);
+        join_ranges(access, caller, &slot->rights);
+        sr_buf_clear(&slot->roles);
+        for (size_t i = 0; i < grant->n_roles; i++) {
+            sr_buf_append(&slot->roles, grant->roles[i], strlen(grant->roles[i]) + 1);
+        }
+    }
+    return slot->rights.of;
+}
+
+/* Returns the RANGE_SETS sets of @caller, or NULL if its user does not exist. They are valid until
+ * the next call, which may evict them. */
+static const struct sr_key_ranges *sets_of(struct sr_access *access,
+                                           const Strongroom__Caller *caller)
+{
+    if (caller->token != NULL) {
+        return sets_of_token(access, caller);
+    }
     bool found = false;
-    size_t at = sr_users_find(access->users, user, &found);
+    size_t at = sr_users_find(access->users, caller->user, &found);
     if (found && !access->rights[at].is_ready) {
-        join_ranges(access, access->users->users[at], &access->rights[at]);
+        join_ranges(access, caller, &access->rights[at]);
     }
     return found ? access->rights[at].of : NULL;
 }
@@ -502,7 +590,9 @@ static struct sr_key_range range_of(struct sr_bytes key, struct sr_bytes range_e
 static bool needs_attribution(const struct sr_key_ranges *sets, const Strongroom__Caller *caller,
                               const struct sr_key_range *range)
 {
-    return !caller->is_attributed && sr_key_ranges_overlap(&sets[NEEDS_ATTRIBUTION], range);
+    return (!caller->is_attributed && sr_key_ranges_overlap(&sets[NEEDS_ATTRIBUTION], range)) ||
+           (!caller->is_end_user_verified &&
+            sr_key_ranges_overlap(&sets[NEEDS_VERIFICATION], range));
 }
 
 typedef bool range_test_fn(const struct sr_key_ranges *ranges, const struct sr_key_range *range);
@@ -514,7 +604,8 @@ static bool has_emergency(const struct sr_access *access, const Strongroom__Call
                           const struct sr_key_range *range, range_test_fn *test)
 {
     const Strongroom__V1__PolicyState *policy = policy_of(access);
-    for (size_t i = 0; caller->password_revision == 0 && i < policy->n_emergencies; i++) {
+    bool has_certificate_only = caller->password_revision == 0 && caller->token == NULL;
+    for (size_t i = 0; has_certificate_only && i < policy->n_emergencies; i++) {
         const Strongroom__V1__EmergencyAccess *emergency = policy->emergencies[i];
         /* No clock is read here, because apply must decide alike on all members. A command closes
          * an access that has expired. */
@@ -537,7 +628,7 @@ static bool has_emergency(const struct sr_access *access, const Strongroom__Call
 bool sr_access_reads_any(struct sr_access *access, const Strongroom__Caller *caller,
                          struct sr_bytes key, struct sr_bytes range_end)
 {
-    const struct sr_key_ranges *sets = sets_of(access, caller->user);
+    const struct sr_key_ranges *sets = sets_of(access, caller);
     struct sr_key_range range = range_of(key, range_end);
     return sets != NULL && (sr_key_ranges_overlap(&sets[SR_RIGHT_READ], &range) ||
                             has_emergency(access, caller, &range, sr_key_ranges_overlap));
@@ -548,7 +639,7 @@ bool sr_access_reads_any(struct sr_access *access, const Strongroom__Caller *cal
 bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
                                  struct sr_bytes key, struct sr_bytes range_end)
 {
-    const struct sr_key_ranges *sets = sets_of(access, caller->user);
+    const struct sr_key_ranges *sets = sets_of(access, caller);
     struct sr_key_range range = range_of(key, range_end);
     return sets != NULL && needs_attribution(sets, caller, &range);
 }
@@ -556,7 +647,7 @@ bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Cal
 bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *caller,
                        enum sr_right right, struct sr_bytes key, struct sr_bytes range_end)
 {
-    const struct sr_key_ranges *sets = sets_of(access, caller->user);
+    const struct sr_key_ranges *sets = sets_of(access, caller);
     struct sr_key_range range = range_of(key, range_end);
     /* One role's demand for attribution overrides all grants, and an emergency access too. */
     if (sets == NULL || needs_attribution(sets, caller, &range)) {
@@ -574,7 +665,7 @@ bool sr_access_reads_pattern(struct sr_access *access, const Strongroom__Caller 
     const struct sr_bytes prefix = {(const uint8_t *)pattern, strcspn(pattern, "*")};
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     sr_append_prefix_end(prefix, &end);
-    const struct sr_key_ranges *sets = caller != NULL ? sets_of(access, caller->user) : NULL;
+    const struct sr_key_ranges *sets = caller != NULL ? sets_of(access, caller) : NULL;
     struct sr_key_range range = range_of(prefix, sr_buf_bytes(&end));
     /* An emergency access does not count, because an index would outlast it. That index could
      * reject the subject's later writes by their content, which the audit log would then show. */

@@ -227,6 +227,9 @@ enum sr_api_error sr_access_identify(const struct sr_access *access,
     if (caller->user[0] == 0) {
         return SR_API_USER_EMPTY;
     }
+    if (caller->token != NULL) {
+        return SR_API_NONE; /* it has no user; sr_policy_admit checks that its grant is current */
+    }
     /* Deleting a user or changing its password also stops the commands that are in flight. This
      * error makes the client log in again. The revision is 0 for a caller that has authenticated
      * with a certificate, which a new password does not affect. */
@@ -277,7 +280,7 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
         return error;
     }
     if (sr_command_is_for_privacy_officers(command) &&
-        sr_access_has_role(access, caller->user, SR_ROLE_PRIVACY_OFFICER)) {
+        sr_access_has_role(access, caller, SR_ROLE_PRIVACY_OFFICER)) {
         return SR_API_NONE;
     }
     switch (command->operation_case) {
@@ -299,18 +302,18 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
         /* A compaction removes the history of all keys, so no permission on a range covers it. The
          * role lets a client such as kube-apiserver compact without being root. policy/safeguards.c
          * can require that role even of root. */
-        return permitted(sr_access_has_role(access, caller->user, SR_ROLE_COMPACT) ||
-                         sr_access_is_root(access, caller->user));
+        return permitted(sr_access_has_role(access, caller, SR_ROLE_COMPACT) ||
+                         sr_access_is_root(access, caller));
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
         /* The rule `erase` permits requesting and canceling, but not the confirmation that cuts the
          * grace period short. */
         return permitted(
-            sr_access_is_root(access, caller->user) ||
+            sr_access_is_root(access, caller) ||
             (is_request(command->erasure) &&
              sr_access_permits_subject(access, caller, SR_RIGHT_ERASE,
                                        sr_erasure_change_request(command->erasure)->subject)));
     case STRONGROOM__COMMAND__OPERATION_POLICY:
-        return permitted(sr_access_is_root(access, caller->user) || may_set_date(access, command));
+        return permitted(sr_access_is_root(access, caller) || may_set_date(access, command));
     case STRONGROOM__COMMAND__OPERATION_LEASE:
         /* Any user passes here. What a lease command may do depends on the keys that are attached
          * to the lease, which are in the store and not in the command. lease_access.h checks
@@ -319,6 +322,6 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
     default:
         /* The rest administers the cluster. A new kind of command is thus closed to ordinary users
          * until it gets a case here. */
-        return permitted(sr_access_is_root(access, caller->user));
+        return permitted(sr_access_is_root(access, caller));
     }
 }

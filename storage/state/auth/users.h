@@ -49,10 +49,10 @@ void sr_access_refresh(struct sr_access *access, struct sr_store *store);
  * user, and has no token. */
 void sr_access_follow(struct sr_access *access, const struct sr_store *store);
 
-/* Identifies the users and the policy that decide about writes. It is the same for the same state
- * in every thread, so the threads can share their checks of a lease's keys, which are valid for one
- * version. */
-uint64_t sr_access_version(const struct sr_access *access);
+/* Identifies the users, the policy, and the roles of a token that decide about the writes of
+ * @caller. It is the same for the same state in every thread, so the threads can share their checks
+ * of a lease's keys, which are valid for one version. */
+uint64_t sr_access_version(const struct sr_access *access, const Strongroom__Caller *caller);
 /* Counts the updates of @access that may have changed a permission, also that of an emergency. Open
  * watches are authorized again when it changes. Values of different caches are not comparable. */
 uint64_t sr_access_updates(const struct sr_access *access);
@@ -86,10 +86,20 @@ bool sr_access_has_failed(const struct sr_access *access, const char *user);
 bool sr_access_is_locked(const struct sr_access *access, const struct sr_login_rules *rules,
                          const char *user, uint64_t now_ms);
 
-/* Whether @user exists and has @role. */
-bool sr_access_has_role(const struct sr_access *access, const char *user, const char *role);
-/* Whether @user exists and has the role root. */
-bool sr_access_is_root(const struct sr_access *access, const char *user);
+struct sr_role_names {
+    char *const *list; /* borrowed; sorted */
+    size_t count;
+};
+
+/* Returns the roles of @caller: those that its identity token has brought, or else those of its
+ * user, if that exists. */
+struct sr_role_names sr_access_roles(const struct sr_access *access,
+                                     const Strongroom__Caller *caller);
+/* Whether @role is one of those. */
+bool sr_access_has_role(const struct sr_access *access, const Strongroom__Caller *caller,
+                        const char *role);
+/* Whether root is. */
+bool sr_access_is_root(const struct sr_access *access, const Strongroom__Caller *caller);
 /* Whether @caller has @right for all keys from @key to @range_end, as a Range names them. All
  * permissions of the user count together. An empty @key is the first one. The role root may read
  * and write the keys that are not protected, and an open emergency access permits reading its

@@ -12,7 +12,8 @@
  * - a *guarded* role for a user. That is one with such a permission, or a built-in one;
  * - a password for a *guarded* user, which is one with a guarded role.
  *
- * Disabling authentication and lifting require-attribution widen access too.
+ * Disabling authentication and lifting require-attribution or require-verified-end-user widen
+ * access too.
  *
  * A user or role that a pending action names is guarded already. Otherwise a thief could add a link
  * after the review of that action, and its confirmation would complete the chain.
@@ -218,9 +219,13 @@ void sr_remember_guarded_names(struct sr_arena *arena, Strongroom__AuthState *us
 
 /* ---- Attribution ---- */
 
+static const Strongroom__V1__Rule__Kind restrictions[] = {RULE(REQUIRE_ATTRIBUTION),
+                                                          RULE(REQUIRE_VERIFIED_END_USER)};
+
 /* The joined ranges in scope on which a role requires attribution. Calls for those keys must state
  * an end user and a purpose for the audit log. */
 struct attributed {
+    Strongroom__V1__Rule__Kind kind; /* of the rules, one of `restrictions` */
     struct sr_key_ranges ranges;
     struct sr_buf successors; /* the ends of single keys */
 };
@@ -232,10 +237,11 @@ static void attributed_close(struct attributed *attributed)
 }
 
 static struct attributed attributed_of(const struct sr_widening_scope *scope,
-                                       const Strongroom__Role *role)
+                                       const Strongroom__Role *role,
+                                       Strongroom__V1__Rule__Kind kind)
 {
-    struct attributed attributed = {.ranges.list =
-                                        sr_calloc(role->n_rules + 1, sizeof(struct sr_key_range))};
+    struct attributed attributed = {
+        .kind = kind, .ranges.list = sr_calloc(role->n_rules + 1, sizeof(struct sr_key_range))};
     /* In a set, a single key needs an explicit end, which is that key followed by a zero byte. All
      * ends get their space at once, because a growing buffer could move under the ranges. Nothing
      * depends on the spare byte here, or on the spare range above. */
@@ -246,8 +252,7 @@ static struct attributed attributed_of(const struct sr_widening_scope *scope,
     uint8_t *successor = sr_buf_extend(&attributed.successors, bytes);
     for (size_t i = 0; i < role->n_rules; i++) {
         const Strongroom__V1__Rule *rule = role->rules[i];
-        if (rule->kind == RULE(REQUIRE_ATTRIBUTION) &&
-            overlaps(scope->keys, rule->key, rule->range_end)) {
+        if (rule->kind == kind && overlaps(scope->keys, rule->key, rule->range_end)) {
             attributed.ranges.list[attributed.ranges.count++] = sr_key_range_of(
                 sr_bytes_from(rule->key), sr_bytes_from(rule->range_end), successor);
             successor += rule->key.len + 1;
@@ -271,7 +276,7 @@ static bool is_exposed(const struct attributed *lifted, const struct attributed 
 static bool exposes(const struct sr_widening_scope *scope, const Strongroom__Role *role,
                     const struct attributed *lifted)
 {
-    SR_AUTO(attributed_close) struct attributed kept = attributed_of(scope, role);
+    SR_AUTO(attributed_close) struct attributed kept = attributed_of(scope, role, lifted->kind);
     for (size_t i = 0; i < role->n_permissions; i++) {
         if (is_exposed(lifted, &kept, role->permissions[i]->key, role->permissions[i]->range_end)) {
             return true;
@@ -286,27 +291,21 @@ static bool exposes(const struct sr_widening_scope *scope, const Strongroom__Rol
     return false;
 }
 
-/* Whether losing the role @name lifts require-attribution for @user_name, or with NULL for any
- * user. A role's rule also restricts what the other roles of its users permit. So removing a role
- * can widen access. */
-static bool lifts_attribution(const struct sr_widening_scope *scope, const char *name,
-                              const char *user_name)
+/* Whether @user_name, or with NULL any user, has @lost and a role that exposes its @lifted ranges.
+ */
+static bool frees_user(const struct sr_widening_scope *scope, const Strongroom__Role *lost,
+                       const struct attributed *lifted, const char *user_name)
 {
     const Strongroom__AuthState *users = scope->users;
-    const Strongroom__Role *lost = find_role(scope, name);
-    if (lost == NULL) {
-        return false;
-    }
-    SR_AUTO(attributed_close) struct attributed lifted = attributed_of(scope, lost);
     /* Each role is examined once, however many users have it. The result is the same for all of
      * them, because it ignores whether a third role still requires attribution. That can only make
      * a change wait. */
     SR_AUTO_PTR(sr_free) bool *is_examined = sr_calloc(users->n_roles, sizeof(bool));
-    for (size_t i = 0; lifted.ranges.count > 0 && i < users->n_users; i++) {
+    for (size_t i = 0; i < users->n_users; i++) {
         const Strongroom__User *user = users->users[i];
         bool loses = false;
         if (user_name == NULL || strcmp(user->name, user_name) == 0) {
-            (void)sr_users_find_name(user->roles, user->n_roles, name, &loses);
+            (void)sr_users_find_name(user->roles, user->n_roles, lost->name, &loses);
         }
         for (size_t k = 0; loses && k < user->n_roles; k++) {
             bool found = false;
@@ -317,7 +316,82 @@ static bool lifts_attribution(const struct sr_widening_scope *scope, const char 
                 continue;
             }
             is_examined[at] = true;
-            if (exposes(scope, users->roles[at], &lifted)) {
+            if (exposes(scope, users->roles[at], lifted)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* The same for the tokens of @issuer. Any of its rules may match one token together. */
+static bool frees_token(const struct sr_widening_scope *scope, const Strongroom__Role *lost,
+                        const struct attributed *lifted, const struct sr_issuer *issuer)
+{
+    for (unsigned i = 0; i < issuer->rules_count; i++) {
+        for (unsigned k = 0; k < issuer->rules[i].roles_count; k++) {
+            const Strongroom__Role *role = find_role(scope, issuer->rules[i].roles[k]);
+            if (role != NULL && role != lost && exposes(scope, role, lifted)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Whether a rule of @issuer gives @role for @test, or with NULL for any. */
+static bool gives_role(const struct sr_issuer *issuer, const struct sr_claim_test *test,
+                       const char *role)
+{
+    for (unsigned i = 0; i < issuer->rules_count; i++) {
+        const struct sr_issuer_rule *rule = &issuer->rules[i];
+        bool has_test = test == NULL || (strcmp(rule->test.claim, test->claim) == 0 &&
+                                         strcmp(rule->test.value, test->value) == 0);
+        if (has_test && sr_policy_lists(rule->roles, rule->roles_count, role)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether losing the role @name lifts a restriction for the tokens of @issuer. Without an issuer,
+ * the same for @user_name, or with NULL for any user. A role's rule also restricts what the other
+ * roles of a caller permit. So removing a role can widen access. */
+static bool lifts_attribution(const struct sr_widening_scope *scope, const char *name,
+                              const char *user_name, const struct sr_issuer *issuer)
+{
+    const Strongroom__Role *lost = find_role(scope, name);
+    for (size_t i = 0; lost != NULL && i < sizeof(restrictions) / sizeof(restrictions[0]); i++) {
+        SR_AUTO(attributed_close)
+        struct attributed lifted = attributed_of(scope, lost, restrictions[i]);
+        if (lifted.ranges.count > 0 &&
+            (issuer != NULL ? frees_token(scope, lost, &lifted, issuer)
+                            : frees_user(scope, lost, &lifted, user_name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool deletion_widens(const struct sr_widening_scope *scope, const char *role)
+{
+    for (unsigned i = 0; scope->settings != NULL && i < scope->settings->auth.issuers_count; i++) {
+        const struct sr_issuer *issuer = &scope->settings->auth.issuers[i];
+        if (gives_role(issuer, NULL, role) && lifts_attribution(scope, role, NULL, issuer)) {
+            return true;
+        }
+    }
+    return lifts_attribution(scope, role, NULL, NULL);
+}
+
+bool sr_issuer_change_widens(const struct sr_widening_scope *scope, const struct sr_issuer *from,
+                             const struct sr_issuer *to)
+{
+    for (unsigned i = 0; i < from->rules_count; i++) {
+        const struct sr_issuer_rule *rule = &from->rules[i];
+        for (unsigned k = 0; k < rule->roles_count; k++) {
+            if (!gives_role(to, &rule->test, rule->roles[k]) &&
+                lifts_attribution(scope, rule->roles[k], NULL, to)) {
                 return true;
             }
         }
@@ -349,14 +423,14 @@ static bool permission_widens(const struct sr_widening_scope *scope,
     return overlaps(scope->keys, wanted->key, wanted->range_end);
 }
 
-/* The rule `erase` permits something, and require-attribution restricts. So access widens when the
- * first is granted, or the second is revoked. */
+/* The rule `erase` permits something, and the other rules restrict. So access widens when the
+ * first is granted, or another is revoked. */
 static bool rule_widens(const struct sr_widening_scope *scope,
                         const Strongroom__V1__RoleChangeRuleRequest *request)
 {
     const Strongroom__V1__Rule *rule = request->rule;
     return rule != NULL &&
-           rule->kind == (request->revoke ? RULE(REQUIRE_ATTRIBUTION) : RULE(ERASE)) &&
+           (request->revoke ? sr_rule_kind_restricts(rule->kind) : rule->kind == RULE(ERASE)) &&
            overlaps(scope->keys, rule->key, rule->range_end);
 }
 
@@ -381,8 +455,9 @@ bool sr_access_change_widens(const struct sr_widening_scope *scope,
     case SR_AUTH_CHANGE_KIND(USER_GRANT):
         return is_guarded_role(scope, role);
     case SR_AUTH_CHANGE_KIND(USER_REVOKE):
+        return lifts_attribution(scope, role, user, NULL);
     case SR_AUTH_CHANGE_KIND(ROLE_DELETE):
-        return lifts_attribution(scope, role, user);
+        return deletion_widens(scope, role);
     case SR_AUTH_CHANGE_KIND(ROLE_GRANT):
         return permission_widens(scope, change->role_grant);
     case SR_AUTH_CHANGE_KIND(ROLE_RULE):

@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "proto/policy.pb-c.h"
+#include "storage/policy/policy.h"
 #include "storage/state/auth/key_ranges.h"
 
 struct sr_widening_scope {
@@ -22,6 +23,7 @@ struct sr_widening_scope {
      * are all keys, since it could otherwise give away access that it does not have itself. */
     const struct sr_key_ranges *keys;
     const Strongroom__V1__PolicyState *policy; /* for its pending actions */
+    const struct sr_policy *settings;          /* for its issuers; may be NULL */
 };
 
 /* Whether @change, which need not be valid, can let a client do more with the keys of @scope, now
@@ -30,6 +32,11 @@ struct sr_widening_scope {
  * so that one administrator can lock a thief out at once. */
 bool sr_access_change_widens(const struct sr_widening_scope *scope,
                              const Strongroom__AuthChange *change);
+/* Whether replacing the issuer @from by @to takes a role from some tokens that restricts their
+ * other roles. sr_policy_compare finds all other ways in which that widens access. */
+bool sr_issuer_change_widens(const struct sr_widening_scope *scope, const struct sr_issuer *from,
+                             const struct sr_issuer *to);
+
 /* Adds the users and roles that have access to the protected @keys to users->guarded_names, which
  * may move to @arena, because an unpacked list has no spare capacity. Granting a guarded role, or
  * giving a guarded user a password, counts as widening. Call this before a change that may remove

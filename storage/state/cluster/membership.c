@@ -187,6 +187,8 @@ static bool locks_out_thief(const Strongroom__V1__PolicyChange *change)
     case STRONGROOM__V1__POLICY_CHANGE__CHANGE_REINSTATE_IDENTITY:
     case STRONGROOM__V1__POLICY_CHANGE__CHANGE_CLOSE_EMERGENCY:
     case STRONGROOM__V1__POLICY_CHANGE__CHANGE_EXPIRE_EMERGENCY:
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_SET_ISSUER_KEYS: /* it can withdraw a stolen key */
+    case STRONGROOM__V1__POLICY_CHANGE__CHANGE_REQUEST_ISSUER_KEYS:
         return true;
     default:
         return false;

@@ -58,6 +58,8 @@ struct sr_apply_context {
      * needed because a command can free the original, such as the requester of an erasure that it
      * finishes. */
     char author_text[SR_AUTHOR_CHARS];
+    /* The caller of the current command, which owns it. NULL: there is none. */
+    const struct Strongroom__Caller *caller;
     /* The time for those rows, since 1970. It is from the command, so that all nodes agree. */
     uint64_t change_ms;
     /* Measurements that pace the steps of indexes (policy_change/index_command.h). Unlike the rest,
@@ -66,6 +68,8 @@ struct sr_apply_context {
     _Atomic uint64_t index_step_flush; /* the log index that should be durable before the next */
     _Atomic uint64_t maintenance_entries;
     uint64_t maintenance_index; /* the last entry that was counted there */
+    /* How often members have requested the keys of each issuer. These affect no result either. */
+    _Atomic uint64_t key_requests[SR_ISSUERS_MAX];
 };
 
 /* Whether authentication is enabled. A new store has no record of users. The flag is cached because
@@ -75,6 +79,14 @@ static inline bool sr_users_auth_enabled(const struct sr_store *store)
 {
     const struct sr_system_record *users = store->system_records[SR_SYSTEM_USERS];
     return users != NULL && users->cached.is_auth_enabled;
+}
+
+/* Returns the cluster's feature level at this point of the log, or 0 without a membership. Below
+ * the level of a feature, apply must treat it exactly as the release that lacked it. */
+static inline unsigned sr_apply_feature_level(const struct sr_store *store)
+{
+    const struct sr_system_record *membership = store->system_records[SR_SYSTEM_MEMBERSHIP];
+    return membership != NULL ? membership->cached.feature_level : 0;
 }
 
 #endif

@@ -35,6 +35,7 @@
 #include "storage/state/erasure/retain_until.h"
 #include "storage/state/erasure/shortenings.h"
 #include "storage/state/index/build.h"
+#include "storage/state/policy/confirmation.h"
 #include "storage/state/policy/policy_state.h"
 
 struct step {
@@ -426,10 +427,8 @@ static int check_unchanged(struct step *step, struct sr_err *err)
  * counts, or one stolen certificate could skip the period. */
 static int confirm(struct step *step, struct sr_err *err)
 {
-    if (!sr_policy_may_confirm(step->change.store, step->hidden->requester,
-                               step->command->requester, true)) {
-        return sr_reject(err, SR_API_SECOND_APPROVER);
-    }
+    SR_TRY(sr_reject(err, sr_confirmation_check(step->change.store, step->hidden->requester,
+                                                step->command->requester, true)));
     int64_t reviewed = step->command->unchanged_since;
     if (reviewed > 0 && step->hidden->revision > reviewed) {
         /* The caller has reviewed an earlier request. */

@@ -103,6 +103,7 @@ static void append_author(struct sr_buf *body, struct sr_bytes author)
     append_text(body, SR_TAG_VERSION_AUTHOR, fields.name);
     append_text(body, SR_TAG_VERSION_ON_BEHALF_OF, fields.on_behalf_of);
     append_text(body, SR_TAG_VERSION_PURPOSE, fields.purpose);
+    sr_response_number(body, SR_TAG_VERSION_END_USER_VERIFIED, fields.is_end_user_verified);
 }
 
 int sr_versions_append_fields(struct sr_buf *body, struct sr_view *view, struct sr_bytes key,

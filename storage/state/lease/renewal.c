@@ -35,7 +35,7 @@ bool sr_renewal_is_permitted(struct sr_store *store, struct sr_access *access,
     static const struct sr_bytes all = {(const uint8_t *)"", 1};
     const Strongroom__AuthState *state = sr_access_auth_state(access);
     return !state->enabled ||
-           sr_lease_has_renewer(store, lease, caller->user, sr_access_version(access)) ||
+           sr_lease_has_renewer(store, lease, caller->user, sr_access_version(access, caller)) ||
            sr_access_permits(access, caller, SR_RIGHT_WRITE, all, all);
 }
 
@@ -78,8 +78,8 @@ int sr_renewal_check_step(struct sr_renewal_check *check, struct sr_view *view,
     /* Only a complete check is cached. The current version of the permissions holds for all of its
      * batches, because the caller starts a new check when that changes. */
     SR_TRY(status);
-    sr_lease_set_renewer(view->store, check->search.lease, caller->user, sr_access_version(access),
-                         check->index);
+    sr_lease_set_renewer(view->store, check->search.lease, caller->user,
+                         sr_access_version(access, caller), check->index);
     return SR_OK;
 }
 
@@ -114,7 +114,7 @@ static void note_txn(struct sr_store *store, const char *user, uint64_t epoch,
 void sr_renewal_note_puts(struct sr_store *store, const struct sr_access *access,
                           const Strongroom__Command *command)
 {
-    uint64_t epoch = sr_access_version(access);
+    uint64_t epoch = sr_access_version(access, command->user);
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT) {
         note_put(store, command->user->user, epoch, command->put);
     } else if (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {

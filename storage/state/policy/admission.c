@@ -10,7 +10,9 @@
  */
 #include "storage/state/policy/admission.h"
 
+#include "proto/attribution.h"
 #include "proto/command.h"
+#include "proto/message.h"
 #include "storage/state/auth/users.h"
 #include "storage/state/core/context.h"
 #include "storage/state/policy/policy_state.h"
@@ -28,6 +30,14 @@ static bool bypasses_policy(const Strongroom__Command *command)
     default:
         return false;
     }
+}
+
+/* A call with an identity token has only the rights of that token, whatever its certificate. The
+ * node's conclusion stands, because sr_policy_admit checks that it has used this policy. */
+static bool is_administrator(const struct sr_policy *policy, const Strongroom__Command *command)
+{
+    return command->user->token != NULL ? command->user->administrator
+                                        : sr_policy_lists_administrator(policy, command->actor);
 }
 
 /* Whether the node has let a client act as an administrator whom @policy does not list. */
@@ -49,8 +59,7 @@ static bool is_former_administrator(const struct sr_policy *policy,
                       operation == STRONGROOM__COMMAND__OPERATION_AUTH ||
                       operation == STRONGROOM__COMMAND__OPERATION_COMPACTION;
     return caller != NULL && (needs_one || (uses_right && caller->administrator)) &&
-           policy->cluster.administrators_count > 0 &&
-           !sr_policy_lists_administrator(policy, command->actor);
+           policy->cluster.administrators_count > 0 && !is_administrator(policy, command);
 }
 
 /* This is false for an officer who is also an administrator, because the cancellation of pending
@@ -63,12 +72,11 @@ bool sr_policy_admits_only_as_officer(struct sr_store *store, const Strongroom__
     const Strongroom__Caller *caller = command->user;
     if (policy == NULL || caller == NULL || !sr_command_is_for_privacy_officers(command) ||
         !sr_users_auth_enabled(store) ||
-        !sr_access_has_role(access, caller->user, SR_ROLE_PRIVACY_OFFICER)) {
+        !sr_access_has_role(access, caller, SR_ROLE_PRIVACY_OFFICER)) {
         return false;
     }
-    return policy->cluster.administrators_count > 0
-               ? !sr_policy_lists_administrator(policy, command->actor)
-               : !sr_access_is_root(access, caller->user);
+    return policy->cluster.administrators_count > 0 ? !is_administrator(policy, command)
+                                                    : !sr_access_is_root(access, caller);
 }
 
 /* A revoked administrator keeps a limited right to these commands, so that a thief does not win by
@@ -83,12 +91,30 @@ static bool changes_identity(const Strongroom__Command *command)
                 STRONGROOM__V1__POLICY_CHANGE__CHANGE_REINSTATE_IDENTITY);
 }
 
+static bool has_revoked_end_user(const struct sr_identity_rules *rules,
+                                 const Strongroom__Command *command)
+{
+    if (!command->user->is_end_user_verified) {
+        return false;
+    }
+    struct sr_bytes stated =
+        sr_attribution_get(sr_bytes_from(command->attribution), SR_ON_BEHALF_OF);
+    char name[SR_ATTRIBUTION_BYTES_MAX + 1] = "";
+    if (stated.size > 0) {
+        memcpy(name, stated.data, stated.size);
+    }
+    return sr_identity_check(rules, name, NULL) != SR_API_NONE;
+}
+
 /* A node's own commands have its name too, but no caller. So revoking that name stops no member. */
 static enum sr_api_error check_identity(const struct sr_identity_rules *rules,
                                         const Strongroom__Command *command)
 {
     if (command->user == NULL) {
         return SR_API_NONE;
+    }
+    if (has_revoked_end_user(rules, command)) {
+        return SR_API_END_USER_REJECTED;
     }
     /* The policy can bind a name to public keys, so that even the CA cannot impersonate it. Only
      * administrative commands carry the fingerprint, which keeps the others small. For any other
@@ -97,7 +123,8 @@ static enum sr_api_error check_identity(const struct sr_identity_rules *rules,
     bool has_key = command->key_fingerprint.len == SR_KEY_FINGERPRINT_BYTES;
     enum sr_api_error error =
         sr_identity_check(rules, command->actor, has_key ? command->key_fingerprint.data : NULL);
-    if (error == SR_API_ADMINISTRATOR_REVOKED && changes_identity(command)) {
+    if (error == SR_API_ADMINISTRATOR_REVOKED && changes_identity(command) &&
+        command->user->token == NULL) {
         return SR_API_NONE;
     }
     /* A revoked user must not get in by logging in over another certificate. The fingerprint
@@ -112,6 +139,13 @@ enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Comm
      * settings in a restore with a new policy, so they apply even while there is no policy. */
     if (sr_policy_cache_revokes(store->apply_context->policy, command->revocation_id)) {
         return SR_API_CERTIFICATE_REVOKED; /* the node that accepted the connection was lagging */
+    }
+    /* Apply has neither the token nor a clock. So the node verifies it again under the new policy.
+     */
+    if (command->user != NULL && command->user->token != NULL &&
+        (policy == NULL ||
+         command->user->token->policy_version != store->apply_context->policy->version)) {
+        return SR_API_POLICY_CHANGED;
     }
     /* A new cluster has no policy until its leader has proposed the first one, and so has no list
      * of administrators or bindings to check. */

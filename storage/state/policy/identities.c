@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/author.h"
+#include "storage/state/policy/issuer_keys.h"
 
 /* Unlike the sorted rules below, which serve each request, this gives the entire revocation,
  * including the administrator who made it. */
@@ -29,14 +30,28 @@ sr_identities_find_revoked(const Strongroom__V1__PolicyState *state, const char 
     return NULL;
 }
 
+bool sr_identities_name_covers(const Strongroom__V1__PolicyState *state, const char *name,
+                               const char *author)
+{
+    return sr_author_includes(author, name) ||
+           (state->has_had_issuers && sr_token_identity_covers(name, author));
+}
+
+bool sr_identities_lost_issuer(const Strongroom__V1__PolicyState *state, const char *author)
+{
+    struct sr_token_identity identity;
+    return state->has_had_issuers && sr_token_identity_parse(author, &identity) &&
+           !sr_settings_have_issuer(state, identity.issuer);
+}
+
 bool sr_identities_is_revoked_author(const Strongroom__V1__PolicyState *state, const char *author)
 {
     for (size_t i = 0; i < state->n_revoked_identities; i++) {
-        if (sr_author_includes(author, state->revoked_identities[i]->name)) {
+        if (sr_identities_name_covers(state, state->revoked_identities[i]->name, author)) {
             return true;
         }
     }
-    return false;
+    return sr_identities_lost_issuer(state, author);
 }
 
 /* This count keeps the last administrator from revoking itself, which no other could undo. */
@@ -65,7 +80,7 @@ bool sr_identities_lack_administrator(const struct sr_policy *policy,
 struct sr_identity_rules sr_identities_rules(const struct sr_policy *policy,
                                              const Strongroom__V1__PolicyState *state)
 {
-    struct sr_identity_rules rules = {0};
+    struct sr_identity_rules rules = {.has_token_identities = state->has_had_issuers};
     /* Nothing depends on the spare element. */
     rules.list = sr_calloc(policy->cluster.public_keys_count + state->n_revoked_identities + 1,
                            sizeof(*rules.list));

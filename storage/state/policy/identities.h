@@ -20,8 +20,14 @@
  * administrator may still do. */
 const Strongroom__V1__RevokedIdentity *
 sr_identities_find_revoked(const Strongroom__V1__PolicyState *state, const char *name);
-/* Whether the user or the certificate in @author (proto/author.h) is revoked. The leader cancels
- * the due erasures that it has requested, because they may be a thief's (decision 0322). */
+/* Whether a revocation of @name applies to @author (proto/author.h). */
+bool sr_identities_name_covers(const Strongroom__V1__PolicyState *state, const char *name,
+                               const char *author);
+/* Whether @author has used a token of an issuer that the policy no longer has. */
+bool sr_identities_lost_issuer(const Strongroom__V1__PolicyState *state, const char *author);
+
+/* Whether the user or the certificate in @author is revoked, or has lost its issuer. The leader
+ * cancels the due erasures that it has requested, because they may be a thief's (decision 0322). */
 bool sr_identities_is_revoked_author(const Strongroom__V1__PolicyState *state, const char *author);
 /* Returns how many entries of cluster.administrators are not revoked. A revoked name stays in that
  * list, so its length does not show how many can act. The last one must not revoke itself, which no

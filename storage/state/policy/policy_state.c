@@ -29,6 +29,7 @@
 #include "storage/state/core/context.h"
 #include "storage/state/pending/validate.h"
 #include "storage/state/policy/identities.h"
+#include "storage/state/policy/issuer_keys.h"
 
 static uint64_t version_of(const struct sr_system_record *record)
 {
@@ -120,7 +121,7 @@ static int check_record(struct sr_system_record *record, const Strongroom__V1__P
                     state->n_pending <= SR_PENDING_ACTIONS_MAX &&
                     state->n_finished_purges <= SR_PENDING_ACTIONS_MAX &&
                     state->n_revoked <= SR_REVOKED_MAX && state->n_indexes <= SR_INDEXES_MAX &&
-                    emergencies_are_valid(state);
+                    state->n_issuer_keys <= SR_ISSUERS_MAX && emergencies_are_valid(state);
     if (is_valid && (valid == NULL || !have_same_settings(valid, state))) {
         is_valid = are_valid(state->settings, state->n_settings);
     }
@@ -129,6 +130,9 @@ static int check_record(struct sr_system_record *record, const Strongroom__V1__P
     }
     for (size_t i = 0; is_valid && i < state->n_indexes; i++) {
         is_valid = sr_index_is_valid(state->indexes[i]);
+    }
+    for (size_t i = 0; is_valid && i < state->n_issuer_keys; i++) {
+        is_valid = sr_issuer_keys_are_valid(state->issuer_keys[i]);
     }
     /* These names are copied into rules of a fixed size. Their number is not limited here, because
      * a takeover must keep all revocations, even beyond the limit for commands. */
@@ -159,6 +163,13 @@ int sr_policy_state_install(struct sr_store *store, Strongroom__V1__PolicyState 
 int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__PolicyState next,
                                   struct sr_hold_set *holds, struct sr_err *err)
 {
+    SR_SHARED const Strongroom__V1__PolicyState *before =
+        sr_system_record_current(store, SR_SYSTEM_POLICY);
+    /* This is done here because commands, restores, and promotions all replace settings. */
+    Strongroom__V1__IssuerKeys *issuer_keys[SR_ISSUERS_MAX];
+    if (!have_same_settings(before, &next)) {
+        sr_issuer_keys_follow_settings(&next, issuer_keys);
+    }
     next.epoch++;
     /* The legal holds are stored in rows outside of this record. Their count and digest put them
      * into the state hash, and show whether a store has all of those rows. */
@@ -169,8 +180,6 @@ int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__Policy
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     struct sr_system_record *record =
         sr_system_record_new(sr_message_append(&packed, &next.base), NULL);
-    SR_SHARED const Strongroom__V1__PolicyState *before =
-        sr_system_record_current(store, SR_SYSTEM_POLICY);
     int status = check_record(record, before, err);
     if (status != SR_OK) {
         sr_system_record_unref(record);
@@ -330,23 +339,4 @@ const struct sr_policy *sr_policy_current(struct sr_store *store)
     struct sr_policy_cache *cache = store->apply_context->policy;
     update(cache, store->system_records[SR_SYSTEM_POLICY]);
     return cache->version > 0 ? &cache->policy : NULL;
-}
-
-/* A confirmation must involve two people, so neither identity may be one that the other can create.
- * A requester without a certificate cannot be confirmed, because an administrator can create such a
- * user. The role root does not make an approver, because the requester could grant it. The role
- * privacy-officer counts only if there are protected keys, since granting it is then a pending
- * action itself. Before the first policy, there is no list to check. Only an erasure can be
- * confirmed then, because policy commands are rejected. */
-bool sr_policy_may_confirm(struct sr_store *store, const char *requester, const char *approver,
-                           bool is_for_privacy_officers)
-{
-    const struct sr_policy *policy = sr_policy_current(store);
-    const struct sr_access *access = store->apply_context->access;
-    bool is_officer = is_for_privacy_officers && sr_users_auth_enabled(store) &&
-                      sr_access_protected_keys(access)->ranges.count > 0 &&
-                      sr_access_has_role(access, approver, SR_ROLE_PRIVACY_OFFICER);
-    return (policy == NULL || sr_policy_lists_administrator(policy, approver) || is_officer) &&
-           !sr_author_includes(requester, approver) &&
-           strncmp(requester, SR_REQUESTER_USER_PREFIX, strlen(SR_REQUESTER_USER_PREFIX)) != 0;
 }

@@ -83,12 +83,5 @@ int sr_policy_state_drop_settings(struct sr_store *store, struct sr_err *err);
 /* Returns the policy at this point of the log, or NULL if there is none. It is valid until a call
  * after the next version is installed. */
 const struct sr_policy *sr_policy_current(struct sr_store *store);
-/* Whether @approver is the second administrator for an action that @requester has requested. With
- * @is_for_privacy_officers, a certificate whose user has that role counts as one, but only if there
- * are protected keys. Otherwise the requester could grant that role at once. The role root never
- * counts, and a requester without a certificate cannot be confirmed, because one administrator
- * could control both identities. */
-bool sr_policy_may_confirm(struct sr_store *store, const char *requester, const char *approver,
-                           bool is_for_privacy_officers);
 
 #endif

@@ -114,7 +114,7 @@ enum sr_api_error sr_safeguards_check(struct sr_store *store, const Strongroom__
     }
     /* The role root is not enough. Granting the role compact is a pending action itself. */
     if (compacts) {
-        return sr_access_has_role(access, command->user->user, SR_ROLE_COMPACT)
+        return sr_access_has_role(access, command->user, SR_ROLE_COMPACT)
                    ? SR_API_NONE
                    : SR_API_HISTORY_PROTECTED;
     }

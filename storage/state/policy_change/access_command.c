@@ -35,7 +35,7 @@ const struct sr_key_ranges *sr_access_guarded_keys(struct sr_store *store,
                                              .is_open = true};
     static const struct sr_key_ranges all_keys = {&everything, 1};
     const struct sr_access *access = store->apply_context->access;
-    return command->user == NULL || sr_access_is_root(access, command->user->user)
+    return command->user == NULL || sr_access_is_root(access, command->user)
                ? &sr_access_protected_keys(access)->ranges
                : &all_keys;
 }
@@ -51,7 +51,8 @@ bool sr_access_command_widens(struct sr_store *store, const Strongroom__Command 
     const struct sr_widening_scope scope = {.users =
                                                 sr_access_auth_state(store->apply_context->access),
                                             .keys = sr_access_guarded_keys(store, command),
-                                            .policy = state};
+                                            .policy = state,
+                                            .settings = sr_policy_current(store)};
     if (!sr_access_change_widens(&scope, command->auth)) {
         return false;
     }

@@ -55,7 +55,8 @@ static int try_changes(struct trial *trial, struct sr_policy_step *step, bool de
     const struct sr_widening_scope scope = {.users = trial->users,
                                             .keys =
                                                 sr_access_guarded_keys(step->store, step->command),
-                                            .policy = &step->next};
+                                            .policy = &step->next,
+                                            .settings = &step->policy};
     for (size_t i = 0; i < trial->changes.count; i++) {
         Strongroom__AuthChange *change = &trial->changes.list[i];
         /* Each change is classified against the result of the earlier ones, as a separate call

@@ -77,6 +77,10 @@ static enum sr_api_error check_request(const struct sr_policy_step *step,
         !sr_users_auth_enabled(step->store)) {
         return SR_API_EMERGENCY_DISABLED;
     }
+    /* A provider could invent a new administrator whenever one has reached the daily limit. */
+    if (command->user != NULL && command->user->token != NULL) {
+        return SR_API_CERTIFICATE_REQUIRED;
+    }
     /* The access belongs to the name in a certificate. A login with a password does not count,
      * because another administrator may have chosen that password. Only such a login has a
      * password_revision. A longer subject would make the next state invalid, which fails the

@@ -26,6 +26,16 @@
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy_change/step_internal.h"
 
+static bool has_token(const struct sr_policy_step *step)
+{
+    return step->command->user != NULL && step->command->user->token != NULL;
+}
+
+static char *caller_of(const struct sr_policy_step *step)
+{
+    return has_token(step) ? step->command->user->user : step->command->actor;
+}
+
 static int begin(struct sr_policy_step *step, const char *operation,
                  const Strongroom__V1__IdentityRequest *request)
 {
@@ -70,14 +80,18 @@ static bool has_space_for(const Strongroom__V1__PolicyState *state, const char *
 {
     size_t own = 0;
     for (size_t i = 0; i < state->n_revoked_identities; i++) {
-        own += strcmp(state->revoked_identities[i]->administrator, administrator) == 0;
+        /* All accounts of providers count as one, because a provider can create more. */
+        const char *other = state->revoked_identities[i]->administrator;
+        own += strcmp(other, administrator) == 0 ||
+               (state->has_had_issuers && sr_token_identity_parse(other, NULL) &&
+                sr_token_identity_parse(administrator, NULL));
     }
     return own < SR_REVOKED_BY_ONE_MAX && state->n_revoked_identities < SR_REVOKED_IDENTITIES_MAX;
 }
 
 static enum sr_api_error check_revocation(const struct sr_policy_step *step, const char *name)
 {
-    const char *caller = step->command->actor;
+    const char *caller = caller_of(step);
     const Strongroom__V1__RevokedIdentity *own = sr_identities_find_revoked(&step->next, caller);
     /* A revoked caller has only the right of rule 1. It skips the checks below, because it must be
      * able to stop a thief who is the last active administrator, or who has filled the list. */
@@ -85,6 +99,10 @@ static enum sr_api_error check_revocation(const struct sr_policy_step *step, con
         return !own->is_confirmed && strcmp(own->administrator, name) == 0
                    ? SR_API_NONE
                    : SR_API_ADMINISTRATOR_REVOKED;
+    }
+    /* Certificates are the defense against a compromised provider, so it must not stop them. */
+    if (has_token(step) && !sr_token_identity_parse(name, NULL)) {
+        return SR_API_CERTIFICATE_REQUIRED;
     }
     size_t active = sr_identities_active_administrators(step->current, &step->next);
     /* A listed administrator must remain who can undo the revocation. So nothing can be revoked
@@ -110,7 +128,8 @@ static void cancel_actions_of(struct sr_policy_step *step, const char *name)
      * logged in over another certificate has two names, and revoking either cancels the action. */
     for (size_t i = step->next.n_pending; i-- > 0;) {
         const Strongroom__V1__PendingAction *action = step->next.pending[i];
-        if (sr_author_includes(action->requester, name) && !sr_action_is_decided(action)) {
+        if (sr_identities_name_covers(&step->next, name, action->requester) &&
+            !sr_action_is_decided(action)) {
             sr_audit_detail(sr_step_entry(step), "canceled_action", "%" PRIu64, action->id);
             sr_pending_remove(&step->pending, action);
         }
@@ -121,7 +140,7 @@ static void cancel_actions_of(struct sr_policy_step *step, const char *name)
 static void confirm_revocation(struct sr_policy_step *step,
                                const Strongroom__V1__RevokedIdentity *earlier)
 {
-    const char *caller = step->command->actor;
+    const char *caller = caller_of(step);
     /* Only a different administrator who is not revoked counts as the second. Names other than
      * administrators have no remaining right that a confirmation could end. */
     if (earlier->is_confirmed || strcmp(earlier->administrator, caller) == 0 ||
@@ -150,7 +169,7 @@ int sr_identity_revoke(struct sr_policy_step *step, const Strongroom__V1__Identi
     Strongroom__V1__RevokedIdentity *revoked = &step->revoked_identity;
     strongroom__v1__revoked_identity__init(revoked);
     revoked->name = request->name;
-    revoked->administrator = step->command->actor;
+    revoked->administrator = caller_of(step);
     /* Rule 3 needs to know which certificate has done this. */
     revoked->administrator_revocation_id = step->command->revocation_id;
     revoked->time_ms = step->command->wall_ms;
@@ -203,7 +222,7 @@ int sr_identity_request_reinstatement(struct sr_policy_step *step,
     const Strongroom__V1__RevokedIdentity *revoked =
         sr_identities_find_revoked(&step->next, request->name);
     const Strongroom__V1__RevokedIdentity *own =
-        sr_identities_find_revoked(&step->next, step->command->actor);
+        sr_identities_find_revoked(&step->next, caller_of(step));
     /* Rule 3 cannot wait as a pending action. There may be no administrator left to confirm it, and
      * the grace period then stands still. */
     if (own != NULL && own == revoked && is_overruled_by_ca(step, own)) {

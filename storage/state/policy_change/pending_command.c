@@ -23,6 +23,7 @@
 #include "storage/state/control/stamp.h"
 #include "storage/state/erasure/erasure_command.h"
 #include "storage/state/policy/admission.h"
+#include "storage/state/policy/confirmation.h"
 #include "storage/state/policy/identities.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy_change/access_command.h"
@@ -93,8 +94,10 @@ static int carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAction 
      *
      * A decided purge is exempt, because it was already confirmed or due, and no longer rests on
      * its requester alone. */
-    if (!sr_action_is_decided(action) && sr_policy_cache_revokes(step->store->apply_context->policy,
-                                                                 action->requester_revocation_id)) {
+    if (!sr_action_is_decided(action) &&
+        (sr_policy_cache_revokes(step->store->apply_context->policy,
+                                 action->requester_revocation_id) ||
+         sr_identities_lost_issuer(&step->next, action->requester))) {
         return sr_reject(step->err, SR_API_REQUESTER_REVOKED);
     }
     SR_TRY(handlers_of(action)->carry_out(step, action));
@@ -126,10 +129,12 @@ static int confirm(struct sr_policy_step *step, uint64_t id)
     }
     /* The approver is the name in the certificate, and not the user of a login, whose password the
      * requester could have set. */
-    if (!sr_policy_may_confirm(step->store, action->requester, step->command->actor,
-                               handlers_of(action)->is_for_privacy_officers)) {
+    enum sr_api_error error =
+        sr_confirmation_check(step->store, action->requester, step->command->actor,
+                              handlers_of(action)->is_for_privacy_officers);
+    if (error != SR_API_NONE) {
         describe_action(step, operation, action);
-        return sr_reject(step->err, SR_API_SECOND_APPROVER);
+        return sr_reject(step->err, error);
     }
     return carry_out(step, action, operation);
 }

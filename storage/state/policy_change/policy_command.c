@@ -26,6 +26,7 @@
 #include "storage/state/policy_change/hold_command.h"
 #include "storage/state/policy_change/identity_command.h"
 #include "storage/state/policy_change/index_command.h"
+#include "storage/state/policy_change/issuer_command.h"
 #include "storage/state/policy_change/merge_action.h"
 #include "storage/state/policy_change/pending_command.h"
 #include "storage/state/policy_change/purge_command.h"
@@ -107,6 +108,11 @@ static int dispatch(struct sr_policy_step *step)
         return sr_discard_request(step, change->discard);
     case CHANGE(MERGE):
         return sr_merge_action_request(step, change->merge);
+    case CHANGE(SET_ISSUER_KEYS):
+        return sr_issuer_set_keys(step, change->set_issuer_keys);
+    case CHANGE(REQUEST_ISSUER_KEYS):
+        sr_issuer_request_keys(step, change->request_issuer_keys);
+        return SR_OK;
     default:
         break;
     }

@@ -23,6 +23,7 @@
 #include "storage/state/backup/backups.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy_change/declared.h"
+#include "storage/state/policy_change/issuer_command.h"
 #include "storage/state/policy_change/policy_effects.h"
 #include "storage/state/policy_change/step_internal.h"
 
@@ -75,6 +76,11 @@ static int load(struct sr_policy_step *step, Strongroom__V1__PolicySetting *cons
     if (sr_policy_unpack(settings, count, &step->policy, &(struct sr_err){0}) != SR_OK) {
         return sr_reject(step->err, SR_API_POLICY_INVALID);
     }
+    /* A member of an earlier release rejects the settings that it does not know in the same way. */
+    unsigned level = sr_policy_feature_level(&step->policy);
+    if (level > 1 && level > sr_apply_feature_level(step->store)) {
+        return sr_reject(step->err, SR_API_POLICY_INVALID);
+    }
     sr_policy_settings_open(&step->settings, &step->policy);
     return SR_OK;
 }
@@ -116,6 +122,7 @@ int sr_settings_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAc
     SR_TRY(sr_declared_apply(step, action->requester));
     /* The effects have had entries of their own, which has cleared the description of this one. */
     sr_step_name_action(step, step->operation, action);
+    sr_issuers_cancel_orphaned_actions(step);
     return describe_version(step, step->operation);
 }
 
@@ -156,6 +163,8 @@ int sr_settings_init(struct sr_policy_step *step, const Strongroom__V1__PolicyAp
      * periods restart. */
     if (step->next.epoch > 0 && sr_policy_needs_init(step->store, &step->next)) {
         sr_pending_inherit(&step->next, step->command->wall_ms);
+        /* A backup can be years old, and have a key that the provider has withdrawn since. */
+        step->next.n_issuer_keys = 0;
     }
     if (step->next.version == 0) {
         SR_TRY(apply_initial(step, request));
@@ -237,7 +246,8 @@ int sr_settings_apply(struct sr_policy_step *step,
     SR_TRY(sr_declared_check(step, false, &declared));
     /* The current grace period applies. With the requested one, a thief could set it to 0 at
      * once. */
-    if ((order == SR_POLICY_WEAKER || declared == SR_POLICY_WEAKER) &&
+    if ((order == SR_POLICY_WEAKER || declared == SR_POLICY_WEAKER ||
+         sr_issuers_lift_restriction(step)) &&
         step->current->erasure.grace_period_ms > 0) {
         SR_TRY(request_policy(step, wanted));
     } else {
@@ -248,6 +258,7 @@ int sr_settings_apply(struct sr_policy_step *step,
          * same. */
         SR_TRY(sr_declared_apply(step, sr_step_requester(step)));
         SR_TRY(describe_version(step, "policy.apply"));
+        sr_issuers_cancel_orphaned_actions(step);
     }
     /* This comes last, because the entries of the effects clear the description. */
     if (earlier != NULL) {

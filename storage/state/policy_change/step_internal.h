@@ -82,6 +82,7 @@ struct sr_policy_step {
     uint64_t *revoked; /* owned; NULL unless the command adds revocations */
     Strongroom__V1__RevokedIdentity revoked_identity;
     Strongroom__V1__RevokedIdentity **revoked_identities; /* owned; NULL unless they change */
+    Strongroom__V1__IssuerKeys *issuer_keys[SR_ISSUERS_MAX];
     char author[SR_AUTHOR_CHARS];
 
     /* The response. pending_id is the action that now waits, or 0. awaits_witnesses means that this

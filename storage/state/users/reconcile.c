@@ -229,6 +229,8 @@ static void reconcile_role(struct sr_access_changes *changes, const Strongroom__
     reconcile_rules(changes, role, RULE(ERASE), declared->erase, declared->erase_count);
     reconcile_rules(changes, role, RULE(REQUIRE_ATTRIBUTION), declared->require_attribution,
                     declared->require_attribution_count);
+    reconcile_rules(changes, role, RULE(REQUIRE_VERIFIED_END_USER),
+                    declared->require_verified_end_user, declared->require_verified_end_user_count);
 }
 
 /* Whether one of the first @count declared users has @role. */

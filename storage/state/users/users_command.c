@@ -317,8 +317,7 @@ static enum sr_api_error change_rule(struct sr_arena *arena, const Strongroom__A
     Strongroom__Role *role = find_role(record, request->role);
     size_t at = 0;
     if (rule == NULL || !is_interval(sr_bytes_from(rule->key), sr_bytes_from(rule->range_end)) ||
-        (rule->kind != STRONGROOM__V1__RULE__KIND__ERASE &&
-         rule->kind != STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION)) {
+        (rule->kind != STRONGROOM__V1__RULE__KIND__ERASE && !sr_rule_kind_restricts(rule->kind))) {
         return SR_API_INVALID_AUTH_MANAGEMENT;
     }
     if (role == NULL) {

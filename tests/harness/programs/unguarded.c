@@ -21,8 +21,7 @@ WRAP(bool, sr_access_permits,
      (struct sr_access * access, const Strongroom__Caller *caller, enum sr_right right,
       struct sr_bytes key, struct sr_bytes range_end))
 {
-    return (is_removed("root") && right == SR_RIGHT_READ &&
-            sr_access_is_root(access, caller->user)) ||
+    return (is_removed("root") && right == SR_RIGHT_READ && sr_access_is_root(access, caller)) ||
            __real_sr_access_permits(access, caller, right, key, range_end);
 }
 

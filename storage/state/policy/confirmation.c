@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * A confirmation must involve two people, so neither identity may be one that the other can create:
+ *
+ * - An administrator can create a user with a password, so a request of such a user without a
+ *   certificate cannot be confirmed.
+ * - The role root does not make an approver, because the requester could grant it. The role
+ *   privacy-officer counts only if there are protected keys, since granting it then waits too.
+ * - An identity provider can create any number of accounts, so it may supply only one side. The
+ * other is an administrator's certificate, whose holder may have an account too. So the policy must
+ *   state which accounts those are (decision 0348).
+ */
+#include "storage/state/policy/confirmation.h"
+
+#include "proto/access_change.h"
+#include "proto/author.h"
+#include "proto/subject.h"
+#include "storage/state/auth/users.h"
+#include "storage/state/core/context.h"
+#include "storage/state/policy/policy_state.h"
+
+static bool is_officer(const struct sr_store *store, const Strongroom__Caller *caller)
+{
+    const struct sr_access *access = store->apply_context->access;
+    return sr_users_auth_enabled(store) && sr_access_protected_keys(access)->ranges.count > 0 &&
+           sr_access_has_role(access, caller, SR_ROLE_PRIVACY_OFFICER);
+}
+
+/* `people` has only certificates of administrators, so @other can be nothing else. */
+static enum sr_api_error check_people(const struct sr_policy *policy, const char *token_author,
+                                      const char *other)
+{
+    struct sr_token_identity identity;
+    const struct sr_issuer *issuer =
+        policy != NULL && sr_token_identity_parse(token_author, &identity)
+            ? sr_issuer_find(policy, identity.issuer)
+            : NULL;
+    bool are_two = issuer != NULL && sr_issuer_is_other_person(issuer, other, identity.account) &&
+                   !sr_author_includes(token_author, other);
+    return are_two ? SR_API_NONE : SR_API_SECOND_PERSON_UNPROVEN;
+}
+
+enum sr_api_error sr_confirmation_check(struct sr_store *store, const char *requester,
+                                        const char *approver, bool is_for_privacy_officers)
+{
+    const struct sr_policy *policy = sr_policy_current(store);
+    const struct sr_apply_context *context = store->apply_context;
+    const Strongroom__Caller *caller = context->caller;
+    if (caller != NULL && caller->token != NULL) {
+        return caller->administrator || (is_for_privacy_officers && is_officer(store, caller))
+                   ? check_people(policy, context->author, requester)
+                   : SR_API_SECOND_APPROVER;
+    }
+    /* Before the first policy, there is no list to check. Only an erasure can be confirmed then,
+     * because policy commands are rejected. */
+    bool is_eligible = policy == NULL || sr_policy_lists_administrator(policy, approver) ||
+                       (is_for_privacy_officers &&
+                        is_officer(store, &(Strongroom__Caller){.user = sr_unconst(approver)}));
+    if (!is_eligible || sr_author_includes(requester, approver) ||
+        strncmp(requester, SR_REQUESTER_USER_PREFIX, strlen(SR_REQUESTER_USER_PREFIX)) == 0) {
+        return SR_API_SECOND_APPROVER;
+    }
+    return context->policy->identities.has_token_identities &&
+                   sr_token_identity_parse(requester, NULL)
+               ? check_people(policy, requester, approver)
+               : SR_API_NONE;
+}
