@@ -127,7 +127,9 @@ def to_yaml(value, indent=0):
     lines = []
     if isinstance(value, dict):
         for key, item in value.items():
-            if isinstance(item, (dict, list)):
+            if key == "issuers":  # it has PEM and JSON texts, which need quotes
+                lines.append(f"{pad}{key}: {json.dumps(item)}")
+            elif isinstance(item, (dict, list)):
                 lines.append(f"{pad}{key}:")
                 lines.append(to_yaml(item, indent + 1))
             else:

@@ -20,6 +20,7 @@
 #include "node/api/auth/token_cache.h"
 #include "node/cluster/join_token.h"
 #include "proto/attribution.h"
+#include "proto/command.h"
 
 /* It covers this loop's and the leader's pauses between requests for keys. */
 #define KEY_WAIT_MS             4500
