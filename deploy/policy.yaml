@@ -135,6 +135,36 @@ auth:
   emergency_access:
     max_duration: 4h # how long it stays open, up to 1d; 0 disables emergency access
     max_per_day: 3 # how many one administrator can open in 24 hours, 1 to 32
+  # Up to 8 identity providers whose tokens the cluster accepts (docs/operations/identity-providers.md).
+  # They require auth.required and cluster.administrators.
+  # issuers:
+  #   - name: corp # its accounts are named oidc:corp:ACCOUNT
+  #     issuer: https://login.example.org/realms/care # exactly the claim `iss`
+  #     audience: strongroom # what the claim `aud` of a caller's token must include
+  #     end_user_audiences: [care-app] # the audiences of the tokens that applications pass along; up to 32
+  #     algorithms: [RS256] # out of RS256, PS256, and ES256, and the same with 384 and 512
+  #     # Where the discovery document is, unless that is below `issuer`.
+  #     # discovery_url: https://login.internal.example.org/.well-known/openid-configuration
+  #     # keys_url: https://login.example.org/keys # the URL of the key set, instead of discovery
+  #     # keys: '{"keys": [...]}' # the key set itself, for a provider that the nodes cannot reach
+  #     # ca: "-----BEGIN CERTIFICATE-----..." # the CAs of those URLs, as PEM text; default: the node's
+  #     account_claim: sub # the claim that names the account, which its owner must not be able to change; default sub
+  #     token_type: at+jwt # the required header `typ`; by default, JWT, at+jwt, JOSE, or none
+  #     max_token_lifetime: 1d # a token that was issued for longer is rejected; 1s to 30d
+  #     refresh_interval: 30s # how often the leader fetches the keys, 1s to 1h
+  #     outage_extension: 1h # how long tokens outlast their expiry while those fetches fail, 0 to 1d
+  #     required_claims: # up to 8 conditions for every token, also an end user's
+  #       - claim: amr # a name, or a JSON Pointer such as /realm_access/roles
+  #         value: mfa # what the claim must be or contain
+  #     rules: # up to 64; a caller's token must match at least one
+  #       - claim: groups # as in required_claims; `scope` and `scp` are lists of words
+  #         value: ward-systems # what the claim must be or contain
+  #         roles: [care] # up to 8 roles that the token then has
+  #         administrator: false # whether its holder is an administrator
+  #     # The administrators who can be the other side when an account requests or confirms an action.
+  #     people:
+  #       - certificate: root # a name in cluster.administrators
+  #         accounts: [f81d4fae] # all accounts of that person at this issuer, up to 8
 
 # Users and roles (docs/operations/users.md). Applying the file makes each one that it names exactly as declared,
 # as the commands `strongroom user` and `role` would. `strongroom policy show` does not print them.
@@ -153,6 +183,7 @@ auth:
 #       readwrite: [person/] # they may read and write these
 #       erase: [person/] # they may request and cancel the erasure of these subjects
 #       require_attribution: [person/] # their calls on these keys must name an end user and a purpose
+#       require_verified_end_user: [person/] # the same, and they must have that end user's identity token
 #   # Delete all users and roles that this file does not name, except root.
 #   prune: false
 

@@ -251,3 +251,11 @@ log:
 #       connect_timeout: 10s # the time to establish a connection, 100ms to 10m; default 10s
 #       stall_timeout: 30s # a request fails after this long without data, 100ms to 10m; default 30s
 #       max_attempts: 6 # attempts for each request, 1 to 100; default 6
+
+# How this node reaches the policy's auth.issuers while it is the leader. Up to 16 entries; the first match applies.
+# Without one, it connects directly, and trusts the system's CAs.
+# identity_providers:
+#   - url: https://kubernetes.default.svc/ # the start of the URLs that this entry is for, up to a slash
+#     token_file: /var/run/secrets/discovery/token # a bearer token, which is read again for each request
+#     ca_file: /var/run/secrets/discovery/ca.crt # the CAs of the server, unless the issuer has `ca`
+#     # proxy: http://proxy.zone-a.example:3128 # an http://, https://, or socks5h:// proxy

@@ -42,6 +42,7 @@ nav:
       - Java: client/java/README.md
       - C: docs/client.md
       - .NET: client/dotnet/README.md
+      - Identity providers: docs/operations/identity-providers.md
       - Clients without certificates: docs/operations/without-certificates.md
       - Storage for kube-apiserver: docs/operations/kube-apiserver.md
   - Operators:

@@ -173,6 +173,7 @@ METHODS = [
     ("strongroom.v1.Auth/RoleRules", field(1, "reader"), {"reader", "root"}),
     ("strongroom.v1.Auth/UserClearPassword", field(1, "absent"), ROOT),
     ("strongroom.v1.Auth/UserUnlock", field(1, "absent"), ROOT),
+    ("strongroom.v1.Auth/DescribeCaller", b"", USERS),
     ("strongroom.v1.Erasure/Erase", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Cancel", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Confirm", field(1, "none"), ROOT),
