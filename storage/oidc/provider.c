@@ -63,7 +63,7 @@ static bool set_connection(CURL *curl, const struct sr_provider_request *request
            SET(CURLOPT_XFERINFODATA, sr_unconst(request)) && SET(CURLOPT_NOPROGRESS, 0L);
 }
 
-/* Any media type is accepted, because Kubernetes refuses to send its keys as application/json. */
+/* Any media type is accepted, because Kubernetes does not send its keys as application/json. */
 static bool set_message(CURL *curl, const struct sr_provider_request *request, struct sr_buf *out)
 {
     return SET(CURLOPT_URL, request->url) && SET(CURLOPT_USERAGENT, "strongroom") &&

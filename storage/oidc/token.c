@@ -117,7 +117,7 @@ static int select_issuer(const struct sr_trusted_issuers *issuers, const json_t 
         if (strcmp(issuer->issuer, name) != 0) {
             continue;
         }
-        named = issuer;
+        named = named != NULL ? named : issuer;
         meanings += is_addressed_to(audience, issuer, SR_TOKEN_OF_CALLER) +
                     is_addressed_to(audience, issuer, SR_TOKEN_OF_END_USER);
         if (is_addressed_to(audience, issuer, use)) {
@@ -222,14 +222,14 @@ static int read_identity(const json_t *claims, const struct sr_issuer *issuer,
         return sr_err_set(err, SR_INVALID, "its claim %s %s", EXCERPT(name),
                           sr_issuer_check_account(account));
     }
-    /* At many providers, a user can enter the address of somebody else. */
+    /* At many providers, a user can enter the address of another person. */
     if (claim == json_object_get(claims, "email") &&
         !sr_claim_has(json_object_get(claims, "email_verified"), "true")) {
         return sr_err_set(err, SR_INVALID, "its claim email_verified is not true");
     }
     if (snprintf(token->identity, sizeof(token->identity), SR_TOKEN_IDENTITY_PREFIX "%s:%s",
                  issuer->name, account) > SR_TOKEN_IDENTITY_BYTES_MAX) {
-        token->identity[0] = 0; /* the truncated name could be somebody else's */
+        token->identity[0] = 0; /* the truncated name could be another account's */
         return sr_err_set(err, SR_INVALID, "its claim %s makes a name of more than %d bytes",
                           EXCERPT(name), SR_TOKEN_IDENTITY_BYTES_MAX);
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Validates the issuers of a policy. A mistake here either admits strangers or locks everybody out,
- * and its repair needs a second administrator. So everything that the file alone shows is rejected.
+ * Validates the issuers of a policy. A mistake here admits the wrong accounts or locks clients out,
+ * and its repair needs a second administrator. So each one that the file alone shows is rejected.
  */
 #include "storage/policy/issuers.h"
 

@@ -16,6 +16,7 @@ from harness.errors import info_of
 from harness.identity.cluster import RULES, TokenCluster
 
 END_USER = "strongroom-end-user-token"
+STRICT = ("strongroom-strict", "true")  # so that the errors of etcd have reasons too
 
 
 @pytest.fixture
@@ -55,7 +56,7 @@ def test_watches_leases_and_transfers_end_with_the_token(cluster):
         token, requests = cluster.issuer.token(exp=expiry), queue.Queue()
         stack.callback(requests.put, None)
         watches = [watch(channel, token), watch(channel, lasting, (END_USER, cluster.issuer.end_user_token(exp=expiry)))]
-        renewals = rpc_pb2_grpc.LeaseStub(channel).LeaseKeepAlive(iter(requests.get, None), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S)
+        renewals = rpc_pb2_grpc.LeaseStub(channel).LeaseKeepAlive(iter(requests.get, None), metadata=[("token", token), STRICT], timeout=WAIT_TIMEOUT_S)
         requests.put(renewal)
         assert next(renewals).TTL == 600
         download.request("GET", "/v3/blobs/notes/scan", headers={"Authorization": token})
@@ -136,19 +137,19 @@ def test_a_new_policy_fails_no_write(cluster):
 
 
 def test_one_side_of_a_confirmation_is_the_certificate_of_another_person(cluster):
-    def as_caller(name, path, **request):
+    def as_caller(name, path, /, **request):
         is_account = name in ("ruth", "olga", "pat")
         token = cluster.issuer.token(name, ["privacy-officer" if name == "pat" else "ops"]) if is_account else None
         return cluster.outcome(token, path, client=None if is_account else name, **request).partition(":")[0]
 
-    unproven = "SECOND_PERSON_UNPROVEN"
-    cases = [("ruth", "olga", unproven), ("ruth", "ruth", unproven), ("ruth", "root", unproven), ("root", "ruth", unproven),
-             ("olga", "deputy", unproven), ("deputy", "olga", unproven), ("olga", "root", "ok"), ("officer", "ruth", "ok"), ("root", "pat", "ok")]
+    denied = "SECOND_PERSON_UNPROVEN"
+    cases = [("ruth", "olga", denied), ("ruth", "ruth", denied), ("ruth", "root", denied), ("root", "ruth", denied),
+             ("olga", "deputy", denied), ("deputy", "olga", denied), ("olga", "root", "ok"), ("officer", "ruth", "ok"), ("root", "pat", "ok")]
     for number, (requester, approver, expected) in enumerate(cases):
         subject = b"person/%d/" % number
         cluster.call(None, "kv/put", client="app", key=subject + b"a")
         assert as_caller(requester, "strongroom/erasure/erase", subject=subject, reason="request") == "ok"
-        assert as_caller(approver, "strongroom/erasure/confirm", subject=subject) == expected, (requester, approver)
+        assert as_caller(approver, "strongroom/erasure/confirm", subject=subject, reason="checked") == expected, (requester, approver)
 
         assert as_caller(requester, "auth/role/grant", name="rota", perm={"key": subject}) == "ACCESS_PENDING"
         action = cluster.call(None, "strongroom/policy/get", client="root")["state"]["pending"][-1]["id"]

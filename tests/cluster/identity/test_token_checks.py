@@ -77,7 +77,7 @@ def invalid_tokens(issuer):
     token, key = issuer.token, issuer.keys[-1]
     payload = token().split(".")[1]
     shared = encode({"alg": "HS256", "kid": key.id}) + "." + payload
-    stranger = Key()
+    untrusted = Key()
     return [
         ("it expired at 20", token(lifetime=-1)),
         ("its audience (account) does not include strongroom", token(aud=["account"])),
@@ -90,7 +90,7 @@ def invalid_tokens(issuer):
         ("algorithm (HS256) is not supported", shared + "." + encode(hmac.digest(json.dumps(key.jwk).encode(), shared.encode(), "sha256"))),
         ("algorithm (EdDSA) is not supported", token(header={"alg": "EdDSA"})),
         ("algorithm (RS384) is not one that the policy lists", token(key=issuer.keys[1])),
-        ("signature is wrong", token(key=stranger, header={"kid": key.id, "jwk": stranger.jwk, "jku": issuer.url + "/elsewhere"})),
+        ("signature is wrong", token(key=untrusted, header={"kid": key.id, "jwk": untrusted.jwk, "jku": issuer.url + "/elsewhere"})),
         ("extension (crit)", token(header={"crit": ["example"]})),
         ("type (logout+jwt)", token(header={"typ": "logout+jwt"})),
         ("reports an event", token(events={})),
@@ -120,13 +120,13 @@ def test_an_invalid_token_gets_its_reason_and_an_audit_entry(cluster):
     assert [error.partition(":")[0] for error in errors] == ["TOKEN_EXPIRED"] + ["TOKEN_REJECTED"] * (len(cases) - 1)
 
     def entries():
-        return [line for line in cluster.run("root", "audit search --key notes/invalid") if "outcome" in line]
+        return [line for line in cluster.run("root", "audit search --key notes/invalid --operation put") if "outcome" in line]
     wait_for(lambda: len(entries()) == len(cases), "an entry for each denial")
     users = {}
     for (reason, _), entry in zip(cases, entries()):
         assert reason in entry["detail"]
         users[reason] = entry["user"]
-    # Only a signed token names an account, or anybody could make the log blame a person.
+    # Only a signed token names an account, or any client could make the log blame a person.
     assert (users["it expired at 20"], users["signature is wrong"]) == ("oidc:corp:billing", "")
     written = cluster.nodes[0].log() + json.dumps(entries()) + "".join(errors)
     assert not [token for _, token in cases if token[-20:] in written]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An issuer that a test controls completely. It signs the tokens and has the faults that a real provider would refuse."""
+"""An issuer that a test controls completely. It signs the tokens and has the faults that a real provider would not."""
 
 import base64
 import http.server
