@@ -540,7 +540,7 @@ enum sr_retry_class {
       "strongroom: a name of the form oidc:ISSUER:ACCOUNT needs a token of that issuer")           \
     X(CERTIFICATE_REQUIRED, PERMISSION_DENIED, NEVER,                                              \
       "strongroom: this needs an administrator's certificate instead of an identity token")        \
-    X(SECOND_PERSON_UNPROVEN, PERMISSION_DENIED, NEVER,                                            \
+    X(SECOND_PERSON_UNKNOWN, PERMISSION_DENIED, NEVER,                                             \
       "strongroom: if the requester or the approver uses an identity token, the other must use "   \
       "an administrator's certificate that the issuer's `people` lists as a different person")     \
     X(UPGRADE_INCOMPLETE, FAILED_PRECONDITION, NEVER,                                              \

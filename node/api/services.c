@@ -130,5 +130,7 @@ void sr_api_free(struct sr_api *api)
 
 struct sr_rpc_handler sr_api_handler(struct sr_api *api)
 {
-    return api_rpc_handler(api);
+    struct sr_rpc_handler handler = api_rpc_handler(api);
+    handler.is_account_denied = api_is_account_denied;
+    return handler;
 }

@@ -29,6 +29,7 @@
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/policy/identities.h"
 #include "storage/state/policy/policy_state.h"
+#include "storage/state/policy/suspensions.h"
 #include "storage/state/subject/erasure.h"
 
 #define CHANGE_TIMEOUT_MS 5000
@@ -202,7 +203,9 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
         bool is_held = sr_hold_set_protects(retention.holds, due[count]->prefix);
         bool can_cancel = due[count]->deleted == 0;
         if (can_cancel &&
-            (is_held || sr_identities_is_revoked_author(policy, due[count]->requester))) {
+            (is_held || sr_identities_is_revoked_author(policy, due[count]->requester) ||
+             sr_suspensions_cover(policy, due[count]->requester, due[count]->revision,
+                                  due[count]->time_ms))) {
             requests[count].reason = is_held ? held : revoked;
             changes[count] = SR_ERASURE_CHANGE(CANCEL, cancel, &requests[count]);
         }

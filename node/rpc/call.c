@@ -63,7 +63,7 @@ struct rpc_call *rpc_call_new(struct rpc_connection *connection, int32_t stream_
     call->call.key_fingerprint = connection->has_key ? connection->key_fingerprint : NULL;
     call->call.is_anonymous = connection->is_anonymous;
     call->call.has_logged_in = &connection->has_logged_in;
-    call->call.token_debt_ms = &connection->token_debt_ms;
+    call->call.connection_tokens = &connection->tokens;
     call->call.client = (struct sr_bytes){connection->client, connection->client_size};
     call->call.started_ns = sr_clock_monotonic_ns();
     call->call.deadline_ns = UINT64_MAX;

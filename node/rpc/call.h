@@ -16,6 +16,7 @@
 #include "base/quota.h"
 #include "node/rpc/stages.h"
 #include "proto/failure.h"
+#include "proto/limits.h"
 
 struct sr_call;
 
@@ -54,6 +55,13 @@ struct sr_call_operations {
     bool (*reserve)(struct sr_call *call, size_t size);
     void (*resume)(struct sr_call *call);
     bool (*has_space)(struct sr_call *call);
+};
+
+/* What the service notes about the identity tokens of one connection. */
+struct sr_connection_tokens {
+    uint64_t debt_ms; /* limits the rate of invalid ones */
+    /* The identity whose token has set has_logged_in, and which so holds the slot; or "". */
+    char holder[SR_TOKEN_IDENTITY_BYTES_MAX + 1];
 };
 
 struct sr_call {
@@ -95,8 +103,7 @@ struct sr_call {
     /* Set by the service once it has examined an identity token. sr_call_release frees them. */
     struct api_call_tokens *tokens;
     void (*free_tokens)(struct api_call_tokens *tokens);
-    /* Belongs to the connection, and limits the rate of its invalid tokens. NULL: no limit. */
-    uint64_t *token_debt_ms;
+    struct sr_connection_tokens *connection_tokens; /* NULL: the call has no connection */
 
     /* Set by the service when it knows more about the outcome than an error's retry class does. */
     bool is_settled;       /* the result is stored under the request ID */

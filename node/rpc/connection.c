@@ -103,6 +103,13 @@ static bool admit_connection(struct rpc_connection *connection)
     sr_check(!connection->admitted);
     struct sr_rpc *rpc = connection->loop->rpc;
     const char *rejection = rpc_acceptor_check_limits(rpc, connection->handshake.host);
+    /* A provider can invent accounts, each with a share of its own. They must leave space for the
+     * administrator who stops them. */
+    size_t slots = rpc->connections_max;
+    if (rejection == NULL && connection->tokens.holder[0] != 0 &&
+        (size_t)sr_gauge_read(&rpc->admitted) >= slots - (slots + 7) / 8) {
+        rejection = "the remaining connections are reserved for clients with other credentials";
+    }
     sr_handshakes_remove(&connection->loop->handshakes, &connection->handshake);
     if (rejection != NULL) {
         sr_count(&rpc->metrics.rejected, 1);

@@ -154,9 +154,9 @@ struct rpc_connection {
     size_t first_size;
     struct sr_handshake handshake; /* pending until admitted; its host stays valid */
     bool admitted;     /* has a certificate or a login; counts against connections_max */
-    bool is_anonymous; /* these three as in struct sr_call */
+    bool is_anonymous; /* these two as in struct sr_call */
     bool has_logged_in;
-    uint64_t token_debt_ms;
+    struct sr_connection_tokens tokens;
     bool has_preface; /* the client's preface and SETTINGS have arrived */
     bool closing;     /* sr_stream_close was called: no more input or output */
     bool paused;      /* reading is paused for backpressure */

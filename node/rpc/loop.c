@@ -393,6 +393,23 @@ static void check_certificate(struct rpc_connection *connection, uint64_t now_ns
     }
 }
 
+/* The calls of a denied account fail already, but its connections would keep their slots. A proxy
+ * can have other accounts on the same connection, so that is drained first. */
+static void check_holder(struct rpc_connection *connection, uint64_t now_ns)
+{
+    const struct sr_rpc_handler *handler = &connection->loop->handler;
+    if (connection->closing || connection->tokens.holder[0] == 0 ||
+        !handler->is_account_denied(handler->arg, connection->tokens.holder)) {
+        return;
+    }
+    if (connection->drain == RPC_DRAIN_NONE) {
+        rpc_connection_drain(connection);
+    } else if (now_ns > connection->drain_ns + DROPPED_CA_GRACE_NS) {
+        rpc_connection_reject(connection,
+                              "the client's account is revoked, or has lost its issuer");
+    }
+}
+
 /* The watchdog ignores the admin port: an unresponsive page is no reason to restart the node. */
 static void heartbeat(const struct rpc_loop *loop)
 {
@@ -410,6 +427,7 @@ static void on_tick(uv_timer_t *timer)
     for (struct rpc_connection *at = loop->connections; at != NULL; at = at->next) {
         rpc_connection_tick(at, now_ns);
         check_certificate(at, now_ns);
+        check_holder(at, now_ns);
         if (loop->stopping && now_ns - loop->stopping_ns > STOP_GRACE_NS) {
             rpc_connection_close(at, true);
         }

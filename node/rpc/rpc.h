@@ -53,6 +53,9 @@ struct sr_rpc_handler {
     /* Called on each tick for a streaming call until its first message arrives. An error fails the
      * call. May be NULL. */
     enum sr_api_error (*on_idle_stream)(void *arg, const struct sr_call *call, uint64_t now_ns);
+    /* Whether @identity, an sr_connection_tokens.holder, is revoked or has lost its issuer. Its
+     * connection is then closed. Called on each tick. May be NULL if the service sets no holder. */
+    bool (*is_account_denied)(void *arg, const char *identity);
     /* Handles the next message, which is in call->message until this returns. Returning false
      * pauses the stream; the same message is delivered again after sr_call_resume. */
     bool (*on_message)(void *arg, struct sr_call *call);

@@ -152,20 +152,25 @@ int sr_key_set_parse(struct sr_bytes text, struct sr_key_set *ret, struct sr_err
     json_auto_t *root = sr_oidc_parse_object(text);
     const json_t *list = json_object_get(root, "keys");
     ret->count = 0;
+    ret->omission = NULL;
+    size_t bytes = strlen("{\"keys\":[]}");
     if (!json_is_array(list)) {
         return sr_err_set(err, SR_INVALID, "not a JSON object with the array `keys`");
     }
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *jwk = json_array_get(list, i);
         if (json_object_get(jwk, "d") != NULL || json_object_get(jwk, "k") != NULL) {
-            return sr_err_set(err, SR_INVALID, "contains a secret key");
+            ret->omission = "contains a secret key";
+            continue;
         }
         SR_AUTO(close_key) struct sr_signing_key key = {0};
         if (!import_key(jwk, &key)) {
             continue;
         }
-        if (ret->count == SR_KEY_SET_KEYS_MAX) {
-            return sr_err_set(err, SR_INVALID, "more than %d signing keys", SR_KEY_SET_KEYS_MAX);
+        bytes += json_dumpb(key.members, NULL, 0, JSON_COMPACT) + strlen(",");
+        if (ret->count == SR_KEY_SET_KEYS_MAX || bytes > SR_KEY_SET_BYTES_MAX) {
+            ret->omission = "has more signing keys than the cluster can store";
+            break;
         }
         ret->keys[ret->count++] = SR_TAKE(key);
     }
@@ -197,11 +202,12 @@ int sr_static_keys_check(const struct sr_config_source *source, const struct sr_
         const char *text = policy->auth.issuers[i].keys;
         SR_AUTO(sr_key_set_close) struct sr_key_set set = {0};
         struct sr_err invalid = {.text = "has no RSA or EC key for signatures"};
-        if (text != NULL &&
-            (sr_key_set_parse(sr_bytes_of(text), &set, &invalid) != SR_OK || set.count == 0)) {
+        if (text != NULL && (sr_key_set_parse(sr_bytes_of(text), &set, &invalid) != SR_OK ||
+                             set.count == 0 || set.omission != NULL)) {
             char path[SR_CONFIG_PATH_MAX];
             (void)snprintf(path, sizeof(path), "auth.issuers[%u].keys", i);
-            return sr_config_reject(source, err, path, "%s", invalid.text);
+            return sr_config_reject(source, err, path, "%s",
+                                    set.omission != NULL ? set.omission : invalid.text);
         }
     }
     return SR_OK;

@@ -26,11 +26,14 @@ struct sr_signing_key {
 struct sr_key_set {
     struct sr_signing_key keys[SR_KEY_SET_KEYS_MAX]; /* sorted by thumbprint */
     size_t count;
+    const char
+        *omission; /* static: why keys were left out that an operator must know of; or NULL */
 };
 
-/* Parses the JWK Set @text into @ret, which the caller closes even after an error. Keys for
- * encryption, of unsupported types, or of less than 2048 bits of RSA are skipped, so the set can be
- * empty. SR_INVALID: it is no JWK Set, has a secret key, or has too many keys. */
+/* Parses the JWK Set @text into @ret, which the caller closes. Keys for encryption, of unsupported
+ * types, or of less than 2048 bits of RSA are skipped, so the set can be empty. Secret keys, and
+ * those beyond the limits of a set, are an omission. That is no error, because the previous set
+ * would then stay in use, with any key that was withdrawn. SR_INVALID: @text is no JWK Set. */
 int sr_key_set_parse(struct sr_bytes text, struct sr_key_set *ret, struct sr_err *err);
 /* Frees the keys, and leaves @set empty. */
 void sr_key_set_close(struct sr_key_set *set);

@@ -349,8 +349,11 @@ int sr_identity_token_check_time(const struct sr_trusted_issuers *issuers,
         return sr_err_set(err, SR_INVALID, "it is not valid before %s: check the clocks",
                           sr_rfc3339_text(token->not_before_ms, time));
     }
-    /* An outage must not revive a token that had expired before it (decision 0346). */
-    bool is_extended = issuer->outage_since_ms != 0 && token->expires_ms > issuer->outage_since_ms;
+    /* An outage must not revive a token that had expired before it (decision 0346). A later token
+     * shows that its holder can still reach the provider. */
+    bool is_extended = issuer->outage_since_ms != 0 &&
+                       token->expires_ms > issuer->outage_since_ms &&
+                       token->not_before_ms <= issuer->outage_since_ms + SR_TOKEN_CLOCK_SKEW_MS;
     if (now_ms >= token->expires_ms + (is_extended ? issuer->settings->outage_extension_ms : 0)) {
         return sr_err_set(err, SR_REJECTED, "it expired at %s",
                           sr_rfc3339_text(token->expires_ms, time));

@@ -7,7 +7,7 @@ strongroom_library(sr_state
         pending/pending_list.c pending/pending_purge.c pending/validate.c
         control/stamp.c control/values.c
         policy/admission.c policy/confirmation.c policy/identities.c policy/issuer_keys.c
-        policy/policy_state.c policy/retention_edit.c policy/safeguards.c
+        policy/policy_state.c policy/retention_edit.c policy/safeguards.c policy/suspensions.c
         users/reconcile.c users/sessions_command.c users/users_command.c users/users_state.c
         values/command_values.c values/dictionaries.c
         subject/erasure_state.c subject/subject_command.c subject/subject_result.c

@@ -136,8 +136,10 @@ void api_audit_on_fail(void *arg, const struct sr_call *call, const struct sr_fa
 {
     struct sr_api *api = arg;
     enum sr_api_error error = failure->error;
-    /* Transient errors are not denials, and a node that returns them can rarely record them. */
-    if (!api_audit_is_on(api) || failure->code == SR_GRPC_UNAVAILABLE ||
+    /* Transient errors are not denials, and a node that returns them can rarely record them. But
+     * during an outage of its issuer, a forged token gets no other error. */
+    if (!api_audit_is_on(api) ||
+        (failure->code == SR_GRPC_UNAVAILABLE && error != SR_API_ISSUER_KEY_UNAVAILABLE) ||
         failure->code == SR_GRPC_DEADLINE_EXCEEDED || error == SR_API_TOO_MANY_REQUESTS) {
         return;
     }

@@ -108,18 +108,19 @@ static struct api_token *attach(struct api_tokens *tokens, const struct sr_call 
 static bool verify(struct api_tokens *tokens, const struct sr_call *call, struct api_token *token)
 {
     bool is_known_client = !call->is_anonymous || *call->has_logged_in;
-    if (token->generation != 0 || call->token_debt_ms == NULL ||
+    if (token->generation != 0 || call->connection_tokens == NULL ||
         (token->use == SR_TOKEN_OF_END_USER && is_known_client)) {
         api_token_verify(&tokens->cache, token);
         return true;
     }
     uint64_t now_ms = sr_clock_monotonic_ms();
-    uint64_t debt_ms = *call->token_debt_ms > now_ms ? *call->token_debt_ms : now_ms;
+    uint64_t debt_ms =
+        call->connection_tokens->debt_ms > now_ms ? call->connection_tokens->debt_ms : now_ms;
     if (debt_ms >= now_ms + INVALID_BURST * INVALID_INTERVAL_MS) {
         return false;
     }
     api_token_verify(&tokens->cache, token);
-    *call->token_debt_ms = debt_ms + (token->status != SR_OK ? INVALID_INTERVAL_MS : 0);
+    call->connection_tokens->debt_ms = debt_ms + (token->status != SR_OK ? INVALID_INTERVAL_MS : 0);
     return true;
 }
 
@@ -196,6 +197,15 @@ uint64_t api_token_expiry_ms(const struct sr_call *call)
 const char *api_end_user_identity(const struct sr_call *call)
 {
     return proved(call, SR_TOKEN_OF_END_USER)->identity;
+}
+
+bool api_is_account_denied(void *arg, const char *identity)
+{
+    const struct sr_api *api = arg;
+    struct sr_token_identity parts;
+    return sr_identity_check(&api->policy.identities, identity, NULL) != SR_API_NONE ||
+           !sr_token_identity_parse(identity, &parts) ||
+           sr_issuer_find(api_policy(api), parts.issuer) == NULL;
 }
 
 /* ---- Unknown keys ---- */
@@ -318,8 +328,10 @@ bool api_authenticate_token(struct sr_api *api, struct sr_call *call, unsigned f
     if (!admit(api, call, SR_TOKEN_OF_CALLER, flags)) {
         return false;
     }
-    if (call->is_anonymous) {
+    if (call->is_anonymous && !*call->has_logged_in) {
         *call->has_logged_in = true;
+        (void)snprintf(call->connection_tokens->holder, sizeof(call->connection_tokens->holder),
+                       "%s", api_token_identity(call));
     }
     return true;
 }

@@ -39,4 +39,7 @@ uint64_t api_token_expiry_ms(const struct sr_call *call);
 /* The same text for its end user. */
 const char *api_end_user_identity(const struct sr_call *call);
 
+/* sr_rpc_handler.is_account_denied. @arg is the API. */
+bool api_is_account_denied(void *arg, const char *identity);
+
 #endif

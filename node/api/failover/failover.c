@@ -26,7 +26,7 @@ static bool is_operator(const struct sr_api *api, const struct sr_call *call)
     const struct sr_config *config = api->env->config;
     for (unsigned i = 0; i < config->cluster.failover_operators_count; i++) {
         if (strcmp(config->cluster.failover_operators[i], call->actor) == 0) {
-            return true;
+            return !api_has_identity_token(api, call);
         }
     }
     return false;

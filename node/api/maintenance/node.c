@@ -73,7 +73,8 @@ static bool can_seal(const struct sr_api *api, const struct sr_call *call)
     return policy->cluster.sealers_count == 0
                ? api_is_listed_admin(api, call)
                : sr_policy_lists(policy->cluster.sealers, policy->cluster.sealers_count,
-                                 call->actor);
+                                 call->actor) &&
+                     !api_has_identity_token(api, call);
 }
 
 static void handle_seal(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)

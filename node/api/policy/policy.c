@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/secret.h"
+#include "node/api/auth/auth.h"
 #include "node/api/policy/describe_access.h"
 #include "node/api/policy/retention.h"
 #include "node/config/backup.h"
@@ -21,6 +22,7 @@
 #include "storage/mvcc/compression.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/oidc/key_set.h"
+#include "storage/policy/declarations.h"
 #include "storage/state/cluster/cluster.h"
 
 /* A page of holds ends with this many, or at SR_PAGE_BYTES. */
@@ -103,29 +105,73 @@ void api_policy_propose(struct sr_api *api, struct sr_call *call,
     api_propose(api, call, &command);
 }
 
+static bool is_known_role(const struct sr_api *api, const struct sr_policy *policy,
+                          const struct sr_issuer *issuer, const char *role)
+{
+    const struct sr_issuer *old = sr_issuer_find(api_policy(api), issuer->name);
+    /* The rule for a role that has been deleted must not block other changes. */
+    for (unsigned i = 0; old != NULL && i < old->rules_count; i++) {
+        if (sr_policy_lists(old->rules[i].roles, old->rules[i].roles_count, role)) {
+            return true;
+        }
+    }
+    return sr_role_is_built_in(role) || sr_access_role(api_access(api), role) != NULL ||
+           (policy->access != NULL && sr_declared_role(policy->access, role) != NULL);
+}
+
+/* A role can be a restriction, so a misspelled one could give tokens more than was reviewed. */
+static int check_issuer_roles(const struct sr_api *api, const struct sr_policy *policy,
+                              struct sr_err *err)
+{
+    for (unsigned i = 0; i < policy->auth.issuers_count; i++) {
+        const struct sr_issuer *issuer = &policy->auth.issuers[i];
+        for (unsigned k = 0; k < issuer->rules_count; k++) {
+            for (unsigned at = 0; at < issuer->rules[k].roles_count; at++) {
+                if (!is_known_role(api, policy, issuer, issuer->rules[k].roles[at])) {
+                    return sr_err_set(err, SR_NOT_FOUND,
+                                      "auth.issuers[%u].rules[%u].roles[%u]: no such role", i, k,
+                                      at);
+                }
+            }
+        }
+    }
+    return SR_OK;
+}
+
+/* Fills @ret, which the caller closes even after an error. */
+static int load_request(const Strongroom__V1__PolicyApplyRequest *request, struct sr_policy *ret,
+                        struct sr_err *err)
+{
+    SR_TRY(sr_policy_unpack(request->settings, request->n_settings, ret, err));
+    SR_TRY(sr_config_check_algorithms(ret->backup, err));
+    SR_TRY(sr_config_check_targets(&(struct sr_config_source){0}, ret->backup, err));
+    return sr_static_keys_check(&(struct sr_config_source){0}, ret, err);
+}
+
+static void fail_invalid(struct sr_call *call, const struct sr_err *err)
+{
+    char text[SR_ERR_TEXT_MAX + 16];
+    (void)snprintf(text, sizeof(text), "strongroom: %s", err->text);
+    sr_call_fail(call, SR_API_POLICY_INVALID, text);
+}
+
 /* Validates the settings here too, because apply cannot name the invalid one. */
 static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    struct sr_policy policy;
+    Strongroom__V1__PolicyApplyRequest *request = (Strongroom__V1__PolicyApplyRequest *)message;
+    SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
     struct sr_err err = {0};
-    Strongroom__V1__PolicyChange change =
-        SR_POLICY_CHANGE(APPLY, apply, (Strongroom__V1__PolicyApplyRequest *)message);
-    bool is_valid =
-        sr_policy_unpack(change.apply->settings, change.apply->n_settings, &policy, &err) ==
-            SR_OK &&
-        sr_config_check_algorithms(policy.backup, &err) == SR_OK &&
-        sr_config_check_targets(&(struct sr_config_source){0}, policy.backup, &err) == SR_OK &&
-        sr_static_keys_check(&(struct sr_config_source){0}, &policy, &err) == SR_OK;
-    unsigned level = is_valid ? sr_policy_feature_level(&policy) : 1;
-    sr_policy_close(&policy);
+    if (load_request(request, &policy, &err) != SR_OK) {
+        fail_invalid(call, &err);
+        return;
+    }
+    unsigned level = sr_policy_feature_level(&policy);
     if (level > 1 && level > sr_store_feature_level(api->env->store)) {
         api_reject_after_catch_up(api, call, SR_API_UPGRADE_INCOMPLETE);
-    } else if (is_valid) {
-        api_policy_propose(api, call, change);
-    } else {
-        char text[SR_ERR_TEXT_MAX + 16];
-        (void)snprintf(text, sizeof(text), "strongroom: %s", err.text);
-        sr_call_fail(call, SR_API_POLICY_INVALID, text);
+    } else if (check_issuer_roles(api, &policy, &err) == SR_OK) {
+        api_policy_propose(api, call, SR_POLICY_CHANGE(APPLY, apply, request));
+    } else if (api_is_caught_up(api, call)) {
+        fail_invalid(call, &err);
     }
 }
 

@@ -28,6 +28,8 @@
  * fetches, and then one in each interval. */
 #define REQUEST_BURST       5
 #define REQUEST_INTERVAL_MS UINT64_C(3000)
+/* The pause after such a fetch has failed. */
+#define REQUEST_PAUSE_MS 30000
 /* An outage ends after this many refresh intervals without a failure. */
 #define RECOVERY_INTERVALS 4
 
@@ -44,6 +46,7 @@ struct sr_key_fetcher {
     uint64_t term; /* of the last fetch, like the next two */
     uint64_t policy_version;
     uint64_t requests;
+    bool is_requested; /* only a request has caused the last fetch */
     uint64_t due_ms;
     uint64_t request_debt_ms;     /* when the entire burst is available again */
     uint64_t succeeding_since_ms; /* 0: the last fetch has failed */
@@ -135,10 +138,6 @@ static int fetch(struct sr_key_fetcher *fetcher, const struct sr_issuer *issuer,
     }
     SR_TRY_PREFIX(sr_key_set_parse(sr_buf_bytes(&published), &ret->set, err), err, "key set");
     sr_key_set_write(&ret->set, &ret->text);
-    if (ret->text.size > SR_KEY_SET_BYTES_MAX) {
-        return sr_err_set(err, SR_LIMIT, "key set: its signing keys exceed %zu bytes",
-                          SR_KEY_SET_BYTES_MAX);
-    }
     sr_buf_append_u8(&ret->text, 0);
     for (size_t i = 0; i < ret->set.count; i++) {
         ret->thumbprints[i] = ret->set.keys[i].thumbprint;
@@ -201,6 +200,9 @@ static bool refresh(struct sr_key_fetcher *fetcher, const struct sr_issuer *issu
         uint64_t now_ms = sr_clock_monotonic_ms();
         fetcher->succeeding_since_ms =
             fetcher->succeeding_since_ms != 0 ? fetcher->succeeding_since_ms : now_ms;
+        if (fetched.set.omission != NULL) {
+            (void)sr_err_set(&err, SR_INVALID, "key set: %s", fetched.set.omission);
+        }
         next.key_set = (char *)fetched.text.data;
         next.key_ids = fetched.thumbprints;
         next.n_key_ids = fetched.set.count;
@@ -211,7 +213,11 @@ static bool refresh(struct sr_key_fetcher *fetcher, const struct sr_issuer *issu
         }
     } else {
         fetcher->succeeding_since_ms = 0;
-        next.outage_since_ms = old->outage_since_ms != 0 ? old->outage_since_ms : started_ms;
+        /* Any client can cause requests, and must not extend its token by exceeding the provider's
+         * rate limit with them. The next scheduled fetch decides, after a pause. */
+        if (old->outage_since_ms == 0 && !fetcher->is_requested) {
+            next.outage_since_ms = started_ms;
+        }
     }
     return propose_change(fetcher, old, &next) && has_succeeded;
 }
@@ -224,13 +230,16 @@ static bool begin_fetch(struct sr_key_fetcher *fetcher, uint64_t term)
     uint64_t now_ms = sr_clock_monotonic_ms();
     uint64_t requests = sr_store_key_requests(fetcher->store, fetcher->position);
     uint64_t debt_ms = fetcher->request_debt_ms > now_ms ? fetcher->request_debt_ms : now_ms;
-    if (term != fetcher->term || fetcher->policy.version != fetcher->policy_version) {
+    bool is_new = term != fetcher->term || fetcher->policy.version != fetcher->policy_version;
+    fetcher->is_requested = !is_new && now_ms < fetcher->due_ms;
+    if (is_new) {
         fetcher->succeeding_since_ms = 0; /* the position can be another issuer's now */
-    } else if (requests != fetcher->requests &&
-               debt_ms < now_ms + REQUEST_BURST * REQUEST_INTERVAL_MS) {
+    } else if (fetcher->is_requested) {
+        if (requests == fetcher->requests || fetcher->succeeding_since_ms == 0 ||
+            debt_ms >= now_ms + REQUEST_BURST * REQUEST_INTERVAL_MS) {
+            return false;
+        }
         fetcher->request_debt_ms = debt_ms + REQUEST_INTERVAL_MS;
-    } else if (now_ms < fetcher->due_ms) {
-        return false;
     }
     fetcher->term = term;
     fetcher->policy_version = fetcher->policy.version;
@@ -255,8 +264,9 @@ static void poll_issuer(struct sr_key_fetcher *fetcher)
     if (fetcher->position < auth->issuers_count && begin_fetch(fetcher, term)) {
         const struct sr_issuer *issuer = &auth->issuers[fetcher->position];
         uint64_t wait_ms = issuer->refresh_interval_ms;
-        if (!refresh(fetcher, issuer) && wait_ms > RETRY_MS) {
-            wait_ms = RETRY_MS;
+        uint64_t retry_ms = fetcher->is_requested ? REQUEST_PAUSE_MS : RETRY_MS;
+        if (!refresh(fetcher, issuer) && wait_ms > retry_ms) {
+            wait_ms = retry_ms;
         }
         fetcher->due_ms = sr_clock_monotonic_ms() + wait_ms;
     }

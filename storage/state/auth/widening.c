@@ -373,15 +373,49 @@ static bool lifts_attribution(const struct sr_widening_scope *scope, const char 
     return false;
 }
 
-static bool deletion_widens(const struct sr_widening_scope *scope, const char *role)
+static bool deletion_frees_tokens(const struct sr_widening_scope *scope,
+                                  const struct sr_policy *settings, const char *role)
 {
-    for (unsigned i = 0; scope->settings != NULL && i < scope->settings->auth.issuers_count; i++) {
-        const struct sr_issuer *issuer = &scope->settings->auth.issuers[i];
+    for (unsigned i = 0; settings != NULL && i < settings->auth.issuers_count; i++) {
+        const struct sr_issuer *issuer = &settings->auth.issuers[i];
         if (gives_role(issuer, NULL, role) && lifts_attribution(scope, role, NULL, issuer)) {
             return true;
         }
     }
-    return lifts_attribution(scope, role, NULL, NULL);
+    return false;
+}
+
+/* Whether @role has a restriction, and a rule of an issuer in the pending @policy gives it. Its
+ * reviewer relies on that restriction, also for roles that this policy has yet to create. */
+static bool restricts_pending_tokens(const Strongroom__V1__PolicyApplyRequest *policy,
+                                     const Strongroom__Role *role)
+{
+    static const char issuers[] = "auth.issuers[";
+    bool restricts = false;
+    for (size_t i = 0; role != NULL && i < role->n_rules; i++) {
+        restricts |= sr_rule_kind_restricts(role->rules[i]->kind);
+    }
+    for (size_t i = 0; restricts && i < policy->n_settings; i++) {
+        const Strongroom__V1__PolicySetting *setting = policy->settings[i];
+        if (strncmp(setting->path, issuers, strlen(issuers)) == 0 &&
+            strstr(setting->path, ".roles[") != NULL && strcmp(setting->value, role->name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool deletion_widens(const struct sr_widening_scope *scope, const char *role)
+{
+    for (size_t i = 0; i < scope->policy->n_pending; i++) {
+        const Strongroom__V1__PendingAction *action = scope->policy->pending[i];
+        if (action->kind_case == SR_ACTION_KIND(POLICY) &&
+            restricts_pending_tokens(action->policy, find_role(scope, role))) {
+            return true;
+        }
+    }
+    return deletion_frees_tokens(scope, scope->settings, role) ||
+           lifts_attribution(scope, role, NULL, NULL);
 }
 
 bool sr_issuer_change_widens(const struct sr_widening_scope *scope, const struct sr_issuer *from,

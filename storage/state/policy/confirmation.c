@@ -37,7 +37,7 @@ static enum sr_api_error check_people(const struct sr_policy *policy, const char
             : NULL;
     bool are_two = issuer != NULL && sr_issuer_is_other_person(issuer, other, identity.account) &&
                    !sr_author_includes(token_author, other);
-    return are_two ? SR_API_NONE : SR_API_SECOND_PERSON_UNPROVEN;
+    return are_two ? SR_API_NONE : SR_API_SECOND_PERSON_UNKNOWN;
 }
 
 enum sr_api_error sr_confirmation_check(struct sr_store *store, const char *requester,

@@ -13,13 +13,18 @@
 
 #define KEY_ID_BYTES_MAX 64
 
-bool sr_settings_have_issuer(const Strongroom__V1__PolicyState *state, const char *name)
+bool sr_setting_names_issuer(const Strongroom__V1__PolicySetting *setting)
 {
     static const char list[] = "auth.issuers[";
+    return strncmp(setting->path, list, strlen(list)) == 0 &&
+           strcmp(setting->path + strcspn(setting->path, "]"), "].name") == 0;
+}
+
+bool sr_settings_have_issuer(const Strongroom__V1__PolicyState *state, const char *name)
+{
     for (size_t i = 0; i < state->n_settings; i++) {
         const Strongroom__V1__PolicySetting *setting = state->settings[i];
-        if (strncmp(setting->path, list, strlen(list)) == 0 &&
-            strcmp(setting->path + strcspn(setting->path, "]"), "].name") == 0 &&
+        if (sr_setting_names_issuer(setting) &&
             (name == NULL || strcmp(setting->value, name) == 0)) {
             return true;
         }

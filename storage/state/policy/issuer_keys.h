@@ -12,6 +12,8 @@
 
 struct sr_store;
 
+/* Whether the value of @setting is the name of an issuer. */
+bool sr_setting_names_issuer(const Strongroom__V1__PolicySetting *setting);
 /* Whether the settings of @state have the issuer @name, or with NULL any. They are not parsed. */
 bool sr_settings_have_issuer(const Strongroom__V1__PolicyState *state, const char *name);
 

@@ -30,6 +30,7 @@
 #include "storage/state/pending/validate.h"
 #include "storage/state/policy/identities.h"
 #include "storage/state/policy/issuer_keys.h"
+#include "storage/state/policy/suspensions.h"
 
 static uint64_t version_of(const struct sr_system_record *record)
 {
@@ -116,12 +117,13 @@ static int check_record(struct sr_system_record *record, const Strongroom__V1__P
     const Strongroom__V1__PolicyState *state =
         sr_system_record_unpack(record, &strongroom__v1__policy_state__descriptor);
     /* Epoch 0 stands for a missing record. The version must fit into half of sr_access_version. */
-    bool is_valid = state != NULL && state->epoch > 0 && state->version <= UINT32_MAX &&
-                    (state->version > 0) == (state->n_settings > 0) &&
-                    state->n_pending <= SR_PENDING_ACTIONS_MAX &&
-                    state->n_finished_purges <= SR_PENDING_ACTIONS_MAX &&
-                    state->n_revoked <= SR_REVOKED_MAX && state->n_indexes <= SR_INDEXES_MAX &&
-                    state->n_issuer_keys <= SR_ISSUERS_MAX && emergencies_are_valid(state);
+    bool is_valid =
+        state != NULL && state->epoch > 0 && state->version <= UINT32_MAX &&
+        (state->version > 0) == (state->n_settings > 0) &&
+        state->n_pending <= SR_PENDING_ACTIONS_MAX &&
+        state->n_finished_purges <= SR_PENDING_ACTIONS_MAX && state->n_revoked <= SR_REVOKED_MAX &&
+        state->n_indexes <= SR_INDEXES_MAX && state->n_issuer_keys <= SR_ISSUERS_MAX &&
+        state->n_issuer_suspensions <= SR_SUSPENSIONS_MAX && emergencies_are_valid(state);
     if (is_valid && (valid == NULL || !have_same_settings(valid, state))) {
         is_valid = are_valid(state->settings, state->n_settings);
     }
@@ -170,6 +172,9 @@ int sr_policy_state_install_holds(struct sr_store *store, Strongroom__V1__Policy
     if (!have_same_settings(before, &next)) {
         sr_issuer_keys_follow_settings(&next, issuer_keys);
     }
+    struct sr_suspensions suspensions;
+    sr_suspensions_follow(before, &next, store->apply.revision, store->apply_context->change_ms,
+                          &suspensions);
     next.epoch++;
     /* The legal holds are stored in rows outside of this record. Their count and digest put them
      * into the state hash, and show whether a store has all of those rows. */

@@ -62,6 +62,25 @@ def test_keys_of_a_former_source_stop_at_once(tmp_path):
         cluster.set_issuers({**cluster.entry, "keys_url": cluster.issuer.url + "/absent"})
         assert "HTTP status 404" in cluster.issuer_keys()["error"]
         assert cluster.outcome(token).startswith("ISSUER_KEY_UNAVAILABLE")
+        wait_for(lambda: "ISSUER_KEY_UNAVAILABLE" in cluster.strongroom("audit", "search", client="root").stdout, "its audit entry")
+
+
+def test_a_faulty_key_set_still_withdraws_keys(tmp_path):
+    with TokenCluster(tmp_path, settings={"refresh_interval": "1s"}) as cluster:
+        for others, error in (([{"kty": "oct", "k": "AA"}], "secret key"), ([Key("ES256").jwk for _ in range(33)], "more signing keys")):
+            before = set(cluster.issuer_keys()["key_ids"])
+            cluster.issuer.keys, cluster.issuer.other_jwks = [Key()], others
+            wait_for(lambda error=error: error in cluster.issuer_keys().get("error", ""), "the fetch")
+            keys = cluster.issuer_keys()
+            assert not before & set(keys["key_ids"]) and "outage_since_ms" not in keys
+
+
+def test_a_client_cannot_begin_an_outage(tmp_path):
+    with TokenCluster(tmp_path, settings={"refresh_interval": "1h"}) as cluster:
+        cluster.issuer.status = 429
+        assert cluster.outcome(cluster.issuer.token(header={"kid": "unknown"})) != "ok"
+        wait_for(lambda: "429" in cluster.issuer_keys().get("error", ""), "the requested fetch")
+        assert "outage_since_ms" not in cluster.issuer_keys()
 
 
 def test_sources_of_keys(tmp_path):

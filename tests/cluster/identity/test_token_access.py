@@ -142,7 +142,7 @@ def test_one_side_of_a_confirmation_is_the_certificate_of_another_person(cluster
         token = cluster.issuer.token(name, ["privacy-officer" if name == "pat" else "ops"]) if is_account else None
         return cluster.outcome(token, path, client=None if is_account else name, **request).partition(":")[0]
 
-    denied = "SECOND_PERSON_UNPROVEN"
+    denied = "SECOND_PERSON_UNKNOWN"
     cases = [("ruth", "olga", denied), ("ruth", "ruth", denied), ("ruth", "root", denied), ("root", "ruth", denied),
              ("olga", "deputy", denied), ("deputy", "olga", denied), ("olga", "root", "ok"), ("officer", "ruth", "ok"), ("root", "pat", "ok")]
     for number, (requester, approver, expected) in enumerate(cases):

@@ -162,6 +162,7 @@ def test_the_client_of_an_ended_session_still_gets_the_error_of_etcd(cluster):
     ({"keys_url": "http://127.0.0.1/keys"}, "must be an https:// URL"), ({"issuer": "kubernetes"}, "needs discovery_url"),
     ({"end_user_audiences": [AUDIENCE]}, "must not include `audience`"), ({"keys": '{"keys": []}'}, "has no RSA or EC key"),
     ({"keys": '{"keys": [{"kty": "oct", "k": "AA"}]}'}, "contains a secret key"), ({"ca": "/etc/ca.crt"}, "PEM text"),
+    ({"rules": [{"claim": "groups", "value": "care", "roles": ["care", "stirct"]}]}, "no such role"),
     ({"people": [{"certificate": "app"}]}, "must be in cluster.administrators"),
     ({"people": [{"certificate": "root", "accounts": ["oidc:corp:ruth"]}]}, "nor begin with oidc")])
 def test_a_mistake_in_an_issuer_is_named(cluster, changes, rule):
