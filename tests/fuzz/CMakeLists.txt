@@ -88,3 +88,7 @@ target_link_options(fuzz_json_path PRIVATE -fsanitize=fuzzer)
 add_executable(fuzz_json_record fuzz_json_record.c)
 target_link_libraries(fuzz_json_record PRIVATE sr_state)
 target_link_options(fuzz_json_record PRIVATE -fsanitize=fuzzer)
+
+add_executable(fuzz_token fuzz_token.c)
+target_link_libraries(fuzz_token PRIVATE sr_oidc)
+target_link_options(fuzz_token PRIVATE -fsanitize=fuzzer)
