@@ -83,7 +83,7 @@ def load_words(op, **options):
     """Returns the command of the load generator. Each keyword is one of its options."""
     words = [str(LOAD), "--op", op, "--seed", str(time.monotonic_ns())]
     for name, value in options.items():
-        words += [f"--{name.replace('_', '-')}", str(int(value))]
+        words += [f"--{name.replace('_', '-')}", str(value if isinstance(value, pathlib.Path) else int(value))]
     return words
 
 

@@ -46,6 +46,7 @@ struct load_options {
     const char *ca;
     const char *certificate;
     const char *key;
+    char token[16384 + 1]; /* an identity token, or empty */
     enum load_op op;
     uint64_t clients;
     uint64_t connections;

@@ -129,7 +129,7 @@ void load_submit(struct load_client *client)
     struct load_connection *connection = client->connection;
     uint8_t end_user[LOAD_UUID_BYTES];
     uint8_t request_id[LOAD_UUID_BYTES];
-    const nghttp2_nv headers[] = {
+    nghttp2_nv headers[] = {
         HEADER(":method", "POST", 4),
         HEADER(":scheme", "https", 5),
         HEADER(":path", client->path, strlen(client->path)),
@@ -139,12 +139,17 @@ void load_submit(struct load_client *client)
         HEADER("on-behalf-of", end_user, sizeof(end_user)),
         HEADER("purpose", "direct-care", 11),
         HEADER("strongroom-request-id", request_id, sizeof(request_id)),
+        {0}, /* room for the token */
     };
-    size_t count = sizeof(headers) / sizeof(headers[0]) - 3;
+    size_t count = sizeof(headers) / sizeof(headers[0]) - 4;
     if (load_options.end_users > 0) {
         load_uuid(end_user, client->key % load_options.end_users);
         load_uuid(request_id, load_random());
         count += client->op < LOAD_GET ? 3 : 2;
+    }
+    if (load_options.token[0] != 0) {
+        headers[count++] =
+            (nghttp2_nv)HEADER("token", load_options.token, strlen(load_options.token));
     }
     nghttp2_data_provider body = {.source.ptr = client, .read_callback = read_body};
     client->sent = 0;

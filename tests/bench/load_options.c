@@ -12,6 +12,7 @@ struct load_options load_options = {
     .clients = 1, .keys = 1, .stride = 1, .value_bytes = 256, .ttl = 60, .seed = 1};
 
 static const char *op_name = "";
+static const char *token_file;
 
 static const struct {
     const char *name;
@@ -49,6 +50,7 @@ static const struct {
     {"--cacert", &load_options.ca, NULL, "(required)"},
     {"--cert", &load_options.certificate, NULL, "(required)"},
     {"--key", &load_options.key, NULL, "(required)"},
+    {"--token-file", &token_file, NULL, "has an identity token to send with each call"},
     {"--op", &op_name, NULL, "one of the operations below (required)"},
     {"--clients", NULL, &load_options.clients, "concurrent calls"},
     {"--connections", NULL, &load_options.connections, "default: one per client, up to 16"},
@@ -112,11 +114,24 @@ static void set(const char *name, const char *value)
     }
 }
 
+static void read_token(void)
+{
+    FILE *file = fopen(token_file, "r");
+    if (file == NULL || fgets(load_options.token, sizeof(load_options.token), file) == NULL) {
+        load_die(token_file, "cannot read a token");
+    }
+    load_options.token[strcspn(load_options.token, "\n")] = 0;
+    fclose(file);
+}
+
 void load_parse(int argc, char **argv)
 {
     struct load_options *all = &load_options;
     for (int i = 1; i < argc; i += 2) {
         set(argv[i], argv[i + 1]);
+    }
+    if (token_file != NULL) {
+        read_token();
     }
     while (all->op < LOAD_OPS && strcmp(ops[all->op].name, op_name) != 0) {
         all->op++;

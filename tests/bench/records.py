@@ -12,7 +12,7 @@ SUBJECTS, PER_SUBJECT, END_USERS, VALUE_BYTES = 1000, 50, 1000, 1500
 WRITES_PER_CALL = {"get": 0, "find": 0, "list": 0, "mix": 0.1, "put": 1, "change": 1, "update": 1}
 
 
-def call_etcd_api(cluster, options, op, clients, shape):
+def call_etcd_api(cluster, options, op, clients, shape, user="care", **load):
     is_ours, nodes = isinstance(cluster, Strongroom), cluster.leader_first()
     if not cluster.filled:
         if is_ours:
@@ -21,8 +21,8 @@ def call_etcd_api(cluster, options, op, clients, shape):
         time.sleep(options.settle)
     revision, cpu_s = cluster.load("get", calls=1, **shape)["revision"], cluster.cpu_s()
     commits = is_ours and cluster.commits()
-    result = cluster.load(op, nodes, user="care" if is_ours else "root", clients=clients,
-                          milliseconds=options.seconds * 1000, **shape)
+    result = cluster.load(op, nodes, user=user if is_ours else "root", clients=clients,
+                          milliseconds=options.seconds * 1000, **shape, **load)
     return {**result, "value": result["calls"] / result["seconds"], "writes": result["revision"] - revision,
             "cpu_us": (cluster.cpu_s() - cpu_s) * 1e6 / result["calls"], "commits": is_ours and cluster.commits() - commits}
 
@@ -39,11 +39,11 @@ def records_shape(options):
             "end_users": END_USERS, "value_bytes": VALUE_BYTES}
 
 
-def records(cluster, options, op, clients):
+def records(cluster, options, op, clients, **caller):
     shape = records_shape(options)
     audits = isinstance(cluster, (Strongroom, Postgres))
     entries = audits and cluster.audit_entries()
-    result = (call_postgres if isinstance(cluster, Postgres) else call_etcd_api)(cluster, options, op, clients, shape)
+    result = (call_postgres if isinstance(cluster, Postgres) else call_etcd_api)(cluster, options, op, clients, shape, **caller)
     require(not audits or cluster.audit_entries() - entries >= result["calls"], "a call was not audited")
     # The mix is random, and a few updates conflict.
     require(result["writes"] >= 0.7 * WRITES_PER_CALL[op] * result["calls"] - 20, "too few records were written")

@@ -24,12 +24,14 @@ from record_size import record_bytes
 from records import indexed, records
 from scale import audit_search, audit_since, erasure_bytes, erasure_latency
 from shares import under_attack
+from tokens import token_gets
 
 KB, MB = 1 << 10, 1 << 20
 RECORD = 2 * KB
 # The options of each group's clusters.
 GROUPS = {"records": {"subjects": True, "backups": "scheduled"}, "erasure": {"subjects": True, "backups": "on request"},
           "indexes": {"subjects": True, "backups": "scheduled"}, "blobs": {},
+          "tokens": {"subjects": True, "backups": "scheduled"},
           "patients": {"subjects": True, "backups": "scheduled"},
           "people": {"subjects": True, "voters": (1,), "backups": "on request"},
           "bulk": {"subjects": True, "voters": (1,), "settings": {"memory_limit_bytes": NODE_MIB * MB}},
@@ -41,7 +43,7 @@ GROUPS = {"records": {"subjects": True, "backups": "scheduled"}, "erasure": {"su
 SCALE_GROUPS = {"erasure", "audit", "fhir"}  # compared only with an older build
 # The groups that have a table of their own, and what that compares them with.
 OWN_TABLES = {"indexes": ("PostgreSQL", "before"), "patients": ("PostgreSQL", "before"), "people": ("PostgreSQL", "before"),
-              "bulk": ("PostgreSQL",), "blobs": ("before",)}
+              "bulk": ("PostgreSQL",), "blobs": ("before",), "tokens": ()}
 BUILD_LOADS = {"build-p99-light": ("100 per second", {"clients": 8, "rate": 100}), "build-p99-1": ("1 client", {"clients": 1}),
                "build-p99": ("64 clients", {"clients": 64})}
 # The rows that a system does not run.
@@ -389,6 +391,7 @@ ROWS = {
        for op, title in (("get", "audited get"), ("list", "audited list of 50"), ("mix", "90 % audited get, 10 % put"),
                          ("put", "put"), ("update", "read-modify-write"))
        for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
+    "token-get": row("tokens", "audited get with an RS256 token of 1 KB, 64 clients", "/s", token_gets, clients=64),
     **{f"index-{op}{suffix}": row("indexes", f"{title}, {who}", "/s", indexed, op=op, clients=clients)
        for op, title in (("find", "audited unique lookup"), ("put", "indexed put"), ("change", "put that changes the indexed value"))
        for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
