@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import pathlib
+import signal
 import ssl
 import subprocess
 import urllib.error
@@ -61,14 +62,20 @@ class Provider:
 
     def close(self):
         if self.process is not None:
-            self.process.kill()
+            self.signal(signal.SIGKILL)
             self.process.wait()
+            self.process = None
+
+    def signal(self, number):
+        """Signals its process group, because Keycloak is the child of a script."""
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.process.pid, number)
 
     def spawn(self, command, probe, **environment):
         """Starts the process, and waits until probe() raises no OSError."""
         with open(self.dir / "log", "ab") as log:
             self.process = subprocess.Popen(command, cwd=self.dir, env={**os.environ, **environment},
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0)
 
         def is_ready():
             assert self.process.poll() is None, (self.dir / "log").read_text()[-4000:]
