@@ -139,7 +139,7 @@ void load_submit(struct load_client *client)
         HEADER("on-behalf-of", end_user, sizeof(end_user)),
         HEADER("purpose", "direct-care", 11),
         HEADER("strongroom-request-id", request_id, sizeof(request_id)),
-        {0}, /* room for the token */
+        {0}, /* space for the token */
     };
     size_t count = sizeof(headers) / sizeof(headers[0]) - 4;
     if (load_options.end_users > 0) {

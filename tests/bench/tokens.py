@@ -39,10 +39,10 @@ def write_token(key, path):
 def token_gets(cluster, options, clients):
     key, token = cluster.dir / "issuer.key", cluster.dir / "identity-token"
     # This certificate has no user, so only the token can authorize the calls.
-    with_token = {"user": "nobody", "token_file": token}
+    with_token = {"user": "bearer", "token_file": token}
     if not cluster.filled:
         records(cluster, options, "get", clients)
-        run(cluster.tool, "cert", "create-client", "--dir", cluster.operator, "nobody")
+        run(cluster.tool, "cert", "create-client", "--dir", cluster.operator, "bearer")
         run("openssl", "genrsa", "-out", key, 2048)
         trust_key(cluster, key)
         write_token(key, token)

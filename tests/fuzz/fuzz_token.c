@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Fuzzes the verification of identity tokens, and the parser of key sets. The first byte of an
- * input says what the rest is:
+ * input selects what the rest is:
  *
  *   K      a key set
  *   S      a header, a newline, and claims, which get a valid signature so that they are read

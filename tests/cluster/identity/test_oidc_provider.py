@@ -8,7 +8,7 @@ import pytest
 from harness.cluster import wait_for
 from harness.identity.cluster import TokenCluster
 from harness.identity.oidc_provider import OidcProvider
-from harness.identity.provider import Refused, claims_of, final_outcome, header_of
+from harness.identity.provider import Rejected, claims_of, final_outcome, header_of
 
 
 @pytest.fixture(scope="module")
@@ -41,7 +41,7 @@ def test_other_tokens_of_the_provider_are_rejected_with_the_reason(provider, tru
 def test_an_access_token_outlasts_a_logout_until_its_account_is_denied(provider, trusting):
     tokens = provider.refresh(provider.sign_in("leaver", ["rota"])["refresh_token"])
     provider.revoke(tokens["refresh_token"])
-    with pytest.raises(Refused, match="invalid_grant"):
+    with pytest.raises(Rejected, match="invalid_grant"):
         provider.refresh(tokens["refresh_token"])
     assert trusting.describe(tokens["access_token"])["roles"] == ["rota"]
     trusting.run("root", "identity revoke oidc:corp:leaver")

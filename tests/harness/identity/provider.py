@@ -33,7 +33,7 @@ def final_outcome(cluster, token):
     return wait_for(lambda: "ISSUER_KEY_UNAVAILABLE" not in (outcome := cluster.outcome(token)) and outcome, "the token's key")
 
 
-class Refused(OSError):
+class Rejected(OSError):
     """The provider has responded with an error. Its text is "STATUS: body"."""
 
 
@@ -85,7 +85,7 @@ class Provider:
         wait_for(is_ready, f"{command[0]} to start", LONG_TIMEOUT_S)
 
     def request(self, path, body=None, form=None, token=None, headers=None, method=None):
-        """Sends body as JSON, or form, to a path or a URL. Returns the response if it is JSON, or raises Refused."""
+        """Sends body as JSON, or form, to a path or a URL. Returns the response if it is JSON, or raises Rejected."""
         request = urllib.request.Request(urllib.parse.urljoin(self.url, path), headers=headers or {}, method=method)
         if body is not None:
             request.data = json.dumps(body).encode()
@@ -98,7 +98,7 @@ class Provider:
             with urllib.request.urlopen(request, context=self.tls, timeout=WAIT_TIMEOUT_S) as response:
                 return json.loads(response.read() or "null") if "json" in response.headers.get_content_type() else None
         except urllib.error.HTTPError as error:
-            raise Refused(f"{error.code}: {error.read().decode()}") from None
+            raise Rejected(f"{error.code}: {error.read().decode()}") from None
 
     def settings(self, **changes):
         """Returns an entry of auth.issuers, without rules. None removes a setting."""

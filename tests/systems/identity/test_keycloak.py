@@ -13,7 +13,7 @@ from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.identity.cluster import RULES, TokenCluster
 from harness.identity.issuer import AUDIENCE, END_USER_AUDIENCE
 from harness.identity.keycloak import PROTOCOL, Keycloak
-from harness.identity.provider import Refused, claims_of, final_outcome, header_of
+from harness.identity.provider import Rejected, claims_of, final_outcome, header_of
 
 
 @pytest.fixture(scope="module")
@@ -26,7 +26,7 @@ def keycloak(tmp_path_factory):
 
 
 def entry(keycloak, **changes):
-    """Keys are never fetched because of their age, unless changes say so."""
+    """By default, keys are never fetched because of their age."""
     return keycloak.settings(**{"rules": RULES, "refresh_interval": "1h", **changes})
 
 
@@ -129,7 +129,7 @@ def test_two_tokens_with_200_groups_fit_in_a_call(keycloak, trusting):
 def test_the_command_logs_in_where_the_device_flow_requires_pkce(keycloak, trusting, tmp_path):
     keycloak.add_client("cli", publicClient=True, attributes={
         "oauth2.device.authorization.grant.enabled": "true", "pkce.code.challenge.method": "S256"})
-    with pytest.raises(Refused, match="code_challenge"):
+    with pytest.raises(Rejected, match="code_challenge"):
         keycloak.request(PROTOCOL + "auth/device", form={"client_id": "cli"})
     user = keycloak.add_user("ann", ["care"])
     options = {"env": {**os.environ, "STRONGROOM_PROFILES": tmp_path / "profiles.json"}, "text": True}
@@ -158,5 +158,5 @@ def test_the_command_logs_in_where_the_device_flow_requires_pkce(keycloak, trust
     last = refresh_token()
     assert last != first
     run("logout")
-    with pytest.raises(Refused, match="invalid_grant"):
+    with pytest.raises(Rejected, match="invalid_grant"):
         keycloak.request(PROTOCOL + "token", form={"client_id": "cli", "grant_type": "refresh_token", "refresh_token": last})

@@ -9,7 +9,7 @@ import pytest
 from harness.cluster import Cluster, wait_for
 from harness.identity.cluster import TokenCluster
 from harness.identity.kubernetes import ADMIN_TOKEN, KEYS_PATH, Kubernetes
-from harness.identity.provider import DISCOVERY, Refused, claims_of, final_outcome, header_of
+from harness.identity.provider import DISCOVERY, Rejected, claims_of, final_outcome, header_of
 
 
 @pytest.fixture(scope="module")
@@ -66,9 +66,9 @@ def test_another_audience_lifetime_or_namespace_is_rejected(kubernetes, trusting
 
 
 def test_discovery_needs_a_token_for_the_api_server(kubernetes, tmp_path):
-    with pytest.raises(Refused, match="^403"):
+    with pytest.raises(Rejected, match="^403"):
         kubernetes.request(DISCOVERY)
-    with pytest.raises(Refused, match="^406"):  # so a node must not send this header
+    with pytest.raises(Rejected, match="^406"):  # so a node must not send this header
         kubernetes.request(KEYS_PATH, token=ADMIN_TOKEN, headers={"Accept": "application/json"})
     cluster, token = new_cluster(kubernetes, tmp_path), kubernetes.token("billing")
     (tmp_path / "token").write_text(kubernetes.token("strongroom"))
@@ -117,7 +117,7 @@ def test_an_issuer_that_is_no_url_needs_static_keys(kubernetes, tmp_path):
     keys = json.dumps(kubernetes.request(KEYS_PATH, token=ADMIN_TOKEN))
     kubernetes.issuer = "kubernetes.default.svc"
     kubernetes.restart()
-    with pytest.raises(Refused, match="^404"):
+    with pytest.raises(Rejected, match="^404"):
         kubernetes.request(KEYS_PATH, token=ADMIN_TOKEN)
     with TokenCluster(tmp_path, issuers=[entry(kubernetes, discovery_url=None, keys=keys)]) as cluster:
         assert cluster.outcome(kubernetes.token("billing")) == "ok"

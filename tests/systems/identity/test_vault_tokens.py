@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The identity tokens of a real Vault, also while it or the cluster has a fault."""
 
+import contextlib
 import queue
 import signal
 import time
@@ -10,9 +11,11 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import failover
+from harness.backup.site import Site
+from harness.clients.web import Web
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.faults import inject
-from harness.identity.cluster import TokenCluster
+from harness.identity.cluster import RULES, TokenCluster
 from harness.identity.issuer import Key
 from harness.identity.provider import claims_of, final_outcome, header_of
 from harness.identity.vault import Vault
@@ -105,6 +108,30 @@ def test_a_promoted_standby_has_the_keys_of_a_lost_vault(vault):
         failover.promote(cluster)
         cluster.wait_ready()
         assert cluster.outcome(token, "kv/put", key=b"notes/a") == "ok"
+
+
+def test_a_restore_does_not_bring_back_a_deleted_key(vault, tmp_path):
+    def describe(cluster, token):
+        return Web(cluster.nodes[0]).send("POST", "strongroom/auth/describe-caller", "{}", {"Authorization": token})[1].decode()
+
+    with contextlib.closing(Site(tmp_path)) as site:
+        site.cluster.auth.update(required=True, issuers=[vault.settings(rules=RULES)])
+        site.cluster.top_level["access"] = {"users": [{"name": "app", "roles": ["root"]}]}
+        site.first.administrators = ["app"]
+        site.run()
+        old = vault.token()
+        wait_for(lambda: vault.entity in describe(site.cluster, old), "the keys")
+        site.cluster.strongroom("backup", "create")
+        assert site.first.stop() == 0
+        for kind in "role", "key":
+            vault.admin(f"identity/oidc/{kind}/app", method="DELETE")
+        vault.add_role("app")
+        vault.seal()
+        restored = site.restored()
+        assert "ISSUER_KEY_UNAVAILABLE" in describe(restored, old)
+        vault.unseal()
+        wait_for(lambda: vault.entity in describe(restored, vault.token()), "the new keys")
+        assert "TOKEN_REJECTED" in describe(restored, old)
 
 
 def test_vaults_clock_may_be_slightly_ahead(vault):
