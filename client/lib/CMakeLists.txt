@@ -4,6 +4,7 @@ add_library(strongroom_parts OBJECT
     api/blob.c api/blob_upload.c api/erasure.c api/index.c
     net/address.c call.c cancel.c client.c api/cluster.c config.c connection.c
     net/credentials.c endpoint.c fatal.c keepalive.c api/history.c api/kv.c api/lease.c api/lock.c login.c net/lookup.c loop.c api/operation.c net/pool.c
+    token/fetch.c token/renewal.c token/text.c
     probe.c api/range.c api/raw.c api/records.c replacement.c request_id.c result.c retry.c routing.c server_error.c api/stream.c api/subject.c net/transport.c api/txn.c api/watch.c)
 set(needed PkgConfig::libnghttp2 PkgConfig::openssl PkgConfig::libprotobuf-c)
 target_link_libraries(strongroom_parts PUBLIC sr_proto ${needed})

@@ -250,6 +250,7 @@ static uint8_t *enqueue(struct call *call, const char *path,
     call->traits = traits;
     call->tries = 0;
     call->failovers = 0;
+    call->awaited_renewal = 0;
     call->wake_ms = 0;
     call->outcome_unknown = call->is_repeat;
     call->is_repeat = false;
@@ -361,6 +362,9 @@ const struct strongroom_caller *call_copy_caller(struct call *call, struct sr_ar
         copy->on_behalf_of = call_copy(call, arena, text_or_empty(caller->on_behalf_of));
         copy->purpose = call_copy(call, arena, text_or_empty(caller->purpose));
         copy->correlation_id = call_copy(call, arena, text_or_empty(caller->correlation_id));
+        if (caller->end_user_token != NULL) {
+            copy->end_user_token = call_copy(call, arena, strongroom_text(caller->end_user_token));
+        }
     }
     return call_is_ok(call) ? copy : NULL;
 }
@@ -406,6 +410,8 @@ static bool may_begin(struct strongroom *client, const struct strongroom_options
         client->rejection = RESULT_RESERVED;
     } else if (!client_caller_is_valid(options->caller)) {
         client->rejection = RESULT_INVALID_CALLER;
+    } else if (!client_end_user_is_valid(options->caller)) {
+        client->rejection = RESULT_INVALID_END_USER;
     } else {
         return true;
     }

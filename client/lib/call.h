@@ -110,10 +110,11 @@ struct call {
     const ProtobufCMessageDescriptor *response_type; /* NULL: leave the response packed */
     unsigned traits;
     unsigned tries;
-    unsigned failovers;   /* moves away from unresponsive nodes */
-    bool is_repeat;       /* the next write takes result.request_id as it is */
-    bool outcome_unknown; /* an attempt may have taken effect */
-    bool is_broken;       /* a stream failed with a transient error */
+    unsigned failovers;       /* moves away from unresponsive nodes */
+    uint64_t awaited_renewal; /* the number of the one that follows its rejected token; or 0 */
+    bool is_repeat;           /* the next write takes result.request_id as it is */
+    bool outcome_unknown;     /* an attempt may have taken effect */
+    bool is_broken;           /* a stream failed with a transient error */
     int64_t id_created_ms;
     const uint8_t *tag; /* 16 bytes that identify a write whose repeat differs; or NULL */
     struct attempt attempt;

@@ -98,6 +98,7 @@ static void start_client(struct call *call, const struct strongroom_config *conf
         call_fail(call, STRONGROOM_NO_MEMORY, "failed to create the event loop: %m");
     } else {
         client_read_clock(client);
+        token_renew_if_due(client);
         routing_tick(client);
     }
 }
@@ -186,6 +187,9 @@ void strongroom_close(struct strongroom *client)
     loop_close(client);
     credentials_close(&client->credentials);
     explicit_bzero(&client->login, sizeof(client->login));
+    explicit_bzero(client->end_user_token, sizeof(client->end_user_token));
+    struct token_fetch *fetch = SR_TAKE(client->renewal.fetch);
     client->references--;
     client_unlock(client);
+    token_fetch_free(fetch);
 }

@@ -5,7 +5,7 @@
  *
  *    kv, txn, range, watch, lease, lock, records           turn API calls into requests
  *    call, loop                                            queue them, wait, deliver the results
- *    routing, retry, probe, login, replacement             choose the node, and decide on retries
+ *    routing, retry, probe, login, token, replacement      choose the node, and decide on retries
  *    endpoint, connection, transport                       one node: HTTP/2, TLS, a socket
  *
  * The library never aborts when out of memory: it allocates only with sr_try_alloc.
@@ -19,6 +19,11 @@
 #include "client/lib/login.h"
 #include "client/lib/net/credentials.h"
 #include "client/lib/result.h"
+#include "client/lib/token/renewal.h"
+#include "client/lib/token/text.h"
+
+#define CLIENT_END_USER_RULE                                                                       \
+    "the end user's token excludes on-behalf-of, and must have " TOKEN_TEXT_RULE
 
 #define CLIENT_ENDPOINTS_MAX    48  /* those of the config, and those that members advertise */
 #define CLIENT_CANCEL_BUCKETS   251 /* a prime, because IDs are often addresses */
@@ -62,8 +67,10 @@ struct strongroom {
     char zone[256];
     char region[256];
     char on_behalf_of[256], purpose[256], correlation_id[256]; /* of config->caller */
+    char end_user_token[STRONGROOM_TOKEN_MAX + 1];             /* likewise */
     struct credentials credentials;
     struct login login;
+    struct token_renewal renewal;
 
     /* The cluster. */
     struct endpoint *endpoints[CLIENT_ENDPOINTS_MAX];
@@ -128,6 +135,12 @@ uint64_t client_backoff_ms(struct strongroom *client, unsigned tries, unsigned i
                            unsigned max_ms);
 /* Whether @caller, which may be NULL, can be sent as metadata. */
 bool client_caller_is_valid(const struct strongroom_caller *caller);
+/* Whether @caller, which may be NULL, follows CLIENT_END_USER_RULE. */
+bool client_end_user_is_valid(const struct strongroom_caller *caller);
+/* Returns the end user's token of @caller, or the client's if @caller is NULL. NULL: it has none.
+ */
+const char *client_end_user_token(const struct strongroom *client,
+                                  const struct strongroom_caller *caller);
 /* Fill in a new @client from @config. SR_INVALID names the field. SR_LIMIT: no memory. */
 int client_configure(struct strongroom *client, const struct strongroom_config *config,
                      struct sr_err *err);

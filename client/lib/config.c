@@ -25,6 +25,21 @@ bool client_caller_is_valid(const struct strongroom_caller *caller)
     return caller == NULL || caller->on_behalf_of == NULL || caller->on_behalf_of[0] != 0;
 }
 
+bool client_end_user_is_valid(const struct strongroom_caller *caller)
+{
+    return caller == NULL || caller->end_user_token == NULL ||
+           (caller->on_behalf_of == NULL && token_text_is_valid(caller->end_user_token));
+}
+
+const char *client_end_user_token(const struct strongroom *client,
+                                  const struct strongroom_caller *caller)
+{
+    if (caller != NULL) {
+        return caller->end_user_token;
+    }
+    return client->end_user_token[0] != 0 ? client->end_user_token : NULL;
+}
+
 static const char *setting(const struct strongroom_config *config, const char *value,
                            const char *variable)
 {
@@ -75,6 +90,9 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
             "on-behalf-of, purpose, and correlation ID must each have " SR_ATTRIBUTION_RULE
             "; on-behalf-of must not be empty");
     }
+    if (!client_end_user_is_valid(&caller)) {
+        return sr_err_set(err, SR_INVALID, CLIENT_END_USER_RULE);
+    }
 #define TEXT(field, variable, to)                                                                  \
     {                                                                                              \
 #field, setting(config, config->field, "STRONGROOM_" variable), to, sizeof(to)             \
@@ -90,6 +108,7 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
         TEXT(private_key, "KEY", paths->of[PEM_KEY]),
         TEXT(user, "USER", client->login.user),
         TEXT(password, "PASSWORD", client->login.password),
+        TEXT(token_file, "TOKEN_FILE", client->renewal.source.file),
         TEXT(zone, "ZONE", client->zone),
         TEXT(region, "REGION", client->region),
         {"caller", caller.on_behalf_of != NULL ? caller.on_behalf_of : "", client->on_behalf_of,
@@ -98,6 +117,8 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
          sizeof(client->purpose)},
         {"caller", caller.correlation_id != NULL ? caller.correlation_id : "",
          client->correlation_id, sizeof(client->correlation_id)},
+        {"caller", caller.end_user_token != NULL ? caller.end_user_token : "",
+         client->end_user_token, sizeof(client->end_user_token)},
     };
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         if (memccpy(texts[i].to, texts[i].value, 0, texts[i].capacity) == NULL) {
@@ -110,6 +131,33 @@ static int copy_strings(struct strongroom *client, const struct strongroom_confi
     }
     if (client->login.user[0] == 0 && config->password != NULL && *config->password != 0) {
         return sr_err_set(err, SR_INVALID, "password is set without a user");
+    }
+    return SR_OK;
+}
+
+static bool is_set(const char *text)
+{
+    return text != NULL && *text != 0;
+}
+
+/* A credential in @config replaces one of another kind from the environment. */
+static int choose_credential(struct strongroom *client, const struct strongroom_config *config,
+                             struct sr_err *err)
+{
+    struct token_source *source = &client->renewal.source;
+    source->provider = config->token_provider;
+    source->arg = config->token_provider_arg;
+    bool is_explicit =
+        is_set(config->user) || is_set(config->token_file) || source->provider != NULL;
+    if (is_explicit && config->user == NULL) {
+        client->login.user[0] = 0;
+    }
+    if (is_explicit && config->token_file == NULL) {
+        source->file[0] = 0;
+    }
+    if (is_set(client->login.user) + is_set(source->file) + (source->provider != NULL) > 1) {
+        return sr_err_set(err, SR_INVALID,
+                          "user, token_file, and token_provider are mutually exclusive");
     }
     return SR_OK;
 }
@@ -132,6 +180,7 @@ int client_configure(struct strongroom *client, const struct strongroom_config *
     SR_TRY(
         parse_endpoints(client, setting(config, config->endpoints, "STRONGROOM_ENDPOINTS"), err));
     SR_TRY(copy_strings(client, config, err));
+    SR_TRY(choose_credential(client, config, err));
     client->login.is_wanted = client->login.is_awaited = client->login.user[0] != 0;
     return client->is_plain ? SR_OK : credentials_open(&client->credentials, err);
 }

@@ -367,6 +367,13 @@ static size_t add_caller(const struct call *call, nghttp2_nv *out, char encoded[
     return count;
 }
 
+/* A lease must not end with the token of the end user for whom it was granted. */
+static bool is_for_end_user(const struct call *call)
+{
+    return !call_has(call, CALL_PROBE | CALL_LOGIN) &&
+           strcmp(call->path, sr_method(SR_METHOD_LEASE_KEEP_ALIVE)->path) != 0;
+}
+
 static int32_t submit_request(struct endpoint *endpoint, struct call *call)
 {
     const uint8_t constant = NGHTTP2_NV_FLAG_NO_COPY_VALUE;
@@ -375,7 +382,7 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
     char tag[HEX_BYTES];
     char caller[3][BASE64_BYTES];
     size_t count = 7;
-    nghttp2_nv headers[16] = {
+    nghttp2_nv headers[17] = {
         header(":method", "POST", constant),
         header(":scheme", endpoint->address.is_plain ? "http" : "https", constant),
         header(":path", call->path, 0),
@@ -389,6 +396,11 @@ static int32_t submit_request(struct endpoint *endpoint, struct call *call)
     }
     if (*token != 0 && !call_has(call, CALL_LOGIN)) {
         headers[count++] = header("token", token, 0);
+    }
+    const char *end_user_token = client_end_user_token(call->client, call->caller);
+    if (end_user_token != NULL && is_for_end_user(call)) {
+        headers[count++] =
+            header("strongroom-end-user-token", end_user_token, NGHTTP2_NV_FLAG_NO_INDEX);
     }
     if (call_has(call, CALL_HAS_ID) && !endpoint->node.is_etcd) {
         headers[count++] = hex_header("strongroom-request-id", call->result.request_id.bytes, id);

@@ -17,7 +17,7 @@
 #define PAUSE_REJECTED_MS 30000 /* doubled with each rejection */
 #define DOUBLINGS_MAX     4
 
-static void set_token(struct strongroom *client, const char *token)
+void login_set_token(struct strongroom *client, const char *token)
 {
     struct login *login = &client->login;
     snprintf(login->token, sizeof(login->token), "%s", token);
@@ -44,10 +44,10 @@ static void on_login(struct call *call)
     login->ended_ms = client->now_ms;
     if (call_is_ok(call)) {
         char *token = ((Etcdserverpb__AuthenticateResponse *)call->response)->token;
-        set_token(client, token);
+        login_set_token(client, token);
         explicit_bzero(token, strlen(token));
     } else if (call->error.known == SR_API_AUTH_NOT_ENABLED) {
-        set_token(client, "");
+        login_set_token(client, "");
     } else if (call->result.grpc_code != 0) {
         login->rejections += login->rejections <= DOUBLINGS_MAX;
         snprintf(login->rejection, sizeof(login->rejection), "%.255s", call->message);
@@ -66,6 +66,9 @@ static void wipe_login(struct call *call)
 void login_reset(struct strongroom *client)
 {
     struct login *login = &client->login;
+    if (token_has_source(client)) {
+        return; /* an identity token does not belong to one cluster */
+    }
     call_drop(login->call);
     explicit_bzero(login->token, sizeof(login->token));
     login->number++;

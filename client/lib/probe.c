@@ -241,6 +241,7 @@ static void apply_member_status(struct endpoint *endpoint,
         keep_foreign(endpoint, status->header->cluster_id);
         return;
     }
+    client->renewal.probe_rejection[0] = 0;
     endpoint->was_member = false;
     if (!check_header(endpoint, status->header)) {
         return;
@@ -303,7 +304,7 @@ static uint64_t period_ms(struct endpoint *endpoint)
 void probe_tick(struct endpoint *endpoint)
 {
     struct strongroom *client = endpoint->client;
-    if (endpoint->probe != NULL ||
+    if (endpoint->probe != NULL || token_is_missing(client) ||
         client->now_ms - endpoint->node.probed_ms < period_ms(endpoint) ||
         !connection_accepts_calls(endpoint)) {
         return;

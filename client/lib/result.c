@@ -26,7 +26,8 @@ static const struct {
     CODE(TIMEOUT, "nothing has changed: try again, or allow more time"),
     CODE(UNAVAILABLE, "nothing has changed: check endpoints and certificates, or try again later"),
     CODE(INVALID, "correct the argument named in the message"),
-    CODE(UNAUTHENTICATED, "check user and password, and whether the user is locked out"),
+    CODE(UNAUTHENTICATED,
+         "check the identity token, or user and password and whether the user is locked out"),
     CODE(DENIED, "have an administrator grant a role that permits this"),
     CODE(COMPACTED, "read the current keys, and continue from that revision"),
     CODE(EXPIRED, "stop the work that the lease or lock protected, and acquire a new one"),
@@ -47,6 +48,8 @@ static const struct {
     }
 
 static const struct strongroom_result constants[] = {
+    [RESULT_INVALID_END_USER] =
+        CONSTANT(INVALID, CLIENT_END_USER_RULE, "pass only the token, without the word Bearer"),
     [RESULT_INVALID_CALLER] =
         CONSTANT(INVALID,
                  "on-behalf-of, purpose, and correlation ID must each have " SR_ATTRIBUTION_RULE

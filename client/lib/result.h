@@ -13,6 +13,7 @@
 /* The reasons why no call can be created. */
 enum result_constant {
     RESULT_NULL_ARGUMENT,
+    RESULT_INVALID_END_USER,
     RESULT_INVALID_CALLER,
     RESULT_RESERVED,
     RESULT_BLOCKS_COMPLETIONS,

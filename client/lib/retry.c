@@ -192,7 +192,7 @@ void retry_rejected(struct call *call)
         (error == SR_API_NO_LEADER && call_has(call, CALL_LOGIN))) {
         routing_avoid(endpoint);
     }
-    if (login_should_retry(call, error) ||
+    if (login_should_retry(call, error) || token_should_retry(call, error) ||
         ((retry_flags & RETRYABLE) != 0 && !is_tried_once(call))) {
         try_again(call);
     } else {
@@ -200,6 +200,8 @@ void retry_rejected(struct call *call)
         /* Far above the limit, gRPC rejects the message before the API sees it. */
         if (error == SR_API_REQUEST_TOO_LARGE || error == SR_API_MESSAGE_TOO_LARGE) {
             call->result.hint = RESULT_HINT_TOO_LARGE;
+        } else if (error == SR_API_END_USER_REJECTED || error == SR_API_END_USER_REQUIRED) {
+            call->result.hint = "pass a current token of the end user, and a purpose";
         } else if (error == SR_API_TOO_MANY_OPS) {
             call->result.hint = "split the transaction, or raise client.max_txn_ops in the policy";
         } else if (error == SR_API_POSITION_COMPACTED || error == SR_API_POSITION_REPLACED) {

@@ -135,6 +135,7 @@ static const char *describe_problem(const struct endpoint *endpoint)
 {
     return endpoint->failures > 0                                   ? endpoint->failure
            : endpoint->state == ENDPOINT_RESOLVING                  ? "resolving the host name"
+           : token_is_missing(endpoint->client)                     ? NULL
            : !endpoint->node.is_probed || is_unresponsive(endpoint) ? "not responding"
            : !connection_accepts_calls(endpoint)                    ? "shutting down"
            : endpoint->node.is_stuck                                ? "lagging"
@@ -156,9 +157,11 @@ void routing_fail(struct call *call, enum strongroom_code code, const char *what
                                      client->endpoints[i]->address.url, problem);
         }
     }
-    call_fail(call, code, "%s%s%s%s%s", what,
+    call_fail(call, code, "%s%s%s%s%s%s%s", what,
+              token_is_awaited(call) ? " while waiting for an identity token" : "",
               client->login.is_awaited ? " while waiting for the login" : "",
-              call->message[0] != 0 ? "; the last attempt: " : "", call->message, problems);
+              call->message[0] != 0 ? "; the last attempt: " : "", call->message, problems,
+              client->renewal.probe_rejection);
 }
 
 /* ---- Sending ---- */
@@ -222,6 +225,7 @@ static bool follows_cancellation(struct call *call)
 void routing_send(struct strongroom *client)
 {
     login_begin(client);
+    token_renew_if_due(client);
     while (!sr_list_is_empty(&client->sendable)) {
         struct call *call = call_of(client->sendable.next);
         struct endpoint *endpoint = choose(call);
@@ -237,14 +241,17 @@ void routing_send(struct strongroom *client)
                       "the request ID may have expired, or belongs to another certificate");
         } else if ((call->flags & STRONGROOM_FAIL_FAST) != 0 && have_all_failed(client)) {
             routing_fail(call, STRONGROOM_UNAVAILABLE, "no node can be reached");
+        } else if (token_is_missing(client) && !token_is_awaited(call)) {
+            call_fail(call, STRONGROOM_UNAUTHENTICATED, "failed to get an identity token: %s",
+                      client->renewal.failure.text);
         } else if (needs_token && client->login.rejection[0] != 0 &&
                    !call_has(call, CALL_CANCELS)) {
             /* A cancellation waits instead, or writes with a corrected password could overtake the
              * canceled one. */
             call->error = client->login.error;
             call_fail(call, STRONGROOM_UNAUTHENTICATED, "%s", client->login.rejection);
-        } else if (endpoint == NULL || needs_token || may_be_replaced || may_be_fenced ||
-                   follows_cancellation(call)) {
+        } else if (endpoint == NULL || needs_token || token_is_awaited(call) || may_be_replaced ||
+                   may_be_fenced || follows_cancellation(call)) {
             routing_delay(call, 1);
         } else if (connection_has_capacity(endpoint)) {
             send_to(endpoint, call);

@@ -34,6 +34,12 @@
  * that is frozen for more than ten minutes while holding an attempt may apply it again when it
  * resumes.
  *
+ * Identity tokens. With config->token_file or config->token_provider, each call has an identity
+ * token and only its rights. The library renews it in the background after two thirds of its
+ * remaining lifetime, and reads a file at least every minute. If that fails, it keeps the last one.
+ * A call whose token is rejected waits for one renewal, and is retried once before it fails with
+ * UNAUTHENTICATED. Keep the account unchanged: it is the client's identity, also for request IDs.
+ *
  * Cancellation. A canceled call is not retried, and leaves the queue of its lock. It fails with
  * CANCELLED, unless it had finished, or is a write that may have arrived: that fails with
  * OUTCOME_UNKNOWN. The library then cancels its request ID in the cluster, and holds back the

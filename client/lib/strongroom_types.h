@@ -35,7 +35,7 @@ enum strongroom_code {
     STRONGROOM_TIMEOUT = 5,       /* the deadline expired */
     STRONGROOM_UNAVAILABLE = 6,   /* no node is available, and the call was not to wait */
     STRONGROOM_INVALID = 7,       /* invalid argument */
-    STRONGROOM_UNAUTHENTICATED = 8, /* unknown user or wrong password */
+    STRONGROOM_UNAUTHENTICATED = 8, /* unknown user, wrong password, or no valid token */
     STRONGROOM_DENIED = 9,          /* the user lacks the permission */
     STRONGROOM_COMPACTED = 10,      /* the revision has been compacted */
     STRONGROOM_EXPIRED = 11,        /* the lease or lock is no longer held */
@@ -61,14 +61,25 @@ struct strongroom_result;
 typedef void strongroom_done(void *arg, const struct strongroom_result *result);
 
 /* Who and what a call is for. The audit log records this next to the authenticated user, and a role
- * can require the first two fields. Each is NULL, or at most 255 bytes of UTF-8, without control
- * characters or a space at either end. The end user must not be "". */
+ * can require the first two fields. Each of the first three is NULL, or at most 255 bytes of UTF-8,
+ * without control characters or a space at either end. The end user must not be "". */
 struct strongroom_caller {
     const char *on_behalf_of;   /* the end user, such as an employee's ID */
     const char *purpose;        /* such as "direct-care" */
     const char *correlation_id; /* such as a W3C traceparent */
-    uint64_t reserved[4];
+    /* Instead of on_behalf_of: the end user's own token, of up to STRONGROOM_TOKEN_MAX bytes, which
+     * the cluster verifies. It is not renewed: once it expires, calls and streams get DENIED. */
+    const char *end_user_token;
+    uint64_t reserved[3];
 };
+
+#define STRONGROOM_TOKEN_MAX 16384 /* bytes of an identity token */
+
+/* Writes an identity token to @out and returns true, or writes the reason and returns false. @out
+ * has @capacity bytes, including the NUL. @rejected is NULL, or a token that a cache should not
+ * return again. It runs on a thread of its own, once at a time. It may block, but needs a timeout,
+ * because strongroom_close waits for it. It must not use the client. */
+typedef bool strongroom_token_provider(void *arg, const char *rejected, char *out, size_t capacity);
 
 struct strongroom_config {
     /* 1 to 32 endpoints, as in "https://host:port,host:port,[::1]". The default port is 2379.
@@ -88,7 +99,7 @@ struct strongroom_config {
     bool own_loop;       /* start no thread: the application polls strongroom_fd */
     bool only_endpoints; /* do not discover other members */
     /* Read NULL fields from STRONGROOM_ENDPOINTS, _CACERT, _CERT, _KEY, _USER, _PASSWORD, _ZONE,
-     * and _REGION. */
+     * _REGION, and _TOKEN_FILE. */
     bool from_environment;
     /* If set, the client follows a cluster that replaces this one, and runs this as a completion
      * with the code REPLACED each time. See "Replacement". */
@@ -100,7 +111,11 @@ struct strongroom_config {
      * completion with the code REPLACED each time. See "Promotion". */
     strongroom_done *on_promoted;
     void *on_promoted_arg;
-    uint64_t reserved[16];
+    /* Set at most one of `user` and these two sources. See "Identity tokens". */
+    const char *token_file;
+    strongroom_token_provider *token_provider;
+    void *token_provider_arg;
+    uint64_t reserved[13];
 };
 
 /* Identifies one write. You may store it or pass it to another process whose certificate has the
@@ -145,7 +160,8 @@ struct strongroom_change {
     const char *author;
     const char *on_behalf_of;
     const char *purpose;
-    uint64_t reserved[4];
+    bool end_user_verified; /* a token proved on_behalf_of; otherwise the call only claimed it */
+    uint64_t reserved[3];
 };
 
 /* Selects a part of the history. Each bound is inclusive, and 0 means none. */
@@ -288,7 +304,7 @@ struct strongroom_detail {
 struct strongroom_result {
     enum strongroom_code code;
     int grpc_code; /* set if `message` came from the server; otherwise 0 */
-    /* Single lines, never NULL. The library never puts a key, value, or password in them. */
+    /* Single lines, never NULL. The library never puts a key, value, password, or token in them. */
     const char *message;  /* what went wrong */
     const char *endpoint; /* the node contacted last, if any; also set on OK */
     const char *hint;     /* what to do next */

@@ -43,7 +43,8 @@ static bool convert_version(struct call *call, const Strongroom__V1__Version *ve
                                       .size = version->size,
                                       .author = version->author,
                                       .on_behalf_of = version->on_behalf_of,
-                                      .purpose = version->purpose};
+                                      .purpose = version->purpose,
+                                      .end_user_verified = version->end_user_verified};
     return true;
 }
 

@@ -46,12 +46,20 @@ static bool has_cancel_reason(const Etcdserverpb__WatchResponse *response, enum 
     return strstr(response->cancel_reason, sr_api_error_text(error)) != NULL;
 }
 
+/* If such a token has ended, the next RPC has a renewed one, or is rejected with the reason. */
+static bool has_identity_token(const struct strongroom_stream *stream)
+{
+    return token_has_source(stream->client) ||
+           client_end_user_token(stream->client, stream->caller) != NULL;
+}
+
 static void handle_cancel(struct watch *watch, const Etcdserverpb__WatchResponse *response)
 {
     struct strongroom_stream *stream = &watch->stream;
     bool has_old_token = has_cancel_reason(response, SR_API_INVALID_TOKEN) ||
                          has_cancel_reason(response, SR_API_AUTH_REVISION_OLD);
-    enum strongroom_code code = has_cancel_reason(response, SR_API_PERMISSION_DENIED)
+    enum strongroom_code code = has_cancel_reason(response, SR_API_PERMISSION_DENIED) ||
+                                        has_cancel_reason(response, SR_API_END_USER_REQUIRED)
                                     ? STRONGROOM_DENIED
                                 : has_old_token || has_cancel_reason(response, SR_API_USER_EMPTY)
                                     ? STRONGROOM_UNAUTHENTICATED
@@ -62,7 +70,8 @@ static void handle_cancel(struct watch *watch, const Etcdserverpb__WatchResponse
         stream->end_revision = response->compact_revision;
         stream_end(stream, STRONGROOM_COMPACTED,
                    "a compaction removed events that the watch had not received");
-    } else if (may_need_token && login_refresh(stream->client, stream->login)) {
+    } else if ((may_need_token && login_refresh(stream->client, stream->login)) ||
+               (has_old_token && has_identity_token(stream) && !watch->has_retried)) {
         watch->has_retried = true;
         stream_restart(stream);
     } else {
