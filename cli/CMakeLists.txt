@@ -25,6 +25,7 @@ add_executable(strongroom
     kv/blob.c kv/export.c kv/export_file.c kv/export_lines.c kv/export_passes.c kv/export_subject.c
     kv/import_erasures.c kv/import_records.c kv/kv.c kv/loader.c kv/records.c kv/subject_set.c kv/txn.c
     lease/lease.c
+    login/credential.c login/device_flow.c login/login.c login/oauth.c login/store.c
     maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
     maintenance/dev_child.c maintenance/dev_node.c maintenance/dev_proxy.c
     offline/access_merge.c offline/check.c offline/disk_rows.c offline/takeover_conflicts.c offline/takeover_patterns.c
@@ -38,7 +39,7 @@ add_executable(strongroom
     watch/watch.c)
 target_link_libraries(strongroom PRIVATE
     strongroom_static sr_proto sr_cluster sr_failover
-    sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config PkgConfig::openssl
+    sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config sr_oidc PkgConfig::openssl
     PkgConfig::libcurl PkgConfig::libdw)
 strongroom_use_precompiled(strongroom)
 include(GNUInstallDirs)

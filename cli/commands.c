@@ -42,8 +42,8 @@ static const struct {
      {check_commands, rebuild_commands, export_lost_commands, unseal_commands, rotate_key_commands,
       debug_commands, backup_commands, verify_commands, restore_test_commands, restore_commands}},
     {"Tools",
-     {profile_commands, proxy_commands, dev_commands, completion_commands, manual_commands,
-      version_commands}},
+     {profile_commands, login_commands, proxy_commands, dev_commands, completion_commands,
+      manual_commands, version_commands}},
 };
 
 const struct command *command_at(size_t index, const char **ret_section)

@@ -14,6 +14,7 @@
 
 #include "base/file.h"
 #include "cli/core/command.h"
+#include "cli/login/store.h"
 #include "cli/rpc/node_settings.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
@@ -144,9 +145,13 @@ static int edit_delete(struct command_context *ctx, json_t *file)
     if (current != NULL && strcmp(current, ctx->args[0]) == 0) {
         json_object_del(file, "current");
     }
-    return json_object_del(json_object_get(file, "profiles"), ctx->args[0]) == 0
-               ? EXIT_DONE
-               : report_unknown(ctx);
+    if (json_object_del(json_object_get(file, "profiles"), ctx->args[0]) != 0) {
+        return report_unknown(ctx);
+    }
+    if (login_store_delete(ctx->args[0], &ctx->err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED, FILE_HINT, "%s", ctx->err.text);
+    }
+    return EXIT_DONE;
 }
 
 static int set_profile(struct command_context *ctx)
@@ -199,7 +204,7 @@ static int show_settings(struct command_context *ctx)
     struct sr_err err = {0};
     const char **values = ctx->remote.settings;
     if (node_settings_load(&ctx->remote, &err) != SR_OK ||
-        settings_complete(values, ctx->remote.profile, &err) != SR_OK) {
+        settings_complete(values, ctx->remote.profile, &ctx->remote.login, &err) != SR_OK) {
         return command_usage(ctx, "%s", err.text);
     }
     json_t *object = json_object();
@@ -226,7 +231,8 @@ const struct command profile_commands[] = {
             "becomes the current one.",
             REMOTE_OPTIONS),
     COMMAND("profile use", "PROFILE", use_profile, "set the current profile", "", NULL),
-    COMMAND("profile delete", "PROFILE", delete_profile, "delete a profile", "", NULL),
+    COMMAND("profile delete", "PROFILE", delete_profile, "delete a profile and its stored login",
+            "", NULL),
     COMMAND("profile list", "", list_profiles, "list all profiles", "", NULL),
     COMMAND("profile show", "", show_settings, "print the effective settings", "", REMOTE_OPTIONS),
     {0}};

@@ -378,7 +378,10 @@ const struct command member_commands[] = {
             OPTION("--standby", "make it a standby, which never votes; needs --region"),
             OPTION("--token-file FILE",
                    "write the token to this new file with mode 0600, instead of printing it",
-                   .key = "--file")),
+                   .key = "--file"),
+            OPTION("--identity-token-file FILE",
+                   "authenticate with this identity token (STRONGROOM_TOKEN_FILE)",
+                   .key = "--token-file")),
         member_files_options, force_options, REMOTE_OPTIONS),
     COMMAND(
         "member replace", "OLD [NAME]", replace_member, "replace a dead member with a new node",

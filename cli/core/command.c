@@ -33,6 +33,8 @@ const struct command_option client_options[] = {
            "read the password from its first line (STRONGROOM_PASSWORD_FILE; default: "
            "STRONGROOM_PASSWORD, or a prompt)"),
     OPTION("--password TEXT", NULL),
+    OPTION("--token-file FILE", "authenticate with this identity token (STRONGROOM_TOKEN_FILE)"),
+    OPTION("--end-user-token-file FILE", "act for the end user whose token is in this file"),
     OPTION("--on-behalf-of NAME", "record this end user in the audit log"),
     OPTION("--purpose TEXT", "record this purpose in the audit log"),
     OPTION("--timeout SECONDS", "request timeout, 1 to 600 (STRONGROOM_TIMEOUT; default: 10)"),
@@ -136,6 +138,7 @@ static int prepare_remote(struct command_context *ctx)
     remote->profile = option_text(ctx, "--profile", NULL);
     remote->node_config = option_text(ctx, "--node-config", NULL);
     remote->caller.on_behalf_of = option_text(ctx, "--on-behalf-of", NULL);
+    remote->end_user_token_file = option_text(ctx, "--end-user-token-file", NULL);
     remote->caller.purpose = option_text(ctx, "--purpose", NULL);
     for (size_t i = 0; i < SETTING_COUNT; i++) {
         char name[32];

@@ -71,7 +71,8 @@ extern const struct command kv_commands[], blob_commands[], history_commands[], 
     restore_commands[], profile_commands[], proxy_commands[], dev_commands[], completion_commands[],
     manual_commands[], dictionary_commands[], find_commands[], index_commands[], hold_commands[],
     default_policy_commands[], access_commands[], access_merge_commands[], emergency_commands[],
-    identity_commands[], revert_commands[], retention_commands[], changes_commands[];
+    identity_commands[], revert_commands[], retention_commands[], changes_commands[],
+    login_commands[];
 
 /* ---- Running a command ---- */
 

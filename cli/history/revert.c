@@ -269,7 +269,8 @@ static int revert(struct command_context *ctx)
         .ctx = ctx,
         .caller = {.on_behalf_of = ctx->remote.caller.on_behalf_of,
                    .purpose = option_text(ctx, "--purpose", REVERT_PURPOSE),
-                   .correlation_id = id},
+                   .correlation_id = id,
+                   .end_user_token = ctx->remote.caller.end_user_token},
         .is_dry_run = option_is_set(ctx, "--dry-run")};
     code = revert_prefix(&selection, &writer);
     if (code != EXIT_DONE) {

@@ -201,6 +201,7 @@ static int use_node(struct dev *dev)
         {"STRONGROOM_USER", NULL},
         {"STRONGROOM_PASSWORD", NULL},
         {"STRONGROOM_PASSWORD_FILE", NULL},
+        {"STRONGROOM_TOKEN_FILE", NULL},
         {"ETCDCTL_ENDPOINTS", has_tls ? node->endpoint : dev->proxy.listener.url},
         {"ETCDCTL_CACERT", has_tls ? node->ca : NULL},
         {"ETCDCTL_CERT", has_tls ? node->certificate : NULL},

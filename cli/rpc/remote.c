@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/secret.h"
 #include "base/shell.h"
+#include "cli/login/credential.h"
 #include "cli/rpc/node_settings.h"
 #include "cli/util/input.h"
 #include "cli/util/output.h"
@@ -106,9 +107,12 @@ static int check_file(const struct sr_remote *remote, enum setting setting, bool
     const char *path = remote->settings[setting];
     const struct setting_name *name = &setting_names[setting];
     if (path == NULL && is_required) {
-        return output_failure(remote->command, EXIT_USAGE, SETTINGS_HINT,
-                              "--%s FILE, or %s in the environment, is required", name->option,
-                              name->variable);
+        bool may_use_token = setting == SETTING_CERTIFICATE && !remote->skip_login;
+        return output_failure(
+            remote->command, EXIT_USAGE,
+            may_use_token ? "or use `strongroom login` or --token-file; " SETTINGS_HINT
+                          : SETTINGS_HINT,
+            "--%s FILE, or %s in the environment, is required", name->option, name->variable);
     }
     if (path != NULL && access(path, R_OK) != 0) {
         return output_failure(remote->command, EXIT_USAGE, SETTINGS_HINT, "--%s: %s: %m",
@@ -137,12 +141,12 @@ int sr_remote_open(struct sr_remote *remote, const char *command)
     remote->command = command;
     sr_arena_init(&remote->arena, RESPONSE_BYTES_MAX);
     if (node_settings_load(remote, &err) != SR_OK ||
-        settings_complete(settings, remote->profile, &err) != SR_OK) {
+        settings_complete(settings, remote->profile, &remote->login, &err) != SR_OK ||
+        credential_choose(remote, &err) != SR_OK) {
         return output_failure(command, EXIT_USAGE, SETTINGS_HINT, "%s", err.text);
     }
-    if (remote->skip_login) {
-        settings[SETTING_USER] = NULL;
-    }
+    bool needs_certificate = settings[SETTING_USER] == NULL &&
+                             settings[SETTING_TOKEN_FILE] == NULL && remote->login == NULL;
     if (settings[SETTING_ENDPOINTS] == NULL) {
         settings[SETTING_ENDPOINTS] = DEFAULT_ENDPOINT;
     }
@@ -153,7 +157,7 @@ int sr_remote_open(struct sr_remote *remote, const char *command)
     if (parse_timeout(remote, settings[SETTING_TIMEOUT]) != EXIT_DONE ||
         split_endpoints(remote, settings[SETTING_ENDPOINTS]) != EXIT_DONE ||
         check_file(remote, SETTING_CA, true) != EXIT_DONE ||
-        check_file(remote, SETTING_CERTIFICATE, settings[SETTING_USER] == NULL) != EXIT_DONE ||
+        check_file(remote, SETTING_CERTIFICATE, needs_certificate) != EXIT_DONE ||
         check_file(remote, SETTING_KEY, settings[SETTING_CERTIFICATE] != NULL) != EXIT_DONE) {
         return EXIT_USAGE;
     }
@@ -164,6 +168,7 @@ void sr_remote_open_like(struct sr_remote *remote, const struct sr_remote *other
 {
     *remote = (struct sr_remote){.command = other->command,
                                  .caller = other->caller,
+                                 .login = other->login,
                                  .timeout_ms = other->timeout_ms,
                                  .has_default_timeout = other->has_default_timeout};
     memcpy(remote->settings, other->settings, sizeof(remote->settings));
@@ -206,6 +211,10 @@ struct strongroom_config sr_remote_config(const struct sr_remote *remote)
                                       .private_key = remote->settings[SETTING_KEY],
                                       .user = remote->settings[SETTING_USER],
                                       .password = remote->password,
+                                      .token_file = remote->settings[SETTING_TOKEN_FILE],
+                                      .token_provider =
+                                          remote->login != NULL ? credential_provide : NULL,
+                                      .token_provider_arg = sr_unconst(remote->login),
                                       .zone = getenv("STRONGROOM_ZONE"),
                                       .region = getenv("STRONGROOM_REGION"),
                                       .timeout_ms = remote->timeout_ms,
@@ -250,9 +259,41 @@ enum sr_api_error sr_remote_error(const struct sr_remote *remote)
     return remote->failure != NULL ? sr_api_error_of_name(remote->failure->reason) : SR_API_NONE;
 }
 
+/* Returns NULL unless the error concerns an identity token. */
+static const char *token_hint(const struct strongroom_result *result)
+{
+    switch (sr_api_error_of_name(result->reason)) {
+    case SR_API_TOKEN_EXPIRED:
+        return "run `strongroom login`, or renew the --token-file";
+    case SR_API_TOKEN_REJECTED:
+    case SR_API_INVALID_TOKEN:
+    case SR_API_TOO_MANY_INVALID_TOKENS:
+        return "the token must match an entry of auth.issuers in the policy: check the options of "
+               "`strongroom login`, or the --token-file";
+    case SR_API_ISSUER_KEY_UNAVAILABLE:
+        return "check that the leader can reach the issuer; until then, use --cert and --key";
+    case SR_API_END_USER_REJECTED:
+    case SR_API_END_USER_REQUIRED:
+        return "pass a current token of the end user with --end-user-token-file, and --purpose";
+    case SR_API_CERTIFICATE_REQUIRED:
+        return "pass an administrator's --cert and --key, and no --token-file";
+    case SR_API_SECOND_PERSON_UNPROVEN:
+        return "have another person confirm with --cert and --key, or wait for the grace period";
+    case SR_API_NAME_RESERVED:
+        return "use another name, or that account's token";
+    case SR_API_UPGRADE_INCOMPLETE:
+        return "`strongroom status` shows the version of each node";
+    default:
+        return NULL;
+    }
+}
+
 /* The library's own hints are written for programmers. */
 const char *sr_remote_hint(const struct strongroom_result *result)
 {
+    if (token_hint(result) != NULL) {
+        return token_hint(result);
+    }
     if (is_error(result, SR_API_ROOT_USER_NOT_FOUND)) {
         return "create it with `strongroom user add root`, then run `strongroom user grant-role "
                "root root`";
@@ -296,7 +337,8 @@ const char *sr_remote_hint(const struct strongroom_result *result)
                                       : "check that the nodes are running, and the settings that "
                                         "`strongroom profile show` prints";
     case STRONGROOM_UNAUTHENTICATED:
-        return "check --user and the password; `strongroom user unlock` lifts a lockout";
+        return "check --user and the password, or the --token-file; `strongroom user unlock` lifts "
+               "a lockout";
     case STRONGROOM_DENIED:
         return "use an authorized --user or --cert, or request the permission";
     case STRONGROOM_NOT_FOUND:

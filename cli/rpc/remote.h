@@ -24,10 +24,12 @@ struct sr_remote {
     const char *node_config; /* a path that replaces the current profile, or NULL */
     bool is_node_lost;       /* skip that node, and guess the others if necessary */
     bool endpoints_guessed;  /* the caller must then check which cluster responds */
-    bool skip_login;         /* ignore the user setting, as a login needs a quorum */
+    bool skip_login;         /* use only the certificate, as a login needs a quorum */
     const char *settings[SETTING_COUNT];
     struct strongroom_caller caller;
-    char *password; /* secret memory; NULL without a login */
+    const char *end_user_token_file; /* or NULL */
+    const char *login;               /* the profile whose stored login is used, or NULL */
+    char *password;                  /* secret memory; NULL without a login */
     char *endpoints[SR_ENDPOINTS_MAX];
     size_t endpoint_count;
     unsigned timeout_ms;

@@ -20,6 +20,7 @@ const struct setting_name setting_names[SETTING_COUNT] = {
     [SETTING_KEY] = {"key", "STRONGROOM_KEY", true},
     [SETTING_USER] = {"user", "STRONGROOM_USER", false},
     [SETTING_PASSWORD_FILE] = {"password-file", "STRONGROOM_PASSWORD_FILE", true},
+    [SETTING_TOKEN_FILE] = {"token-file", "STRONGROOM_TOKEN_FILE", true},
     [SETTING_TIMEOUT] = {"timeout", "STRONGROOM_TIMEOUT", false},
 };
 
@@ -119,21 +120,55 @@ static int find_profile(const char *name, const json_t **ret, struct sr_err *err
                : sr_err_set(err, SR_INVALID, "%s has no profile %s", settings_path(), name);
 }
 
-int settings_complete(const char *values[SETTING_COUNT], const char *profile, struct sr_err *err)
+/* In the order of precedence. */
+enum source {
+    FROM_OPTION,
+    FROM_NAMED_PROFILE,
+    FROM_ENVIRONMENT,
+    FROM_CURRENT_PROFILE,
+    FROM_NOWHERE
+};
+
+static enum source complete(enum setting setting, const json_t *profile, enum source profile_source,
+                            const char **value)
+{
+    const char *candidates[FROM_NOWHERE + 1] = {
+        [FROM_OPTION] = *value, [FROM_ENVIRONMENT] = getenv(setting_names[setting].variable)};
+    candidates[profile_source] =
+        json_string_value(json_object_get(profile, setting_names[setting].option));
+    if (setting == SETTING_PASSWORD_FILE && candidates[FROM_ENVIRONMENT] == NULL &&
+        getenv("STRONGROOM_PASSWORD") != NULL) {
+        candidates[FROM_ENVIRONMENT] = "";
+    }
+    enum source source = FROM_OPTION;
+    while (source < FROM_NOWHERE && candidates[source] == NULL) {
+        source++;
+    }
+    *value = candidates[source] != NULL && *candidates[source] != 0 ? candidates[source] : NULL;
+    return *value != NULL ? source : FROM_NOWHERE;
+}
+
+int settings_complete(const char *values[SETTING_COUNT], const char *profile,
+                      const char **ret_login, struct sr_err *err)
 {
     const json_t *found = NULL;
-    int status = find_profile(profile, &found, err);
-    for (size_t i = 0; i < SETTING_COUNT; i++) {
-        const char *kept = json_string_value(json_object_get(found, setting_names[i].option));
-        const char *variable = getenv(setting_names[i].variable);
-        if (i == SETTING_PASSWORD_FILE && variable == NULL &&
-            getenv("STRONGROOM_PASSWORD") != NULL) {
-            variable = "";
-        }
-        if (values[i] == NULL) {
-            values[i] = variable == NULL || (profile != NULL && kept != NULL) ? kept : variable;
-        }
-        values[i] = values[i] != NULL && *values[i] == 0 ? NULL : values[i];
+    SR_TRY(find_profile(profile, &found, err));
+    enum source profile_source = profile != NULL ? FROM_NAMED_PROFILE : FROM_CURRENT_PROFILE;
+    enum source sources[SETTING_COUNT];
+    for (enum setting i = 0; i < SETTING_COUNT; i++) {
+        sources[i] = complete(i, found, profile_source, &values[i]);
     }
-    return status;
+    enum source token = sources[SETTING_TOKEN_FILE];
+    enum source user = sources[SETTING_USER];
+    enum source other = user < sources[SETTING_CERTIFICATE] ? user : sources[SETTING_CERTIFICATE];
+    if (other < token) {
+        values[SETTING_TOKEN_FILE] = NULL;
+    } else if (token < user) {
+        values[SETTING_USER] = NULL;
+    }
+    *ret_login = NULL;
+    if (found != NULL && profile_source <= other && profile_source < token) {
+        *ret_login = profile != NULL ? profile : settings_current(settings_file(err));
+    }
+    return SR_OK;
 }

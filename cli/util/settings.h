@@ -15,6 +15,7 @@ enum setting {
     SETTING_KEY,
     SETTING_USER,
     SETTING_PASSWORD_FILE,
+    SETTING_TOKEN_FILE,
     SETTING_TIMEOUT,
     SETTING_COUNT
 };
@@ -27,8 +28,12 @@ extern const struct setting_name {
 
 /* Fills in the @values that are NULL, and then sets the empty ones to NULL, so that a source can
  * unset one. @profile is NULL for the current profile, or "" for none. The strings last until exit.
+ *
+ * A token yields to a certificate or a user from an earlier source, and replaces a user from a
+ * later one. @ret_login gets the name of the profile whose stored login would apply, or NULL.
  * SR_INVALID, SR_IO, SR_LIMIT. */
-int settings_complete(const char *values[SETTING_COUNT], const char *profile, struct sr_err *err);
+int settings_complete(const char *values[SETTING_COUNT], const char *profile,
+                      const char **ret_login, struct sr_err *err);
 
 /* Returns the path of the profiles file, or "" if there is no home directory. */
 const char *settings_path(void);
