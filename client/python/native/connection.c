@@ -5,9 +5,11 @@
  */
 #include "native.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 
 PyTypeObject *handle_type;
 
@@ -143,14 +145,39 @@ static void on_promoted(void *arg, const struct strongroom_result *result)
     }
 }
 
+static void close_token_socket(const struct connection *connection)
+{
+    if (connection->token_socket >= 0) {
+        close(connection->token_socket);
+    }
+}
+
+/* Runs on a thread of the library, which must not call Python. _token.py has the protocol. */
+static bool request_token(void *arg, const char *Py_UNUSED(rejected), char *out, size_t capacity)
+{
+    const struct connection *connection = arg;
+    char kind = 0;
+    struct iovec parts[] = {{&kind, 1}, {out, capacity - 1}};
+    struct msghdr response = {.msg_iov = parts, .msg_iovlen = 2};
+    ssize_t size = send(connection->token_socket, "?", 1, MSG_NOSIGNAL) == 1
+                       ? recvmsg(connection->token_socket, &response, 0)
+                       : -1;
+    if (size <= 0) {
+        snprintf(out, capacity, "the thread of token_provider has ended");
+        return false;
+    }
+    out[size - 1] = 0;
+    return kind == '+';
+}
+
 static PyObject *connection_new(PyTypeObject *type, PyObject *args, PyObject *Py_UNUSED(keywords))
 {
     struct strongroom_config config = {.own_loop = true};
-    int has_thread, only_endpoints, follows;
-    if (!PyArg_ParseTuple(args, "pzzzzzzzzIpp", &has_thread, &config.endpoints, &config.ca,
+    int has_thread, only_endpoints, follows, token_socket;
+    if (!PyArg_ParseTuple(args, "pzzzzzzzzIppzi", &has_thread, &config.endpoints, &config.ca,
                           &config.certificate, &config.private_key, &config.user, &config.password,
                           &config.zone, &config.region, &config.timeout_ms, &only_endpoints,
-                          &follows)) {
+                          &follows, &config.token_file, &token_socket)) {
         return NULL;
     }
     PyObject *self = PyType_GenericAlloc(type, 0);
@@ -165,11 +192,20 @@ static PyObject *connection_new(PyTypeObject *type, PyObject *args, PyObject *Py
     config.only_endpoints = only_endpoints;
     config.on_promoted = follows ? on_promoted : NULL;
     config.on_promoted_arg = connection;
+    config.token_provider = token_socket >= 0 ? request_token : NULL;
+    config.token_provider_arg = connection;
+    connection->token_socket = token_socket >= 0 ? fcntl(token_socket, F_DUPFD_CLOEXEC, 0) : -1;
+    if (token_socket >= 0 && connection->token_socket < 0) {
+        PyErr_SetFromErrno(PyExc_OSError);
+        Py_DECREF(self);
+        return NULL;
+    }
     const struct strongroom_result *result;
     if (strongroom_open(&config, &connection->client, &result) == STRONGROOM_OK) {
         connection->fd = strongroom_fd(connection->client);
     } else {
         result_raise(result);
+        close_token_socket(connection);
     }
     strongroom_result_free(result);
     if (connection->client == NULL || (has_thread && !start_thread(connection))) {
@@ -219,9 +255,16 @@ static PyObject *connection_close(PyObject *self, PyObject *Py_UNUSED(none))
         pthread_join(connection->thread, NULL);
         close(connection->stop);
     }
+    if (client != NULL && connection->token_socket >= 0) {
+        shutdown(connection->token_socket,
+                 SHUT_RDWR); /* or a provider that hangs would block this */
+    }
     fork_block();
     strongroom_close(client);
     fork_unblock();
+    if (client != NULL) {
+        close_token_socket(connection);
+    }
     PyEval_RestoreThread(thread);
     return Py_NewRef(Py_None);
 }

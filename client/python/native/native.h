@@ -51,6 +51,7 @@ struct connection {
     int fd;         /* of the library */
     int stop;       /* an eventfd that ends `thread`; -1: there is no thread */
     pthread_t thread;
+    int token_socket; /* to the thread of _token.py; -1: there is no token_provider */
 
     pthread_mutex_t mutex; /* protects the rest, and the handles. Completions run with it held */
     struct strongroom *client;  /* NULL: shut down */

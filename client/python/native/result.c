@@ -89,10 +89,10 @@ static PyObject *event_of(const void *item)
 static PyObject *change_of(const void *item)
 {
     const struct strongroom_change *change = item;
-    return Py_BuildValue("NNKKNNN", record_of(&change->record), PyBool_FromLong(change->is_delete),
+    return Py_BuildValue("NNKKNNNN", record_of(&change->record), PyBool_FromLong(change->is_delete),
                          (unsigned long long)change->time_ms, (unsigned long long)change->size,
                          text_of(change->author), text_of(change->on_behalf_of),
-                         text_of(change->purpose));
+                         text_of(change->purpose), PyBool_FromLong(change->end_user_verified));
 }
 
 static PyObject *feed_change_of(const void *item)

@@ -333,8 +333,9 @@ PyObject *connection_call(PyObject *self, PyObject *const *args, Py_ssize_t coun
                                      &options->repeat, to_bytes, &options->end, &options->limit,
                                      &a.number, &PyTuple_Type, &a.items, handle_type, &a.handle) ||
         (fence != Py_None && !to_lock(fence, &lock)) ||
-        (caller_tuple != Py_None && !PyArg_Parse(caller_tuple, "(zzz)", &caller.on_behalf_of,
-                                                 &caller.purpose, &caller.correlation_id))) {
+        (caller_tuple != Py_None &&
+         !PyArg_Parse(caller_tuple, "(zzzz)", &caller.on_behalf_of, &caller.purpose,
+                      &caller.correlation_id, &caller.end_user_token))) {
         return NULL;
     }
     options->fence = fence != Py_None ? &lock : NULL;

@@ -15,6 +15,7 @@ from typing import Any, Generic, Self, TypeAlias, TypeVar
 
 from . import _native, errors
 from ._link import AsyncLink, Caller, Link, SyncLink
+from ._token import TokenProvider
 from ._types import InterruptedWrite
 
 Path: TypeAlias = str | os.PathLike[str]
@@ -29,16 +30,19 @@ _caller: contextvars.ContextVar[Caller | None] = contextvars.ContextVar("caller"
 _collectors: contextvars.ContextVar[tuple[list[InterruptedWrite], ...]] = contextvars.ContextVar("collectors", default=())
 
 
-def _make_caller(user: str, purpose: str | None, correlation_id: str | None) -> Caller:
-    if not user:
+def _make_caller(user: str | None, purpose: str | None, correlation_id: str | None, end_user_token: str | None) -> Caller:
+    if user is not None and end_user_token is not None:
+        raise errors.Invalid("pass either the end user or end_user_token")
+    if not user and not end_user_token:
         raise errors.Invalid("the end user is empty")
-    return user, purpose, correlation_id
+    return Caller(user, purpose, correlation_id, end_user_token)
 
 
 @contextlib.contextmanager
-def on_behalf_of(user: str, *, purpose: str | None = None, correlation_id: str | None = None) -> Iterator[None]:
+def on_behalf_of(user: str | None = None, *, purpose: str | None = None, correlation_id: str | None = None,
+                 end_user_token: str | None = None) -> Iterator[None]:
     """Names the end user of the calls that this thread or task makes in the block. Prefer Client.on_behalf_of."""
-    token = _caller.set(_make_caller(user, purpose, correlation_id))
+    token = _caller.set(_make_caller(user, purpose, correlation_id, end_user_token))
     try:
         yield
     finally:
@@ -59,8 +63,8 @@ def captures_caller(client: type[_T]) -> type[_T]:
         def wrapper(self: Any, /, *arguments: Any, **options: Any) -> Any:
             if self._caller is None and (caller := _caller.get()) is not None:
                 self = self._view(caller)
-            elif self._caller is not None and self._caller[0] is None and (caller := _caller.get()) is not None:
-                self = self._view((caller[0], caller[1], self._caller[2]))  # this view has only a correlation ID
+            elif (own := self._caller) is not None and not (own.user or own.end_user_token) and (caller := _caller.get()) is not None:
+                self = self._view(caller._replace(correlation_id=own.correlation_id))  # this view has only a correlation ID
             return method(self, *arguments, **options)
 
         if inspect.iscoroutinefunction(method):  # for unittest.mock
@@ -135,12 +139,16 @@ class _Driver(Generic[_L]):
                  certificate: Path | None = None, private_key: Path | None = None, user: str | None = None,
                  password: str | None = None, zone: str | None = None, region: str | None = None,
                  timeout: float = 10, only_endpoints: bool = False,
-                 on_promoted: Callable[[str], object] | None = None) -> None:
+                 on_promoted: Callable[[str], object] | None = None, token_file: Path | None = None,
+                 token_provider: TokenProvider | None = None) -> None:
         """Connects in the background. Without endpoints, missing settings come from the STRONGROOM_* variables.
 
         timeout is the default for each call, in seconds, including its retries. Stale reads prefer the members in
         region, even standbys. With on_promoted, the client follows a promoted cluster and passes a message to that
         function: a Client on a separate thread, and an AsyncClient on its event loop, where it may be async.
+
+        Instead of a user, token_file or token_provider gives an identity token, which is renewed in the background.
+        The provider runs on a separate thread. That of an AsyncClient may be async, and then runs on its event loop.
         """
         if not 0.001 <= timeout < 4e6:
             raise ValueError("timeout must be from 0.001 to 4,000,000 seconds")
@@ -152,26 +160,29 @@ class _Driver(Generic[_L]):
 
         files = setting("CACERT", ca), setting("CERT", certificate), setting("KEY", private_key)
         joined = endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints)
-        user = setting("USER", user)
+        if not (user or token_file or token_provider):  # a credential in the arguments replaces those of the environment
+            user, token_file = setting("USER", user), setting("TOKEN_FILE", token_file)
         settings = (setting("ENDPOINTS", joined), *(file and str(pathlib.Path(file).absolute()) for file in files), user,
                     setting("PASSWORD", password) if user else password, setting("ZONE", zone),
-                    setting("REGION", region), int(timeout * 1000), only_endpoints, on_promoted is not None)
+                    setting("REGION", region), int(timeout * 1000), only_endpoints, on_promoted is not None,
+                    str(pathlib.Path(token_file).absolute()) if token_file else None)
         link_type = self._link_type
         self._caller: Caller | None = None  # set in a view
-        self._links = _Links(lambda: link_type(settings, on_promoted))
+        self._links = _Links(lambda: link_type(settings, on_promoted, token_provider))
         self._link()
 
-    def on_behalf_of(self, user: str, *, purpose: str | None = None, correlation_id: str | None = None) -> Self:
+    def on_behalf_of(self, user: str | None = None, *, purpose: str | None = None, correlation_id: str | None = None,
+                     end_user_token: str | None = None) -> Self:
         """Returns a client whose calls name this end user in the audit log, whichever thread or task makes them.
 
-        It shares this client's connections, so make one for each request. Closing it does nothing.
+        Pass either the name, which is only claimed, or that person's end_user_token, which the cluster verifies.
+        The result shares this client's connections, so make one for each request. Closing it does nothing.
         """
-        return self._view(_make_caller(user, purpose, correlation_id))
+        return self._view(_make_caller(user, purpose, correlation_id, end_user_token))
 
     def with_correlation_id(self, correlation_id: str) -> Self:
         """Returns a view with the same end user, if any, whose calls have this ID, such as a W3C traceparent."""
-        user, purpose, _ = self._caller or (None, None, None)
-        return self._view((user, purpose, correlation_id))
+        return self._view((self._caller or Caller())._replace(correlation_id=correlation_id))
 
     def _view(self, caller: Caller) -> Self:
         view = object.__new__(type(self))

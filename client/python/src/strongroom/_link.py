@@ -4,20 +4,33 @@
 import abc
 import asyncio
 import atexit
+import concurrent.futures
 import contextlib
 import contextvars
+import functools
 import importlib
 import inspect
 import logging
 import select
 import sys
 import threading
-from collections.abc import Callable, Iterator
-from typing import Any, ClassVar, TypeAlias
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Any, ClassVar, NamedTuple
 
-from . import _native, errors
+from . import _native, _token, errors
 
-Caller: TypeAlias = tuple[str | None, str | None, str | None]
+
+class Caller(NamedTuple):
+    """Whom and what a call is for. native/start.c depends on the order of the fields."""
+    user: str | None = None
+    purpose: str | None = None
+    correlation_id: str | None = None
+    end_user_token: str | None = None
+
+    def __repr__(self) -> str:
+        """Omits the token, because error trackers record local variables."""
+        return f"Caller{self[:3]}"
+
 
 _open: set[_native.Connection] = set()
 _HUBS = {"gevent.select": "gevent.hub", "eventlet.green.select": "eventlet.hubs"}  # by the module of select.select
@@ -61,10 +74,19 @@ class Link(abc.ABC):
 
     has_thread: ClassVar[bool]
 
-    def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None) -> None:
-        self.connection = _native.Connection(self.has_thread, *settings)
+    def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None,
+                 token_provider: _token.TokenProvider | None) -> None:
+        if token_provider is None:
+            self.connection = _native.Connection(self.has_thread, *settings, -1)
+        else:
+            with _token.start(functools.partial(self._get_token, token_provider)) as requests:
+                self.connection = _native.Connection(self.has_thread, *settings, requests.fileno())
         self._on_promoted = on_promoted  # runs in an empty context, without the end user of the first call
         _open.add(self.connection)
+
+    def _get_token(self, provider: _token.TokenProvider) -> object:
+        """Runs on the thread of _token.py."""
+        return provider()
 
     @abc.abstractmethod
     def start_revoke(self, caller: Caller | None, lease: int) -> object:
@@ -87,10 +109,13 @@ class SyncLink(Link):
 
     has_thread = True
 
-    def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None) -> None:
+    def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None,
+                 token_provider: _token.TokenProvider | None) -> None:
         if inspect.iscoroutinefunction(on_promoted):
             raise TypeError("only an AsyncClient can await on_promoted")
-        super().__init__(settings, on_promoted)
+        if inspect.iscoroutinefunction(token_provider):
+            raise TypeError("only an AsyncClient can await token_provider")
+        super().__init__(settings, on_promoted, token_provider)
         if on_promoted is not None:
             threading.Thread(target=contextvars.Context().run, args=(self._follow, on_promoted),
                              name="strongroom-promotions", daemon=True).start()
@@ -121,13 +146,35 @@ class SyncLink(Link):
 
 
 class AsyncLink(Link):
-    """The event loop that makes the first call polls the library's descriptor. There is no thread."""
+    """The event loop that makes the first call polls the library's descriptor. Only a token_provider has a thread."""
 
     has_thread = False
     loop: asyncio.AbstractEventLoop | None = None
     thread = 0  # that runs the loop
     _follower: asyncio.Task[None] | None = None
     _closing: asyncio.Future[None] | None = None
+
+    def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None,
+                 token_provider: _token.TokenProvider | None) -> None:
+        self._is_bound_or_closed = threading.Event()
+        super().__init__(settings, on_promoted, token_provider)
+
+    def _get_token(self, provider: _token.TokenProvider) -> object:
+        """Calls the provider off the event loop, because it may block, and awaits its result on the loop."""
+        async def resolve(awaitable: Awaitable[str]) -> str:
+            return await awaitable
+
+        self._is_bound_or_closed.wait()
+        if (loop := self.loop) is None:
+            raise errors.Closed("the client is closed")
+        if not inspect.isawaitable(token := provider()):
+            return token
+        future = asyncio.run_coroutine_threadsafe(resolve(token), loop)
+        while not concurrent.futures.wait([future], timeout=1).done:
+            if loop.is_closed() or self.connection not in _open:
+                future.cancel()
+                break
+        return future.result()
 
     def bind(self) -> None:
         loop = asyncio.get_running_loop()
@@ -136,6 +183,7 @@ class AsyncLink(Link):
         if self.loop is not None and not self.loop.is_closed():
             raise RuntimeError("the client belongs to another event loop")
         self.loop, self.thread = loop, threading.get_ident()
+        self._is_bound_or_closed.set()
         loop.add_reader(self.connection.fileno(), self.dispatch)
         if self._on_promoted is not None:
             self._follower = loop.create_task(self._follow(self._on_promoted), context=contextvars.Context())
@@ -186,6 +234,7 @@ class AsyncLink(Link):
             await asyncio.shield(self._closing)
 
     def discard(self) -> None:
+        self._is_bound_or_closed.set()
         if self.loop is None or self.loop.is_closed():
             super().discard()
         else:

@@ -43,7 +43,7 @@ class Event(NamedTuple):
 
 
 class Change(NamedTuple):
-    """One version in the history of a key. The last three fields describe the call that wrote it, and may be empty."""
+    """One version in the history of a key. The last four fields describe the call that wrote it, and may be empty."""
     record: Record
     deleted: bool
     time: datetime.datetime
@@ -51,10 +51,12 @@ class Change(NamedTuple):
     author: str
     on_behalf_of: str
     purpose: str
+    end_user_verified: bool = False  #: a token proved on_behalf_of; otherwise the call only claimed it
 
 
-def change_of(record: Record, deleted: bool, time_ms: int, size: int, author: str, on_behalf_of: str, purpose: str) -> Change:
-    return Change(record, deleted, time_of(time_ms), size, author, on_behalf_of, purpose)
+def change_of(record: Record, deleted: bool, time_ms: int, size: int, author: str, on_behalf_of: str, purpose: str,
+              end_user_verified: bool) -> Change:
+    return Change(record, deleted, time_of(time_ms), size, author, on_behalf_of, purpose, end_user_verified)
 
 
 class FeedType(enum.IntEnum):

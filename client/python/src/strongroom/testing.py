@@ -30,7 +30,7 @@ def strongroom_dev(strongroom_arguments: list[str], monkeypatch: pytest.MonkeyPa
             environment: dict[str, str] | None = json.loads(line or b"{}").get("environment")
             if environment is None:
                 pytest.fail(f"`strongroom dev` did not start: {line.decode()}")
-            for name in ("STRONGROOM_USER", "STRONGROOM_PASSWORD", "STRONGROOM_PASSWORD_FILE"):
+            for name in ("STRONGROOM_USER", "STRONGROOM_PASSWORD", "STRONGROOM_PASSWORD_FILE", "STRONGROOM_TOKEN_FILE"):
                 monkeypatch.delenv(name, raising=False)
             for name, value in environment.items():
                 monkeypatch.setenv(name, value)
