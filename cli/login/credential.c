@@ -21,7 +21,7 @@ static bool needs_refresh(const json_t *login, const char *rejected)
     const char *token = login_text(login, "tokens", "identity");
     const json_t *at_ms = json_object_get(json_object_get(login, "tokens"), "refresh_at_ms");
     return token != NULL && login_text(login, "tokens", "refresh") != NULL &&
-           (sr_clock_wall_ms() >= (uint64_t)json_integer_value(at_ms) ||
+           ((double)sr_clock_wall_ms() >= json_number_value(at_ms) ||
             (rejected != NULL && strcmp(rejected, token) == 0));
 }
 
