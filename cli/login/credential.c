@@ -2,9 +2,9 @@
  *
  * Uses and refreshes a stored login.
  *
- * Whoever receives a token can act as its holder, so it goes only to the cluster for which the
- * person has logged in. A provider may accept each refresh token once, and end the login if it sees
- * one again. So a refresh reads, spends, and replaces it under the lock.
+ * A server that receives a token can act as its holder, so it goes only to the cluster for which
+ * the person has logged in. A provider may accept each refresh token once, and end the login if it
+ * sees one again. So a refresh reads, spends, and replaces it under the lock.
  */
 #include "cli/login/credential.h"
 

@@ -27,7 +27,7 @@ struct token_fetch {
 
     atomic_bool is_done; /* the following fields belong to the thread until then */
     struct sr_err err;
-    char token[STRONGROOM_TOKEN_MAX + 64]; /* with room for white space */
+    char token[STRONGROOM_TOKEN_MAX + 64]; /* plus surrounding white space */
 };
 
 /* Copies its arguments. @rejected may be "". Returns NULL if out of memory or threads. */

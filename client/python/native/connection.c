@@ -175,10 +175,10 @@ static PyObject *connection_new(PyTypeObject *type, PyObject *args, PyObject *Py
 {
     struct strongroom_config config = {.own_loop = true};
     int has_thread, only_endpoints, follows, token_socket;
-    if (!PyArg_ParseTuple(args, "pzzzzzzzzIppzi", &has_thread, &config.endpoints, &config.ca,
-                          &config.certificate, &config.private_key, &config.user, &config.password,
-                          &config.zone, &config.region, &config.timeout_ms, &only_endpoints,
-                          &follows, &config.token_file, &token_socket)) {
+    if (!PyArg_ParseTuple(args, "pizzzzzzzzIppz", &has_thread, &token_socket, &config.endpoints,
+                          &config.ca, &config.certificate, &config.private_key, &config.user,
+                          &config.password, &config.zone, &config.region, &config.timeout_ms,
+                          &only_endpoints, &follows, &config.token_file)) {
         return NULL;
     }
     PyObject *self = PyType_GenericAlloc(type, 0);

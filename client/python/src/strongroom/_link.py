@@ -77,10 +77,10 @@ class Link(abc.ABC):
     def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None,
                  token_provider: _token.TokenProvider | None) -> None:
         if token_provider is None:
-            self.connection = _native.Connection(self.has_thread, *settings, -1)
+            self.connection = _native.Connection(self.has_thread, -1, *settings)
         else:
             with _token.start(functools.partial(self._get_token, token_provider)) as requests:
-                self.connection = _native.Connection(self.has_thread, *settings, requests.fileno())
+                self.connection = _native.Connection(self.has_thread, requests.fileno(), *settings)
         self._on_promoted = on_promoted  # runs in an empty context, without the end user of the first call
         _open.add(self.connection)
 
