@@ -30,6 +30,7 @@ const (
 	reasonUserEmpty         = "USER_EMPTY"
 	reasonAuthRevisionOld   = "AUTH_REVISION_OLD"
 	reasonInvalidToken      = "INVALID_TOKEN"
+	reasonLogInAgain        = "LOG_IN_AGAIN"
 	reasonReadErased        = "READ_ERASED"
 	reasonTimeCompacted     = "TIME_COMPACTED"
 	reasonRequestCanceled   = "REQUEST_CANCELED"
@@ -40,6 +41,8 @@ const (
 	reasonNotABlob          = "NOT_A_BLOB"
 	reasonUploadNotFound    = "UPLOAD_NOT_FOUND"
 	reasonIndexDuplicate    = "INDEX_DUPLICATE"
+	reasonTokenRejected     = "TOKEN_REJECTED"
+	reasonTokenExpired      = "TOKEN_EXPIRED"
 )
 
 // etcdErrors lists etcd's own errors. An etcd server sends no reasons, and clientv3 discards them.

@@ -24,7 +24,19 @@ import (
 // either end. It also must not be empty. Otherwise the calls fail with InvalidArgument.
 func WithOnBehalfOf(ctx context.Context, user string) context.Context {
 	// The server would take an empty user for none. It rejects a space, in streams as well as in other calls.
-	return withMetadata(ctx, "on-behalf-of", cmp.Or(user, " "))
+	return withMetadata(withoutMetadata(ctx, endUserToken), "on-behalf-of", cmp.Or(user, " "))
+}
+
+const endUserToken = "strongroom-end-user-token"
+
+// WithEndUserToken is like [WithOnBehalfOf], but the cluster verifies the end user's identity token, and takes the name
+// from it. Each of the two replaces the other. The token is not renewed: if it is invalid or has expired, calls fail
+// with the reason END_USER_REJECTED.
+func WithEndUserToken(ctx context.Context, token string) context.Context {
+	if token = strings.TrimSpace(token); !isToken(token) {
+		token = "malformed" // the server rejects this, in streams as well as in other calls
+	}
+	return withMetadata(withoutMetadata(ctx, "on-behalf-of", "on-behalf-of-bin"), endUserToken, token)
 }
 
 // WithPurpose records why the calls are made, such as "direct-care".
@@ -62,6 +74,17 @@ func withMetadata(ctx context.Context, name, value string) context.Context {
 		name += "-bin" // gRPC sends it in base64
 	}
 	md.Set(name, value)
+	return metadata.NewOutgoingContext(ctx, md)
+}
+
+func withoutMetadata(ctx context.Context, names ...string) context.Context {
+	md, ok := metadata.FromOutgoingContext(ctx) // a copy
+	if !ok {
+		return ctx
+	}
+	for _, name := range names {
+		md.Delete(name)
+	}
 	return metadata.NewOutgoingContext(ctx, md)
 }
 

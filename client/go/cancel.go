@@ -86,7 +86,9 @@ func (i *Interceptor) cancel(ctx context.Context, w write, method string, reques
 		// It outlasts a rejected login. Otherwise, writes after a later login could overtake the canceled one.
 		for pause := rejectedLoginPause; ctx.Err() == nil; pause *= 2 {
 			unknown, ok := i.write(ctx, conn, send, w, true).(*OutcomeUnknownError)
-			if !ok || !needsLogin(unknown.Cause) {
+			if ok && i.tokens.isRejected(unknown.Cause) {
+				pause = renewalPause // a rejected identity token causes no lockout
+			} else if !ok || !needsLogin(unknown.Cause) {
 				return
 			}
 			select {

@@ -35,6 +35,10 @@ func New(config clientv3.Config) (*Client, error) {
 
 // NewWith is like [New], with the settings of interceptor.
 func NewWith(config clientv3.Config, interceptor *Interceptor) (*Client, error) {
+	if interceptor.TokenFile != "" && interceptor.TokenProvider != nil ||
+		interceptor.hasTokenSource() && cmp.Or(config.Username, config.Password, config.Token) != "" {
+		return nil, errTwoCredentials
+	}
 	config.DialOptions = append(slices.Clip(config.DialOptions), grpc.WithChainUnaryInterceptor(interceptor.Unary),
 		grpc.WithChainStreamInterceptor(interceptor.Stream))
 	config.MaxCallSendMsgSize = cmp.Or(config.MaxCallSendMsgSize, 4<<20)

@@ -25,6 +25,8 @@ type Change struct {
 	Size    int64 // of the value, also with WithKeysOnly
 	// Who wrote it, and what that call stated. Empty if it stated nothing, or if the cluster wrote it.
 	Author, OnBehalfOf, Purpose string
+	// The call had a valid token of the end user. Otherwise OnBehalfOf is only claimed, whatever its form.
+	EndUserVerified bool
 }
 
 // RevisionAt returns the revision that was current at a time, for clientv3.WithRev. If that is no longer retained, the
@@ -117,6 +119,7 @@ func decodeChange(version message) (Change, error) {
 	if err != nil {
 		return Change{}, err
 	}
-	change := Change{&mvccpb.KeyValue{}, f.numbers[2] != 0, f.time(3), int64(f.numbers[4]), f.text(5), f.text(6), f.text(7)}
+	change := Change{&mvccpb.KeyValue{}, f.numbers[2] != 0, f.time(3), int64(f.numbers[4]), f.text(5), f.text(6), f.text(7),
+		f.numbers[10] != 0}
 	return change, proto.Unmarshal([]byte(f.text(1)), change.Record)
 }

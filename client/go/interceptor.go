@@ -13,6 +13,7 @@ import (
 	mathrand "math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -79,6 +80,15 @@ func (w write) isRecognized() bool {
 type Interceptor struct {
 	// AttemptTimeout limits the first attempt, and doubles for each that times out. The default is 2 seconds.
 	AttemptTimeout time.Duration
+	// TokenFile is the path of a file with the client's identity token. It is read again before the token expires, and
+	// at least every minute. All of its tokens must be for one account, or a retry could take effect twice.
+	TokenFile string
+	// TokenProvider returns such a token, instead of TokenFile. One call runs at a time, in the background. It must
+	// return when ctx ends, which is after 30 seconds. After an error, the client keeps its last token.
+	TokenProvider func(ctx context.Context) (string, error)
+
+	startTokens sync.Once
+	tokens      *tokenSource // nil without TokenFile and TokenProvider
 
 	server  atomic.Int32
 	cluster binding
@@ -94,7 +104,13 @@ const (
 // Unary is a grpc.UnaryClientInterceptor.
 func (i *Interceptor) Unary(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
-	return forClientv3(i.unary(strict(ctx), method, request, reply, conn, invoke, options))
+	options, err := i.withToken(ctx, conn, options)
+	if earlier, isRepeat := ctx.Value(repeatKey{}).(*OutcomeUnknownError); err != nil && isRepeat {
+		return &OutcomeUnknownError{err, earlier.write, ctx.Err()}
+	} else if err != nil {
+		return err
+	}
+	return forClientv3(i.tokens.final(i.unary(strict(ctx), method, request, reply, conn, invoke, options)))
 }
 
 // strict selects the server's strict mode, in which etcd's own errors have reasons too.
@@ -169,7 +185,7 @@ func (i *Interceptor) newWrite(ctx context.Context, conn *grpc.ClientConn) (writ
 // probe finds out whether the server is Strongroom. The call passes through clientv3's interceptor, which logs in
 // again if the token has expired.
 func (i *Interceptor) probe(ctx context.Context, conn *grpc.ClientConn) error {
-	_, err := call(ctx, conn, methodHistoryRevisionAt, message{}.number(1, 1<<62))
+	_, err := call(withoutMetadata(ctx, endUserToken), conn, methodHistoryRevisionAt, message{}.number(1, 1<<62))
 	switch status.Code(err) {
 	case codes.OK:
 		i.server.Store(serverStrongroom)
@@ -223,14 +239,21 @@ func (i *Interceptor) retry(ctx context.Context, send func(context.Context) erro
 	if err := ctx.Err(); err != nil {
 		return status.FromContextError(err).Err()
 	}
+	wasRejected := false
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+		token := i.tokens.current()
 		attempt, cancel := context.WithTimeout(ctx, timeout)
 		err := send(attempt)
 		if attempt.Err() != nil {
 			timeout = min(2*timeout, time.Minute)
 		}
 		cancel()
-		if err == nil || !again(err) {
+		if i.tokens.isRejected(err) {
+			if wasRejected || !i.tokens.replace(ctx, token) {
+				return err
+			}
+			wasRejected = true
+		} else if err == nil || !again(err) {
 			return err
 		}
 		select {

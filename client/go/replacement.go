@@ -47,9 +47,7 @@ func (b *binding) check(reply any, err error) error {
 		if since := b.suspected.Load(); since != nil && now.Sub(*since) >= confirmReplacement {
 			return ErrReplaced
 		}
-		transient := status.Convert(err).Proto()
-		transient.Code = int32(codes.Unavailable)
-		return status.ErrorProto(transient)
+		return asUnavailable(err)
 	}
 	if err == nil && b.id.Load() == 0 {
 		b.id.CompareAndSwap(0, clusterOf(reply))
@@ -58,6 +56,13 @@ func (b *binding) check(reply any, err error) error {
 		b.suspected.Store(nil)
 	}
 	return err
+}
+
+// asUnavailable returns err with the code after which clientv3 tries again.
+func asUnavailable(err error) error {
+	transient := status.Convert(err).Proto()
+	transient.Code = int32(codes.Unavailable)
+	return status.ErrorProto(transient)
 }
 
 // clusterOf returns 0 if reply has no header.
@@ -73,12 +78,24 @@ func clusterOf(reply any) uint64 {
 	return 0
 }
 
-// Stream is a grpc.StreamClientInterceptor. It keeps watches and renewals from resuming on another cluster.
+// Stream is a grpc.StreamClientInterceptor. It keeps watches and renewals from resuming on another cluster, and
+// resumes them when an identity token ends.
 func (i *Interceptor) Stream(ctx context.Context, description *grpc.StreamDesc, conn *grpc.ClientConn, method string,
 	open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	options, err := i.withToken(ctx, conn, options)
+	if err != nil {
+		return nil, err
+	}
+	if description.StreamName == "LeaseKeepAlive" { // a lease must outlast the end user's token
+		ctx = withoutMetadata(ctx, endUserToken)
+	}
+	token := i.tokens.current()
 	stream, err := open(i.cluster.context(strict(ctx)), description, conn, method, options...)
 	if err != nil {
 		return nil, err
+	}
+	if i.tokens != nil {
+		stream = tokenStream{stream, ctx, i.tokens, token}
 	}
 	return boundStream{stream, &i.cluster}, nil
 }
