@@ -10,12 +10,15 @@
 
 import type { Config } from "./config.js";
 import { positive } from "./encode.js";
-import { AbortError, InvalidError, LimitError, OutcomeUnknownError, StrongroomError, TimeoutError } from "./errors.js";
+import {
+  AbortError, InvalidError, LimitError, OutcomeUnknownError, StrongroomError, TimeoutError, UnauthenticatedError,
+} from "./errors.js";
 import { Failure } from "./failure.js";
 import { Login } from "./login.js";
 import { identityHash, RequestId } from "./request-id.js";
 import { Router } from "./routing.js";
 import { Latch, Scope } from "./scope.js";
+import { isTokenRejection, TokenSource } from "./token-source.js";
 import type { CallOptions, WriteOptions } from "./types.js";
 import type * as wire from "./wire.js";
 
@@ -53,6 +56,7 @@ function closedError(): AbortError {
 
 export class Channel {
   readonly login: Login;
+  readonly #tokens: TokenSource | undefined;
   readonly #config: Config;
   readonly #router: Router;
   readonly #identity: string;
@@ -66,9 +70,14 @@ export class Channel {
   constructor(config: Config) {
     this.#config = config;
     this.#identity = identityHash(config.certificateSubject, config.user);
-    this.#router = new Router(config, () => this.login.token);
+    this.#router = new Router(config, () => this.#credential.token);
     // With a token, the probes can find the leader.
     this.login = new Login(config, (password) => this.#authenticate(password), () => this.#router.probeAll(true));
+    if (config.tokenOrigin) this.#tokens = new TokenSource(config.tokenOrigin, () => this.#router.probeAll(true));
+  }
+
+  get #credential(): TokenSource | Login {
+    return this.#tokens ?? this.login;
   }
 
   /** Runs a task of the application in a scope that ends with its options, or when the client is closed. */
@@ -125,6 +134,7 @@ export class Channel {
     scope.release();
     this.#isClosed = true;
     for (const call of this.#backgroundCalls) call.end(closedError());
+    this.#tokens?.close();
     this.#router.close();
   }
 
@@ -153,7 +163,8 @@ export class Channel {
       const result = await this.#inBackground({ ...message, headers }, write.id.leftMs, write).catch((error: unknown) => error);
       // The usual result is REQUEST_CANCELED. A cancellation outlasts a rejected login, or writes with a corrected
       // password could overtake the canceled one. This loop does not shorten the pause between logins.
-      if (!(result instanceof StrongroomError && result.reason === "AUTHENTICATION_FAILED")) break;
+      const lacksToken = this.#tokens !== undefined && result instanceof UnauthenticatedError;
+      if (!lacksToken && !(result instanceof StrongroomError && result.reason === "AUTHENTICATION_FAILED")) break;
       await new Promise((resolve) => setTimeout(resolve, BACKOFF_MAX_MS).unref());
     }
     this.#cancellations.delete(done);
@@ -167,12 +178,19 @@ export class Channel {
     let last: Failure | undefined;
     let stalls = isLogin ? 1 : 0; // checking a password takes time
     let polls = 0;
+    let tokenRejections = 0;
+    const startedAt = performance.now();
     try {
       for (let tries = 0; ; ) {
         scope.throwIfEnded();
-        const token = isLogin ? "" : this.login.token ?? (await this.login.waitForToken(scope));
+        const token = isLogin ? "" : this.#credential.token ?? (await this.#credential.waitForToken(scope));
         const endpoint = this.#router.choose();
         if (!endpoint?.connection) {
+          // Without a certificate, a rejected token leaves no node usable, so only the probes get the reason.
+          const rejected = this.#tokens && this.#router.rejectionOf(token, startedAt);
+          if (rejected && (tokenRejections++ > 0 || !(await this.#tokens?.replace(token, scope))) && !this.#router.choose()) {
+            throw rejected.error;
+          }
           this.#router.probeAll();
           await scope.sleep(backoffMs(polls++, NODE_POLL_MAX_MS));
           continue;
@@ -185,6 +203,11 @@ export class Channel {
         if (write) recordOutcome(write, result);
         if (!(result instanceof Failure)) return result;
 
+        if (this.#tokens && isTokenRejection(result.error.reason)) {
+          last = result;
+          if (tokenRejections++ > 0 || !(await this.#tokens.replace(token, scope))) throw result.error;
+          continue;
+        }
         const retry = !isLogin && this.login.shouldRetry(result.error.reason, token, tries)
           ? "any_node"
           : retryOf(message, result, tries);
@@ -215,7 +238,8 @@ export class Channel {
   }
 
   #explainTimeout(last: Failure | undefined): TimeoutError {
-    const phrases = [this.login.token === undefined ? "deadline exceeded while waiting for the login" : "deadline exceeded"];
+    const awaited = this.#tokens ? "an identity token" : "the login";
+    const phrases = [this.#credential.token === undefined ? `deadline exceeded while waiting for ${awaited}` : "deadline exceeded"];
     if (last) phrases.push(`the last attempt: ${last.error.message}`);
     return new TimeoutError([...phrases, ...this.#router.problems()].join("; "), { cause: last?.error });
   }

@@ -39,9 +39,23 @@ export class ClientView {
    */
   onBehalfOf(user: string, attribution: Attribution = {}): ClientView {
     if (!user) throw new InvalidError("the end user must not be empty");
+    return this.#viewFor(encode.attribution("on-behalf-of", user), attribution);
+  }
+
+  /**
+   * Like {@link onBehalfOf}, but the cluster verifies the end user's identity token, and takes the name from it. The token
+   * is not renewed: if it is invalid or has expired, calls throw `DeniedError` with the reason `END_USER_REJECTED`.
+   *
+   * @throws InvalidError unless the token has 1 to 16,384 visible ASCII characters.
+   */
+  withEndUserToken(token: string, attribution: Attribution = {}): ClientView {
+    return this.#viewFor({ "grpc-metadata-strongroom-end-user-token": encode.token(token) }, attribution);
+  }
+
+  #viewFor(endUser: Record<string, string>, attribution: Attribution): ClientView {
     known.check(attribution, known.ATTRIBUTION);
     const headers = {
-      ...encode.attribution("on-behalf-of", user),
+      ...endUser,
       ...encode.attribution("purpose", attribution.purpose),
       ...encode.attribution("correlation-id", attribution.correlationId),
     };

@@ -9,7 +9,7 @@ import { createSecureContext, type SecureContext } from "node:tls";
 
 import { positive } from "./encode.js";
 import { InvalidError } from "./errors.js";
-import type { ClientOptions } from "./types.js";
+import type { ClientOptions, TokenProvider } from "./types.js";
 
 const DEFAULT_PORT = "2379";
 
@@ -40,7 +40,9 @@ export function isTls(url: string): boolean {
 
 function withEnvironment(options: ClientOptions): ClientOptions {
   const env = process.env;
-  const user = options.user ?? env.STRONGROOM_USER;
+  // A credential in the options takes precedence over one of another kind in the environment.
+  const hasToken = (options.tokenFile ?? options.tokenProvider) !== undefined;
+  const user = options.user ?? (hasToken ? undefined : env.STRONGROOM_USER);
   return {
     ...options,
     endpoints: env.STRONGROOM_ENDPOINTS,
@@ -49,7 +51,18 @@ function withEnvironment(options: ClientOptions): ClientOptions {
     privateKey: options.privateKey ?? env.STRONGROOM_KEY,
     user,
     password: options.password ?? (user && env.STRONGROOM_PASSWORD),
+    tokenFile: hasToken || options.user ? options.tokenFile : env.STRONGROOM_TOKEN_FILE || undefined,
   };
+}
+
+function tokenOrigin({ tokenFile, tokenProvider, user }: ClientOptions): string | TokenProvider | undefined {
+  // If one of these were ignored, the client would have the permissions of its certificate.
+  if (tokenFile !== undefined && (typeof tokenFile !== "string" || !tokenFile)) throw new InvalidError("tokenFile must be a path");
+  if (tokenProvider !== undefined && typeof tokenProvider !== "function") throw new InvalidError("tokenProvider must be a function");
+  if ([tokenFile, tokenProvider, user].filter(Boolean).length > 1) {
+    throw new InvalidError("tokenFile, tokenProvider, and user are mutually exclusive");
+  }
+  return tokenFile ?? tokenProvider;
 }
 
 function loadCredentials(options: ClientOptions): { context: SecureContext; subject: string } {
@@ -79,6 +92,7 @@ export class Config {
   readonly maxCalls: number;
   readonly user: string;
   readonly password: string;
+  readonly tokenOrigin: string | TokenProvider | undefined;
   readonly certificateSubject: string;
   readonly #options: ClientOptions;
   #context: SecureContext;
@@ -93,6 +107,7 @@ export class Config {
     this.maxCalls = positive("maxCalls", options.maxCalls ?? 16_384);
     this.user = options.user ?? "";
     this.password = options.password ?? "";
+    this.tokenOrigin = tokenOrigin(options);
     const { context, subject } = loadCredentials(options);
     this.certificateSubject = subject;
     this.#context = context;

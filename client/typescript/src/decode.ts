@@ -43,6 +43,7 @@ export function change(version: wire.Version): Change {
     size: Number(version.size ?? 0),
     author: version.author ?? "",
     onBehalfOf: version.on_behalf_of ?? "",
+    endUserVerified: version.end_user_verified ?? false,
     purpose: version.purpose ?? "",
   };
 }

@@ -73,3 +73,9 @@ export function attribution(name: string, text: string | undefined): Record<stri
   const isPlain = /^[!-~]+$/.test(text);
   return isPlain ? { [`grpc-metadata-${name}`]: text } : { [`grpc-metadata-${name}-bin`]: base64(text) };
 }
+
+/** Trims an identity token. An invalid or huge header would break the connection that other calls share. */
+export function token(text: string): string {
+  if (typeof text === "string" && /^[!-~]{1,16384}$/.test(text.trim())) return text.trim();
+  throw new InvalidError("a token must have 1 to 16384 visible ASCII characters");
+}

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Keeps the connection to one address, and probes the node behind it. MemberStatus reports all that routing needs, but
-// only to a user. Without a valid token, MemberList reveals at least the cluster and its members.
+// only to a user. Without a valid token, MemberList reveals at least the cluster and its members, but only to
+// a client with a certificate.
 
 import { Connection, type ConnectionOwner } from "./connection.js";
 import { Failure } from "./failure.js";
@@ -36,6 +37,8 @@ export class Endpoint {
   nextProbeAt = 0;
   failedAt = -Infinity;
   leaderlessSince: number | undefined;
+  /** Why the last probe got no MemberStatus with its token, and when it was sent. */
+  rejection: { token: string; failure: Failure; sentAt: number } | undefined;
   /** Each rejected probe is an audit entry, so a token is not tried again on the same connection. */
   #rejectedToken: string | undefined;
 
@@ -57,7 +60,7 @@ export class Endpoint {
       this.status = (await this.#readStatus(connection, scope, token)) ?? (await this.#listMembers(connection, scope));
     } catch (error) {
       this.status = undefined;
-      this.problem = (error as Error).message;
+      this.problem = (this.rejection?.failure.error ?? (error as Error)).message;
       this.connection?.drain();
     } finally {
       this.isProbing = false;
@@ -66,13 +69,16 @@ export class Endpoint {
   }
 
   async #readStatus(connection: Connection, scope: Scope, token: string | undefined): Promise<NodeStatus | undefined> {
+    this.rejection = undefined;
     if (token === undefined || token === this.#rejectedToken) return undefined;
     const headers: wire.Headers = token ? { authorization: token } : {};
     const method = "strongroom/cluster/member-status";
+    const sentAt = performance.now();
     const response = await connection.send({ method, body: "{}", headers, stalls: 0 }, scope);
     if (response instanceof Failure) {
       const { code, reason } = response.error;
       if (!reason) throw response.error;
+      this.rejection = { token, failure: response, sentAt };
       if (code === "UNAUTHENTICATED" || code === "DENIED" || code === "INVALID") this.#rejectedToken = token;
       return undefined;
     }

@@ -91,7 +91,7 @@ export class InvalidError extends StrongroomError {
   readonly code = "INVALID";
 }
 
-/** The user is unknown, or the password is wrong. */
+/** The user is unknown, the password is wrong, or the client has no valid identity token. */
 export class UnauthenticatedError extends StrongroomError {
   override readonly name = "UnauthenticatedError";
   readonly code = "UNAUTHENTICATED";

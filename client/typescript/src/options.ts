@@ -10,7 +10,7 @@ type Kind = "flag" | "value";
 
 export const CLIENT = {
   endpoints: "value", ca: "value", certificate: "value", privateKey: "value", user: "value", password: "value",
-  timeoutMs: "value", silenceMs: "value", maxCalls: "value", onlyEndpoints: "flag",
+  tokenFile: "value", tokenProvider: "value", timeoutMs: "value", silenceMs: "value", maxCalls: "value", onlyEndpoints: "flag",
 } as const;
 export const ATTRIBUTION = { purpose: "value", correlationId: "value" } as const;
 export const CALL = { signal: "value", timeoutMs: "value" } as const;

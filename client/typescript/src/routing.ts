@@ -6,6 +6,7 @@
 import { isTls, parseEndpoint, type Config } from "./config.js";
 import type { Connection, ConnectionOwner } from "./connection.js";
 import { Endpoint, type NodeStatus } from "./endpoint.js";
+import type { Failure } from "./failure.js";
 import { Binding } from "./replacement.js";
 
 const IDLE_PROBE_MS = 5000;
@@ -69,6 +70,13 @@ export class Router implements ConnectionOwner {
 
   avoid(endpoint: Endpoint): void {
     endpoint.failedAt = performance.now();
+  }
+
+  /** Returns the final rejection of a probe that was sent with this token since a time of performance.now(). */
+  rejectionOf(token: string, since: number): Failure | undefined {
+    return this.#endpoints
+      .flatMap(({ status, rejection }) => (status ? [] : rejection ?? []))
+      .find((each) => each.token === token && each.sentAt >= since && each.failure.retry === "never")?.failure;
   }
 
   /** Returns a phrase for each node that cannot serve calls. */

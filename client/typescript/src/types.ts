@@ -26,6 +26,12 @@ export type FeedChange = { revision: bigint; time: Date } & (
   | { type: "purge"; key: Buffer; beforeRevision: bigint }
 );
 
+/**
+ * Returns the client's identity token. One call runs at a time, so it must end when the signal is aborted, which is after
+ * 30 seconds. If it throws, the client keeps its last token.
+ */
+export type TokenProvider = (signal: AbortSignal) => string | Promise<string>;
+
 /** The settings of a client. The environment variables apply only if `endpoints` is omitted. */
 export interface ClientOptions {
   /** Such as `https://n1:2379,https://n2:2379`. Default: `STRONGROOM_ENDPOINTS`. */
@@ -40,6 +46,13 @@ export interface ClientOptions {
   user?: string | undefined;
   /** Default: `STRONGROOM_PASSWORD`. */
   password?: string | undefined;
+  /**
+   * The path of a file with an identity token, instead of `user`. It is read again before the token expires, and at least
+   * every minute. All of its tokens must be for one account. Default: `STRONGROOM_TOKEN_FILE`.
+   */
+  tokenFile?: string | undefined;
+  /** Returns such a token, instead of `tokenFile`. It is called again before the token expires. */
+  tokenProvider?: TokenProvider | undefined;
   /** The default timeout of calls. Default: 10,000. */
   timeoutMs?: number | undefined;
   /** Calls leave a node that is silent for this long, or does not serve them in twice that. Default: 1,000. */
@@ -201,6 +214,8 @@ export interface Change {
   author: string;
   /** The end user that the call stated, or empty. */
   onBehalfOf: string;
+  /** The call had a valid token of that end user. Otherwise the name is only claimed, whatever its form. */
+  endUserVerified: boolean;
   /** The purpose that the call stated, or empty. */
   purpose: string;
 }

@@ -10,6 +10,7 @@ export type KeyValue = Strings<"key" | "value" | "create_revision" | "mod_revisi
 export type Version = Strings<"time_ms" | "size" | "author" | "on_behalf_of" | "purpose"> & {
   kv?: KeyValue;
   deleted?: boolean;
+  end_user_verified?: boolean;
 };
 export type Change = Strings<"type" | "revision" | "time_ms" | "key" | "subject" | "before_revision"> & {
   version?: Version;
