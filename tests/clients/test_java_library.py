@@ -11,7 +11,7 @@ from harness.dev_node import run
 README = (java.SOURCE / "README.md").read_text()
 FRAGMENTS = """
 import java.io.*; import java.nio.file.*; import java.util.*; import strongroom.*;
-class Fragments { void run(Client client, String plan, String cursor, String password) throws IOException { %s } }
+class Fragments { void run(Client client, String plan, String cursor, String password, String userToken) throws IOException { %s } }
 """
 
 

@@ -53,6 +53,12 @@ record Caller(Dispatcher dispatcher, Map<String, String> metadata, long timeoutM
         return new Caller(dispatcher, metadata, timeoutMs, requestId);
     }
 
+    /** That of a record would print the end user's token. */
+    @Override
+    public String toString() {
+        return "Caller" + metadata.keySet();
+    }
+
     /** No node accepts a larger request, so it is rejected before it is sent. */
     private static byte[] encode(Message request) {
         byte[] body = request.encode();

@@ -68,7 +68,20 @@ public final class Client implements AutoCloseable {
         if (user.isEmpty()) {
             throw StrongroomException.invalid("the end user is empty");
         }
-        return new Client(caller.withText("On-Behalf-Of", user).withText("Purpose", purpose).withText("Correlation-Id", ""), false);
+        return viewFor(user, "", purpose);
+    }
+
+    /**
+     * Like {@link #onBehalfOf}, but the cluster verifies the end user's identity token, and takes the name from it. Each of the two
+     * replaces the other. The token is not renewed: if it is invalid or has expired, calls fail with the reason END_USER_REJECTED.
+     */
+    public Client withEndUserToken(String token, String purpose) {
+        return viewFor("", TokenSource.checked(token), purpose);
+    }
+
+    private Client viewFor(String user, String token, String purpose) {
+        return new Client(caller.withText("On-Behalf-Of", user).with("Strongroom-End-User-Token", token).withText("Purpose", purpose)
+                .withText("Correlation-Id", ""), false);
     }
 
     /** Returns a view whose audit entries have this ID, which links them to the application's own logs. Call it after onBehalfOf. */

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.Callable;
 import javax.net.ssl.SSLContext;
 
 /** Configures a {@link Client}. It is for one thread at a time. */
@@ -20,14 +21,16 @@ public final class ClientBuilder {
     private SSLContext sslContext;
     private String user = "";
     private String password = "";
+    private Path tokenFile;
+    private Callable<String> tokenProvider;
     private Duration timeout = Duration.ofSeconds(10);
     private int maxInFlight = 96;
 
     ClientBuilder() {}
 
     /**
-     * Takes the settings in STRONGROOM_ENDPOINTS, STRONGROOM_CACERT, STRONGROOM_CERT, STRONGROOM_KEY, STRONGROOM_USER, and
-     * STRONGROOM_PASSWORD. A variable that is unset or empty changes nothing.
+     * Takes the settings in STRONGROOM_ENDPOINTS, STRONGROOM_CACERT, STRONGROOM_CERT, STRONGROOM_KEY, STRONGROOM_USER,
+     * STRONGROOM_PASSWORD, and STRONGROOM_TOKEN_FILE. A variable that is unset or empty changes nothing.
      */
     public ClientBuilder environment() {
         variable("ENDPOINTS").ifPresent(this::endpoints);
@@ -36,6 +39,7 @@ public final class ClientBuilder {
         privateKey = variable("KEY").map(Path::of).orElse(privateKey);
         user = variable("USER").orElse(user);
         password = variable("PASSWORD").orElse(password);
+        tokenFile = variable("TOKEN_FILE").map(Path::of).orElse(tokenFile);
         return this;
     }
 
@@ -87,6 +91,24 @@ public final class ClientBuilder {
         return this;
     }
 
+    /**
+     * Authenticates with the identity token in this file, instead of a login. The file is read again before the token expires, and
+     * at least every minute. All of its tokens must be for one account, or a retry could take effect twice.
+     */
+    public ClientBuilder tokenFile(Path file) {
+        tokenFile = Objects.requireNonNull(file);
+        return this;
+    }
+
+    /**
+     * Like {@link #tokenFile}, with a function that returns the token. One call runs at a time, on a thread of its own, which is
+     * interrupted after 30 seconds. If the function throws, the client keeps its last token.
+     */
+    public ClientBuilder tokenProvider(Callable<String> provider) {
+        tokenProvider = Objects.requireNonNull(provider);
+        return this;
+    }
+
     /** Sets the time for each call, including its retries. The default is 10 seconds. */
     public ClientBuilder timeout(Duration duration) {
         timeout = Objects.requireNonNull(duration);
@@ -108,7 +130,7 @@ public final class ClientBuilder {
     /**
      * Returns a client, which connects in the background.
      *
-     * @throws StrongroomException.Invalid if an endpoint or a PEM file is invalid
+     * @throws StrongroomException.Invalid if an endpoint or a PEM file is invalid, or two settings exclude each other
      */
     public Client build() {
         List<URI> addresses = endpoints.stream().map(Node::parseAddress).distinct().toList();
@@ -118,8 +140,12 @@ public final class ClientBuilder {
         if (addresses.stream().map(URI::getScheme).distinct().count() > 1) {
             throw StrongroomException.invalid("the endpoints mix http and https");
         }
+        TokenSource tokens = tokenFile != null || tokenProvider != null ? new TokenSource(tokenFile, tokenProvider) : null;
+        if (tokenFile != null && tokenProvider != null || tokens != null && !user.isEmpty()) {
+            throw StrongroomException.invalid("tokenFile, tokenProvider, and login are mutually exclusive");
+        }
         Credentials credentials = sslContext != null ? new Credentials(sslContext) : new Credentials(ca, certificate, privateKey);
-        Dispatcher dispatcher = new Dispatcher(addresses, onlyEndpoints, credentials, user, password, maxInFlight);
+        Dispatcher dispatcher = new Dispatcher(addresses, onlyEndpoints, credentials, new Login(user, password, tokens), maxInFlight);
         return new Client(new Caller(dispatcher, Map.of(), Caller.millisOf(timeout), null), true);
     }
 }

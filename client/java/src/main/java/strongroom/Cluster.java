@@ -127,8 +127,8 @@ final class Cluster {
     }
 
     private void probe(Node node, String namedId) {
-        boolean isStatus = !login.isNeeded && Loop.nowMs() >= node.statusDeniedUntilMs;
-        String token = isStatus ? login.token : "";
+        boolean isStatus = !login.isNeeded() && Loop.nowMs() >= node.statusDeniedUntilMs;
+        String token = isStatus ? login.token() : "";
         HttpRequest.Builder request = node.request(isStatus ? STATUS : MEMBERS, namedId, token);
         // On the same connection, the probe would wait behind the upload, and a slow link would look like a frozen node.
         // HTTP/1.1 makes HttpClient use a second connection.
@@ -164,6 +164,9 @@ final class Cluster {
         } else if (node.otherClusterId == null) { // the client has bound to a cluster during the probe
             node.probedMs = 0;
             return;
+        }
+        if (login.source != null && token.isEmpty()) {
+            return; // without a certificate, even the member list is rejected, which must not delay a probe with the token
         }
         if (!(isOwn && login.refresh(failure, token, 0)) && failure.has("retry", "never")) {
             node.statusDeniedUntilMs = Loop.nowMs() + STATUS_DENIED_MS;

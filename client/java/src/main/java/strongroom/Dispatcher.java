@@ -54,10 +54,10 @@ final class Dispatcher {
     private ScheduledFuture<?> timer;
     private long timerMs = Long.MAX_VALUE;
 
-    Dispatcher(List<URI> endpoints, boolean onlyEndpoints, Credentials credentials, String user, String password, int attemptsMax) {
+    Dispatcher(List<URI> endpoints, boolean onlyEndpoints, Credentials credentials, Login login, int attemptsMax) {
         this.attemptsMax = attemptsMax;
-        requestIds = new RequestIds(credentials.subject + "\n" + user);
-        login = new Login(user, password);
+        requestIds = new RequestIds(credentials.subject + "\n" + login.user);
+        this.login = login;
         cluster = new Cluster(loop, endpoints, onlyEndpoints, credentials, login, () -> tickWithin(0));
         loop.post(this::tick);
     }
@@ -118,6 +118,9 @@ final class Dispatcher {
 
     private void start(Call call) {
         call.order = ++lastOrder;
+        if (login.source != null) {
+            login.source.replace(call, "");
+        }
         calls.add(call);
         ready.add(call);
         tickWithin(TICK_MS);
@@ -154,7 +157,7 @@ final class Dispatcher {
         }
         if (Loop.nowMs() >= call.deadlineMs) {
             return Failure.local(StrongroomException.Timeout::new, "deadline exceeded"
-                    + (login.isNeeded ? " while waiting for the login" : "")
+                    + (login.isNeeded() ? " while waiting for " + (login.source != null ? "an identity token" : "the login") : "")
                     + (followsCancellation(call) ? "; an earlier write is still being canceled" : "")
                     + (call.lastFailure != null ? "; the last attempt: " + call.lastFailure.message() : "")
                     + cluster.describeProblems());
@@ -163,7 +166,7 @@ final class Dispatcher {
             return Failure.local(StrongroomException.Timeout::new, "the request ID may have expired, or belongs to another identity");
         }
         // A cancellation outlasts a rejected login. Otherwise, writes with a corrected password could overtake it.
-        return call.attempt == null && call.isFromApplication() ? login.rejection() : null;
+        return call.attempt == null && call.isFromApplication() ? login.rejection(call) : null;
     }
 
     // ---- Attempts ----
@@ -181,14 +184,14 @@ final class Dispatcher {
             Node node = cluster.choose(call, null);
             if (failure != null) {
                 end(call, null, failure);
-            } else if (node != null && (!login.isNeeded || call.kind == Call.Kind.LOGIN) && !followsCancellation(call)) {
+            } else if (node != null && !login.holdsBack(call) && !followsCancellation(call)) {
                 send(call, node);
             }
         }
     }
 
     private void send(Call call, Node node) {
-        String token = login.token;
+        String token = login.token();
         HttpRequest.Builder request = node.request(call.path, cluster.id, token);
         call.addHeaders(request);
         call.markSent();
@@ -249,6 +252,10 @@ final class Dispatcher {
         if (transmissions > 0) {
             call.markRejected(failure);
         }
+        if (login.source != null && TokenSource.isRejection(failure)) {
+            onTokenRejected(call, failure, token);
+            return;
+        }
         boolean isElsewhere = failure.has("retry", "other_node") || failure.isOtherCluster()
                 || failure.reason().equals("NO_SPACE") && call.retries < 2; // perhaps only this node is full
         if (isElsewhere || failure.reason().equals("NO_LEADER")) { // without a token, probes cannot show the latter
@@ -262,6 +269,16 @@ final class Dispatcher {
             long backoffMs = Math.min(10L << Math.min(call.retries++, 6), 500);
             call.wakeMs = Loop.nowMs() + ThreadLocalRandom.current().nextLong(backoffMs / 2, backoffMs);
             call.lastFailure = failure;
+        } else {
+            end(call, null, failure);
+        }
+    }
+
+    /** A call gets one more try, with another identity token. A cancellation continues, or later writes could overtake it. */
+    private void onTokenRejected(Call call, Failure failure, String token) {
+        if (call.unusableToken.isEmpty() || !call.isFromApplication()) {
+            call.lastFailure = failure;
+            login.source.replace(call, token);
         } else {
             end(call, null, failure);
         }
@@ -321,6 +338,9 @@ final class Dispatcher {
             }
         }
         cluster.tick(isAlert);
+        if (login.source != null) {
+            login.source.tick(loop, cluster::probeAllSoon);
+        }
         Call authentication = login.begin(!calls.isEmpty(), cluster::probeAllSoon);
         if (authentication != null) {
             start(authentication);
@@ -331,6 +351,9 @@ final class Dispatcher {
     private void stop() {
         try {
             List.copyOf(calls).forEach(call -> end(call, null, CLOSED));
+            if (login.source != null) {
+                login.source.interrupt();
+            }
             cluster.close();
         } finally {
             loop.stop();

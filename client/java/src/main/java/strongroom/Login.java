@@ -15,19 +15,33 @@ final class Login {
     private static final long PAUSE_REJECTED_MS = 30_000; // doubled with each rejection
     private static final long TIMEOUT_MS = 60_000;
 
-    private final String user;
+    final String user;
+    final TokenSource source; // null, unless identity tokens take the place of logins
     private String password;
     private boolean isRunning;
     private long endedMs = -PAUSE_IDLE_MS;
     private Failure rejection;
     private int rejections;
-    String token = ""; // also empty if the cluster needs none
-    boolean isNeeded;
+    private String token = ""; // also empty if the cluster needs none
+    private boolean isNeeded;
 
-    Login(String user, String password) {
+    Login(String user, String password, TokenSource source) {
+        this.source = source;
         this.user = user;
         this.password = password;
         reset();
+    }
+
+    String token() {
+        return source != null ? source.token : token;
+    }
+
+    boolean isNeeded() {
+        return source != null ? source.token.isEmpty() : isNeeded;
+    }
+
+    boolean holdsBack(Call call) {
+        return source != null ? source.holdsBack(call) : isNeeded && call.kind != Call.Kind.LOGIN;
     }
 
     void reset() {
@@ -41,8 +55,12 @@ final class Login {
         rejections = 0;
     }
 
-    /** Returns the failure of the calls that need a token now, or null if they should wait for one. */
-    Failure rejection() {
+    /** Returns the failure of a call that needs a token now, or null if it has one or should wait for one. */
+    Failure rejection(Call call) {
+        return source != null ? source.rejection(call) : rejection();
+    }
+
+    private Failure rejection() {
         return rejection != null && Loop.nowMs() - endedMs < PAUSE_REJECTED_MS << Math.min(rejections - 1, 4) ? rejection : null;
     }
 

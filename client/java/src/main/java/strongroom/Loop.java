@@ -32,7 +32,7 @@ final class Loop {
     }
 
     /** The threads serve all end users, so they must not inherit the thread-local variables of the first. */
-    private static ThreadFactory daemons(String name) {
+    static ThreadFactory daemons(String name) {
         return task -> {
             Thread created = new Thread(null, task, name, 0, false);
             created.setDaemon(true);

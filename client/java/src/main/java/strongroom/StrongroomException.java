@@ -93,7 +93,7 @@ public abstract class StrongroomException extends RuntimeException {
         }
     }
 
-    /** The user is unknown, or the password is wrong. */
+    /** The user is unknown, the password is wrong, or the client has no valid identity token. */
     public static final class Unauthenticated extends StrongroomException {
         Unauthenticated(Failure failure, Outcome outcome) {
             super(failure, outcome);
