@@ -88,7 +88,7 @@ public sealed class NotFoundException(string message) : StrongroomException(mess
 /// <summary>An argument or the configuration is invalid.</summary>
 public sealed class InvalidException(string message) : StrongroomException(message);
 
-/// <summary>The user is unknown, or the password is wrong.</summary>
+/// <summary>The user is unknown, the password is wrong, or the client has no valid identity token.</summary>
 public sealed class UnauthenticatedException(string message) : StrongroomException(message);
 
 /// <summary>The user lacks the permission.</summary>

@@ -50,11 +50,24 @@ public sealed partial class StrongroomClient : IAsyncDisposable, IDisposable
     public StrongroomClient OnBehalfOf(string user, string? purpose = null, string? correlationId = null)
     {
         ArgumentException.ThrowIfNullOrEmpty(user);
-        (string Name, string? Text)[] fields = [("On-Behalf-Of", user), ("Purpose", purpose), ("Correlation-Id", correlationId)];
+        return ViewFor(("Grpc-Metadata-On-Behalf-Of-Bin", EncodeAttribution("On-Behalf-Of", user)), purpose, correlationId);
+    }
+
+    /// <summary>
+    /// Like <see cref="OnBehalfOf"/>, but the cluster verifies the end user's identity token, and takes the name from it. Each
+    /// of the two replaces the other. The token is not renewed: if it is invalid or has expired, calls throw
+    /// <see cref="DeniedException"/> with the reason END_USER_REJECTED.
+    /// </summary>
+    public StrongroomClient WithEndUserToken(string token, string? purpose = null, string? correlationId = null) =>
+        ViewFor(("Grpc-Metadata-Strongroom-End-User-Token", TokenSource.Check(token)), purpose, correlationId);
+
+    private StrongroomClient ViewFor((string, string) endUser, string? purpose, string? correlationId)
+    {
+        (string Name, string? Text)[] fields = [("Purpose", purpose), ("Correlation-Id", correlationId)];
         // In base64, any script survives, and a line break cannot add a header.
         var headers = fields.Where(field => !string.IsNullOrEmpty(field.Text))
             .Select(field => ($"Grpc-Metadata-{field.Name}-Bin", EncodeAttribution(field.Name, field.Text!)));
-        return new StrongroomClient(session, timeout, headers.ToArray());
+        return new StrongroomClient(session, timeout, [endUser, .. headers]);
     }
 
     /// <summary>Returns a view with the same end user, if any, and this correlation ID, such as a W3C traceparent.</summary>

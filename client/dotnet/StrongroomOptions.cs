@@ -30,6 +30,18 @@ public sealed class StrongroomOptions
     /// <summary>That user's password.</summary>
     public string? Password { get; set; }
 
+    /// <summary>
+    /// The path of a file with an identity token, instead of <see cref="User"/>. It is read again before the token expires, and
+    /// at least every minute. All of its tokens must be for one account, or a retry could take effect twice.
+    /// </summary>
+    public string? TokenFile { get; set; }
+
+    /// <summary>
+    /// Returns such a token, instead of <see cref="TokenFile"/>. One call runs at a time, in the thread pool. It must end when it
+    /// is canceled, which is after 30 seconds. If it throws, the client keeps its last token.
+    /// </summary>
+    public Func<CancellationToken, Task<string>>? TokenProvider { get; set; }
+
     /// <summary>The limit for each call, page, or chunk, with its retries. The default is 10 seconds. It may be infinite.</summary>
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(10);
 
@@ -37,7 +49,8 @@ public sealed class StrongroomOptions
     public TimeSpan Silence { get; set; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Reads STRONGROOM_ENDPOINTS, STRONGROOM_CACERT, STRONGROOM_CERT, STRONGROOM_KEY, STRONGROOM_USER, and STRONGROOM_PASSWORD.
+    /// Reads STRONGROOM_ENDPOINTS, STRONGROOM_CACERT, STRONGROOM_CERT, STRONGROOM_KEY, STRONGROOM_USER, STRONGROOM_PASSWORD, and
+    /// STRONGROOM_TOKEN_FILE.
     /// </summary>
     public static StrongroomOptions FromEnvironment() => new()
     {
@@ -47,6 +60,7 @@ public sealed class StrongroomOptions
         PrivateKeyFile = Variable("KEY"),
         User = Variable("USER"),
         Password = Variable("USER") is null ? null : Variable("PASSWORD"),
+        TokenFile = Variable("TOKEN_FILE"),
     };
 
     private static string? Variable(string name) =>

@@ -16,8 +16,14 @@ namespace Strongroom;
 /// <param name="Purpose">The purpose that the call stated, or empty.</param>
 public sealed record Change(Record Record, bool Deleted, DateTimeOffset Time, long Size, string Author, string OnBehalfOf, string Purpose)
 {
+    /// <summary>Whether the call had a valid token of the end user. If not, OnBehalfOf is only claimed, whatever its form.</summary>
+    public bool EndUserVerified { get; init; }
+
     internal static Change Decode(Message version) => new(Record.Decode(version.Child("kv")), version.Flag("deleted"),
-        version.Time("time_ms"), version.Number("size"), version.Text("author"), version.Text("on_behalf_of"), version.Text("purpose"));
+        version.Time("time_ms"), version.Number("size"), version.Text("author"), version.Text("on_behalf_of"), version.Text("purpose"))
+    {
+        EndUserVerified = version.Flag("end_user_verified"),
+    };
 }
 
 /// <summary>Selects a part of the history, and its order. All bounds are inclusive.</summary>

@@ -18,7 +18,7 @@ internal sealed class Call(string path, byte[] body, TimeSpan timeout)
     /// <summary>Set for a write.</summary>
     public RequestId? Id { get; init; }
 
-    /// <summary>It is sent without a token.</summary>
+    /// <summary>It is sent without the token of a login.</summary>
     public bool PrecedesLogin { get; init; }
 
     /// <summary>It continues for a moment after the disposal of the client has begun.</summary>

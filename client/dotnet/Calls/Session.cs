@@ -18,6 +18,7 @@ internal sealed class Session : IAsyncDisposable
     private static readonly TimeSpan DisposalTimeout = TimeSpan.FromSeconds(5);
 
     private readonly Credentials credentials;
+    private readonly TokenSource? tokens;
     private readonly Routing routing;
     private readonly OpenWrites writes = new();
     private readonly TimeSpan silence;
@@ -42,10 +43,16 @@ internal sealed class Session : IAsyncDisposable
         {
             throw new InvalidException("Password is set without a User");
         }
+        bool hasFile = !string.IsNullOrEmpty(options.TokenFile), hasProvider = options.TokenProvider is not null;
+        if ((hasFile && hasProvider) || ((hasFile || hasProvider) && Login is not null))
+        {
+            throw new InvalidException("TokenFile, TokenProvider, and User are mutually exclusive");
+        }
         credentials = new Credentials(options);
         routing = new Routing(endpoints.Select(endpoint => new Node(endpoint, credentials)));
         Identity = RequestId.HashIdentity($"{credentials.Identity}\n{options.User}");
         disposal = new Lazy<Task>(CloseAsync);
+        tokens = hasFile || hasProvider ? new TokenSource(options.TokenFile, options.TokenProvider, endBackground.Token) : null;
     }
 
     public Login? Login { get; }
@@ -115,10 +122,12 @@ internal sealed class Session : IAsyncDisposable
     private async Task<Message> RetryAsync(Call call, CancellationToken token)
     {
         Login? login = call.PrecedesLogin ? null : Login;
+        int tokenRejections = 0;
         List<Node> silent = [];
         for (int retries = 0; ; retries++)
         {
-            string authorization = login is null ? "" : await login.GetTokenAsync(token).ConfigureAwait(false);
+            string authorization = tokens is not null ? await tokens.GetTokenAsync(token).ConfigureAwait(false)
+                : login is null ? "" : await login.GetTokenAsync(token).ConfigureAwait(false);
             token.ThrowIfCancellationRequested();
             if (call.Id is { } id && (!id.CanRepeat || id.Identity != Identity))
             {
@@ -138,6 +147,14 @@ internal sealed class Session : IAsyncDisposable
                 return reply.Message;
             }
             call.Record(failure);
+            if (tokens is not null && TokenSource.IsRejection(failure.Reason))
+            {
+                if (tokenRejections++ > 0 || !await tokens.ReplaceAsync(authorization, token).ConfigureAwait(false))
+                {
+                    throw failure.ToException();
+                }
+                continue;
+            }
             bool needsLogin = login is not null && login.Refresh(authorization, failure, retries);
             if (isReplaced || (failure.Retry == Retry.Never && !needsLogin && failure.Reason != "OTHER_CLUSTER"))
             {
@@ -190,7 +207,7 @@ internal sealed class Session : IAsyncDisposable
         return headers;
     }
 
-    // The member list needs no login and no permission.
+    // The member list needs no login and no permission. An identity token is still sent, because there may be no certificate.
     private async Task BindAsync(Call call, CancellationToken token)
     {
         var list = new Call("cluster/member/list", "{}"u8.ToArray(), call.Timeout) { PrecedesLogin = true, IsStale = call.IsStale };
@@ -234,7 +251,8 @@ internal sealed class Session : IAsyncDisposable
             await cancellation.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             // It outlasts a rejected login, or writes with a corrected password could overtake the canceled one. This loop
             // does not shorten the pause between logins.
-            if (cancellation.Exception?.InnerException is not UnauthenticatedException { Reason: "AUTHENTICATION_FAILED" })
+            if (cancellation.Exception?.InnerException is not UnauthenticatedException rejection
+                || (tokens is null && rejection.Reason != "AUTHENTICATION_FAILED"))
             {
                 break;
             }
