@@ -83,11 +83,11 @@ class Client:
     """One client in a driver. Each operation is a method that must succeed, as in client.put(key="k", value=b"v")."""
 
     def __init__(self, driver, endpoints, directory, certificate, **login):
-        """@directory has the CA, and the files of @certificate."""
+        """@directory has the CA, and the files of @certificate unless that is None."""
         self.driver, self.name = driver, f"client-{next(driver.numbers)}"
         self.defaults = {"timeout_ms": WAIT_TIMEOUT_S * 1000, "on_behalf_of": "dr-jones", "purpose": "direct-care"}
-        self.opening = driver.start("open", client=self.name, endpoints=endpoints, ca=directory / "ca.crt",
-                                    certificate=directory / f"{certificate}.crt", private_key=directory / f"{certificate}.key", **login)
+        files = {"certificate": directory / f"{certificate}.crt", "private_key": directory / f"{certificate}.key"} if certificate else {}
+        self.opening = driver.start("open", client=self.name, endpoints=endpoints, ca=directory / "ca.crt", **files, **login)
 
     def close(self):
         if "result" in self.opening.response():

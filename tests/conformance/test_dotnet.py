@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 from conformance.scenarios import Scenarios
+from conformance.scenarios.tokens import Tokens
 
 
-class TestDotnet(Scenarios):
+class TestDotnet(Scenarios, Tokens):
     language = "dotnet"

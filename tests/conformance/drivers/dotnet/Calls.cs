@@ -60,7 +60,7 @@ internal sealed class Calls(StrongroomClient client, JsonNode request, RequestId
         new { result.Succeeded, result.Revision, Records = result.Responses.SelectMany(response => response.Records).Select(Show).ToList() };
 
     private static object Show(Change change) =>
-        new { change.Record.ModRevision, Value = change.Record.Value.Memory, change.Deleted, change.Author, change.OnBehalfOf, change.Purpose };
+        new { change.Record.ModRevision, Value = change.Record.Value.Memory, change.Deleted, change.Author, change.OnBehalfOf, change.Purpose, change.EndUserVerified };
 
     private static object Show(FeedPage page) => new { Changes = page.Changes.Select(Show).ToList(), Position = page.Position.Memory, page.More };
 

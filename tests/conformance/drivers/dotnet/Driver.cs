@@ -60,6 +60,8 @@ async Task<object> RunAsync(JsonNode request, CancellationToken token)
                 PrivateKeyFile = (string?)request["private_key"],
                 User = (string?)request["user"],
                 Password = (string?)request["password"],
+                TokenFile = (string?)request["token_file"],
+                TokenProvider = (string?)request["token_provider"] is { } path ? cancel => File.ReadAllTextAsync(path, cancel) : null,
             });
             return new { };
         case "close":
@@ -71,6 +73,11 @@ async Task<object> RunAsync(JsonNode request, CancellationToken token)
         default:
             var client = clients[name].WithTimeout(TimeSpan.FromMilliseconds((double)request["timeout_ms"]!));
             client = (string?)request["on_behalf_of"] is { } user ? client.OnBehalfOf(user, (string?)request["purpose"]) : client;
+            foreach (JsonNode? endUser in request["end_users"]?.AsArray() ?? new JsonArray())
+            {
+                client = (string?)endUser!["name"] is { } claimed ? client.OnBehalfOf(claimed, (string?)request["purpose"])
+                    : client.WithEndUserToken((string)endUser["token"]!, (string?)request["purpose"]);
+            }
             return await new Calls(client, request, (long?)request["repeat"] is { } earlier ? unresolved[earlier] : null, token).RunAsync();
     }
 }

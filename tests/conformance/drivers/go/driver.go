@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"os"
@@ -40,6 +41,12 @@ type operation struct {
 	PrivateKey                                             string `json:"private_key"`
 	OnBehalfOf                                             string `json:"on_behalf_of"`
 	MediaType                                              string `json:"media_type"`
+	TokenFile                                              string `json:"token_file"`
+	TokenProvider                                          string `json:"token_provider"`
+
+	EndUsers []struct{ Name, Token *string } `json:"end_users"`
+
+	Lease clientv3.LeaseID `json:",string"`
 }
 
 var (
@@ -62,7 +69,7 @@ func recordOf(kv *mvccpb.KeyValue) object {
 
 func changeOf(change strongroom.Change) object {
 	return object{"mod_revision": change.Record.ModRevision, "value": encode(change.Record.Value), "deleted": change.Deleted,
-		"author": change.Author, "on_behalf_of": change.OnBehalfOf, "purpose": change.Purpose}
+		"author": change.Author, "on_behalf_of": change.OnBehalfOf, "purpose": change.Purpose, "end_user_verified": change.EndUserVerified}
 }
 
 func feedChangeOf(change strongroom.FeedChange) object {
@@ -170,6 +177,18 @@ func (op operation) call(ctx context.Context, client *strongroom.Client) (object
 	case "release_hold":
 		pending, err := client.ReleaseHold(ctx, op.Subject, op.Case, op.Reason)
 		return object{"pending": pending != 0}, err
+	case "watch":
+		response := <-client.Watch(ctx, op.Key, clientv3.WithRev(op.Revision))
+		return object{"events": len(response.Events)}, response.Err()
+	case "grant":
+		lease, err := client.Grant(ctx, 600)
+		if err != nil {
+			return nil, err
+		}
+		return object{"lease": fmt.Sprint(lease.ID)}, nil
+	case "renew":
+		_, err := client.KeepAliveOnce(ctx, op.Lease)
+		return object{}, err
 	case "load":
 		return op.measure(func(_ int, key string) error {
 			response, err := client.Do(ctx, operation{Op: op.Call, Key: key, Value: op.Value}.step())
@@ -186,8 +205,15 @@ func (op operation) execute(ctx context.Context) (object, error) {
 	switch op.Op {
 	case "open":
 		files := transport.TLSInfo{TrustedCAFile: op.CA, CertFile: op.Certificate, KeyFile: op.PrivateKey}
-		client, err := strongroom.New(clientv3.Config{Endpoints: op.Endpoints, TLS: must(files.ClientConfig()),
-			Username: op.User, Password: op.Password, Logger: zap.NewNop()})
+		interceptor := &strongroom.Interceptor{TokenFile: op.TokenFile}
+		if op.TokenProvider != "" {
+			interceptor.TokenProvider = func(context.Context) (string, error) {
+				data, err := os.ReadFile(op.TokenProvider)
+				return string(data), err
+			}
+		}
+		client, err := strongroom.NewWith(clientv3.Config{Endpoints: op.Endpoints, TLS: must(files.ClientConfig()),
+			Username: op.User, Password: op.Password, Logger: zap.NewNop()}, interceptor)
 		clients.Store(op.Client, client)
 		return object{}, err
 	case "close":
@@ -198,6 +224,13 @@ func (op operation) execute(ctx context.Context) (object, error) {
 	}
 	if op.OnBehalfOf != "" {
 		ctx = strongroom.WithPurpose(strongroom.WithOnBehalfOf(ctx, op.OnBehalfOf), op.Purpose)
+	}
+	for _, user := range op.EndUsers {
+		if ctx = strongroom.WithPurpose(ctx, op.Purpose); user.Token != nil {
+			ctx = strongroom.WithEndUserToken(ctx, *user.Token)
+		} else {
+			ctx = strongroom.WithOnBehalfOf(ctx, *user.Name)
+		}
 	}
 	if op.Repeat != 0 {
 		ctx = strongroom.Repeat(ctx, lookUp[*strongroom.OutcomeUnknownError](&unknowns, op.Repeat))

@@ -81,14 +81,28 @@ public final class Driver {
     }
 
     private Client open() {
-        ClientBuilder builder = Client.builder().endpoints(Lines.texts(operation, "endpoints")).onlyEndpoints().ca(Path.of(text("ca")))
-                .certificate(Path.of(text("certificate")), Path.of(text("private_key")));
+        ClientBuilder builder = Client.builder().endpoints(Lines.texts(operation, "endpoints")).onlyEndpoints().ca(Path.of(text("ca")));
+        if (operation.has("certificate")) {
+            builder.certificate(Path.of(text("certificate")), Path.of(text("private_key")));
+        }
+        if (operation.has("token_file")) {
+            builder.tokenFile(Path.of(text("token_file")));
+        }
+        if (operation.has("token_provider")) {
+            builder.tokenProvider(() -> Files.readString(Path.of(text("token_provider"))));
+        }
         return (operation.has("user") ? builder.login(text("user"), text("password")) : builder).build();
     }
 
     private Client view() {
         Client client = CLIENTS.get(text("client")).withTimeout(Duration.ofMillis(Lines.number(operation, "timeout_ms")));
         client = operation.has("on_behalf_of") ? client.onBehalfOf(text("on_behalf_of"), text("purpose")) : client;
+        if (operation.has("end_users")) {
+            for (JsonObject user : Lines.list(operation, "end_users", fields -> fields)) {
+                client = user.has("name") ? client.onBehalfOf(Lines.text(user, "name"), text("purpose"))
+                        : client.withEndUserToken(Lines.text(user, "token"), text("purpose"));
+            }
+        }
         return operation.has("repeat") ? client.repeating(REQUEST_IDS.get(Lines.number(operation, "repeat"))) : client;
     }
 
@@ -168,7 +182,8 @@ public final class Driver {
 
     private static Object version(Change change) {
         return Map.of("mod_revision", change.record().modRevision(), "value", base64(change.record().value()),
-                "deleted", change.deleted(), "author", change.author(), "on_behalf_of", change.onBehalfOf(), "purpose", change.purpose());
+                "deleted", change.deleted(), "author", change.author(), "on_behalf_of", change.onBehalfOf(), "purpose", change.purpose(),
+                "end_user_verified", change.endUserVerified());
     }
 
     private static Object feed(FeedPage page) {

@@ -3,6 +3,7 @@
 // Translates the operations of ../../README.md to calls of the installed package.
 
 import { createReadStream, createWriteStream } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { pipeline } from "node:stream/promises";
 
@@ -30,8 +31,9 @@ function step({ op, key, value }) {
 }
 
 const OPERATIONS = {
-  open(_, { client, endpoints, ca, certificate, private_key: privateKey, user, password }) {
-    clients.set(client, new Client({ endpoints, ca, certificate, privateKey, user, password, onlyEndpoints: true }));
+  open(_, { client, endpoints, ca, certificate, private_key: privateKey, user, password, token_file: tokenFile, token_provider: path }) {
+    const tokenProvider = path && (() => readFile(path, "utf8"));
+    clients.set(client, new Client({ endpoints, ca, certificate, privateKey, user, password, tokenFile, tokenProvider, onlyEndpoints: true }));
   },
   close: (_, op) => clients.get(op.client)?.close(),
   cancel: (_, op) => controllers.get(op.target)?.abort(),
@@ -49,8 +51,8 @@ const OPERATIONS = {
   find: async (client, op, options) => ({ records: (await client.find(op.index, op.values, options).toArray()).map(record) }),
   async history(client, op, options) {
     const changes = [];
-    for await (const { record: version, onBehalfOf, ...rest } of client.history(op.key, options)) {
-      changes.push({ ...rest, ...record(version), on_behalf_of: onBehalfOf });
+    for await (const { record: version, onBehalfOf, endUserVerified, ...rest } of client.history(op.key, options)) {
+      changes.push({ ...rest, ...record(version), on_behalf_of: onBehalfOf, end_user_verified: endUserVerified });
     }
     return { changes };
   },
@@ -89,7 +91,10 @@ async function run(op) {
   controllers.set(op.id, controller);
   try {
     const client = clients.get(op.client);
-    const view = op.on_behalf_of ? client?.onBehalfOf(op.on_behalf_of, { purpose: op.purpose }) : client;
+    let view = op.on_behalf_of ? client?.onBehalfOf(op.on_behalf_of, { purpose: op.purpose }) : client;
+    for (const { name, token } of op.end_users ?? []) {
+      view = name ? view.onBehalfOf(name, { purpose: op.purpose }) : view.withEndUserToken(token, { purpose: op.purpose });
+    }
     const options = { signal: controller.signal, timeoutMs: op.timeout_ms, repeat: requestIds.get(op.repeat) };
     return { result: (await OPERATIONS[op.op](view, op, options)) ?? {} };
   } catch (error) {
