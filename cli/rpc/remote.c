@@ -277,7 +277,7 @@ static const char *token_hint(const struct strongroom_result *result)
         return "pass a current token of the end user with --end-user-token-file, and --purpose";
     case SR_API_CERTIFICATE_REQUIRED:
         return "pass an administrator's --cert and --key, and no --token-file";
-    case SR_API_SECOND_PERSON_UNPROVEN:
+    case SR_API_SECOND_PERSON_UNKNOWN:
         return "have another person confirm with --cert and --key, or wait for the grace period";
     case SR_API_NAME_RESERVED:
         return "use another name, or that account's token";

@@ -103,7 +103,7 @@ def test_sources_of_keys(tmp_path):
         cluster.describe(issuer.token())
 
 
-def test_the_token_of_a_node_goes_only_where_its_file_says(tmp_path):
+def test_the_token_of_a_node_goes_only_to_the_configured_urls(tmp_path):
     cluster = TokenCluster(tmp_path)
     (tmp_path / "token").write_text("node-token\n")
     cluster.top_level["identity_providers"] = [{"url": cluster.issuer.url + "/.well-known/", "token_file": tmp_path / "token"}]
