@@ -95,6 +95,22 @@ groups:
           summary: Members disagree about a committed entry.
           description: "{{ $labels.member }} of {{ $labels.cluster }} has a committed entry that conflicts with another member's. Its log names that member."
           runbook_url: "docs/operations/alerts.md#strongroomreplicasdiverged"
+      - alert: StrongroomIssuerFailing
+        expr: max by (cluster, cluster_id, issuer) (strongroom_issuer_fetch_failing * on (job, instance) group_left (cluster, cluster_id) strongroom:leader) == 1
+        for: 5m
+        labels: {severity: warning, condition: fetch}
+        annotations:
+          summary: The keys of an identity provider cannot be fetched.
+          description: "The leader of {{ $labels.cluster }} cannot fetch the keys of {{ $labels.issuer }}."
+          runbook_url: "docs/operations/alerts.md#strongroomissuerfailing"
+      - alert: StrongroomIssuerFailing
+        expr: max by (cluster, cluster_id, issuer) (strongroom_issuer_keys * on (job, instance) group_left (cluster, cluster_id) strongroom:leader) == 0
+        for: 2m
+        labels: {severity: critical, condition: keys}
+        annotations:
+          summary: The cluster has no key of an identity provider.
+          description: "{{ $labels.cluster }} accepts no token of {{ $labels.issuer }}."
+          runbook_url: "docs/operations/alerts.md#strongroomissuerfailing"
       - alert: StrongroomAttackSuspected
         expr: sum by (cluster, cluster_id) (increase(strongroom_logins_failed_total[5m]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 20
         labels: {severity: warning, condition: logins}

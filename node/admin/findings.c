@@ -69,6 +69,10 @@ SR_FINDING_KIND(emergency_access, SR_WARNING,
                 "review it with `strongroom emergency list`, and close it when it is not needed");
 SR_FINDING_KIND(administrator_revoked, SR_WARNING,
                 "replace that administrator in the policy; see docs/operations/revoke.md");
+/* A notice, because procedures such as a rolling restart wait until there is no warning. Nodes do
+ * not need a provider to start, and a restart may be the remedy. */
+SR_FINDING_KIND(issuer_failing, SR_NOTICE,
+                "see StrongroomIssuerFailing in docs/operations/alerts.md");
 SR_FINDING_KIND(disk_full, SR_CRITICAL, "free disk space; see docs/operations/space.md");
 SR_FINDING_KIND(disk_stalled, SR_CRITICAL, "repair the disk; the node resumes when it responds");
 SR_FINDING_KIND(diverged, SR_CRITICAL,
@@ -314,6 +318,23 @@ static void check_indexes(const struct sr_admin_options *node, struct sr_finding
     }
 }
 
+static void check_issuers(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    for (size_t i = 0; i < state->n_issuer_keys; i++) {
+        const Strongroom__V1__IssuerKeys *keys = state->issuer_keys[i];
+        if (keys->n_key_ids == 0) {
+            sr_findings_add(findings, &issuer_failing, keys->name,
+                            "no token of the issuer %s is accepted: %s", keys->name,
+                            keys->error[0] != 0 ? keys->error : "its key set has no usable key");
+        } else if (keys->error[0] != 0) {
+            sr_findings_add(findings, &issuer_failing, keys->name,
+                            "the leader cannot refresh the keys of the issuer %s: %s", keys->name,
+                            keys->error);
+        }
+    }
+}
+
 /* ---- This node ---- */
 
 static void check_certificates(const struct sr_admin_options *node, struct sr_findings *findings)
@@ -412,6 +433,7 @@ void sr_findings_collect(const struct sr_admin_options *node, struct sr_findings
     if (view.info.leader != 0 && !view.info.is_detached) {
         sr_backup_findings(node, findings);
     }
+    check_issuers(node, findings);
     check_administrators(node, findings); /* last, so that these displace no other finding */
     sr_admin_members_free(&view);
 }

@@ -16,6 +16,7 @@
 #include "proto/limits.h"
 #include "proto/pending_action.h"
 #include "storage/state/policy/identities.h"
+#include "storage/state/policy/issuer_keys.h"
 #include "storage/state/policy/policy_state.h"
 
 #define COUNT(table) (sizeof(table) / sizeof((table)[0]))
@@ -201,6 +202,42 @@ static const struct sr_family store_families[] = {
           "Size of the audit log above which audited reads are throttled."),
 };
 
+struct issuer_metrics {
+    struct sr_gauge is_failing;
+    struct sr_gauge keys;
+};
+
+static const struct sr_family issuer_families[] = {
+    SR_FAMILY(GAUGE, struct issuer_metrics, is_failing, "issuer_fetch_failing",
+              "Whether the leader's last fetch of the issuer's keys failed."),
+    SR_FAMILY(GAUGE, struct issuer_metrics, keys, "issuer_keys",
+              "Usable signing keys of the issuer that the cluster has."),
+};
+
+/* The issuers come from the settings, so that one whose keys were never fetched has samples too. */
+static void put_issuers(const struct sr_policy *policy, const Strongroom__V1__PolicyState *state,
+                        struct sr_buf *page)
+{
+    struct issuer_metrics metrics[SR_ISSUERS_MAX] = {0};
+    struct sr_buf labels[SR_ISSUERS_MAX] = {0};
+    struct sr_series series[SR_ISSUERS_MAX] = {0};
+    for (unsigned i = 0; i < policy->auth.issuers_count; i++) {
+        const struct sr_issuer *issuer = &policy->auth.issuers[i];
+        const Strongroom__V1__IssuerKeys *keys = sr_issuer_keys_find(state, issuer);
+        if (keys != NULL) {
+            sr_gauge_set(&metrics[i].is_failing, keys->error[0] != 0);
+            sr_gauge_set(&metrics[i].keys, (int64_t)keys->n_key_ids);
+        }
+        sr_labels_add(&labels[i], "issuer", issuer->name);
+        series[i] = (struct sr_series){&metrics[i], (const char *)labels[i].data};
+    }
+    sr_exposition_families(page, issuer_families, COUNT(issuer_families), series,
+                           policy->auth.issuers_count);
+    for (unsigned i = 0; i < policy->auth.issuers_count; i++) {
+        sr_buf_close(&labels[i]);
+    }
+}
+
 static void put_policy_settings(struct sr_store *store, const Strongroom__V1__PolicyState *state,
                                 struct sr_buf *page)
 {
@@ -214,6 +251,7 @@ static void put_policy_settings(struct sr_store *store, const Strongroom__V1__Po
     sr_exposition_single(page, "cluster_zone_failure_tolerance",
                          "Zone failures that the policy requires the cluster to tolerate.",
                          SR_FAMILY_GAUGE, (long long)cache.policy.cluster.zone_failure_tolerance);
+    put_issuers(&cache.policy, state, page);
 }
 
 static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)

@@ -78,8 +78,9 @@ def check_alerts(metrics):
     assert len({name for name, _ in used}) > 5
     for name, labels in used:
         samples = re.findall(rf"^{name}(?:\{{(.*)\}})? ", metrics, re.MULTILINE)
-        # These nodes have no standby and no identity near a limit, so those metrics have no sample.
+        # These nodes have no standby, no issuer, and no identity near a limit, so those metrics have no sample.
         is_declared = (name in ("strongroom_standby_lag_seconds", "strongroom_share_used_ratio",
+                                "strongroom_issuer_fetch_failing", "strongroom_issuer_keys",
                                 "strongroom_subjects_read_ratio") and f"# TYPE {name} " in metrics)
         assert samples or is_declared, f"no metric {name}"
         for label, how, values in re.findall(r'(\w+)(=~|!=|=)"([^"]*)"', labels):
