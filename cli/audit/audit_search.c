@@ -220,6 +220,9 @@ void audit_entry_print(const struct sr_audit_entry *entry, const char *position)
             print_text(to_client_bytes(sr_audit_field_text(entry, i, hex)),
                        i >= SR_AUDIT_ON_BEHALF_OF);
         }
+        if (i == SR_AUDIT_ON_BEHALF_OF && entry->fields[SR_AUDIT_END_USER_VERIFIED].size > 0) {
+            fputs(" end_user_verified=true", stdout);
+        }
     }
     while (sr_audit_keys_next(&reader, &key)) {
         printf(" %s ", sr_audit_use_name(key.use));

@@ -14,7 +14,7 @@
 
 #define SHORT_CELL_BYTES     24 /* fits a timestamp; longer cells may wrap anywhere */
 #define ENTRY_COLUMNS_ACROSS "entry|time|operation|user|certificate|outcome"
-#define OTHER_COLUMNS_BELOW  "sha256|head|methods|used"
+#define OTHER_COLUMNS_BELOW  "sha256|head|methods|used|end_user_audiences|required_claims"
 
 static const char page_head[] =
     "<!DOCTYPE html>\n<html lang=en><meta charset=utf-8>\n"
@@ -126,7 +126,7 @@ static struct columns arrange_columns(const json_t *rows)
 static void format_cell(const json_t *row, const char *column, struct sr_buf *out)
 {
     SR_AUTO(sr_buf_close) struct sr_buf raw = {0};
-    report_format_value(json_object_get(row, column), &raw);
+    report_format_value(report_cell(row, column), &raw);
     sr_buf_clear(out);
     text_escape(text_of(&raw), false, out);
 }

@@ -43,6 +43,14 @@ void report_format_value(json_t *value, struct sr_buf *out)
     }
 }
 
+/* Without an end user, "verified: no" would read as a fault. */
+json_t *report_cell(const json_t *row, const char *column)
+{
+    bool is_moot = strcmp(column, "end_user_verified") == 0 &&
+                   json_string_length(json_object_get(row, "on_behalf_of")) == 0;
+    return is_moot ? NULL : json_object_get(row, column);
+}
+
 static bool is_blank(json_t *value)
 {
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
@@ -57,7 +65,7 @@ static size_t drop_blank_columns(const json_t *rows, const char **columns, size_
     for (size_t k = 0; k < count; k++) {
         size_t i = 0;
         while (i < json_array_size(rows) &&
-               is_blank(json_object_get(json_array_get(rows, i), columns[k]))) {
+               is_blank(report_cell(json_array_get(rows, i), columns[k]))) {
             i++;
         }
         if (i < json_array_size(rows)) {
@@ -69,21 +77,26 @@ static size_t drop_blank_columns(const json_t *rows, const char **columns, size_
 
 size_t report_find_columns(const json_t *rows, const char *ret[OUTPUT_COLUMNS_MAX])
 {
+    /* An audit entry nearly fills a table, so its blank fields must not displace others. */
+    const char *all[2 * OUTPUT_COLUMNS_MAX];
     const char *name = NULL;
     json_t *value = NULL;
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_object_foreach (json_array_get(rows, i), name, value) {
             size_t at = 0;
-            while (at < count && strcmp(ret[at], name) != 0) {
+            while (at < count && strcmp(all[at], name) != 0) {
                 at++;
             }
-            if (at == count && count < OUTPUT_COLUMNS_MAX) {
-                ret[count++] = name;
+            if (at == count && count < sizeof(all) / sizeof(all[0])) {
+                all[count++] = name;
             }
         }
     }
-    return drop_blank_columns(rows, ret, count);
+    count = drop_blank_columns(rows, all, count);
+    count = count < OUTPUT_COLUMNS_MAX ? count : OUTPUT_COLUMNS_MAX;
+    memcpy(ret, all, count * sizeof(all[0]));
+    return count;
 }
 
 const char *report_field(const json_t *object, const char *name)
@@ -125,7 +138,7 @@ void report_print_text_rows(FILE *out, const json_t *rows)
         output_table_row(&table);
         for (size_t k = 0; k < count; k++) {
             SR_AUTO(sr_buf_close) struct sr_buf cell = {0};
-            report_format_value(json_object_get(json_array_get(rows, i), columns[k]), &cell);
+            report_format_value(report_cell(json_array_get(rows, i), columns[k]), &cell);
             output_table_add(&table, k, text_of(&cell));
         }
     }

@@ -29,4 +29,7 @@ size_t report_find_columns(const json_t *rows, const char *ret[OUTPUT_COLUMNS_MA
  * @ret_others receives the number of further findings with a remedy. */
 const json_t *report_main_finding(const json_t *section, size_t *ret_others);
 
+/* Returns the value to print in @column of @row, borrowed, or NULL for a blank cell. */
+json_t *report_cell(const json_t *row, const char *column);
+
 #endif

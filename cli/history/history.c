@@ -11,15 +11,49 @@
 #define PAGE_CHANGES_MAX 1000
 #define ROWS_MAX         1000 /* of one table, to bound its memory */
 
-static void add_row(struct output_table *table, const struct strongroom_change *change,
-                    bool has_key)
+/* The optional columns. VERIFIED is a column because a claimed name could imitate a mark in it. */
+struct layout {
+    bool has_verified; /* from the first page with a verified end user on */
+    bool has_key;
+};
+
+static void open_table(struct output_table *table, struct layout layout)
 {
-    static const char *const titles[] = {"TIME",   "REVISION",     "CHANGE",  "SIZE",
-                                         "AUTHOR", "ON BEHALF OF", "PURPOSE", "KEY"};
+    const char *titles[OUTPUT_COLUMNS_MAX] = {"TIME", "REVISION", "CHANGE", "SIZE", "AUTHOR"};
+    size_t count = 5;
+    if (layout.has_verified) {
+        titles[count++] = "VERIFIED";
+    }
+    titles[count++] = "ON BEHALF OF";
+    titles[count++] = "PURPOSE";
+    titles[count] = "KEY";
+    output_table_open(table, titles, count + layout.has_key);
+}
+
+/* Ends @table if @page needs a column that it lacks. */
+static void fit_layout(struct layout *layout, struct output_table *table,
+                       const struct strongroom_result *page)
+{
+    for (size_t i = 0; !layout->has_verified && i < page->change_count; i++) {
+        if (page->changes[i].end_user_verified) {
+            layout->has_verified = true;
+            output_table_close(table);
+        }
+    }
+}
+
+static void add_text(struct output_table *table, size_t column, const char *text)
+{
+    output_table_add(table, column, strongroom_text(*text != 0 ? text : "-"));
+}
+
+static void add_row(struct output_table *table, const struct strongroom_change *change,
+                    struct layout layout)
+{
     char time[SR_RFC3339_CHARS];
     if (table->rows == 0 || table->rows > ROWS_MAX) {
         output_table_close(table);
-        output_table_open(table, titles, has_key ? 8 : 7);
+        open_table(table, layout);
     }
     output_table_row(table);
     output_table_set(table, 0, "%s", sr_rfc3339_text(change->time_ms, time));
@@ -29,12 +63,16 @@ static void add_row(struct output_table *table, const struct strongroom_change *
                      : change->record.version == 1 ? "created"
                                                    : "updated");
     output_table_set(table, 3, "%" PRIu64, change->size);
-    const char *texts[] = {change->author, change->on_behalf_of, change->purpose};
-    for (size_t i = 0; i < 3; i++) {
-        output_table_add(table, 4 + i, strongroom_text(*texts[i] != 0 ? texts[i] : "-"));
+    size_t column = 4;
+    add_text(table, column++, change->author);
+    if (layout.has_verified) {
+        const char *verified = change->end_user_verified ? "yes" : "no";
+        add_text(table, column++, *change->on_behalf_of != 0 ? verified : "");
     }
-    if (has_key) {
-        output_table_add(table, 7, change->record.key);
+    add_text(table, column++, change->on_behalf_of);
+    add_text(table, column++, change->purpose);
+    if (layout.has_key) {
+        output_table_add(table, column, change->record.key);
     }
 }
 
@@ -47,6 +85,7 @@ static int64_t print_pages(struct command_context *ctx, const struct strongroom_
     struct strongroom *client = command_client(ctx);
     SR_AUTO(output_table_close) struct output_table table = {0};
     SR_AUTO(sr_buf_close) struct sr_buf token = {0};
+    struct layout layout = {.has_key = options.flags & STRONGROOM_PREFIX};
     int64_t printed = 0;
     options.flags |= has_values ? 0 : STRONGROOM_KEYS_ONLY;
     options.flags |= option_is_set(ctx, "--oldest-first") ? STRONGROOM_OLDEST_FIRST : 0;
@@ -54,11 +93,12 @@ static int64_t print_pages(struct command_context *ctx, const struct strongroom_
         options.limit = limit - printed < PAGE_CHANGES_MAX ? limit - printed : PAGE_CHANGES_MAX;
         (void)strongroom_history(client, command_arg(ctx, 0), bounds, text_of(&token), &options,
                                  command_result(ctx));
+        fit_layout(&layout, &table, ctx->result);
         for (size_t i = 0; i < ctx->result->change_count; i++, printed++) {
             if (output_is_json()) {
                 output_object(records_change_json(&ctx->result->changes[i], has_values));
             } else {
-                add_row(&table, &ctx->result->changes[i], options.flags & STRONGROOM_PREFIX);
+                add_row(&table, &ctx->result->changes[i], layout);
             }
         }
         sr_buf_clear(&token);

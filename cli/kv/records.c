@@ -44,8 +44,8 @@ json_t *records_change_json(const struct strongroom_change *change, bool has_val
     json_object_set_new(object, "size", json_integer((json_int_t)change->size));
     set_text(object, "author", change->author);
     set_text(object, "on_behalf_of", change->on_behalf_of);
-    if (change->end_user_verified) {
-        json_object_set_new(object, "end_user_verified", json_true());
+    if (*change->on_behalf_of != 0) {
+        json_object_set_new(object, "end_user_verified", json_boolean(change->end_user_verified));
     }
     set_text(object, "purpose", change->purpose);
     return object;

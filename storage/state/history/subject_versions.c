@@ -109,6 +109,9 @@ static void set_metadata(json_t *line, const Strongroom__V1__Version *version)
     sr_json_set_number(line, "size", version->size);
     set_unless_empty(line, "author", version->author);
     set_unless_empty(line, "on_behalf_of", version->on_behalf_of);
+    if (version->on_behalf_of[0] != 0) {
+        sr_json_set_bool(line, "end_user_verified", version->end_user_verified);
+    }
     set_unless_empty(line, "purpose", version->purpose);
 }
 
