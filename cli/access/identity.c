@@ -11,7 +11,9 @@
 #include "cli/policy/access_changes.h"
 #include "cli/policy/policy.h"
 #include "proto/api_error.h"
+#include "proto/identity.h"
 #include "proto/message.h"
+#include "storage/state/policy/issuer_keys.h"
 
 static const Strongroom__V1__PolicyChangeResponse *send_request(struct command_context *ctx,
                                                                 enum sr_method_id method)
@@ -41,6 +43,20 @@ static bool is_known(const Strongroom__V1__DescribeAccessResponse *access, const
     return is_found;
 }
 
+/* Accounts are not users, so only the issuer in the name of one can be checked. */
+static void warn_of_unknown(struct command_context *ctx, const char *name)
+{
+    struct sr_token_identity identity;
+    if (!sr_token_identity_parse(name, &identity)) {
+        output_warning("no user, administrator, or operator is named %s: check the spelling", name);
+        return;
+    }
+    const Strongroom__V1__PolicyGetResponse *policy = policy_fetch(&ctx->remote, false, &ctx->err);
+    if (policy != NULL && !sr_settings_have_issuer(policy->state, identity.issuer)) {
+        output_warning("no issuer is named %s: check the spelling", identity.issuer);
+    }
+}
+
 static int revoke_identity(struct command_context *ctx)
 {
     const char *name = ctx->args[0];
@@ -54,7 +70,7 @@ static int revoke_identity(struct command_context *ctx)
     }
     /* A mistyped name must not pass for the end of an incident. */
     if (access != NULL && !is_known(access, name)) {
-        output_warning("no user, administrator, or operator is named %s: check the spelling", name);
+        warn_of_unknown(ctx, name);
     }
     return witness_await(&ctx->remote);
 }

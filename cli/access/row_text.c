@@ -102,7 +102,7 @@ void row_text_describe(const Strongroom__ControlValue *value, struct sr_buf *tex
         append_range(text, value->permission->role, value->permission->permission);
         break;
     case SR_CONTROL_KIND(RULE):
-        row_text_append(text, "rule ", sr_bytes_of(auth_rule_name(value->rule->rule)));
+        row_text_append(text, "rule ", sr_bytes_of(sr_rule_kind_name(value->rule->rule->kind)));
         append_range(text, value->rule->role,
                      &(Authpb__Permission){.key = value->rule->rule->key,
                                            .range_end = value->rule->rule->range_end});

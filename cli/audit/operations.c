@@ -23,7 +23,7 @@ static const char events[] =
 static const char unrecorded[] =
     "audit.event,auth.uses,backup.claim,backup.confirm_key,backup.fail,backup.renew,"
     "backup.set_prefix,backup.set_secret_time,cluster.check,cluster.restarting,erasure.elapse,"
-    "policy.elapse,policy.advance_index";
+    "policy.elapse,policy.advance_index,policy.request_issuer_keys";
 
 static bool selects_any(struct sr_bytes wanted, const char *operations)
 {

@@ -30,6 +30,7 @@ static const struct {
     {"emergency", "Who used emergency access?", report_emergencies},
     {"grants", "Who widened access, and what is pending?", report_grants},
     {"privileges", "Who has privileges?", report_privileges},
+    {"issuers", "Which identity providers are trusted?", report_issuers},
     {"logins", "Who failed to log in?", report_logins},
     {"log", "Is the audit log intact?", report_audit_log},
     {"retention", "What is kept for how long, and was anything removed early?", report_retention},
@@ -94,7 +95,8 @@ static int build_sections(struct report *report, json_t *document)
     unsigned counts[REPORT_RESULT_COUNT] = {0};
     json_t *sections = json_array();
     for (size_t i = 0; i < sizeof(questions) / sizeof(questions[0]); i++) {
-        if (questions[i].build == report_record_access && report->query.key == NULL) {
+        if ((questions[i].build == report_record_access && report->query.key == NULL) ||
+            (questions[i].build == report_issuers && !report_covers_issuers(report))) {
             continue;
         }
         json_array_append_new(sections,

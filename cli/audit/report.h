@@ -37,6 +37,8 @@ enum report_topic {
     REPORT_TOPIC_SHORTENINGS,
     REPORT_TOPIC_VOTER_CONFIRMATIONS,
     REPORT_TOPIC_REINSTATEMENTS,
+    REPORT_TOPIC_TOKENS,
+    REPORT_TOPIC_ISSUER_KEYS,
     REPORT_TOPIC_COUNT
 };
 
@@ -69,6 +71,7 @@ enum report_setting {
     REPORT_SETTING_PROTECTION,
     REPORT_SETTING_RETENTION,
     REPORT_SETTING_REVIEW, /* the administrators, their keys, and the grace period */
+    REPORT_SETTING_ISSUERS,
     REPORT_SETTING_COUNT
 };
 
@@ -124,6 +127,12 @@ struct report {
     json_t *section;           /* the section that is being built */
     enum report_result result; /* of its most severe finding so far */
 };
+
+/* Without any issuer, now or earlier, the report omits everything about identity tokens. */
+static inline bool report_covers_issuers(const struct report *report)
+{
+    return report->policy_state != NULL && report->policy_state->has_had_issuers;
+}
 
 /* ---- report_section.c ---- */
 
@@ -237,6 +246,7 @@ void report_record_access(struct report *report);
 void report_emergencies(struct report *report);
 void report_grants(struct report *report);
 void report_privileges(struct report *report);
+void report_issuers(struct report *report);
 void report_logins(struct report *report);
 void report_audit_log(struct report *report);
 void report_retention(struct report *report);

@@ -22,9 +22,10 @@ static void summarize_readers(struct report *report, json_t *rows)
             report_add_name(readers, sr_bytes_of(json_string_value(json_array_get(users, k))));
         }
     }
-    report_conclude(report, "Protected: %s. Of %s, these can read some or all of it: %s.",
+    report_conclude(report, "Protected: %s. Of %s%s, these can read some or all of it: %s.",
                     report_names(report, prefixes),
                     report_count(report, report->access->state->n_users, "user"),
+                    report->policy.auth.issuers_count > 0 ? " and the accounts of the issuers" : "",
                     report_names(report, readers));
 }
 
@@ -38,6 +39,11 @@ static void list_permissions(struct report *report)
             "Authentication is disabled: every client certificate may read and write everything.");
         return;
     }
+    if (!report_check_request(report, &report->policy_err)) {
+        return; /* the readers would be incomplete without the rules of issuers */
+    }
+    SR_AUTO(sr_holders_close)
+    struct sr_holders holders = sr_holders_of(access->state, &report->policy);
     if (access->n_protected_prefixes == 0) {
         report_conclude(report, "Each user with the role root can read every record.");
         report_not_met(
@@ -45,7 +51,7 @@ static void list_permissions(struct report *report)
             "No key is protected, so one administrator can give any user access to every record.");
     } else {
         json_t *rows = report_add_table(report, "Protected prefixes", "strongroom auth describe");
-        access_add_protected_rows(access, rows);
+        access_add_protected_rows(access, &holders, rows);
         summarize_readers(report, rows);
         report_conclude(
             report,
@@ -53,7 +59,7 @@ static void list_permissions(struct report *report)
         report_prove(report, "Authentication is enabled. A protected key needs one of the "
                              "permissions below, also for an administrator.");
     }
-    access_add_permission_rows(access,
+    access_add_permission_rows(access, &holders,
                                report_add_table(report, "Permissions", "strongroom auth describe"));
 }
 
@@ -117,6 +123,20 @@ static void check_protection(struct report *report)
     }
 }
 
+/* A rule of an issuer gives roles without the audit entry of a grant. */
+static void summarize_issuer_changes(struct report *report)
+{
+    if (report->history.changes[REPORT_SETTING_ISSUERS].last_ms != 0) {
+        report_summarize_changes(report, REPORT_SETTING_ISSUERS, "The issuers or their rules");
+        report_conclude(report, "Access that this gave is listed with the changes of the policy.");
+    }
+    if (report_covers_issuers(report)) {
+        report_conclude(
+            report,
+            "Changes at an identity provider, such as a new member of a group, are not counted.");
+    }
+}
+
 /* A reinstatement changes no grant, but makes all those of its name usable again. */
 static void summarize_reinstatements(struct report *report)
 {
@@ -151,6 +171,7 @@ void report_grants(struct report *report)
                              "to protected keys. Each names the identity that carried it out, and "
                              "its requester if it was pending.");
         check_protection(report);
+        summarize_issuer_changes(report);
         summarize_reinstatements(report);
         check_voter_confirmations(report);
     }

@@ -134,6 +134,12 @@ void report_logins(struct report *report)
     }
     report_summarize_entries(report, REPORT_TOPIC_LOGINS, "failed login");
     report_add_audit_entries(report, REPORT_TOPIC_LOGINS);
+    if (report_covers_issuers(report)) {
+        report_summarize_entries(report, REPORT_TOPIC_TOKENS, "rejected identity token");
+        report_add_audit_entries(report, REPORT_TOPIC_TOKENS);
+        report_note(report,
+                    "A failed login at an identity provider is only in that provider's log.");
+    }
     if (report_check_gap(report, SR_AUDIT_GAP_COUNTED, REPORT_NOT_MET)) {
         report_add_audit_entries(report, REPORT_TOPIC_DROPPED);
     }

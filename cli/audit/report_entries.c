@@ -9,11 +9,12 @@
 #include <string.h>
 
 #include "base/rfc3339.h"
+#include "cli/audit/detail.h"
 #include "cli/audit/report.h"
 
 #define READ_ATTEMPTS         5
 
-#define TOPICS_WITHOUT_FILTER 3 /* see needs_no_filter */
+#define TOPICS_WITHOUT_FILTER 5 /* see needs_no_filter */
 #define OTHER_FILTERS         3 /* for the history, a record's watchers, and misdated entries */
 _Static_assert(REPORT_TOPIC_COUNT - TOPICS_WITHOUT_FILTER + OTHER_FILTERS <= SR_AUDIT_FILTERS_MAX,
                "one request has all filters");
@@ -32,10 +33,18 @@ static bool names_action(const struct sr_audit_entry *entry)
     return report_entry_has(entry, "action");
 }
 
+static bool begins_outage(const struct sr_audit_entry *entry)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
+    return audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "outage", &value) &&
+           sr_bytes_equal(sr_buf_bytes(&value), sr_bytes_of("began"));
+}
+
 static const struct {
     const char *title;
     struct sr_audit_query query;
-    const char *detail; /* if set, only entries with this field belong to the topic */
+    const char *detail;   /* if set, only entries with this field belong to the topic */
+    const char *outcomes; /* likewise, with one of these outcomes, which commas separate */
     /* Whether a successful entry counts in a conclusion. NULL: each does. */
     bool (*is_effective)(const struct sr_audit_entry *entry);
     /* Another topic selects these entries too. A search has only SR_AUDIT_FILTERS_MAX. */
@@ -47,7 +56,8 @@ static const struct {
     [REPORT_TOPIC_AUDIT_POLICY] = {.title = "Changes of the audit policy",
                                    .query = {.operation = "audit.replace"}},
     [REPORT_TOPIC_LOGINS] = {.title = "Failed logins",
-                             .query = {.operation = "auth.login", .only_denied = true}},
+                             .query = {.operation = "auth.login", .only_denied = true},
+                             .needs_no_filter = true},
     [REPORT_TOPIC_DROPPED] = {.title = "Denials that were only counted",
                               .query = {.operation = "audit.left_out"}},
     [REPORT_TOPIC_NODE_KEYS] = {.title = "Key rotations, including denied requests",
@@ -95,6 +105,13 @@ static const struct {
                                      .query = {.operation = "policy.reinstate_identity,pending"},
                                      .detail = "reinstated",
                                      .needs_no_filter = true},
+    [REPORT_TOPIC_TOKENS] = {.title = "Rejected identity tokens",
+                             .query = {.only_denied = true},
+                             .outcomes = "TOKEN_REJECTED,TOKEN_EXPIRED,END_USER_REJECTED"},
+    [REPORT_TOPIC_ISSUER_KEYS] = {.title = "Keys and outages of issuers",
+                                  .query = {.operation = "policy.set_issuer_keys"},
+                                  .is_effective = begins_outage,
+                                  .needs_no_filter = true},
 };
 
 static struct sr_audit_query query_of(const struct report *report, enum report_topic topic)
@@ -104,6 +121,12 @@ static struct sr_audit_query query_of(const struct report *report, enum report_t
     query.since_ms = report->query.since_ms;
     query.until_ms = report->query.until_ms;
     return query;
+}
+
+/* False for the topic of a record, if the options name none. */
+static bool is_searched(const struct sr_audit_query *query)
+{
+    return query->key != NULL || query->operation != NULL || query->only_denied;
 }
 
 static void add_entry(struct report *report, enum report_topic topic,
@@ -133,8 +156,9 @@ static void classify_entry(void *arg, const struct sr_audit_entry *entry)
     struct report *report = arg;
     for (unsigned topic = 0; topic < REPORT_TOPIC_COUNT; topic++) {
         struct sr_audit_query query = query_of(report, topic);
-        if ((query.key != NULL || query.operation != NULL) &&
-            sr_audit_query_matches(&query, entry) &&
+        if (is_searched(&query) && sr_audit_query_matches(&query, entry) &&
+            (topics[topic].outcomes == NULL ||
+             sr_audit_operations_match(topics[topic].outcomes, entry->fields[SR_AUDIT_OUTCOME])) &&
             (topics[topic].detail == NULL || report_entry_has(entry, topics[topic].detail))) {
             add_entry(report, topic, entry);
         }
@@ -154,7 +178,7 @@ static int read_log(struct report *report)
                                                    .actors = report_new_names(report),
                                                    .subjects = report_new_names(report)};
         struct sr_audit_query query = query_of(report, i);
-        if ((query.key != NULL || query.operation != NULL) && !topics[i].needs_no_filter) {
+        if (is_searched(&query) && !topics[i].needs_no_filter) {
             audit_log_select(&report->log, &query);
         }
     }
@@ -267,6 +291,17 @@ static void add_option(struct sr_buf *command, const char *option, const char *v
     sr_buf_append(command, "'", is_plain ? 0 : 1);
 }
 
+/* Appends a filter for @outcomes, unless that is NULL. */
+static void add_outcomes(struct sr_buf *command, const char *outcomes)
+{
+    sr_buf_append_text(command, outcomes != NULL ? " | grep" : "");
+    while (outcomes != NULL) {
+        struct sr_bytes outcome = sr_audit_operations_take(&outcomes);
+        sr_buf_append_text(command, " -e outcome=");
+        sr_buf_append(command, outcome.data, outcome.size);
+    }
+}
+
 void report_add_audit_entries(struct report *report, enum report_topic topic)
 {
     struct sr_audit_query query = query_of(report, topic);
@@ -281,6 +316,8 @@ void report_add_audit_entries(struct report *report, enum report_topic topic)
     } else if (query.operation != NULL) {
         add_option(&command, query.only_denied ? " --denied --operation" : " --operation",
                    query.operation);
+    } else if (query.only_denied) {
+        sr_buf_append_text(&command, " --denied");
     }
     if (query.since_ms != 0) {
         add_option(&command, " --since", sr_rfc3339_text(query.since_ms, time));
@@ -293,6 +330,7 @@ void report_add_audit_entries(struct report *report, enum report_topic topic)
         sr_buf_append_text(&command, topics[topic].detail);
         sr_buf_append_u8(&command, '=');
     }
+    add_outcomes(&command, topics[topic].outcomes);
     sr_buf_append_u8(&command, 0);
     json_array_extend(report_add_table(report, topics[topic].title, (const char *)command.data),
                       report->found[topic].rows);

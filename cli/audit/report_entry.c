@@ -64,7 +64,12 @@ void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names)
         sr_buf_append_text(&name, user.size > 0 ? SR_AUTHOR_VIA : "");
         sr_buf_append(&name, certificate.data, certificate.size);
     }
-    report_add_name(names, name.size > 0 ? sr_buf_bytes(&name) : sr_bytes_of("the cluster"));
+    /* A client with a rejected token and no certificate has only an address. */
+    bool is_client = entry->fields[SR_AUDIT_ADDRESS].size > 0;
+    if (name.size == 0) {
+        sr_buf_append_text(&name, is_client ? "an unidentified client" : "the cluster");
+    }
+    report_add_name(names, sr_buf_bytes(&name));
 }
 
 struct sr_bytes report_entry_subject(const struct sr_audit_entry *entry)

@@ -18,6 +18,7 @@ static const struct {
 } paths[] = {
     {"audit.read_prefixes", REPORT_SETTING_PROTECTION},
     {"erasure.subjects", REPORT_SETTING_PROTECTION},
+    {"auth.issuers", REPORT_SETTING_ISSUERS},
     {"storage.retention", REPORT_SETTING_RETENTION},
     {"cluster.administrators", REPORT_SETTING_REVIEW},
     {"cluster.public_keys", REPORT_SETTING_REVIEW},

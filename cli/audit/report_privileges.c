@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Builds the report section on privileged identities.
+ * Builds the report sections on privileged identities, and on the providers that can create them.
  *
  * The nodes derive the privileges from their method tables (Policy/DescribeAccess), so this file
  * names no method. Every member is queried, because cluster.failover_operators is in each node's
@@ -12,6 +12,7 @@
 #include "cli/auth/access_rows.h"
 #include "cli/policy/access_changes.h"
 #include "proto/node.pb-c.h"
+#include "storage/state/policy/issuer_keys.h"
 
 /* Adds a row, unless another member has added the same. */
 static void add_path(json_t *rows, const char *who, const char *name, const char *how)
@@ -58,6 +59,11 @@ static void list_other_paths(struct report *report)
         add_path(rows, "root on the member, or holder of its disk and master key",
                  member_name(report->members->members[i]),
                  "read all records and backups unaudited");
+    }
+    for (unsigned i = 0; i < report->policy.auth.issuers_count; i++) {
+        add_path(rows, "operator of the issuer, or holder of its signing key",
+                 report->policy.auth.issuers[i].name,
+                 "act as any of its accounts and end users, with all that its rules give");
     }
 }
 
@@ -122,7 +128,11 @@ static void check_two_person_rule(struct report *report)
             report_add_name(unbound, sr_bytes_of(name));
         }
     }
-    if (active_count < 2) {
+    if (active_count < 2 && policy->auth.issuers_count > 0) {
+        report_not_met(report, "List two people in cluster.administrators.",
+                       "The policy has fewer than two administrators with a certificate who are "
+                       "not revoked, so a review depends on an identity provider.");
+    } else if (active_count < 2) {
         report_not_met(report, "List two people in cluster.administrators.",
                        "The policy has fewer than two administrators who are not revoked, so no "
                        "second one can review an action.");
@@ -167,4 +177,84 @@ void report_privileges(struct report *report)
     report_summarize_changes(report, REPORT_SETTING_REVIEW,
                              "The administrators, their keys, or the grace period");
     list_other_paths(report);
+}
+
+/* ---- Identity providers ----
+ *
+ * The cluster can show whom it trusts and for how long, but not which people a provider gives a
+ * claim to. So this section is never proved while an issuer has a rule. */
+
+static json_t *list_required_claims(const struct sr_issuer *issuer)
+{
+    json_t *claims = json_array();
+    for (unsigned i = 0; i < issuer->required_claims_count; i++) {
+        const struct sr_claim_test *test = &issuer->required_claims[i];
+        report_add_row(claims, "{so so}", "claim", report_json_text(test->claim), "value",
+                       report_json_text(test->value));
+    }
+    return claims;
+}
+
+static void add_issuer(struct report *report, json_t *rows, const struct sr_issuer *issuer)
+{
+    const char *lifetime = report_period(report, issuer->max_token_lifetime_ms);
+    const char *extension = report_period(report, issuer->outage_extension_ms);
+    report_add_row(rows, "{so so so ss ss so so}", "name", report_json_text(issuer->name), "issuer",
+                   report_json_text(issuer->issuer), "audience", report_json_text(issuer->audience),
+                   "max_token_lifetime", lifetime, "outage_extension", extension,
+                   "end_user_audiences",
+                   report_json_texts(issuer->end_user_audiences, issuer->end_user_audiences_count),
+                   "required_claims", list_required_claims(issuer));
+    report_conclude(report, "%s, whose tokens last at most %s, and %s longer in an outage.",
+                    issuer->name, lifetime, issuer->outage_extension_ms > 0 ? extension : "no");
+    if (issuer->rules_count > 0) {
+        report_not_verifiable(
+            report, "File the provider's list of the accounts with those claims with this report.",
+            "Only the provider of %s knows which accounts have the claims in its rules.",
+            issuer->name);
+    }
+}
+
+static void check_outage(struct report *report, const struct sr_issuer *issuer)
+{
+    const Strongroom__V1__IssuerKeys *keys = sr_issuer_keys_find(report->policy_state, issuer);
+    if (keys == NULL || keys->outage_since_ms == 0) {
+        return;
+    }
+    const char *since = report_date(report, keys->outage_since_ms);
+    if (keys->error[0] == 0) {
+        report_note(report, "%s responds again, but its outage of %s has not ended yet.",
+                    issuer->name, since);
+        return;
+    }
+    report_not_met(report, "Restore the leader's access to the provider; see `strongroom status`.",
+                   "%s has had an outage since %s, so the cluster would not notice a withdrawn "
+                   "key: %s",
+                   issuer->name, since, keys->error);
+}
+
+void report_issuers(struct report *report)
+{
+    const struct sr_login_rules *auth = &report->policy.auth;
+    if (!report_check_request(report, &report->policy_err)) {
+        return;
+    }
+    json_t *rows = report_add_table(report, "Issuers", "strongroom policy show");
+    for (unsigned i = 0; i < auth->issuers_count; i++) {
+        add_issuer(report, rows, &auth->issuers[i]);
+        check_outage(report, &auth->issuers[i]);
+    }
+    if (auth->issuers_count == 0) {
+        report_conclude(report, "None now.");
+    }
+    report_summarize_changes(report, REPORT_SETTING_ISSUERS, "The issuers");
+    if (report_check_audit_coverage(report)) {
+        report_prove(report, "The verified audit log was searched for the issuers' changes of keys "
+                             "and their outages.");
+        report_conclude(report, "%s began in the period.",
+                        report_count(report,
+                                     report->found[REPORT_TOPIC_ISSUER_KEYS].effective_count,
+                                     "outage"));
+    }
+    report_add_audit_entries(report, REPORT_TOPIC_ISSUER_KEYS);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Lists who may do what, from one response of Policy/DescribeAccess. Unlike etcd's calls for users
- * and roles, that is one consistent state, and the role audit may read it.
+ * and roles, that is one consistent state, and the role audit may read it. The rules of issuers
+ * come from the policy.
  */
 #include <string.h>
 
@@ -30,12 +31,12 @@ static const Strongroom__Role *find_role(const Strongroom__AuthState *state, con
     return &empty;
 }
 
-/* Whether @user has the access @type, which is READ or WRITE, to any of @keys. */
-static bool has_grant(const Strongroom__AuthState *state, const Strongroom__User *user,
+/* Whether @holder has the access @type, which is READ or WRITE, to any of @keys. */
+static bool has_grant(const Strongroom__AuthState *state, const struct sr_holder *holder,
                       const struct sr_key_ranges *keys, Authpb__Permission__Type type)
 {
-    for (size_t i = 0; i < user->n_roles; i++) {
-        const Strongroom__Role *role = find_role(state, user->roles[i]);
+    for (size_t i = 0; i < holder->role_count; i++) {
+        const Strongroom__Role *role = find_role(state, holder->roles[i]);
         for (size_t k = 0; k < role->n_permissions; k++) {
             const Authpb__Permission *permission = role->permissions[k];
             struct sr_key_range range = sr_key_range_of(sr_bytes_from(permission->key),
@@ -50,8 +51,9 @@ static bool has_grant(const Strongroom__AuthState *state, const Strongroom__User
     return false;
 }
 
-static json_t *list_users(const Strongroom__V1__DescribeAccessResponse *access,
-                          struct sr_bytes prefix, Authpb__Permission__Type type)
+static json_t *list_holders(const Strongroom__V1__DescribeAccessResponse *access,
+                            const struct sr_holders *holders, struct sr_bytes prefix,
+                            Authpb__Permission__Type type)
 {
     static const uint8_t first_key[] = {0};
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
@@ -61,28 +63,30 @@ static json_t *list_users(const Strongroom__V1__DescribeAccessResponse *access,
                         sr_buf_bytes(&end), NULL);
     const Strongroom__AuthState *state = access->state;
     json_t *names = json_array();
-    for (size_t i = 0; i < state->n_users; i++) {
-        const Strongroom__User *user = state->users[i];
-        if (access_is_revoked(access, user->name)) {
+    for (size_t i = 0; i < holders->count; i++) {
+        const struct sr_holder *holder = &holders->list[i];
+        if (access_is_revoked(access, holder->identity)) {
             continue;
         }
         /* An etcd snapshot has all keys, and needs no permission. */
-        bool exports = type == AUTHPB__PERMISSION__TYPE__READ &&
-                       sr_policy_lists(user->roles, user->n_roles, SR_ROLE_EXPORT);
-        if (exports || has_grant(state, user, &(struct sr_key_ranges){&range, 1}, type)) {
-            json_array_append_new(names, report_json_text(user->name));
+        bool exports =
+            type == AUTHPB__PERMISSION__TYPE__READ && sr_holder_has_role(holder, SR_ROLE_EXPORT);
+        if (exports || has_grant(state, holder, &(struct sr_key_ranges){&range, 1}, type)) {
+            json_array_append_new(names, report_json_text(holder->name));
         }
     }
     return names;
 }
 
-void access_add_protected_rows(const Strongroom__V1__DescribeAccessResponse *access, json_t *rows)
+void access_add_protected_rows(const Strongroom__V1__DescribeAccessResponse *access,
+                               const struct sr_holders *holders, json_t *rows)
 {
     for (size_t i = 0; i < access->n_protected_prefixes; i++) {
         struct sr_bytes prefix = sr_bytes_from(access->protected_prefixes[i]);
-        report_add_row(rows, "{so so so}", "prefix", report_json_bytes(prefix.data, prefix.size),
-                       "readers", list_users(access, prefix, AUTHPB__PERMISSION__TYPE__READ),
-                       "writers", list_users(access, prefix, AUTHPB__PERMISSION__TYPE__WRITE));
+        report_add_row(
+            rows, "{so so so}", "prefix", report_json_bytes(prefix.data, prefix.size), "readers",
+            list_holders(access, holders, prefix, AUTHPB__PERMISSION__TYPE__READ), "writers",
+            list_holders(access, holders, prefix, AUTHPB__PERMISSION__TYPE__WRITE));
     }
 }
 
@@ -121,16 +125,17 @@ static void add_role(const Strongroom__V1__DescribeAccessResponse *access, json_
         const Strongroom__V1__Rule *rule = role->rules[i];
         add_permission(rows, user, name,
                        &(Authpb__Permission){.key = rule->key, .range_end = rule->range_end},
-                       auth_rule_name(rule));
+                       sr_rule_kind_name(rule->kind));
     }
 }
 
-void access_add_permission_rows(const Strongroom__V1__DescribeAccessResponse *access, json_t *rows)
+void access_add_permission_rows(const Strongroom__V1__DescribeAccessResponse *access,
+                                const struct sr_holders *holders, json_t *rows)
 {
-    for (size_t i = 0; i < access->state->n_users; i++) {
-        const Strongroom__User *user = access->state->users[i];
-        for (size_t k = 0; k < user->n_roles; k++) {
-            add_role(access, rows, user->name, user->roles[k]);
+    for (size_t i = 0; i < holders->count; i++) {
+        const struct sr_holder *holder = &holders->list[i];
+        for (size_t k = 0; k < holder->role_count; k++) {
+            add_role(access, rows, holder->name, holder->roles[k]);
         }
     }
 }
@@ -160,19 +165,42 @@ void access_add_privilege_rows(const Strongroom__V1__DescribeAccessResponse *acc
     }
 }
 
+/* The response has this privilege exactly if there are issuers. */
+static bool has_issuers(const Strongroom__V1__DescribeAccessResponse *access)
+{
+    for (size_t i = 0; i < access->n_privileges; i++) {
+        if (strcmp(access->privileges[i]->source, "auth.issuers") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int read_policy(struct sr_remote *remote, struct sr_policy *ret, struct sr_err *err)
+{
+    const Strongroom__V1__PolicyGetResponse *response = policy_fetch(remote, false, err);
+    if (response == NULL) {
+        return err->status;
+    }
+    return sr_policy_unpack(response->state->settings, response->state->n_settings, ret, err);
+}
+
 int access_run_describe(struct command_context *ctx)
 {
     const Strongroom__V1__DescribeAccessResponse *access =
         access_fetch(command_remote(ctx), &ctx->err);
-    if (access == NULL) {
+    SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
+    if (access == NULL ||
+        (has_issuers(access) && read_policy(&ctx->remote, &policy, &ctx->err) != SR_OK)) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
     if (!access->state->enabled) {
         output_warning("authentication is disabled, so every client may read and write everything");
     }
+    SR_AUTO(sr_holders_close) struct sr_holders holders = sr_holders_of(access->state, &policy);
     json_t *tables = json_pack("{s[] s[] s[]}", "protected", "permissions", "privileges");
-    access_add_protected_rows(access, json_object_get(tables, "protected"));
-    access_add_permission_rows(access, json_object_get(tables, "permissions"));
+    access_add_protected_rows(access, &holders, json_object_get(tables, "protected"));
+    access_add_permission_rows(access, &holders, json_object_get(tables, "permissions"));
     access_add_privilege_rows(access, json_object_get(tables, "privileges"));
     if (output_is_json()) {
         output_object(tables);

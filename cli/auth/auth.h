@@ -24,7 +24,5 @@ int auth_print_names(const char *field, char *const *names, size_t count);
 /* Return "read", "write", or "readwrite"; and the option that selects the range, or "key". */
 const char *auth_access_name(const Authpb__Permission *permission);
 const char *auth_kind_of_range(const Authpb__Permission *permission);
-/* Returns "erase" or "require-attribution". */
-const char *auth_rule_name(const Strongroom__V1__Rule *rule);
 
 #endif

@@ -31,9 +31,6 @@ static Authpb__Permission permission_from_args(const struct command_context *ctx
     return permission;
 }
 
-/* By Rule.Kind. */
-static const char *const rule_names[] = {"?", "erase", "require-attribution"};
-
 static int change_rule(struct command_context *ctx, Strongroom__V1__Rule__Kind kind, bool revokes)
 {
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
@@ -53,6 +50,12 @@ static int change_rule(struct command_context *ctx, Strongroom__V1__Rule__Kind k
 static int require_attribution(struct command_context *ctx)
 {
     return change_rule(ctx, STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION,
+                       option_is_set(ctx, "--remove"));
+}
+
+static int require_verified_end_user(struct command_context *ctx)
+{
+    return change_rule(ctx, STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER,
                        option_is_set(ctx, "--remove"));
 }
 
@@ -95,13 +98,6 @@ static int revoke_permission(struct command_context *ctx)
 const char *auth_access_name(const Authpb__Permission *permission)
 {
     return (unsigned)permission->permtype < ACCESS_COUNT ? accesses[permission->permtype] : "?";
-}
-
-const char *auth_rule_name(const Strongroom__V1__Rule *rule)
-{
-    return rule_names[(unsigned)rule->kind <= STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION
-                          ? rule->kind
-                          : 0];
 }
 
 const char *auth_kind_of_range(const Authpb__Permission *permission)
@@ -164,7 +160,7 @@ static int get_role(struct command_context *ctx)
         const Strongroom__V1__Rule *rule = rules->rules[i];
         print_permission(&table,
                          &(Authpb__Permission){.key = rule->key, .range_end = rule->range_end},
-                         auth_rule_name(rule));
+                         sr_rule_kind_name(rule->kind));
     }
     output_table_close(&table);
     return rules != NULL || code == SR_GRPC_UNIMPLEMENTED /* etcd */ ? EXIT_DONE
@@ -215,6 +211,12 @@ const struct command role_commands[] = {
             "require a role's calls to name their end user and purpose",
             "Denies the calls of the role's users that access these keys without on-behalf-of and "
             "purpose.",
+            OPTIONS(OPTION("--remove", "remove the requirement")), key_range_options,
+            REMOTE_OPTIONS),
+    COMMAND("role require-verified-end-user", "NAME KEY", require_verified_end_user,
+            "require a role's calls to prove their end user",
+            "Denies the calls with this role that access these keys without a purpose and a valid "
+            "identity token of the end user. The policy needs an issuer with end_user_audiences.",
             OPTIONS(OPTION("--remove", "remove the requirement")), key_range_options,
             REMOTE_OPTIONS),
     COMMAND("role list", "", list_roles, "list all roles", "", REMOTE_OPTIONS),

@@ -14,10 +14,11 @@
 const Strongroom__V1__DescribeAccessResponse *access_fetch(struct sr_remote *remote,
                                                            struct sr_err *err);
 
-/* Prints the pending @change, and whom it concerns. */
-bool access_print_change(struct sr_remote *remote, const Strongroom__AuthChange *change,
-                         json_t *changes, struct sr_err *err);
-/* Prints what the declarations of @policy would change in the cluster, which has @state. */
+/* Prints the pending @change, and whom it concerns in the cluster, which has @state. */
+bool access_print_change(struct sr_remote *remote, const Strongroom__V1__PolicyState *state,
+                         const Strongroom__AuthChange *change, json_t *changes, struct sr_err *err);
+/* Prints what the declarations and issuers' rules of @policy would change in the cluster, which has
+ * @state. */
 bool access_print_declared(struct sr_remote *remote, const Strongroom__V1__PolicyState *state,
                            const struct sr_policy *policy, json_t *changes, struct sr_err *err);
 void access_print_index(const Strongroom__V1__IndexCreateRequest *index, bool is_protected,

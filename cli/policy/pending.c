@@ -19,6 +19,7 @@
 #include "cli/util/text.h"
 #include "proto/confirmation_code.h"
 #include "proto/erasure.pb-c.h"
+#include "proto/identity.h"
 #include "proto/pending_action.h"
 
 /* Prints the first line of an action, and returns its JSON form. Takes ownership of @id. */
@@ -152,7 +153,7 @@ static bool print_action(struct sr_remote *remote, const Strongroom__V1__PolicyS
         is_readable = print_policy(remote, object, state, action->policy, err);
         break;
     case SR_ACTION_KIND(ACCESS):
-        is_readable = access_print_change(remote, action->access, changes_of(object), err);
+        is_readable = access_print_change(remote, state, action->access, changes_of(object), err);
         break;
     case SR_ACTION_KIND(CREATE_INDEX):
         access_print_index(action->create_index, true, changes_of(object));
@@ -161,7 +162,10 @@ static bool print_action(struct sr_remote *remote, const Strongroom__V1__PolicyS
         print_named(object, "identity", sr_binary_from(sr_bytes_of(action->reinstate->name)),
                     action->reinstate->reason);
         output_result(
-            NULL, "+ its password, and all of its certificates that cluster.public_keys allows\n");
+            NULL, "+ %s\n",
+            state->has_had_issuers && sr_token_identity_parse(action->reinstate->name, NULL)
+                ? "its identity tokens, including earlier ones that are still valid"
+                : "its password, and all of its certificates that cluster.public_keys allows");
         break;
     case SR_ACTION_KIND(DISCARD):
         print_discard(object, action->discard, state->hold_count);

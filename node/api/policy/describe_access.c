@@ -13,10 +13,11 @@
 #include "base/check.h"
 #include "node/api/auth/auth.h"
 #include "node/config/config.h"
+#include "storage/policy/holders.h"
 
-/* The administrators, sealers, and failover operators, the roles root and export, the rule erase,
- * and the delegated roles. */
-#define PRIVILEGES_MAX (6 + API_DELEGATIONS)
+/* The administrators by certificate and by token, the sealers and failover operators, the roles
+ * root and export, the rule erase, and the delegated roles. */
+#define PRIVILEGES_MAX (7 + API_DELEGATIONS)
 
 void api_redact_hash(char *hash)
 {
@@ -44,12 +45,13 @@ void api_redact_index(struct sr_api *api, const struct sr_call *call,
 
 struct privileges {
     const struct sr_api *api;
-    const Strongroom__AuthState *users;
+    struct sr_holders holders;
     size_t count;
     Strongroom__V1__Privilege *pointers[PRIVILEGES_MAX];
     struct privilege {
         Strongroom__V1__Privilege message;
         char source[64];
+        bool is_for_tokens;
         struct sr_buf identities, methods; /* of borrowed strings */
     } list[PRIVILEGES_MAX];
 };
@@ -60,6 +62,7 @@ static void privileges_close(struct privileges *privileges)
         sr_buf_close(&privileges->list[i].identities);
         sr_buf_close(&privileges->list[i].methods);
     }
+    sr_holders_close(&privileges->holders);
 }
 
 static void add_text(struct sr_buf *list, const char *text)
@@ -102,7 +105,9 @@ static void add_methods(const struct privileges *privileges, struct privilege *p
         for (const struct api_method *method = (*at)->methods; method->handle != NULL; method++) {
             /* Being an administrator is not sufficient for these. */
             bool needs_grant = (method->flags & READS_ALL_KEYS) != 0 || is_export(method->id);
-            if (((method->flags & flags) != 0 && !needs_grant) ||
+            bool lacks_certificate =
+                privilege->is_for_tokens && method->id == SR_METHOD_POLICY_OPEN_EMERGENCY_ACCESS;
+            if (((method->flags & flags) != 0 && !needs_grant && !lacks_certificate) ||
                 (filter != NULL && filter(method->id))) {
                 add_text(&privilege->methods, sr_method(method->id)->path);
             }
@@ -120,23 +125,35 @@ static void add_setting(struct privileges *privileges, const char *setting, char
     add_methods(privileges, privilege, flags, filter);
 }
 
+static void add_token_administrators(struct privileges *privileges)
+{
+    struct privilege *privilege = add_privilege(privileges, "", "auth.issuers");
+    privilege->is_for_tokens = true;
+    for (size_t i = 0; i < privileges->holders.count; i++) {
+        const struct sr_holder *holder = &privileges->holders.list[i];
+        if (holder->rule != NULL && holder->rule->administrator) {
+            add_text(&privilege->identities, holder->name);
+        }
+    }
+    add_methods(privileges, privilege, ADMIN_ONLY | ROOT, NULL);
+}
+
 static void add_role(struct privileges *privileges, const char *role, unsigned flags,
                      method_filter *filter)
 {
     struct privilege *privilege = add_privilege(privileges, "role ", role);
-    for (size_t i = 0; i < privileges->users->n_users; i++) {
-        const Strongroom__User *user = privileges->users->users[i];
-        if (sr_policy_lists(user->roles, user->n_roles, role)) {
-            add_text(&privilege->identities, user->name);
+    for (size_t i = 0; i < privileges->holders.count; i++) {
+        if (sr_holder_has_role(&privileges->holders.list[i], role)) {
+            add_text(&privilege->identities, privileges->holders.list[i].name);
         }
     }
     add_methods(privileges, privilege, flags, filter);
 }
 
-static bool has_erase_rule(const struct sr_access *access, const Strongroom__User *user)
+static bool has_erase_rule(const struct sr_access *access, const struct sr_holder *holder)
 {
-    for (size_t i = 0; i < user->n_roles; i++) {
-        const Strongroom__Role *role = sr_access_role(access, user->roles[i]);
+    for (size_t i = 0; i < holder->role_count; i++) {
+        const Strongroom__Role *role = sr_access_role(access, holder->roles[i]);
         for (size_t k = 0; role != NULL && k < role->n_rules; k++) {
             if (role->rules[k]->kind == STRONGROOM__V1__RULE__KIND__ERASE) {
                 return true;
@@ -149,9 +166,9 @@ static bool has_erase_rule(const struct sr_access *access, const Strongroom__Use
 static void add_erasers(struct privileges *privileges)
 {
     struct privilege *privilege = add_privilege(privileges, "rule ", "erase");
-    for (size_t i = 0; i < privileges->users->n_users; i++) {
-        if (has_erase_rule(api_access(privileges->api), privileges->users->users[i])) {
-            add_text(&privilege->identities, privileges->users->users[i]->name);
+    for (size_t i = 0; i < privileges->holders.count; i++) {
+        if (has_erase_rule(api_access(privileges->api), &privileges->holders.list[i])) {
+            add_text(&privilege->identities, privileges->holders.list[i].name);
         }
     }
     add_methods(privileges, privilege, ERASES, NULL);
@@ -165,6 +182,9 @@ static void list_privileges(struct privileges *privileges)
     add_setting(privileges, "cluster.administrators", policy->cluster.administrators,
                 policy->cluster.administrators_count, ADMIN_ONLY | ROOT,
                 policy->cluster.sealers_count == 0 ? is_seal : NULL);
+    if (policy->auth.issuers_count > 0) {
+        add_token_administrators(privileges);
+    }
     add_setting(privileges, "cluster.sealers", policy->cluster.sealers,
                 policy->cluster.sealers_count, 0, is_seal);
     if (config != NULL) {
@@ -225,7 +245,8 @@ void api_describe_access(struct sr_api *api, struct sr_call *call, ProtobufCMess
     response.protected_prefixes = prefixes;
     response.n_protected_prefixes = keys->prefix_count;
 
-    SR_AUTO(privileges_close) struct privileges privileges = {.api = api, .users = users};
+    SR_AUTO(privileges_close)
+    struct privileges privileges = {.api = api, .holders = sr_holders_of(users, api_policy(api))};
     list_privileges(&privileges);
     response.privileges = privileges.pointers;
     response.n_privileges = privileges.count;
