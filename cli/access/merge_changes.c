@@ -319,11 +319,10 @@ static void merge_rule(const struct difference *difference)
     request.rule = rule->rule;
     request.revoke = difference->other == NULL;
     bool has_role = stays(difference, SR_CONTROL_KIND(ROLE), rule->role);
-    /* ERASE permits something, and REQUIRE_ATTRIBUTION demands something. So access narrows if the
-     * first is removed, or the second is added. */
-    bool narrows =
-        rule->rule->kind == (request.revoke ? STRONGROOM__V1__RULE__KIND__ERASE
-                                            : STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION);
+    /* ERASE permits something, and the other kinds demand something. So access narrows if the
+     * first is removed, or another is added. */
+    bool narrows = request.revoke ? rule->rule->kind == STRONGROOM__V1__RULE__KIND__ERASE
+                                  : sr_rule_kind_restricts(rule->rule->kind);
     if (has_role && narrows) {
         add(difference, MERGE_RESTRICT, request.revoke ? "remove" : "add",
             SR_METHOD_AUTH_ROLE_CHANGE_RULE, &request.base);

@@ -21,6 +21,7 @@
 #include "base/hex.h"
 #include "cli/access/row_text.h"
 #include "proto/limits.h"
+#include "storage/policy/diff.h"
 #include "storage/state/control/values.h"
 
 /* Further conflicts are only counted, because a disk that is years old can have very many. */
@@ -40,6 +41,33 @@ static bool is_removed_by_erasure(const struct conflict *conflict)
     const struct sr_control_row *erasure = sr_control_index_find(conflict->winning_rows, id);
     return erasure != NULL &&
            sr_control_stamp_compare(erasure->stamp, conflict->winner->stamp) >= 0;
+}
+
+static bool unpack_policy(const struct sr_control_row *row, struct sr_policy *ret)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf list = {0};
+    sr_control_row_pack(row, &list);
+    return sr_control_later_policy(sr_buf_bytes(&list), &(struct sr_control_stamp){0}, ret);
+}
+
+/* The removal of an entire issuer has the path without the last dot, and only narrows access. */
+static void note_issuer_change(void *has_change, const struct sr_policy_difference *difference)
+{
+    static const char path[] = "auth.issuers.";
+    *(bool *)has_change |= strncmp(difference->path, path, strlen(path)) == 0;
+}
+
+/* The rules of issuers are grants, like those of users. A missing rule counts too, because its role
+ * may restrict the other roles of a token. */
+static bool has_other_issuers(const struct conflict *conflict)
+{
+    SR_AUTO(sr_policy_close) struct sr_policy winner = {0};
+    SR_AUTO(sr_policy_close) struct sr_policy loser = {0};
+    bool has_change = false;
+    if (unpack_policy(conflict->winner, &winner) && unpack_policy(conflict->loser, &loser)) {
+        (void)sr_policy_compare(&loser, &winner, note_issuer_change, &has_change);
+    }
+    return has_change;
 }
 
 /* The two values differ. */
@@ -64,6 +92,8 @@ static bool may_drop_restriction(const struct conflict *conflict)
         return winner_exists;
     case SR_CONTROL_KIND(RULE):
         return true; /* some rules permit, and others restrict */
+    case SR_CONTROL_KIND(POLICY):
+        return has_other_issuers(conflict);
     case SR_CONTROL_KIND(RETAIN_UNTIL):
         return loser_exists; /* dates are encrypted, so either may be the later one */
     default:
@@ -101,6 +131,9 @@ static void add_named(struct losses *losses, const struct conflict *conflict)
         sr_buf_append_text(&what, "invalid row");
     } else {
         row_text_describe(value, &what);
+    }
+    if (loser->id[0] == SR_CONTROL_KIND(POLICY)) {
+        sr_buf_append_text(&what, " that has different auth.issuers");
     }
     /* The row of a date has only a hash of its subject. */
     if (loser->id[0] == SR_CONTROL_KIND(RETAIN_UNTIL)) {
