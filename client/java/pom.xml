@@ -3,7 +3,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>strongroom</groupId>
   <artifactId>strongroom-client</artifactId>
-  <version>0.9.0</version>
+  <version>0.10.0</version>
   <name>Strongroom for Java</name>
   <description>A client for Strongroom, with failover and exactly-once writes</description>
   <licenses>

@@ -3,7 +3,7 @@
 name: strongroom
 
 x-common: &common
-  image: ${STRONGROOM_IMAGE:-localhost/strongroom:0.9.0}
+  image: ${STRONGROOM_IMAGE:-localhost/strongroom:0.10.0}
   read_only: true
   cap_drop: [ALL]
   security_opt: [no-new-privileges]

@@ -283,7 +283,7 @@ spec:
       nodeSelector: {}
       containers:
         - name: strongroom
-          image: "localhost/strongroom:0.9.0"
+          image: "localhost/strongroom:0.10.0"
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false
@@ -359,7 +359,7 @@ spec:
                   app.kubernetes.io/component: member
       containers:
         - name: strongroom
-          image: "localhost/strongroom:0.9.0"
+          image: "localhost/strongroom:0.10.0"
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false
@@ -469,7 +469,7 @@ spec:
                   app.kubernetes.io/component: member
       containers:
         - name: strongroom
-          image: "localhost/strongroom:0.9.0"
+          image: "localhost/strongroom:0.10.0"
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false
@@ -579,7 +579,7 @@ spec:
                   app.kubernetes.io/component: member
       containers:
         - name: strongroom
-          image: "localhost/strongroom:0.9.0"
+          image: "localhost/strongroom:0.10.0"
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false

@@ -11,7 +11,7 @@ from harness.cluster import ROOT, STRONGROOM
 CACHE = pathlib.Path(os.environ.get("STRONGROOM_ROOTS", "/var/cache/strongroom-roots"))
 TOOLS = CACHE / "kubernetes"
 HERE = pathlib.Path(__file__).resolve().parent
-IMAGE = "localhost/strongroom:0.9.0"
+IMAGE = "localhost/strongroom:0.10.0"
 ENVIRONMENT = {"PATH": f"{TOOLS}/bin:{STRONGROOM.parent}:/usr/sbin:/usr/bin", "SOURCE": str(ROOT), "IMAGE": IMAGE,
                "CONTAINERS_CONF": str(ROOT / "deploy/container/containers.conf")}
 WAIT_TIMEOUT_S = 400

@@ -2,5 +2,5 @@
 apiVersion: v2
 name: strongroom
 description: A replicated, encrypted store with the v3 API of etcd
-version: 0.9.0
-appVersion: 0.9.0
+version: 0.10.0
+appVersion: 0.10.0

@@ -2,7 +2,7 @@
 # See docs/operations/kubernetes.md. The release name is the cluster name.
 
 # Build it with deploy/container/Containerfile, and push it to your registry.
-image: localhost/strongroom:0.9.0
+image: localhost/strongroom:0.10.0
 imagePullSecrets: []
 
 # Each member has a StatefulSet, a volume, and a Secret RELEASE-MEMBER that you create.
