@@ -4,12 +4,15 @@
 import json
 import re
 
-from harness.cluster import BUILD
+from harness.cluster import BUILD, ROOT
+
+LEVEL = int(re.search(r"SR_FEATURE_LEVEL (\d+)", (ROOT / "proto/level.h").read_text())[1])
+NEXT_LEVEL = LEVEL + 1  # exists only in tests
 
 
 def set_level(node, level):
-    """Makes the node support feature level 1, or the test-only level 2, from its next start."""
-    node.program = {1: None, 2: BUILD / "tests/harness/programs/strongroomd_next"}[level]
+    """Makes the node support LEVEL or NEXT_LEVEL from its next start."""
+    node.program = {LEVEL: None, NEXT_LEVEL: BUILD / "tests/harness/programs/strongroomd_next"}[level]
 
 
 def feature_level(cluster, node):

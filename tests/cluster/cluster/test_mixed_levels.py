@@ -5,7 +5,7 @@ import pytest
 
 from harness.cluster import Cluster, wait_for
 from harness.consistency import wait_equal
-from harness.members import feature_level, set_level
+from harness.members import LEVEL, NEXT_LEVEL, feature_level, set_level
 from harness.workload import Workload
 
 
@@ -32,15 +32,15 @@ def test_a_rolling_upgrade_under_load(old):
         workload.wait_writes(10)
         for number, node in enumerate(old.nodes):
             for each in old.nodes:
-                wait_for(lambda each=each: feature_level(old, each) == 1, f"{each.name} to report level 1")
-            replace(old, node, 2)
+                wait_for(lambda each=each: feature_level(old, each) == LEVEL, f"{each.name} to report level {LEVEL}")
+            replace(old, node, NEXT_LEVEL)
             if number == 0:  # a downgrade is possible until the last member is upgraded
-                replace(old, node, 1)
+                replace(old, node, LEVEL)
                 workload.wait_writes(5)
-                replace(old, node, 2)
+                replace(old, node, NEXT_LEVEL)
             workload.wait_writes(10)
         for each in old.nodes:
-            wait_for(lambda each=each: feature_level(old, each) == 2, f"{each.name} to report level 2")
+            wait_for(lambda each=each: feature_level(old, each) == NEXT_LEVEL, f"{each.name} to report level {NEXT_LEVEL}")
         workload.wait_writes(10)
         assert workload.violations == []
     for each in old.nodes:
@@ -50,8 +50,8 @@ def test_a_rolling_upgrade_under_load(old):
     # The previous version can no longer start, and the other members keep serving.
     node = old.followers()[0]
     assert node.stop() == 0
-    set_level(node, 1)
+    set_level(node, LEVEL)
     result = node.run_once()
     assert result.returncode == 1
-    assert "limited to feature level 1, but the cluster's feature level is 2" in result.stderr
+    assert f"limited to feature level {LEVEL}, but the cluster's feature level is {NEXT_LEVEL}" in result.stderr
     old.put("goes-on", "1")
