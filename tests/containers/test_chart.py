@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the manifests that the Helm chart renders."""
 
+import pytest
 import yaml
 
-from harness.cluster import STRONGROOMD
+from harness.cluster import ROOT, STRONGROOMD
+from harness.runbook import blocks_of
 
 RENDER = "$SOURCE/deploy/kubernetes/render"
+[TOKEN_VALUES], [_, APPLICATION] = map(yaml.safe_load_all, blocks_of(ROOT / "docs/operations/kubernetes.md", "yaml"))
 
 
 def rendered(sandbox, template, values):
@@ -29,14 +32,15 @@ def test_large_numbers_get_no_exponent(tools, sandbox):
     assert f"max_db_bytes: {1 << 40}" in made["data"]["n1.yaml"]
 
 
-def test_the_rendered_files_pass_the_check(tools, sandbox):
+@pytest.mark.parametrize("values", [{"policy": {"client": {"max_txn_ops": 1000}}}, TOKEN_VALUES], ids=["plain", "tokens"])
+def test_the_rendered_files_pass_the_check(tools, sandbox, values):
     """Places the files as the projected volume does."""
-    files = rendered(sandbox, "config", {"policy": {"client": {"max_txn_ops": 1000}}})["data"]
+    files = rendered(sandbox, "config", values)["data"]
     for name, text in files.items():
         (sandbox.dir / name).write_text(text)
     nodes = " ".join(f"--node {name},{zone},records-{name}-0.records-members.strongroom.svc"
                      for name, zone in zip(("n1", "n2", "n3"), "abc"))
-    sandbox.run(f"strongroom cluster init --name records --out records {nodes}")
+    sandbox.run(f"rm -rf records n1 n2 n3; strongroom cluster init --name records --out records {nodes}")
     for name in "n1", "n2", "n3":
         sandbox.run(f"""
             mkdir -p {name}/strongroom /var/lib/strongroom
@@ -50,3 +54,35 @@ def test_without_the_console_no_pod_gets_the_administrators_certificate(tools, s
     chart = "records $SOURCE/deploy/kubernetes/chart --is-upgrade"
     assert "kind: Job" in sandbox.run(f"helm template {chart}")
     assert "records-operator" not in sandbox.run(f"helm template {chart} --set console=false")
+
+
+def projected_files(pod):
+    """Returns the source of each token and each listed item that the pod's container sees, by path."""
+    volumes = {volume["name"]: volume.get("projected", {}).get("sources", []) for volume in pod["spec"]["volumes"]}
+    return {f"{mount['mountPath']}/{item['path']}": source
+            for mount in pod["spec"]["containers"][0]["volumeMounts"] for entry in volumes.get(mount["name"], [])
+            for source in entry.values() for item in source.get("items", [source]) if "path" in item}
+
+
+def test_the_members_get_a_token_for_the_api_server_only_on_request(tools, sandbox):
+    plain = sandbox.run(RENDER)
+    assert "serviceAccountToken:" not in plain and "identity_providers" not in plain
+    assert "needs an entry in policy.auth.issuers" in sandbox.run_failing(f"{RENDER} --set serviceAccountTokens=true")
+
+    other = {"url": "https://login.example/", "proxy": "http://proxy.example"}
+    values = {**TOKEN_VALUES, "config": {"identity_providers": [other]}, "members": {"n2": None, "n3": None}}
+    first, server = yaml.safe_load(rendered(sandbox, "config", values)["data"]["n1.yaml"])["identity_providers"]
+    files = projected_files(rendered(sandbox, "members", values)["spec"]["template"])
+    assert first == other and values["policy"]["auth"]["issuers"][0]["keys_url"].startswith(server["url"])
+    assert "audience" not in files[server["token_file"]] and files[server["ca_file"]]["name"] == "kube-root-ca.crt"
+
+
+def test_the_example_application_matches_the_issuer_and_the_network_policy(tools, sandbox):
+    [issuer] = yaml.safe_load(rendered(sandbox, "config", TOKEN_VALUES)["data"]["policy.yaml"])["auth"]["issuers"]
+    metadata, spec = APPLICATION["metadata"], APPLICATION["spec"]
+    env = {each["name"]: each["value"] for each in spec["containers"][0]["env"]}
+    assert projected_files(APPLICATION)[env["STRONGROOM_TOKEN_FILE"]]["audience"] == issuer["audience"]
+    assert issuer["rules"][0]["value"] == f"system:serviceaccount:{metadata['namespace']}:{spec['serviceAccountName']}"
+    sources = {rule["ports"][0]["port"]: rule["from"] for rule in rendered(sandbox, "network-policy", TOKEN_VALUES)["spec"]["ingress"]}
+    assert {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": metadata["namespace"]}},
+            "podSelector": {"matchLabels": metadata["labels"]}} in sources[2379]

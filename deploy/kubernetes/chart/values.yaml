@@ -47,6 +47,10 @@ policy:
   cluster:
     administrators: [root, officer]
 
+# Lets the members fetch the keys that sign service account tokens from https://kubernetes.default.svc/.
+# Applications can then use those tokens, as policy.auth.issuers permits.
+serviceAccountTokens: false
+
 # A pod with the CLI and the administrator's certificate from the Secret RELEASE-operator. If false,
 # the chart does not use that certificate to apply the policy either, and prints the command.
 console: true

@@ -18,6 +18,16 @@
 {{- if ne $before $now }}
   {{- fail (printf "members: those without join must stay %s. A new one needs join: true, an old one state: removed" $before) }}
 {{- end }}
+{{- $settings := deepCopy .Values.config }}
+{{- if .Values.serviceAccountTokens }}
+  {{- /* A member of 0.9.0 does not start with identity_providers. With an issuer, the policy hook fails first. */}}
+  {{- if not (dig "auth" "issuers" list .Values.policy) }}
+    {{- fail "serviceAccountTokens: needs an entry in policy.auth.issuers: see docs/operations/kubernetes.md" }}
+  {{- end }}
+  {{- $server := dict "url" "https://kubernetes.default.svc/" "token_file" "/etc/kubernetes-api/token"
+        "ca_file" "/etc/kubernetes-api/ca.crt" }}
+  {{- $_ := set $settings "identity_providers" (append ($settings.identity_providers | default list) $server) }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -39,7 +49,7 @@ data:
   {{- end }}
   {{- $config := include "strongroom.files" $ | fromYaml | merge (dict "name" $name "cluster" $cluster) }}
   {{ $name }}.yaml: |
-    {{- mergeOverwrite (deepCopy $config) (deepCopy $.Values.config) | toYaml | nindent 4 }}
+    {{- mergeOverwrite (deepCopy $config) (deepCopy $settings) | toYaml | nindent 4 }}
 {{- end }}
 
 {{- define "strongroom.files" }}

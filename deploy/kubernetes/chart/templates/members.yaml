@@ -72,6 +72,9 @@ spec:
             - {name: data, mountPath: /var/lib/strongroom}
             - {name: config, mountPath: /etc/strongroom, readOnly: true}
             - {name: tmp, mountPath: /tmp}
+            {{- if $.Values.serviceAccountTokens }}
+            - {name: kubernetes-api, mountPath: /etc/kubernetes-api, readOnly: true}
+            {{- end }}
             {{- if $maintenance }}
             - {name: operator, mountPath: /etc/operator, readOnly: true}
             {{- end }}
@@ -89,6 +92,15 @@ spec:
               - secret: {name: {{ $full }}}
               - secret: {name: {{ $full }}-tls}
         - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 64Mi}}
+        {{- if $.Values.serviceAccountTokens }}
+        - name: kubernetes-api
+          projected:
+            defaultMode: 288
+            sources:
+              # Without an audience, the token is for the API server, and gives no access to Strongroom.
+              - serviceAccountToken: {path: token, expirationSeconds: 3600}
+              - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+        {{- end }}
         {{- if $maintenance }}
         {{- include "strongroom.operatorVolume" $ | nindent 8 }}
         {{- end }}
