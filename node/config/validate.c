@@ -162,6 +162,14 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
         check_standbys(source, config, err) || check_ports(source, config, err)) {
         return SR_INVALID;
     }
+    /* Apply would reject that policy forever, and the cluster would never serve. */
+    unsigned level = sr_policy_feature_level(&config->policy);
+    if (level > config->cluster.max_feature_level) {
+        return sr_config_reject(source, err, "cluster.max_feature_level",
+                                "cluster.initial_policy needs feature level %u, because it has "
+                                "auth.issuers or require_verified_end_user",
+                                level);
+    }
     if (config->unstable.tick_interval_ms * 3 > config->raft.election_timeout_ms) {
         return sr_config_reject(source, err, "unstable.tick_interval",
                                 "%ums is more than a third of raft.election_timeout (%ums)",

@@ -31,6 +31,7 @@
 #include "storage/encryption/aead.h"
 #include "storage/raftlog/raftlog.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/control/row_level.h"
 #include "storage/state/state.h"
 
 /* ---- Identity ---- */
@@ -117,6 +118,20 @@ static int write_identity(struct sr_create *create, const struct sr_create_sourc
 }
 
 /* ---- Starting ---- */
+
+int sr_create_check_level(const struct sr_config *config, unsigned level, struct sr_bytes rows,
+                          struct sr_err *err)
+{
+    unsigned of_rows = sr_control_rows_feature_level(rows);
+    unsigned needed = level > of_rows ? level : of_rows;
+    if (needed <= config->cluster.max_feature_level) {
+        return SR_OK;
+    }
+    return sr_err_set(err, SR_REJECTED,
+                      "the old cluster has reached feature level %u, but cluster.max_feature_level "
+                      "is %u: remove that setting from the configuration of each node",
+                      needed, config->cluster.max_feature_level);
+}
 
 /* The login user ID survives sudo and su, so it names the person behind a service account. */
 static void describe_login(struct sr_audit_origin *origin)
@@ -229,6 +244,7 @@ static int take_over(struct sr_create *create, struct sr_store *store, struct sr
     struct sr_create_history history = {store, create->old_revision, create->old_commit_ms};
     struct sr_create_inheritance inheritance;
     SR_TRY(takeover->announce(takeover->arg, &history, &inheritance, err));
+    SR_TRY(sr_create_check_level(create->config, 0, inheritance.later_rows, err));
     SR_TRY_PREFIX(install_control_rows(create, store, inheritance.later_rows, err), err,
                   "merge the last changes of the old cluster");
     /* A leader would generate the secret. But the signed generation must name its signing key, or a

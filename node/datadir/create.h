@@ -104,6 +104,12 @@ struct sr_create {
     struct sr_buf membership;    /* packed; it reserves slots for the other configured members */
 };
 
+/* The new cluster gets the level cluster.max_feature_level. Returns SR_REJECTED if that is below
+ * @level, which is that of its source, or below what the control rows @rows need. An earlier
+ * version could otherwise open a state whose rules it does not enforce. */
+int sr_create_check_level(const struct sr_config *config, unsigned level, struct sr_bytes rows,
+                          struct sr_err *err);
+
 /* Starts building in dest->work/new, which must not exist. The IDs and members of @config are
  * replaced by those of the new cluster. @dest must outlive @create. Always close @create, also
  * after an error. Returns SR_EXISTS if the destination is not empty, and the errors of

@@ -40,6 +40,17 @@ static int check_space(struct sr_restore *restore, struct sr_err *err)
     return SR_OK;
 }
 
+/* A manifest's format is its cluster's feature level, which never falls. The newest backup counts
+ * even in a restore to an earlier point, which takes more than records from later ones. */
+static int check_level(const struct sr_restore *restore, struct sr_err *err)
+{
+    const struct sr_plan *plan = restore->plan;
+    unsigned last = sr_plan_last(plan)->body->format;
+    unsigned newest = plan->newest != NULL ? plan->newest->body->format : 0;
+    return sr_create_check_level(restore->config, last > newest ? last : newest,
+                                 restore->control_rows, err);
+}
+
 int sr_restore_fetch(struct sr_restore *restore, struct sr_err *err)
 {
     const struct sr_plan *plan = restore->plan;
@@ -49,6 +60,7 @@ int sr_restore_fetch(struct sr_restore *restore, struct sr_err *err)
                                .arg = restore->arg};
     size_t failed = plan->step_count;
     restore->failed = NULL;
+    SR_TRY(check_level(restore, err));
     SR_TRY(check_space(restore, err));
     int status = sr_fetch_all(&all, plan->steps, plan->step_count, &failed, err);
     /* The caller can then replace that archive by another target's, or restore without it. */
@@ -139,6 +151,7 @@ static int create_directory(struct sr_restore *restore, struct sr_restored *ret,
     Strongroom__Membership previous = STRONGROOM__MEMBERSHIP__INIT;
     Strongroom__Rehearsal rehearsal = describe_rehearsal(restore);
     previous.rehearsal = restore->rehearsal_ms != 0 ? &rehearsal : NULL;
+    SR_TRY(check_level(restore, err)); /* the caller may have found rows since the download */
     SR_TRY(clear(restore, err));
     SR_TRY(sr_create_begin(
         &create, restore->config, restore->dest,

@@ -49,6 +49,8 @@ int sr_recover_create(struct sr_config *config, struct sr_recovery_source *sourc
 {
     /* Entries that sr_recovery_source_replay has not applied would be lost silently. */
     sr_check(sr_store_applied_index(source->store) >= source->log_state.last_index);
+    SR_TRY(sr_create_check_level(config, sr_store_feature_level(source->store),
+                                 recovery->control_rows, err));
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(source->store);
     /* The store's membership is shared and immutable, so a copy gets the mark of a rehearsal. That
      * is an exercise, whose members never write to the real backup targets. */

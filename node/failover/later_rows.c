@@ -17,14 +17,17 @@
 #include "node/failover/later_rows.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "node/config/backup.h"
 #include "node/failover/target_reader.h"
 #include "proto/generation.h"
+#include "proto/level.h"
 #include "proto/lineage.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/control/row_level.h"
 #include "storage/state/control/values.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/policy/policy_state.h"
@@ -179,6 +182,42 @@ static bool has_reader(const struct search *search, const struct sr_target_confi
     return false;
 }
 
+/* Returns a level that the promoted cluster has at least. That cluster keeps only regions with
+ * standbys, so it does not matter whether this standby has seen the upgrade of the lost voters. */
+static unsigned level_after_promotion(const struct sr_later_rows_options *options)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(options->store);
+    unsigned lowest = SR_FEATURE_LEVEL;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        bool may_stay = false;
+        for (size_t k = 0; k < membership->n_members; k++) {
+            const Strongroom__MemberInfo *other = membership->members[k];
+            /* This node is listed as a voter if it has missed a switchover. */
+            may_stay |= (other->standby || other->id == options->dir->member_id) &&
+                        strcmp(other->region, member->region) == 0;
+        }
+        if (may_stay && member->feature_level > 0 && member->feature_level < lowest) {
+            lowest = member->feature_level;
+        }
+    }
+    return lowest;
+}
+
+/* Apply cannot check the level, because a member of 0.9.0 would not do the same. */
+static int check_rows(const struct search *search, struct sr_bytes rows, struct sr_err *err)
+{
+    SR_TRY(sr_control_rows_check(rows, err));
+    unsigned needed = sr_control_rows_feature_level(rows);
+    if (needed > level_after_promotion(search->options)) {
+        return sr_err_set(err, SR_FORMAT,
+                          "they need feature level %u, which the standbys had not reached: restore "
+                          "from them, or run `strongroom access merge` after the promotion",
+                          needed);
+    }
+    return SR_OK;
+}
+
 /* Merges the rows of a finished @reader. They are validated for each target separately, because a
  * row that apply would reject must not cost the rows of the other targets. A reader that failed
  * halfway still contributes what it has read. The highest stamp wins, so the order of the targets
@@ -186,7 +225,7 @@ static bool has_reader(const struct search *search, const struct sr_target_confi
 static void take_rows(struct search *search, struct sr_target_reader *reader)
 {
     struct sr_err err = {0};
-    if (sr_control_rows_check(sr_buf_bytes(&reader->rows), &err) == SR_OK) {
+    if (check_rows(search, sr_buf_bytes(&reader->rows), &err) == SR_OK) {
         sr_buf_reserve_wiping(&search->rows, reader->rows.size); /* they have password hashes */
         sr_buf_append(&search->rows, reader->rows.data, reader->rows.size);
         sr_control_merge(&search->rows);

@@ -5,7 +5,7 @@ strongroom_library(sr_state
         core/change.c core/cost.c
         auth/access.c auth/access_check.c auth/key_ranges.c auth/protected_keys.c auth/users_lists.c auth/widening.c
         pending/pending_list.c pending/pending_purge.c pending/validate.c
-        control/stamp.c control/values.c
+        control/row_level.c control/stamp.c control/values.c
         policy/admission.c policy/confirmation.c policy/identities.c policy/issuer_keys.c
         policy/policy_state.c policy/retention_edit.c policy/safeguards.c policy/suspensions.c
         users/reconcile.c users/sessions_command.c users/users_command.c users/users_state.c

@@ -189,6 +189,7 @@ class Node:
         self.address_overrides = None  # peer.address_overrides
         self.administrators = None  # cluster.administrators
         self.takeover_keys = None  # cluster.takeover_keys
+        self.max_feature_level = None  # cluster.max_feature_level
         self.bootstrap_delay_ms = 0
         cluster.pki.node(name, self.address)
         self.master_key_path.write_text(os.urandom(32).hex() + "\n")
@@ -247,6 +248,8 @@ class Node:
             config["bootstrap_delay"] = f"{self.bootstrap_delay_ms}ms"
         if self.administrators:
             config["administrators"] = self.administrators
+        if self.max_feature_level:
+            config["max_feature_level"] = self.max_feature_level
         if self.takeover_keys:
             config["takeover_keys"] = self.takeover_keys
         if self.region:

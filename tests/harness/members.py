@@ -4,7 +4,7 @@
 import json
 import re
 
-from harness.cluster import BUILD, ROOT
+from harness.cluster import BUILD, ROOT, wait_for
 
 LEVEL = int(re.search(r"SR_FEATURE_LEVEL (\d+)", (ROOT / "proto/level.h").read_text())[1])
 NEXT_LEVEL = LEVEL + 1  # exists only in tests
@@ -18,6 +18,11 @@ def set_level(node, level):
 def feature_level(cluster, node):
     """Returns the cluster's feature level as the node reports it."""
     return json.loads(cluster.strongroom("member", "list", "--json", nodes=[node]).stdout)["feature_level"]
+
+
+def wait_level(cluster, nodes, level):
+    for node in nodes:
+        wait_for(lambda node=node: feature_level(cluster, node) == level, f"{node.name} to report level {level}")
 
 
 def epoch(cluster):

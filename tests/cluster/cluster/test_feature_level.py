@@ -8,7 +8,7 @@ import pytest
 from harness.backup.restore import BackedUpCluster
 from harness.backup.takeover import LATER_BACKUPS, SKIPPED_BACKUPS, losses
 from harness.cluster import Cluster, wait_for
-from harness.members import LEVEL, NEXT_LEVEL, add_learner, feature_level, set_level
+from harness.members import LEVEL, NEXT_LEVEL, add_learner, set_level, wait_level
 
 
 @pytest.fixture
@@ -22,11 +22,6 @@ def mixed(tmp_path):
         yield cluster
     finally:
         cluster.close()
-
-
-def wait_level(cluster, nodes, level):
-    for node in nodes:
-        wait_for(lambda node=node: feature_level(cluster, node) == level, f"{node.name} to report level {level}")
 
 
 def test_the_oldest_member_determines_the_level(mixed):

@@ -1,18 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sends hand-built join requests to the peer port."""
 
-import pathlib
-import re
 import socket
 import ssl
 import struct
 
 from harness.cluster import WAIT_TIMEOUT_S
-from harness.members import add, etcdctl_add
+from harness.members import LEVEL, add, etcdctl_add
 from harness.peer.wire import ALPN, FORMAT, varint
 
-LEVEL_H = pathlib.Path(__file__).resolve().parents[3] / "proto" / "level.h"
-LEVEL = int(re.search(r"SR_FEATURE_LEVEL (\d+)", LEVEL_H.read_text())[1])
 JOIN = 2  # purpose of a hello
 HELLO, REQUEST, REPLY = 1, 34, 35  # message types in an envelope
 REJECTION, RETRYABLE, MEMBER_ID = 1, 2, 4  # fields of a reply

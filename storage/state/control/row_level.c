@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Rows record no level, so it follows from their values. Level 2 added settings and a kind of rule.
+ * Each can be in effect, or wait in a pending action.
+ */
+#include "storage/state/control/row_level.h"
+
+#include "proto/access_change.h"
+#include "proto/level.h"
+#include "proto/pending_action.h"
+#include "storage/state/control/values.h"
+
+static unsigned level_of_settings(Strongroom__V1__PolicySetting *const *settings, size_t count)
+{
+    SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
+    return sr_policy_unpack(settings, count, &policy, &(struct sr_err){0}) == SR_OK
+               ? sr_policy_feature_level(&policy)
+               : 1;
+}
+
+static unsigned level_of_rule(const Strongroom__V1__Rule *rule)
+{
+    return rule != NULL && rule->kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER
+               ? SR_LEVEL_IDENTITY_TOKENS
+               : 1;
+}
+
+static unsigned level_of_action(const Strongroom__V1__PendingAction *action)
+{
+    if (action->kind_case == SR_ACTION_KIND(POLICY)) {
+        return level_of_settings(action->policy->settings, action->policy->n_settings);
+    }
+    bool changes_rule = action->kind_case == SR_ACTION_KIND(ACCESS) &&
+                        action->access->change_case == SR_AUTH_CHANGE_KIND(ROLE_RULE);
+    return changes_rule ? level_of_rule(action->access->role_rule->rule) : 1;
+}
+
+static unsigned level_of_row(const struct sr_control_row *row, struct sr_arena *arena)
+{
+    Strongroom__ControlValue *value = NULL;
+    if (row->value.size == 0 ||
+        sr_control_value_unpack(row, arena, &value, &(struct sr_err){0}) != SR_OK) {
+        return 1;
+    }
+    switch (value->kind_case) {
+    case SR_CONTROL_KIND(POLICY):
+        return level_of_settings(value->policy->settings, value->policy->n_settings);
+    case SR_CONTROL_KIND(RULE):
+        return level_of_rule(value->rule->rule);
+    case SR_CONTROL_KIND(PENDING):
+        return level_of_action(value->pending);
+    default:
+        return 1;
+    }
+}
+
+unsigned sr_control_rows_feature_level(struct sr_bytes rows)
+{
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    struct sr_reader reader = sr_reader_of(rows.data, rows.size);
+    unsigned highest = 1;
+    for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
+        unsigned level = level_of_row(&row, &arena);
+        highest = level > highest ? level : highest;
+        sr_arena_reset(&arena);
+    }
+    return highest;
+}
