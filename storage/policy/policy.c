@@ -161,6 +161,16 @@ static bool follows_gap(const struct sr_config_source *source, const char *path)
     return false;
 }
 
+/* Whether @path is a setting of level 2 that loading has skipped. follows_gap misses a gap in an
+ * outer list, and must keep accepting what 0.9.0 does. But that version rejects these paths, so
+ * @policy must not pass for one of level 1. */
+static bool hides_level(const struct sr_policy *policy, const char *path)
+{
+    return (strstr(path, "auth.issuers") != NULL ||
+            strstr(path, "require_verified_end_user") != NULL) &&
+           sr_policy_feature_level(policy) < SR_LEVEL_IDENTITY_TOKENS;
+}
+
 /* Adds @setting to @source, after the mappings and lists that enclose it. */
 static int add_setting(struct sr_config_source *source,
                        const Strongroom__V1__PolicySetting *setting, struct sr_err *err)
@@ -194,7 +204,7 @@ int sr_policy_unpack(Strongroom__V1__PolicySetting *const *settings, size_t coun
     }
     SR_TRY(sr_policy_load(&source, ret, err)); /* first, because it bounds the lists */
     for (size_t i = 0; i < count; i++) {
-        if (follows_gap(&source, settings[i]->path)) {
+        if (follows_gap(&source, settings[i]->path) || hides_level(ret, settings[i]->path)) {
             return sr_config_reject(&source, err, settings[i]->path,
                                     "entries must be numbered from 0, without gaps");
         }

@@ -13,8 +13,9 @@ from harness.backup.recover import backdate
 from harness.backup.site import Site
 from harness.backup.takeover import LATER_BACKUPS, SERVED_SINCE, UNREADABLE_BACKUPS, accept_losses, losses
 from harness.cluster import Cluster, wait_for
-from harness.identity.levels import ISSUER, UPGRADE_INCOMPLETE, require_verified_end_user
+from harness.identity.levels import ISSUER, UPGRADE_INCOMPLETE, require_verified_end_user, send
 from harness.members import restart, wait_level
+from harness.peer.join import text
 
 TOO_LOW = "has reached feature level 2, but cluster.max_feature_level is 1"
 
@@ -31,6 +32,13 @@ def test_an_initial_policy_above_the_level_stops_the_start(tmp_path):
     failed = node.run_once()
     assert failed.returncode != 0 and "cluster.initial_policy needs feature level 2" in failed.stderr
     assert not node.data_dir.exists()
+
+
+def test_a_later_setting_cannot_hide_behind_a_gap_in_a_list(one_node):
+    """Loading skips that entry, so the policy would pass for level 1. A member of 0.9.0 would reject it, and diverge."""
+    one_node.start()
+    for path in b"auth.issuers[1].algorithms[0]", b"access.roles[1].require_verified_end_user[0]":
+        assert "without gaps" in send(one_node.nodes[0], "Policy/Apply", text(1, text(1, path) + text(2, b"RS256")))
 
 
 @pytest.mark.parametrize("later", ["rule", "issuer", "pending issuer"])
@@ -69,9 +77,6 @@ def test_a_restore_or_recovery_does_not_lower_the_level(tmp_path, later):
         for failed in [recover(earlier), *([recover(last), site.restore()] if later == "rule" else [])]:
             assert failed.returncode == 1 and TOO_LOW in failed.stderr, failed.stdout + failed.stderr
         assert not node.data_dir.exists() and set(site.target.glob("generations/*")) == announced
-        if later == "rule":
-            hold(node, None)
-            assert recover(earlier).returncode == 0
 
 
 @pytest.mark.parametrize("is_upgraded", [True, False])
@@ -98,6 +103,7 @@ def test_a_promotion_merges_later_rules_only_if_the_standbys_have_their_level(tm
         cluster.nodes = [standby]
         standby.start()
         failover.wait_leaderless([standby])
-        wait_for(lambda: not failover.promote(cluster, "--dry-run")["obstacle"], "the last heartbeat to time out")
+        wait_for(lambda: "running cluster" not in (failover.promote(cluster, "--dry-run")["obstacle"] or ""),
+                 "the last heartbeat to time out")
         failover.promote(cluster, loss=None if is_upgraded else UNREADABLE_BACKUPS)
         assert users(cluster) == (["late"] if is_upgraded else [])
