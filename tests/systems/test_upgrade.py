@@ -1,0 +1,238 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Upgrades a cluster of the real release 0.9.0. Only its binaries show whether both versions apply each command alike."""
+
+import contextlib
+import json
+import re
+import subprocess
+
+import grpc
+import pytest
+import yaml
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.backup.site import Site
+from harness.backup.takeover import wait_announced
+from harness.cluster import ROOT, STRONGROOM, WAIT_TIMEOUT_S, wait_for
+from harness.consistency import checks
+from harness.external import conda
+from harness.identity.issuer import Issuer
+from harness.identity.levels import UPGRADE_INCOMPLETE, require_verified_end_user
+from harness.members import LEVEL
+from systems import previous_release
+
+PREVIOUS = "0.9.0"
+ACCESS = {"users": [{"name": "app", "roles": ["care"]}],
+          "roles": [{"name": "care", "readwrite": ["person/"], "erase": ["person/"]}]}
+
+
+class Upgrade(Site):
+    """Nodes of the previous release, with backups, protected keys, and the policy of the Helm chart."""
+
+    def __init__(self, path, size):
+        super().__init__(path, size)
+        self.old_build = previous_release.build(PREVIOUS)
+        self.old_command, self.old_daemon = self.old_build / "cli/strongroom", self.old_build / "node/strongroomd"
+        self.helm = conda.install("kubernetes-helm=4", "helm")
+        self.policy = {"access": ACCESS, "backup": self.first.backup, "erasure": {"subjects": ["person/*/"]},
+                       "audit": {"read_prefixes": ["person/"]}, "cluster": {"consistency_check_interval": "1s"}}
+        self.cluster.caller = "root"
+        for name in "root", "officer":
+            self.cluster.pki.client(name)
+        initial = self.render("config")["data"]["policy.yaml"]
+        for node in self.nodes:
+            node.program = self.old_daemon
+            node.policy_path.write_text(initial)
+        assert PREVIOUS in self.run_command("version", program=self.old_command).stdout
+
+    def begin(self):
+        for node in self.nodes:
+            node.start()
+        self.cluster.wait_ready()
+
+    def run_command(self, *words, program=STRONGROOM, client="root", nodes=None, check=True):
+        done = subprocess.run([program, *map(str, words)], env=self.cluster.environment(nodes, client), capture_output=True,
+                              text=True, timeout=2 * WAIT_TIMEOUT_S, check=False)
+        assert not check or done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
+        return done
+
+    def json(self, line, **options):
+        return json.loads(self.run_command(*line.split(), "-o", "json", **options).stdout.splitlines()[-1])
+
+    def render(self, template, **sections):
+        return yaml.safe_load(subprocess.check_output(
+            [self.helm, "template", "records", ROOT / "deploy/kubernetes/chart", "--is-upgrade", "-f", "-", "-s", f"templates/{template}.yaml"],
+            input=json.dumps({"policy": {**self.policy, **sections}}, default=str), text=True))
+
+    def hook(self, sections=None, **options):
+        """Runs the command of the chart's policy hook, with the file that its pod would mount."""
+        pod = self.render("policy", **(sections or {}))["spec"]["template"]
+        (self.path / "policy.yaml").write_text(pod["metadata"]["annotations"]["policy"])
+        _, *words = pod["spec"]["containers"][0]["args"]
+        return self.run_command(*(word.replace("/etc/policy", str(self.path)) for word in words), **options)
+
+    def replace(self, node, program):
+        """Restarts the node as the runbook does. None stands for the new version."""
+        assert node.stop() == 0, node.log()
+        node.program = program
+        node.start()
+        self.run_command("member", "wait", node.name)
+        self.cluster.wait_ready()
+        wait_for(lambda: self.level_of(node) == (1 if program else LEVEL), f"{node.name} to publish its level")
+
+    def level_of(self, node):
+        return next(one["feature_level"] for one in self.json("member list")["members"] if one["name"] == node.name)
+
+    def wait_level(self, level):
+        for node in self.nodes:
+            wait_for(lambda node=node: self.json("member list", nodes=[node])["feature_level"] == level, f"level {level}")
+
+    def compare(self, *programs):
+        """The leader compares the members' state hashes. The first check that passes may have begun earlier."""
+        passed = checks(self.cluster)
+        wait_for(lambda: checks(self.cluster) >= passed + 3, "three consistency checks")
+        assert self.cluster.etcdctl("alarm", "list").stdout == ""
+        for node in self.nodes:
+            for program in programs:
+                self.run_command("audit", "verify", program=program, nodes=[node])
+
+    @contextlib.contextmanager
+    def load(self):
+        """Runs applications with the previous library. No call may fail, or take effect twice."""
+        library, keys = self.old_build / "client/lib", ["person/a/load", "person/b/load"]
+        subprocess.run(["cc", "-o", self.path / "load", ROOT / "tests/systems/load.c", f"-I{ROOT}/client/lib", f"-L{library}",
+                        f"-Wl,-rpath,{library}", "-lstrongroom"], check=True)
+        writers = [subprocess.Popen([self.path / "load", key], cwd=self.path, env=self.cluster.environment(), text=True,
+                                    stdout=subprocess.PIPE) for key in keys]
+        try:
+            yield
+        finally:
+            (self.path / "stop").touch()
+            counts = [writer.communicate(timeout=WAIT_TIMEOUT_S)[0].strip() for writer in writers]
+        print("puts:", counts)
+        assert counts == [str(self.json(f"get {key}", client="app")["version"]) for key in keys]
+
+
+@pytest.fixture
+def site(tmp_path, request):
+    with contextlib.closing(Upgrade(tmp_path, getattr(request, "param", 3))) as made:
+        made.begin()
+        yield made
+
+
+@pytest.fixture
+def issuer(tmp_path):
+    with contextlib.closing(Issuer(tmp_path / "issuer")) as made:
+        yield made
+
+
+def issue(pki, name):
+    """`cert create-client` rejects a colon in the name, but another CA may not."""
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj", f"/CN={name}",
+                    "-CA", "ca.crt", "-CAkey", "ca.key", "-keyout", f"{name}.key", "-out", f"{name}.crt",
+                    "-addext", "basicConstraints=CA:FALSE", "-addext", "extendedKeyUsage=clientAuth"],
+                   cwd=pki.dir, check=True, capture_output=True)
+
+
+def change_access(site, node, name):
+    """Uses, through one node, the commands whose code level 2 has changed. At level 1, oidc:A:B is an ordinary name."""
+    def run(line, client="root"):
+        return site.json(line, client=client, nodes=[node])
+
+    run(f"user add oidc:{name}:ann --no-password")
+    run(f"pending confirm {run(f'user grant-role oidc:{name}:ann care')['pending_id']}", "officer")
+    run(f"identity revoke oidc:{name}:* --reason test")
+    issue(site.cluster.pki, f"oidc:{name}:ann")
+    run(f"put person/{name}/notes x --on-behalf-of dr-jones --purpose care", f"oidc:{name}:ann")
+    run(f"get person/{name}/notes", "app")
+    run(f"erase person/{name}/ --reason request --yes --wait 0", f"oidc:{name}:ann")
+    run(f"pending confirm person/{name}/ --reason checked --yes --wait 0", "officer")
+    # An old node proposes this rule, so that each member has to reject and audit it.
+    for revoke in False, True:
+        assert ("invalid auth management" if node.program else UPGRADE_INCOMPLETE) in require_verified_end_user(node, "care", revoke)
+
+
+def check_mixed(site, with_issuer, name):
+    site.wait_level(1)
+    for node in site.nodes[0], site.nodes[-1]:
+        change_access(site, node, f"{name}-{node.name}")
+        site.policy["audit"]["read_prefixes"].append(f"{name}-{node.name}/")
+        assert "applied" in site.hook(nodes=[node]).stdout
+        assert "no changes" in site.hook(nodes=[node], program=site.old_command).stdout  # as after `helm rollback`
+        rejected = site.hook(with_issuer, nodes=[node], check=False)
+        assert rejected.returncode != 0 and ("auth.issuers" if node.program else UPGRADE_INCOMPLETE) in rejected.stderr
+    site.compare(STRONGROOM, site.old_command)
+
+
+def rejected_downgrade(site, node):
+    """Returns the error of the previous version. The new one must then start again with the same directory."""
+    assert node.stop() == 0
+    node.program = site.old_daemon
+    rejected = node.run_once()
+    assert rejected.returncode != 0
+    node.program = None
+    node.start()
+    site.cluster.wait_ready()
+    return rejected.stderr
+
+
+def test_a_rolling_upgrade_under_load(site, issuer):
+    first, second, last = site.nodes
+    with_issuer = {"auth": {"issuers": [issuer.settings(rules=[{"claim": "groups", "value": "care", "roles": ["care"]}])]}}
+    with site.load():
+        # The hook has the new image, and runs before any member does.
+        assert site.hook(with_issuer, check=False).returncode != 0
+        assert "no changes: version 1" in site.hook().stdout
+        site.replace(first, None)
+        check_mixed(site, with_issuer, "one")
+        site.replace(second, None)
+        site.run_command("cluster", "move-leader", first.name)
+        check_mixed(site, with_issuer, "two")
+
+        site.replace(first, site.old_daemon)
+        site.compare(site.old_command)
+        site.replace(first, None)
+        site.replace(last, None)
+        site.wait_level(LEVEL)
+        assert "limited to feature level 1" in rejected_downgrade(site, first)
+
+        pending = re.search(r"pending confirm \d+", site.hook(with_issuer).stdout)[0]
+        site.json(pending, client="officer")
+        wait_for(lambda: accepts(last, issuer.token()), "a token to be accepted")
+        assert require_verified_end_user(last, "care") == "ok"
+        # 0.9.0 reads the policy before it checks the level, and so misreports the cause (docs/compatibility.md).
+        assert "policy: malformed" in rejected_downgrade(site, first)
+        site.compare(STRONGROOM)
+
+
+def accepts(node, token):
+    """The certificate root may not read this key."""
+    with node.channel() as channel, contextlib.suppress(grpc.RpcError):
+        return rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"person/a/load"), metadata=[("token", token)],
+                                                  timeout=WAIT_TIMEOUT_S).count
+
+
+@pytest.mark.parametrize("site", [1], indirect=True)
+def test_each_version_restores_the_backups_of_the_other_at_level_1(site):
+    node = site.first
+    plain = node.config_path.read_text()
+    held = plain.replace("cluster:\n", "cluster:\n  max_feature_level: 1\n")
+
+    def is_backed_up(revision):
+        [target] = site.json("backup status", check=False)["targets"]
+        return max(target[kind].get("revision", 0) for kind in ("full", "incremental")) >= revision
+
+    steps = [(STRONGROOM, None, held, 1), (site.old_command, site.old_daemon, plain, 1), (STRONGROOM, None, plain, LEVEL)]
+    for number, (command, daemon, config, level) in enumerate(steps):
+        site.run_command("put", f"person/{number}/notes", "penicillin", client="app")
+        revision = site.cluster.revision()
+        wait_for(lambda revision=revision: is_backed_up(revision), "the backup")
+        wait_announced(site.target, node.stored_cluster_id())
+        site.end()
+        node.config_path.write_text(config)
+        site.run_command(*site.words()[1:], program=command)
+        node.program = daemon
+        site.begin()
+        site.wait_level(level)
+        assert site.run_command("get", "person/", "--prefix", client="app").stdout.count("penicillin") == number + 1
+        site.run_command("audit", "verify", program=command)
