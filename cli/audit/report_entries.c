@@ -105,9 +105,10 @@ static const struct {
                                      .query = {.operation = "policy.reinstate_identity,pending"},
                                      .detail = "reinstated",
                                      .needs_no_filter = true},
-    [REPORT_TOPIC_TOKENS] = {.title = "Rejected identity tokens",
-                             .query = {.only_denied = true},
-                             .outcomes = "TOKEN_REJECTED,TOKEN_EXPIRED,END_USER_REJECTED"},
+    [REPORT_TOPIC_TOKENS] =
+        {.title = "Rejected identity tokens",
+         .query = {.only_denied = true},
+         .outcomes = "TOKEN_REJECTED,TOKEN_EXPIRED,END_USER_REJECTED,ISSUER_KEY_UNAVAILABLE"},
     [REPORT_TOPIC_ISSUER_KEYS] = {.title = "Keys and outages of issuers",
                                   .query = {.operation = "policy.set_issuer_keys"},
                                   .is_effective = begins_outage,

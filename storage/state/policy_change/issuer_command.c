@@ -103,6 +103,20 @@ bool sr_issuers_lift_restriction(struct sr_policy_step *step)
     return false;
 }
 
+static void note_widening(void *widens, const struct sr_policy_difference *difference)
+{
+    static const char issuers[] = "auth.issuers";
+    *(bool *)widens |=
+        difference->weakens && strncmp(difference->path, issuers, strlen(issuers)) == 0;
+}
+
+bool sr_issuers_widen_access(struct sr_policy_step *step)
+{
+    bool widens = sr_issuers_lift_restriction(step);
+    (void)sr_policy_compare(step->current, &step->policy, note_widening, &widens);
+    return widens;
+}
+
 /* A pending policy is skipped, because it is the action that is being carried out. */
 void sr_issuers_cancel_orphaned_actions(struct sr_policy_step *step)
 {

@@ -19,6 +19,8 @@ void sr_issuer_request_keys(struct sr_policy_step *step, uint32_t position);
 
 /* Whether step->policy widens access by removing roles from the rules of issuers. */
 bool sr_issuers_lift_restriction(struct sr_policy_step *step);
+/* Whether it widens access through issuers in any way. */
+bool sr_issuers_widen_access(struct sr_policy_step *step);
 /* Cancels the pending actions of accounts whose issuer the next state lacks, and audits that. */
 void sr_issuers_cancel_orphaned_actions(struct sr_policy_step *step);
 

@@ -94,6 +94,10 @@ static int replace_policy(struct sr_policy_step *step)
     sr_policy_settings_open(&step->stored_settings, &stored);
     step->next.settings = step->stored_settings.request.settings;
     step->next.n_settings = step->stored_settings.request.n_settings;
+    /* This time fires an alert, as it does for a grant. An initial policy has no requester. */
+    if (step->next.version > 0 && sr_issuers_widen_access(step)) {
+        step->next.widened_ms = step->command->wall_ms;
+    }
     step->next.version++;
     /* A new retention pattern starts at the compact revision, because some members have already
      * removed older versions. */

@@ -101,7 +101,9 @@ def test_widening_an_issuer_waits_and_narrowing_does_not(cluster):
     assert cluster.run("root", "role delete strict")[0]["pending_id"]  # it restricts the role care
     assert cluster.request_issuers(entry, second)
     assert cluster.outcome(cluster.issuer.token(aud="second")).startswith("TOKEN_REJECTED")
+    assert "widened_ms" not in cluster.call(None, "strongroom/policy/get", client="root")["state"]
     cluster.set_issuers(entry, second)
+    assert "widened_ms" in cluster.call(None, "strongroom/policy/get", client="root")["state"]
 
     with cluster.anonymous_channel(cluster.nodes[0]) as channel:
         responses = watch(channel, token)
