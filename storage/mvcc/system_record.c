@@ -21,8 +21,10 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/secret.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "storage/mvcc/history/hold_set.h"
+#include "storage/mvcc/lmdb/lmdb_format.h"
 #include "storage/mvcc/state_hash.h"
 #include "storage/mvcc/store_internal.h"
 
@@ -204,6 +206,10 @@ int sr_system_records_write(struct sr_store *store, MDB_txn *txn,
         }
         SR_TRY(sr_meta_put_encrypted(&store->lmdb, txn, type->name,
                                      (struct sr_bytes){record->packed, record->size}, err));
+        if (id == SR_SYSTEM_MEMBERSHIP &&
+            record->cached.feature_level >= SR_LEVEL_IDENTITY_TOKENS) {
+            SR_TRY(sr_lmdb_format_add(&store->lmdb, txn, SR_STORE_LEVEL_2, err));
+        }
         /* Most changes keep the secret of the previous version, which LMDB already has. */
         if (record->secret != NULL && (durable == NULL || durable->secret != record->secret)) {
             SR_TRY(sr_meta_put_encrypted(

@@ -22,6 +22,7 @@ from harness.members import LEVEL
 from systems import previous_release
 
 PREVIOUS = "0.9.0"
+UNSUPPORTED = "database uses features 0x20 that this version does not support"
 ACCESS = {"users": [{"name": "app", "roles": ["care"]}],
           "roles": [{"name": "care", "readwrite": ["person/"], "erase": ["person/"]}]}
 
@@ -169,7 +170,7 @@ def rejected_downgrade(site, node):
     assert node.stop() == 0
     node.program = site.old_daemon
     rejected = node.run_once()
-    assert rejected.returncode != 0
+    assert rejected.returncode == 1, rejected.stderr  # and not the code for corrupt data
     node.program = None
     node.start()
     site.cluster.wait_ready()
@@ -194,14 +195,13 @@ def test_a_rolling_upgrade_under_load(site, issuer):
         site.replace(first, None)
         site.replace(last, None)
         site.wait_level(LEVEL)
-        assert "limited to feature level 1" in rejected_downgrade(site, first)
+        assert UNSUPPORTED in rejected_downgrade(site, first)
 
         pending = re.search(r"pending confirm \d+", site.hook(with_issuer).stdout)[0]
         site.json(pending, client="officer")
         wait_for(lambda: accepts(last, issuer.token()), "a token to be accepted")
         assert require_verified_end_user(last, "care") == "ok"
-        # 0.9.0 reads the policy before it checks the level, and so misreports the cause (docs/compatibility.md).
-        assert "policy: malformed" in rejected_downgrade(site, first)
+        assert UNSUPPORTED in rejected_downgrade(site, first)
         site.compare(STRONGROOM)
 
 
@@ -236,3 +236,4 @@ def test_each_version_restores_the_backups_of_the_other_at_level_1(site):
         site.wait_level(level)
         assert site.run_command("get", "person/", "--prefix", client="app").stdout.count("penicillin") == number + 1
         site.run_command("audit", "verify", program=command)
+    assert UNSUPPORTED in rejected_downgrade(site, node)

@@ -17,7 +17,7 @@
 #define FORMAT_DATA_KEY_AT 32
 #define CHECK_AAD_PREFIX   "check"
 
-#define FEATURES_KNOWN     (SR_STORE_LEASES | SR_STORE_AUDIT | SR_STORE_SUBJECTS)
+#define FEATURES_KNOWN     (SR_STORE_LEASES | SR_STORE_AUDIT | SR_STORE_SUBJECTS | SR_STORE_LEVEL_2)
 
 static const uint8_t magic[4] = {'S', 'R', 'D', 'B'};
 

@@ -27,6 +27,9 @@
 /* Incompatible feature: values may be encrypted with subject keys. A version without them could not
  * decrypt those values. */
 #define SR_STORE_SUBJECTS 8u
+/* Incompatible feature: the cluster has reached feature level 2. A node reads the policy before it
+ * checks the level, so 0.9.0 would otherwise report one with issuers as corruption. */
+#define SR_STORE_LEVEL_2 32u
 
 /* Writes the `format` and `check` values to a new file. *@ret_data_key_id is the data key that
  * encrypts the names in it. The file records that ID, because the keyring's active key can change,
