@@ -77,14 +77,14 @@
 
 /* Semantic version: a program works with every later library of the same major version. */
 #define STRONGROOM_VERSION_MAJOR 0
-#define STRONGROOM_VERSION_MINOR 9
+#define STRONGROOM_VERSION_MINOR 10
 #define STRONGROOM_VERSION_PATCH 0
 
 #ifdef __cplusplus
 extern "C" {
 #endif
 
-/* Returns the version of the library at run time, such as "0.9.0". */
+/* Returns the version of the library at run time, such as "0.10.0". */
 const char *strongroom_version(void);
 /* Returns the name of @code, such as "TIMEOUT" for STRONGROOM_TIMEOUT. Never NULL. */
 const char *strongroom_code_name(enum strongroom_code code);
