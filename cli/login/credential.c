@@ -9,6 +9,10 @@
 #include "cli/login/credential.h"
 
 #include <ctype.h>
+#include <errno.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/file.h"
@@ -153,6 +157,28 @@ static int read_end_user_token(struct sr_remote *remote, struct sr_err *err)
     return SR_OK;
 }
 
+/* A pipe, as from --token-file <(COMMAND), can be read only once, but each client of a command
+ * reads the file. So this replaces *@path by that of a copy in memory, which lasts until exit. */
+static int keep_piped_token(const char **path, struct sr_err *err)
+{
+    static char copy_path[32];
+    struct stat status;
+    if (*path == NULL || stat(*path, &status) != 0 || !S_ISFIFO(status.st_mode)) {
+        return SR_OK;
+    }
+    if (copy_path[0] == 0) {
+        SR_AUTO(sr_buf_wipe) struct sr_buf token = {0};
+        SR_TRY(sr_file_read(*path, (size_t)2 * STRONGROOM_TOKEN_MAX, &token, err));
+        int fd = memfd_create("token", MFD_CLOEXEC);
+        if (fd < 0 || write(fd, token.data, token.size) != (ssize_t)token.size) {
+            return sr_err_errno(err, SR_IO, errno, "keep the token of --token-file");
+        }
+        snprintf(copy_path, sizeof(copy_path), "/proc/self/fd/%d", fd);
+    }
+    *path = copy_path;
+    return SR_OK;
+}
+
 int credential_choose(struct sr_remote *remote, struct sr_err *err)
 {
     const char **settings = remote->settings;
@@ -165,5 +191,6 @@ int credential_choose(struct sr_remote *remote, struct sr_err *err)
     if (settings[SETTING_USER] != NULL && settings[SETTING_TOKEN_FILE] != NULL) {
         return sr_err_set(err, SR_INVALID, "--user and --token-file are mutually exclusive");
     }
+    SR_TRY(keep_piped_token(&settings[SETTING_TOKEN_FILE], err));
     return remote->end_user_token_file != NULL ? read_end_user_token(remote, err) : SR_OK;
 }

@@ -251,6 +251,7 @@ static uint8_t *enqueue(struct call *call, const char *path,
     call->tries = 0;
     call->failovers = 0;
     call->awaited_renewal = 0;
+    call->omits_end_user = false;
     call->wake_ms = 0;
     call->outcome_unknown = call->is_repeat;
     call->is_repeat = false;

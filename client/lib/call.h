@@ -112,6 +112,8 @@ struct call {
     unsigned tries;
     unsigned failovers;       /* moves away from unresponsive nodes */
     uint64_t awaited_renewal; /* the number of the one that follows its rejected token; or 0 */
+    uint64_t rejected_login;  /* the login.number of that token */
+    bool omits_end_user;      /* it is repeated without the end user's token */
     bool is_repeat;           /* the next write takes result.request_id as it is */
     bool outcome_unknown;     /* an attempt may have taken effect */
     bool is_broken;           /* a stream failed with a transient error */

@@ -370,7 +370,7 @@ static size_t add_caller(const struct call *call, nghttp2_nv *out, char encoded[
 /* A lease must not end with the token of the end user for whom it was granted. */
 static bool is_for_end_user(const struct call *call)
 {
-    return !call_has(call, CALL_PROBE | CALL_LOGIN) &&
+    return !call_has(call, CALL_PROBE | CALL_LOGIN) && !call->omits_end_user &&
            strcmp(call->path, sr_method(SR_METHOD_LEASE_KEEP_ALIVE)->path) != 0;
 }
 

@@ -87,7 +87,7 @@ bool token_is_awaited(const struct call *call)
     if (token_is_missing(client)) {
         return client->renewal.finished == 0 || client->renewal.fetch != NULL;
     }
-    return token_has_source(client) && call->attempt.login == client->login.number &&
+    return token_has_source(client) && call->rejected_login == client->login.number &&
            client->renewal.finished < call->awaited_renewal;
 }
 
@@ -121,6 +121,12 @@ bool token_should_retry(struct call *call, enum sr_api_error error)
     if (call->attempt.has_data || error == SR_API_LOG_IN_AGAIN) {
         call->awaited_renewal = 0; /* it was accepted, and a long call can outlast many tokens */
     }
+    /* A lock must not stay held because the token of its end user has expired meanwhile. */
+    if (error == SR_API_END_USER_REJECTED && !call->omits_end_user &&
+        strcmp(call->path, sr_method(SR_METHOD_LEASE_REVOKE)->path) == 0) {
+        call->omits_end_user = true;
+        return true;
+    }
     if (error != SR_API_TOKEN_EXPIRED && error != SR_API_TOKEN_REJECTED &&
         error != SR_API_INVALID_TOKEN) {
         return false;
@@ -137,6 +143,7 @@ bool token_should_retry(struct call *call, enum sr_api_error error)
     }
     /* A renewal that is already running may have read the source too early. */
     call->awaited_renewal = client->renewal.started + 1;
+    call->rejected_login = call->attempt.login;
     client->renewal.is_rejected |= call->attempt.login == client->login.number;
     return token_has_source(client) || client_end_user_token(client, call->caller) != NULL;
 }

@@ -3,12 +3,14 @@
 
 import asyncio
 import os
+import subprocess
+import sys
 import threading
 import time
 
 import pytest
 
-from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.identity.cluster import TokenCluster
 from harness.library import python
 
@@ -159,3 +161,32 @@ def test_an_end_users_token_ends_a_watch_but_not_a_lease(cluster, connect, libra
         assert raised.value.reason == "END_USER_REJECTED"
         wait_expired(cluster, first)
         assert verified.renew(lease) > 0
+
+
+def test_a_lock_is_released_after_its_end_user_is_rejected(cluster, connect):
+    with connect(token_provider=cluster.issuer.token) as client:
+        with client.on_behalf_of(end_user_token=cluster.issuer.end_user_token("lock-holder")).lock("notes/held", ttl=600):
+            cluster.call(None, "strongroom/policy/revoke-identity", client="root", name="oidc:corp:lock-holder")
+        with client.lock("notes/held", timeout=WAIT_TIMEOUT_S):
+            pass
+
+
+def test_a_worker_that_is_forked_during_an_outage_has_the_last_token(cluster, library):
+    program = """
+import os, sys, strongroom
+client = strongroom.Client(sys.argv[1], ca=sys.argv[2], token_provider=[input()].pop, timeout=60)
+client.put("notes/parent", "x")
+if os.fork() == 0:
+    client.put("notes/child", "x")
+    os._exit(0)
+sys.exit(os.wait()[1] != 0)
+"""
+    subprocess.run([sys.executable, "-c", program, cluster.endpoints(), cluster.pki.path("ca.crt")], input=cluster.issuer.token(), text=True,
+                   env={**os.environ, "PYTHONPATH": os.path.dirname(library.__path__[0])}, check=True, timeout=WAIT_TIMEOUT_S)
+
+
+def test_all_clients_of_a_command_get_a_piped_token(tmp_path):
+    with TokenCluster(tmp_path, 3) as cluster:
+        done = subprocess.run([STRONGROOM, "status", "--endpoints", cluster.endpoints(), "--cacert", cluster.pki.path("ca.crt"), "--token-file", "/dev/stdin"],
+                              input=cluster.issuer.token("olga", ["ops"]), text=True, capture_output=True, timeout=WAIT_TIMEOUT_S, check=False)
+        assert "leader" in done.stdout and "are missing" not in done.stdout, done.stderr

@@ -15,7 +15,7 @@ from typing import Any, Generic, Self, TypeAlias, TypeVar
 
 from . import _native, errors
 from ._link import AsyncLink, Caller, Link, SyncLink
-from ._token import TokenProvider
+from ._token import Source, TokenProvider
 from ._types import InterruptedWrite
 
 Path: TypeAlias = str | os.PathLike[str]
@@ -168,7 +168,8 @@ class _Driver(Generic[_L]):
                     str(pathlib.Path(token_file).absolute()) if token_file else None)
         link_type = self._link_type
         self._caller: Caller | None = None  # set in a view
-        self._links = _Links(lambda: link_type(settings, on_promoted, token_provider))
+        tokens = Source(token_provider) if token_provider is not None else None
+        self._links = _Links(lambda: link_type(settings, on_promoted, tokens))
         self._link()
 
     def on_behalf_of(self, user: str | None = None, *, purpose: str | None = None, correlation_id: str | None = None,

@@ -75,11 +75,11 @@ class Link(abc.ABC):
     has_thread: ClassVar[bool]
 
     def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None,
-                 token_provider: _token.TokenProvider | None) -> None:
-        if token_provider is None:
+                 tokens: _token.Source | None) -> None:
+        if tokens is None:
             self.connection = _native.Connection(self.has_thread, -1, *settings)
         else:
-            with _token.start(functools.partial(self._get_token, token_provider)) as requests:
+            with _token.start(functools.partial(tokens.get, self._get_token)) as requests:
                 self.connection = _native.Connection(self.has_thread, requests.fileno(), *settings)
         self._on_promoted = on_promoted  # runs in an empty context, without the end user of the first call
         _open.add(self.connection)
@@ -110,12 +110,12 @@ class SyncLink(Link):
     has_thread = True
 
     def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None,
-                 token_provider: _token.TokenProvider | None) -> None:
+                 tokens: _token.Source | None) -> None:
         if inspect.iscoroutinefunction(on_promoted):
             raise TypeError("only an AsyncClient can await on_promoted")
-        if inspect.iscoroutinefunction(token_provider):
+        if tokens is not None and inspect.iscoroutinefunction(tokens.provider):
             raise TypeError("only an AsyncClient can await token_provider")
-        super().__init__(settings, on_promoted, token_provider)
+        super().__init__(settings, on_promoted, tokens)
         if on_promoted is not None:
             threading.Thread(target=contextvars.Context().run, args=(self._follow, on_promoted),
                              name="strongroom-promotions", daemon=True).start()
@@ -155,9 +155,9 @@ class AsyncLink(Link):
     _closing: asyncio.Future[None] | None = None
 
     def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None,
-                 token_provider: _token.TokenProvider | None) -> None:
+                 tokens: _token.Source | None) -> None:
         self._is_bound_or_closed = threading.Event()
-        super().__init__(settings, on_promoted, token_provider)
+        super().__init__(settings, on_promoted, tokens)
 
     def _get_token(self, provider: _token.TokenProvider) -> object:
         """Calls the provider off the event loop, because it may block, and awaits its result on the loop."""

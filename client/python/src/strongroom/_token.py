@@ -20,6 +20,24 @@ TokenProvider: TypeAlias = Callable[[], str | Awaitable[str]]
 _RESPONSE_BYTES_MAX = 32768  # the library rejects a token long before that
 
 
+class Source:
+    """A client's provider, and its last token. That outlasts a fork, so a new worker can start during an outage of the issuer."""
+
+    def __init__(self, provider: TokenProvider) -> None:
+        self.provider = provider
+        self._last: tuple[object, int] | None = None  # with the value of forks() in the process that has used it
+
+    def get(self, run: Callable[[TokenProvider], object]) -> object:
+        try:
+            token = run(self.provider)
+        except Exception:
+            if self._last is None or self._last[1] == _native.forks():
+                raise  # the library already has the last token, and reports this failure
+            token = self._last[0]
+        self._last = token, _native.forks()
+        return token
+
+
 def _response(provider: Callable[[], object]) -> bytes:
     try:
         token = provider()
