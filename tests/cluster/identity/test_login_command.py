@@ -5,6 +5,7 @@ import concurrent.futures
 import hashlib
 import json
 import re
+import shlex
 import time
 import urllib.parse
 
@@ -15,6 +16,7 @@ from harness.command import Command, becomes_readable
 from harness.identity.cluster import TokenCluster
 from harness.identity.issuer import Issuer, encode
 from harness.identity.oidc_provider import CLIENT_ID, OidcProvider
+from harness.runbook import blocks
 
 
 class Person(Command):
@@ -175,3 +177,14 @@ def test_token_files(cluster, ann, tmp_path):
     ann("put", "person/1/plan", "rest", *verified)
     [change] = ann.json("history", "person/1/plan", *verified)
     assert (change["on_behalf_of"], change["end_user_verified"]) == ("oidc:corp:dr-jones", True)
+
+
+def test_the_commands_of_the_guide(cluster, ann, scripted):
+    login, whoami, revoke = (shlex.split(line)[1:] for block in blocks("identity-providers") for line in block.splitlines())
+    identity = revoke[2]
+    scripted.responses = [{"access_token": cluster.issuer.token(identity.removeprefix("oidc:corp:"))}]
+    login[login.index("--issuer") + 1] = "urn:corp"
+    ann(*login, "--discovery-url", scripted.url + "/elsewhere", "--issuer-cacert", scripted.pki.path("ca.crt"))
+    assert ann.json(*whoami)[0]["user"] == identity
+    cluster.strongroom(*revoke, client="root")
+    assert cluster.outcome(ann.tokens()["identity"]).startswith("IDENTITY_REVOKED")
