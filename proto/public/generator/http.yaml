@@ -58,6 +58,7 @@ paths:
       - $ref: "#/components/parameters/CorrelationId"
       - $ref: "#/components/parameters/CorrelationIdBin"
       - $ref: "#/components/parameters/Traceparent"
+      - $ref: "#/components/parameters/EndUserToken"
     put:
       operationId: blobUpload
       tags: [strongroom.v1.Blob]
@@ -155,7 +156,7 @@ components:
     Token:
       type: http
       scheme: bearer
-      description: The token from `/v3/auth/authenticate`. By default, the connection still needs a certificate.
+      description: The token from `/v3/auth/authenticate`, or an identity token. By default, the connection still needs a certificate.
 
   parameters:
     Strict:
@@ -243,6 +244,11 @@ components:
       in: header
       description: With `true`, a Range can read retained history below the compact revision.
       schema: *flag
+    EndUserToken:
+      name: Grpc-Metadata-Strongroom-End-User-Token
+      in: header
+      description: The identity token of the end user, instead of their name. The call fails unless the node can verify it.
+      schema: {type: string}
 
   responses:
     Failure:
