@@ -120,20 +120,27 @@ static bool is_known_role(const struct sr_api *api, const struct sr_policy *poli
 }
 
 /* A role can be a restriction, so a misspelled one could give tokens more than was reviewed. */
+static int check_rule_roles(const struct sr_api *api, const struct sr_policy *policy,
+                            unsigned position, struct sr_err *err)
+{
+    const struct sr_issuer *issuer = &policy->auth.issuers[position];
+    for (unsigned i = 0; i < issuer->rules_count; i++) {
+        for (unsigned k = 0; k < issuer->rules[i].roles_count; k++) {
+            if (!is_known_role(api, policy, issuer, issuer->rules[i].roles[k])) {
+                return sr_err_set(err, SR_NOT_FOUND,
+                                  "auth.issuers[%u].rules[%u].roles[%u]: no such role", position, i,
+                                  k);
+            }
+        }
+    }
+    return SR_OK;
+}
+
 static int check_issuer_roles(const struct sr_api *api, const struct sr_policy *policy,
                               struct sr_err *err)
 {
     for (unsigned i = 0; i < policy->auth.issuers_count; i++) {
-        const struct sr_issuer *issuer = &policy->auth.issuers[i];
-        for (unsigned k = 0; k < issuer->rules_count; k++) {
-            for (unsigned at = 0; at < issuer->rules[k].roles_count; at++) {
-                if (!is_known_role(api, policy, issuer, issuer->rules[k].roles[at])) {
-                    return sr_err_set(err, SR_NOT_FOUND,
-                                      "auth.issuers[%u].rules[%u].roles[%u]: no such role", i, k,
-                                      at);
-                }
-            }
-        }
+        SR_TRY(check_rule_roles(api, policy, i, err));
     }
     return SR_OK;
 }
