@@ -76,7 +76,7 @@ func (s tokenStream) RecvMsg(reply any) error {
 		s.tokens.untested.CompareAndSwap(untested, nil)
 	case !s.tokens.isRejected(err):
 	case isSecondTry || hasReason(err, reasonLogInAgain):
-		// clientv3 reopens the stream after the latter, and the node then states which token has ended, and why.
+		// clientv3 reopens the stream after the latter, and the node then states which token is invalid, and why.
 		s.tokens.request(s.token)
 	case s.tokens.replace(s.ctx, s.token):
 		s.tokens.untested.Store(new(s.tokens.current()))

@@ -46,7 +46,7 @@ static bool has_cancel_reason(const Etcdserverpb__WatchResponse *response, enum 
     return strstr(response->cancel_reason, sr_api_error_text(error)) != NULL;
 }
 
-/* If such a token has ended, the next RPC has a renewed one, or is rejected with the reason. */
+/* If such a token is invalid, the next RPC has a renewed one, or is rejected with the reason. */
 static bool has_identity_token(const struct strongroom_stream *stream)
 {
     return token_has_source(stream->client) ||

@@ -113,8 +113,8 @@ static void append_failure(struct call *call)
     }
 }
 
-/* INVALID_TOKEN can also mean that the end user's token has ended. The retry gets the exact reason,
- * as does that of LOG_IN_AGAIN, which the server marks as retryable. */
+/* INVALID_TOKEN can also mean that the end user's token is invalid. The retry gets the exact
+ * reason, as does that of LOG_IN_AGAIN, which the server marks as retryable. */
 bool token_should_retry(struct call *call, enum sr_api_error error)
 {
     struct strongroom *client = call->client;

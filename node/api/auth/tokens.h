@@ -25,7 +25,7 @@ bool api_authenticate_token(struct sr_api *api, struct sr_call *call, unsigned f
 bool api_authenticate_end_user(struct sr_api *api, struct sr_call *call, unsigned flags);
 
 /* Fill in the part of @caller that each token proves now, for api_identify. One that is no longer
- * valid yields SR_API_INVALID_TOKEN, like a session that has ended. Streams then end, and their
+ * valid yields SR_API_INVALID_TOKEN, like an expired session. Streams then end, and their
  * clients renew the token, or learn the reason with their next call. */
 enum sr_api_error api_identify_token(struct sr_api *api, const struct sr_call *call,
                                      Strongroom__Caller *caller);

@@ -26,7 +26,7 @@ final class Call {
     int failovers;
     Failure lastFailure;
     String unusableToken = ""; // the identity token that was rejected in this call, if any
-    long awaitedRenewal; // it is not sent before the TokenSource has ended this many renewals
+    long awaitedRenewal; // it is not sent before the TokenSource has finished this many renewals
     boolean isCanceled;
     boolean cancelsId; // it is never executed, but gets the stored result of its request ID if there is one
     Outcome outcome = Outcome.NOT_APPLIED;
