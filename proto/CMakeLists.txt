@@ -3,7 +3,7 @@ find_program(PROTOC_C protoc-c REQUIRED)
 set(generated)
 set(protos kv rpc watch lease leasepb authpb auth lock election cluster backup archive audit users command
     encryption node peer health strongroom blob subject_export)
-list(APPEND protos subjects erasure backup_service history promotion policy index datadir control error_info)
+list(APPEND protos subjects erasure backup_service history promotion policy index datadir control error_info review)
 list(TRANSFORM protos APPEND .proto OUTPUT_VARIABLE proto_files)
 foreach(name ${protos})
     add_custom_command(

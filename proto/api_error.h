@@ -545,7 +545,13 @@ enum sr_retry_class {
       "an administrator's certificate that the issuer's `people` lists as a different person")     \
     X(UPGRADE_INCOMPLETE, FAILED_PRECONDITION, NEVER,                                              \
       "strongroom: this needs a higher feature level: upgrade all nodes, and remove "              \
-      "cluster.max_feature_level")
+      "cluster.max_feature_level")                                                                 \
+    X(NOT_ON_CONSOLE, PERMISSION_DENIED, NEVER,                                                    \
+      "strongroom: the console port does not serve this method: use the client port")              \
+    X(CONSOLE_DENIED, PERMISSION_DENIED, NEVER,                                                    \
+      "strongroom: the console is only for administrators and the roles privacy-officer and "      \
+      "audit, with a certificate or with a token of an issuer that has `console`")                 \
+    X(AUDIT_QUERY_INVALID, INVALID_ARGUMENT, NEVER, "strongroom: the query can match no entry")
 
 enum sr_api_error {
 #define X(name, code, retry, text) SR_API_##name,

@@ -22,6 +22,7 @@
 #include "proto/node.pb-c.h"
 #include "proto/policy.pb-c.h"
 #include "proto/promotion.pb-c.h"
+#include "proto/review.pb-c.h"
 #include "proto/rpc.pb-c.h"
 #include "proto/strongroom.pb-c.h"
 #include "proto/subject_export.pb-c.h"

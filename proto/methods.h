@@ -235,6 +235,28 @@ enum sr_method_audit {
       V1(audit_read_request), V1(audit_read_response),                                             \
       "/strongroom/audit/read", "audit.read", ALWAYS)                                              \
                                                                                                    \
+    X(REVIEW_DESCRIBE_SUBJECT, "/strongroom.v1.Review/DescribeSubject",                            \
+      V1(describe_subject_request), V1(describe_subject_response),                                 \
+      "/strongroom/review/describe-subject", "review.describe_subject", ALWAYS)                    \
+    X(REVIEW_SEARCH_AUDIT, "/strongroom.v1.Review/SearchAudit",                                    \
+      V1(search_audit_request), V1(search_audit_response),                                         \
+      "/strongroom/review/search-audit", "review.search_audit", ALWAYS)                            \
+    X(REVIEW_COUNT_AUDIT, "/strongroom.v1.Review/CountAudit",                                      \
+      V1(count_audit_request), V1(count_audit_response),                                           \
+      "/strongroom/review/count-audit", "review.count_audit", ALWAYS)                              \
+    X(REVIEW_LIST_PENDING, "/strongroom.v1.Review/ListPending",                                    \
+      V1(list_pending_request), V1(list_pending_response),                                         \
+      "/strongroom/review/list-pending", "review.list_pending", IF_REJECTED)                       \
+    X(REVIEW_LIST_ACCESS, "/strongroom.v1.Review/ListAccess",                                      \
+      V1(list_access_request), V1(list_access_response),                                           \
+      "/strongroom/review/list-access", "review.list_access", IF_REJECTED)                         \
+    X(REVIEW_DESCRIBE_ERASURE, "/strongroom.v1.Review/DescribeErasure",                            \
+      V1(describe_erasure_request), V1(describe_erasure_response),                                 \
+      "/strongroom/review/describe-erasure", "review.describe_erasure", ALWAYS)                    \
+    X(REVIEW_REPORT, "/strongroom.v1.Review/Report",                                               \
+      V1(report_request), V1(report_response),                                                     \
+      "/strongroom/review/report", "review.report", ALWAYS)                                        \
+                                                                                                   \
     X(ERASURE_ERASE, "/strongroom.v1.Erasure/Erase",                                               \
       V1(erase_request), V1(erase_response),                                                       \
       "/strongroom/erasure/erase", "erasure.erase", AS_CHANGE)                                     \

@@ -19,22 +19,34 @@
 #include "node/api/lock/lock.h"
 #include "node/api/maintenance/maintenance.h"
 #include "node/api/policy/policy.h"
+#include "node/api/review/review.h"
 #include "node/api/subject/subject.h"
 #include "node/api/watch/watch.h"
 
 /* Service states are searched in this order, so the busiest come first. */
-static const struct api_service *const services[] = {
-    &api_kv_service,          &api_lease_service,
-    &api_auth_service,        &api_audit_service,
-    &api_erasure_service,     &api_watch_service,
-    &api_lock_service,        &api_blob_service,
-    &api_cluster_service,     &api_cluster_admin_service,
-    &api_maintenance_service, &api_node_service,
-    &api_health_service,      &api_backup_service,
-    &api_encryption_service,  &api_history_service,
-    &api_index_service,       &api_failover_service,
-    &api_identity_service,    &api_policy_service,
-    &api_subject_service,     NULL};
+static const struct api_service *const services[] = {&api_kv_service,
+                                                     &api_lease_service,
+                                                     &api_auth_service,
+                                                     &api_audit_service,
+                                                     &api_erasure_service,
+                                                     &api_watch_service,
+                                                     &api_lock_service,
+                                                     &api_blob_service,
+                                                     &api_cluster_service,
+                                                     &api_cluster_admin_service,
+                                                     &api_maintenance_service,
+                                                     &api_node_service,
+                                                     &api_health_service,
+                                                     &api_backup_service,
+                                                     &api_encryption_service,
+                                                     &api_history_service,
+                                                     &api_index_service,
+                                                     &api_failover_service,
+                                                     &api_identity_service,
+                                                     &api_policy_service,
+                                                     &api_subject_service,
+                                                     &api_review_service,
+                                                     NULL};
 
 static bool is_login(const Strongroom__Command *command)
 {

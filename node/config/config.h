@@ -102,6 +102,14 @@ struct sr_config {
         char *loopback_listen; /* a second listener, with plain HTTP; NULL: none */
     } admin;
     struct {
+        char *listen; /* NULL: the console is off */
+        char **urls;  /* the origins at which browsers reach any node's console */
+        unsigned urls_count;
+        char *certificate; /* this and the next are NULL to use those of client.tls */
+        char *private_key;
+        unsigned idle_timeout_ms;
+    } console;
+    struct {
         uint64_t disk_reserve_bytes;
         uint64_t compression_min_bytes; /* 0: values are not compressed */
         uint64_t start_check_bytes;     /* 0: startup checks everything */

@@ -78,14 +78,15 @@ struct sr_call {
     struct sr_http *http;       /* NULL unless it is such a transfer */
     bool has_leader;            /* metadata hasleader: true */
     bool is_json;               /* it came through the JSON gateway */
-    bool has_api_3_6;           /* metadata client-api-version: 3.6 or later */
-    bool has_request_id;        /* metadata strongroom-request-id: 32 hex digits, or a UUID */
-    bool has_request_tag;       /* metadata strongroom-request-tag, of the same form */
-    bool cancels_request;       /* metadata strongroom-request-cancel; implies has_request_id */
-    bool reads_retained;        /* metadata strongroom-retained */
-    bool is_strict;             /* metadata strongroom-strict: true */
-    uint64_t cluster_id;        /* metadata strongroom-cluster-id; 0: any */
-    uint64_t page_bytes;        /* metadata strongroom-page-bytes; 0: no limit */
+    bool is_console;      /* and on the console port, which restricts its methods and callers */
+    bool has_api_3_6;     /* metadata client-api-version: 3.6 or later */
+    bool has_request_id;  /* metadata strongroom-request-id: 32 hex digits, or a UUID */
+    bool has_request_tag; /* metadata strongroom-request-tag, of the same form */
+    bool cancels_request; /* metadata strongroom-request-cancel; implies has_request_id */
+    bool reads_retained;  /* metadata strongroom-retained */
+    bool is_strict;       /* metadata strongroom-strict: true */
+    uint64_t cluster_id;  /* metadata strongroom-cluster-id; 0: any */
+    uint64_t page_bytes;  /* metadata strongroom-page-bytes; 0: no limit */
     uint8_t request_id[16];
     uint8_t request_tag[16];
     struct sr_bytes client; /* serial number length (u8), certificate serial number, address */

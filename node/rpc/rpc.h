@@ -138,7 +138,7 @@ SR_DEFINE_AUTO_PTR(sr_rpc_free, struct sr_rpc *);
 
 /* ---- Metrics; any thread may read them ---- */
 
-#define SR_RPC_METHODS_MAX 128
+#define SR_RPC_METHODS_MAX 144
 #define SR_RPC_CODES       17
 struct sr_rpc_method_metrics {
     _Atomic(const char *) path; /* NULL: unused; unknown paths share "other" */

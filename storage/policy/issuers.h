@@ -39,6 +39,15 @@ struct sr_issuer_person {
     unsigned accounts_count;
 };
 
+/* How a browser signs in at the issuer (RFC 6749, section 4.1, with RFC 7636). */
+struct sr_issuer_console {
+    char *client_id;
+    char *authorization_url;
+    char *token_url;
+    char *scope;    /* NULL: "openid" */
+    char *resource; /* RFC 8707; NULL: none */
+};
+
 struct sr_issuer {
     char *name;                /* the middle part of its identities, oidc:NAME:ACCOUNT */
     char *issuer;              /* the exact claim `iss` */
@@ -63,6 +72,7 @@ struct sr_issuer {
     unsigned rules_count;
     struct sr_issuer_person *people;
     unsigned people_count;
+    struct sr_issuer_console *console; /* NULL: the console port rejects its tokens */
 };
 
 /* These return the rule that @text violates, or NULL (sr_config_key.check). */

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Serves Review.ListAccess.
+ */
+#include "node/api/review/review.h"
+
+void api_review_list_access(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    (void)api;
+    (void)message;
+    sr_call_fail_api(call, SR_API_METHOD_NOT_FOUND);
+}
