@@ -3,7 +3,7 @@ add_executable(strongroom
     commands.c completion.c help.c main.c manual.c parse.c profile.c
     access/emergency.c access/identity.c access/merge_changes.c access/merge_signers.c access/row_text.c
     access/witness.c
-    audit/audit.c audit/audit_follow.c audit/audit_log.c audit/audit_search.c audit/coverage.c audit/detail.c audit/operations.c
+    audit/audit.c audit/audit_follow.c audit/audit_log.c audit/audit_search.c audit/coverage.c audit/operations.c
     audit/report.c audit/report_access.c audit/report_audit.c audit/report_encryption.c audit/report_entries.c
     audit/report_entry.c audit/report_history.c
     audit/report_erasure.c audit/report_html.c audit/report_phrases.c audit/report_print.c audit/report_privileges.c

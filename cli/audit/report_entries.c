@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "base/rfc3339.h"
-#include "cli/audit/detail.h"
 #include "cli/audit/report.h"
+#include "storage/audit/detail.h"
 
 #define READ_ATTEMPTS         5
 
@@ -36,7 +36,7 @@ static bool names_action(const struct sr_audit_entry *entry)
 static bool begins_outage(const struct sr_audit_entry *entry)
 {
     SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    return audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "outage", &value) &&
+    return sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "outage", &value) &&
            sr_bytes_equal(sr_buf_bytes(&value), sr_bytes_of("began"));
 }
 

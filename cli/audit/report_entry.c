@@ -3,9 +3,9 @@
  * Interprets one audit entry for the compliance report: what it did, to which subject, and who
  * acted.
  */
-#include "cli/audit/detail.h"
 #include "cli/audit/report.h"
 #include "proto/author.h"
+#include "storage/audit/detail.h"
 #include "storage/audit/key_list.h"
 
 bool report_entry_is(const struct sr_audit_entry *entry, const char *operations)
@@ -16,7 +16,7 @@ bool report_entry_is(const struct sr_audit_entry *entry, const char *operations)
 bool report_entry_has(const struct sr_audit_entry *entry, const char *name)
 {
     SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    return audit_detail_find(entry->fields[SR_AUDIT_DETAIL], name, &value);
+    return sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], name, &value);
 }
 
 bool report_entry_removes_records(const struct sr_audit_entry *entry)
@@ -48,7 +48,7 @@ void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names)
     struct sr_bytes user = entry->fields[SR_AUDIT_USER];
     struct sr_bytes certificate = entry->fields[SR_AUDIT_ACTOR];
     SR_AUTO(sr_buf_close) struct sr_buf name = {0};
-    if (audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "requester", &name) && name.size > 0) {
+    if (sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "requester", &name) && name.size > 0) {
         report_add_name(names, sr_buf_bytes(&name));
     }
     if (report_entry_is(entry, "pending.finish,pending.expire,erasure.destroy") ||

@@ -8,9 +8,9 @@
  */
 #include <string.h>
 
-#include "cli/audit/detail.h"
 #include "cli/audit/report.h"
 #include "proto/subject.h"
+#include "storage/audit/detail.h"
 
 static const struct {
     const char *path; /* or its start */
@@ -101,7 +101,7 @@ static void follow_policy(struct report *report, const struct sr_audit_entry *en
     struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
     struct sr_bytes name;
     SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    while (audit_detail_next(&rest, &name, &value)) {
+    while (sr_audit_detail_next(&rest, &name, &value)) {
         bool weakens = sr_bytes_equal(name, sr_bytes_of("weakens"));
         if (weakens || sr_bytes_equal(name, sr_bytes_of("changes"))) {
             sr_buf_append_u8(&value, 0);
@@ -153,7 +153,7 @@ static void end_emergencies(struct report_history *history, const struct sr_audi
     struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
     struct sr_bytes name;
     SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    while (audit_detail_next(&rest, &name, &value)) {
+    while (sr_audit_detail_next(&rest, &name, &value)) {
         if (sr_bytes_equal(name, sr_bytes_of("administrator"))) {
             count_emergency(history, sr_buf_bytes(&value), report_entry_subject(entry), -1);
         }
@@ -180,7 +180,7 @@ void report_add_earlier_actors(const struct report *report, const struct sr_audi
     if (report_entry_is(entry, "erasure.confirm")) {
         earlier = map_get(report->history.requesters, report_entry_subject(entry));
     } else if (report_entry_is(entry, "pending.finish") &&
-               audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "action", &action)) {
+               sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "action", &action)) {
         earlier = map_get(report->history.confirmers, sr_buf_bytes(&action));
     } else {
         return;
@@ -197,7 +197,7 @@ void report_add_earlier_actors(const struct report *report, const struct sr_audi
 static void follow_action(struct report_history *history, const struct sr_audit_entry *entry)
 {
     SR_AUTO(sr_buf_close) struct sr_buf action = {0};
-    if (!audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "action", &action)) {
+    if (!sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "action", &action)) {
         return;
     }
     if (report_entry_has(entry, "awaits")) {
@@ -226,7 +226,7 @@ static void follow_erasure(struct report *report, const struct sr_audit_entry *e
         report_add_name(history->canceled, subject);
     }
     SR_AUTO(sr_buf_close) struct sr_buf reason = {0};
-    if (audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "reason", &reason) &&
+    if (sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "reason", &reason) &&
         sr_bytes_equal(sr_buf_bytes(&reason), sr_bytes_of(SR_CANCELED_BY_HOLD))) {
         map_set(history->canceled_by_holds, subject, json_null());
     }
@@ -252,7 +252,7 @@ static void add_removal(struct report_history *history, const struct sr_audit_en
         if (!report_entry_has(entry, "retention_unknown")) { /* which has its own finding */
             report_add_name(history->unmarked_purges, report_entry_subject(entry));
         }
-    } else if (audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "records", &records) &&
+    } else if (sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "records", &records) &&
                sr_bytes_equal(sr_buf_bytes(&records), sr_bytes_of("0"))) {
         report_add_name(history->empty_erasures, report_entry_subject(entry));
     }

@@ -9,8 +9,8 @@
  */
 #include <string.h>
 
-#include "cli/audit/detail.h"
 #include "cli/audit/report_print.h"
+#include "storage/audit/detail.h"
 
 #define SHORT_CELL_BYTES     24 /* fits a timestamp; longer cells may wrap anywhere */
 #define ENTRY_COLUMNS_ACROSS "entry|time|operation|user|certificate|outcome"
@@ -146,7 +146,7 @@ static void print_detail(FILE *out, const json_t *detail)
     struct sr_bytes name;
     SR_AUTO(sr_buf_close) struct sr_buf value = {0};
     fputs("<ul>", out);
-    while (audit_detail_next(&rest, &name, &value)) {
+    while (sr_audit_detail_next(&rest, &name, &value)) {
         print_escaped(out, "<li><i>", name);
         print_escaped(out, ":</i> ", sr_buf_bytes(&value));
     }

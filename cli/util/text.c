@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Escapes and parses text. Printability and width come from the C library, always in the locale
- * C.UTF-8, so that the output is the same everywhere.
+ * Prints and parses text.
  */
 #include "cli/util/text.h"
 
 #include <errno.h>
 #include <inttypes.h>
-#include <locale.h>
 #include <string.h>
-#include <wchar.h>
 
 #include "base/base64.h"
+#include "base/escape.h"
 #include "base/json/object.h"
 
 struct strongroom_bytes text_of(const struct sr_buf *buf)
@@ -19,46 +17,9 @@ struct strongroom_bytes text_of(const struct sr_buf *buf)
     return (struct strongroom_bytes){(const char *)buf->data, buf->size};
 }
 
-/* Bidirectional controls make a terminal reorder other characters. */
-static bool changes_direction(wchar_t character)
-{
-    return (character >= 0x202a && character <= 0x202e) ||
-           (character >= 0x2066 && character <= 0x2069);
-}
-
-static size_t escape_byte(char byte, struct sr_buf *out)
-{
-    char hex[8];
-    snprintf(hex, sizeof(hex), "\\x%02x", (unsigned char)byte);
-    const char *text = byte == '\n' ? "\\n" : byte == '\t' ? "\\t" : byte == '\\' ? "\\\\" : hex;
-    sr_buf_append(out, text, strlen(text));
-    return strlen(text);
-}
-
 size_t text_escape(struct strongroom_bytes bytes, bool keeps_lines, struct sr_buf *out)
 {
-    static locale_t utf8; /* if it is unavailable, everything but ASCII is escaped */
-    utf8 = utf8 != NULL ? utf8 : newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
-    locale_t before = uselocale(utf8);
-    size_t width = 0;
-    for (size_t at = 0; at < bytes.size;) {
-        wchar_t character = (unsigned char)bytes.data[at];
-        size_t left = bytes.size - at;
-        size_t size =
-            character < 0x80 ? 1 : mbrtowc(&character, bytes.data + at, left, &(mbstate_t){0});
-        int columns =
-            keeps_lines && (character == '\n' || character == '\t') ? 0 : wcwidth(character);
-        if (size > left || columns < 0 || character == 0 || character == '\\' ||
-            changes_direction(character)) {
-            width += escape_byte(bytes.data[at++], out);
-        } else {
-            sr_buf_append(out, bytes.data + at, size);
-            at += size;
-            width += (size_t)columns;
-        }
-    }
-    uselocale(before);
-    return width;
+    return sr_escape((struct sr_bytes){(const uint8_t *)bytes.data, bytes.size}, keeps_lines, out);
 }
 
 void text_print(struct strongroom_bytes bytes, bool keeps_lines)

@@ -11,9 +11,7 @@
 
 /* Returns the contents of @buf, valid until it changes. */
 struct strongroom_bytes text_of(const struct sr_buf *buf);
-/* Appends @bytes so that they cannot control a terminal: anything but printable UTF-8 becomes \n,
- * \t, or \xNN, and a backslash is doubled. @keeps_lines preserves newlines and tabs. Returns the
- * width in columns. */
+/* Like sr_escape (base/escape.h), for bytes from the client library. */
 size_t text_escape(struct strongroom_bytes bytes, bool keeps_lines, struct sr_buf *out);
 /* Prints @bytes on standard output, escaped in the same way. */
 void text_print(struct strongroom_bytes bytes, bool keeps_lines);

@@ -3,9 +3,9 @@
  * Parses the detail of an audit entry. Clients choose the quoted values, such as a reason, so a
  * search for a substring would let them forge fields. Within a value, a quote is doubled.
  */
-#include "cli/audit/detail.h"
+#include "storage/audit/detail.h"
 
-bool audit_detail_next(struct sr_bytes *rest, struct sr_bytes *ret_name, struct sr_buf *value)
+bool sr_audit_detail_next(struct sr_bytes *rest, struct sr_bytes *ret_name, struct sr_buf *value)
 {
     if (rest->size == 0) {
         return false;
@@ -32,10 +32,10 @@ bool audit_detail_next(struct sr_bytes *rest, struct sr_bytes *ret_name, struct 
     return true;
 }
 
-bool audit_detail_find(struct sr_bytes detail, const char *name, struct sr_buf *value)
+bool sr_audit_detail_find(struct sr_bytes detail, const char *name, struct sr_buf *value)
 {
     struct sr_bytes found;
-    while (audit_detail_next(&detail, &found, value)) {
+    while (sr_audit_detail_next(&detail, &found, value)) {
         if (sr_bytes_equal(found, sr_bytes_of(name))) {
             return true;
         }
