@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Searches the audit log, and puts its entries into words. A list of entries always comes with what the log does not cover,
+// because an inspector would take a missing entry for proof that nothing happened.
+import { nextItems, pages } from "./api.js";
+import { badge, el, list, name, notice } from "./dom.js";
+import { date } from "./format.js";
+import { loaded, paged } from "./loading.js";
+
+const PAGE_ENTRIES = 25;
+
+/** Returns the last page of Review.CountAudit, with the counts of all pages. The second argument is that of a load. */
+export async function countAudit(query, { signal, progress }) {
+  const counts = [];
+  for await (const page of pages("review/count-audit", { query }, { signal })) {
+    counts.push(page.counts ?? []);
+    if (!page.next_page_token) return { ...page, counts: counts.flat() };
+    progress(`Searching the audit log: ${page.percent ?? 0}%`);
+  }
+}
+
+/** Describes the coverage in a result of countAudit. */
+export function coverage({ gaps, first_ms }) {
+  if (!first_ms) return notice("warn", "This cluster has no audit log, so nothing was recorded. An administrator can enable it.");
+  return [
+    gaps && notice("warn", el("strong", "This may be incomplete. Your operations team can help with these gaps:"), list(gaps)),
+    el("p.soft", `The audit log on the servers begins on ${date(first_ms)}.`),
+  ];
+}
+
+/** Returns a part that pages through the entries of `query`, newest first. */
+export const entryPages = (query, render, signal) => paged(
+  page_token => nextItems("review/search-audit", { query, limit: PAGE_ENTRIES, page_token }, "entries", { signal }), render, ["Newer", "Older"]);
+
+export const entriesWithCoverage = (query, render) => [entryPages(query, render), loaded(async task => coverage(await countAudit(query, task)))];
+
+export const detailOf = (entry, wanted) => entry.details?.find(detail => detail.name === wanted)?.value;
+
+export function callerOf({ user, certificate }) {
+  if (!user && !certificate) return "Not identified";
+  return [name(user || certificate), user && certificate && user !== certificate && el("p.soft", "with the certificate ", name(certificate))];
+}
+
+/** Only the mark distinguishes a verified end user, because an application can claim any name. */
+export const endUserOf = entry => entry.on_behalf_of ?
+  [name(entry.on_behalf_of), " ", entry.end_user_verified ? badge("good", "verified") : badge("plain", "claimed")] : el("span.soft", "Not stated");
+
+export const denialOf = entry => entry.is_denial && el("p", badge("bad", "Denied or failed"), " ", el("span.soft", entry.outcome));

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Follows one erasure. The page is called a certificate only once the erasure is complete, so that an earlier printout cannot pass
+// for one. All statements, including the limitations, are those of Review.DescribeErasure.
+import { lastPage, sleep } from "../core/api.js";
+import { badge, button, card, el, facts, fill, list, name, notice, table, timestamp } from "../core/dom.js";
+import { count, time } from "../core/format.js";
+import { load } from "../core/loading.js";
+import { go, personLink } from "../core/router.js";
+import { callerName } from "../core/session.js";
+
+// Each call has an audit entry, and a dead member can delay an erasure for days, so the polling ends.
+const POLL_PAUSES_MS = [1000, 1000, 2000, 2000, 4000, 5000, 5000, 10000, 10000, 20000, 30000, 30000];
+const KINDS = { member: "Server", target: "Backups", former: "Storage that is no longer used" };
+
+function stateNotice(erasure) {
+  switch (erasure.state) {
+    case "HIDDEN":
+      return notice("warn", el("strong", "Step 1 of 3: waiting for approval. "), "The records are hidden, but not destroyed. ",
+        erasure.due_ms && `Without a decision, they are destroyed at about ${time(erasure.due_ms)}. `, button("See who can approve", () => go("approvals"), "link"));
+    case "DESTROYING":
+      return notice("warn", el("strong", "Step 2 of 3: being destroyed. "), "The records are deleted, but their key is not yet destroyed everywhere. " +
+        "This usually takes less than a minute. If it takes longer, show this page to your operations team.");
+    case "COMPLETE":
+      return notice("good", el("strong", "The erasure is complete. "), "The person's records are deleted, and the key that encrypted them is destroyed. " +
+        "Without it, the copies in backups cannot be read, except as stated below.");
+    default:
+      return notice("plain", el("strong", "No erasure of this person is in effect. "), "If one was requested, the history under Erasures shows what became of it.");
+  }
+}
+
+const decisionOf = decision => !decision ? "Not recorded" : [
+  el("p", timestamp(decision.time_ms), decision.author ? [", by ", name(decision.author)] : ", by the cluster, without a second person's approval"),
+  decision.reason && el("p", "Reason: ", name(decision.reason)),
+  decision.entry && el("p.soft", `Entry ${decision.entry} of the audit log`),
+];
+
+const locationsTable = locations => table("Copies of the key", ["Place", "Name", "Key", "Destroyed by"], locations.map(location => [
+  KINDS[location.kind], name(location.name),
+  [location.is_destroyed ? badge("good", "Destroyed") : badge("warn", "May still exist"), location.note && el("p.soft", name(location.note))],
+  location.is_destroyed && timestamp(location.destroyed_ms),
+]));
+
+function evidence(subject, erasure) {
+  const { state, request, destruction } = erasure;
+  const isDeleted = state === "DESTROYING" || state === "COMPLETE";
+  return [
+    card("What and when", facts([
+      ["Person", personLink(subject)],
+      state && (isDeleted ? destruction : request) && ["Records", `${count(erasure.records, "current record")}, and all earlier versions`],
+      state && ["Requested", decisionOf(request)],
+      isDeleted && ["Carried out", decisionOf(destruction)],
+      state === "COMPLETE" && ["Completed", timestamp(erasure.completed_ms)],
+    ])),
+    erasure.locations && card("Where", locationsTable(erasure.locations)),
+    erasure.limitations && card("Limitations", list(erasure.limitations)),
+    el("p.soft", "Issued by the Strongroom cluster ", name(erasure.cluster), ` on ${time(erasure.time_ms)}, to `, name(callerName()),
+      ". This page is not signed. An auditor can check it against the audit log."),
+  ];
+}
+
+export function certificatePage(subject) {
+  const heading = el("h1", "Erasure");
+  const action = el("div");
+  const status = el("div", { role: "status" });
+  const details = el("div.stack");
+  const polling = el("div.stack");
+
+  const follow = () => load(polling, async ({ signal, progress }) => {
+    let shownState = null;
+    for (const pauseMs of POLL_PAUSES_MS) {
+      const erasure = await lastPage("review/describe-erasure", { subject }, { signal });
+      if (erasure.state !== shownState) fill(status, stateNotice(erasure)); // a screen reader would repeat it
+      shownState = erasure.state;
+      fill(details, evidence(subject, erasure));
+      if (erasure.state === "COMPLETE") {
+        fill(heading, "Certificate of erasure");
+        fill(action, button("Print the certificate", () => print(), "primary"));
+        return null;
+      }
+      if (erasure.state !== "DESTROYING") break;
+      progress("This page updates itself.");
+      await sleep(pauseMs);
+      if (!polling.isConnected) break;
+    }
+    return button("Check again", follow);
+  });
+  follow();
+  return [el("div.row", heading, action), status, polling, details];
+}
