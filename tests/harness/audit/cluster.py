@@ -69,10 +69,10 @@ def verify(cluster, *words):
     return cli_json(cluster, "audit", "verify", *words)[0]["copies"]
 
 
-def pad_through(channel, megabytes):
+def pad_through(channel, megabytes, prefix=b"pad/"):
     """Adds entries that no search matches. An index page covers one megabyte."""
     for _ in range(int(35 * megabytes)):
-        call(channel, m.DeleteRangeRequest(key=b"pad/" + os.urandom(15000).hex().encode()))
+        call(channel, m.DeleteRangeRequest(key=prefix + os.urandom(15000).hex().encode()))
 
 
 def pad(cluster, megabytes):

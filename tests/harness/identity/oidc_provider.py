@@ -7,50 +7,31 @@
 A person signs in with the issuer provider.url, the client CLIENT_ID, and the CA provider.ca_file.
 """
 
-import fcntl
-import hashlib
 import pathlib
-import shutil
-import subprocess
 
-import pytest
-
-from harness.cluster import BUILD, LONG_TIMEOUT_S
+from harness.external import npm
 from harness.identity.issuer import AUDIENCE, END_USER_AUDIENCE
 from harness.identity.provider import DEVICE_GRANT, DISCOVERY, Provider
-from harness.runner.environment import USER, user_program
+from harness.runner.environment import user_program
 
 SOURCE = pathlib.Path(__file__).parent / "npm"
 CLIENT_ID = "strongroom-cli"
 
 
-def install():
-    """Returns the path of provider.js, beside its packages below the build directory. Skips the test without npm."""
-    if user_program("npm") is None:
-        pytest.skip("npm is not installed, and oidc-provider comes from its registry")
-    digest = hashlib.sha256(b"".join((SOURCE / name).read_bytes() for name in ("package-lock.json", "provider.js")))
-    directory = BUILD / "tests" / "servers" / f"oidc-provider-{digest.hexdigest()[:12]}"
-    directory.mkdir(parents=True, exist_ok=True)
-    with open(directory / "lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (directory / "installed").exists():
-            shutil.copytree(SOURCE, directory, ignore=shutil.ignore_patterns("node_modules"), dirs_exist_ok=True)
-            done = subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"],
-                                  cwd=directory, capture_output=True, text=True, timeout=LONG_TIMEOUT_S, env=USER)
-            assert done.returncode == 0, done.stderr
-            (directory / "installed").touch()
-    return directory / "provider.js"
-
-
 class OidcProvider(Provider):
     def start(self):
-        self.spawn([user_program("node"), install(), self.certificate_file, self.key_file, str(self.port)],
+        script = npm.install("oidc-provider", SOURCE) / "provider.js"
+        self.spawn([user_program("node"), script, self.certificate_file, self.key_file, str(self.port)],
                    lambda: self.request(DISCOVERY))
 
     def configure(self, **changes):
         """lifetime is that of new access tokens, in seconds. With available=False, each response has the status 503.
         With publishing=False, only that for the key set has."""
         self.request("/test/configure", changes)
+
+    def register_console(self, origins, accounts):
+        """Adds the client strongroom-console. accounts has the groups of each person, who signs in with only a name."""
+        self.request("/test/registerConsole", {"origins": origins, "accounts": accounts})
 
     def rotate(self):
         """Signs with a new key from now on, and still publishes the old ones. Refresh tokens may be lost."""

@@ -5,7 +5,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:https';
-import { json } from 'node:stream/consumers';
+import { json, text } from 'node:stream/consumers';
 
 import Provider from 'oidc-provider';
 
@@ -48,13 +48,42 @@ const configuration = {
 };
 
 const findCode = (userCode) => provider.DeviceCode.findByUserCode(userCode.replace('-', ''));
+function restart() {
+  provider = new Provider(`https://127.0.0.1:${port}`, { ...configuration, jwks: { keys } });
+  provider.on('server_error', (_, error) => console.error(error));
+}
+
+// The package leaves the login form to its operator.
+async function interact(request, response) {
+  const { params } = await provider.interactionDetails(request, response);
+  if (request.method === 'GET') {
+    response.setHeader('content-type', 'text/html');
+    response.end('<form method="post"><label for="a">Account</label><input id="a" name="account"><button>Log in</button></form>');
+    return;
+  }
+  const accountId = new URLSearchParams(await text(request)).get('account');
+  const grant = new provider.Grant({ accountId, clientId: params.client_id });
+  grant.addOIDCScope(params.scope);
+  await provider.interactionFinished(request, response, groupsOf.has(accountId)
+    ? { login: { accountId }, consent: { grantId: await grant.save() } }
+    : { error: 'access_denied', error_description: `there is no account ${accountId}` });
+}
+
 const controls = {
   configure: (changes) => Object.assign(settings, changes),
   // The package reads its keys only once, and signs with the first.
   rotate() {
     keys.unshift(generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ format: 'jwk' }));
-    provider = new Provider(`https://127.0.0.1:${port}`, { ...configuration, jwks: { keys } });
-    provider.on('server_error', (_, error) => console.error(error));
+    restart();
+  },
+  registerConsole({ origins, accounts }) {
+    configuration.clients.push(client('strongroom-console', {
+      token_endpoint_auth_method: 'none', grant_types: ['authorization_code', 'refresh_token'],
+      response_types: ['code'], redirect_uris: origins.map((origin) => `${origin}/`),
+    }));
+    configuration.clientBasedCORS = (_, origin) => origins.includes(origin);
+    for (const [account, groups] of Object.entries(accounts)) groupsOf.set(account, groups);
+    restart();
   },
   async approve({ userCode, accountId, groups }) {
     const code = await findCode(userCode);
@@ -72,6 +101,8 @@ createServer({ cert: readFileSync(certificate), key: readFileSync(key) }, async 
   if (request.url.startsWith('/test/')) {
     await controls[request.url.slice('/test/'.length)](await json(request));
     response.end();
+  } else if (request.url.startsWith('/interaction/')) {
+    await interact(request, response);
   } else if (settings.available && (settings.publishing || request.url !== '/jwks')) {
     provider.callback()(request, response);
   } else {

@@ -1,0 +1,212 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Does each task of a privacy officer in Chromium, and checks the result in the store and in the audit log."""
+
+import datetime
+import json
+import os
+import re
+
+import pytest
+from etcd3 import etcdrpc
+
+from harness.audit.cluster import search
+from harness.audit.report import Report
+from harness.console.office import DANA, Office, approve, place_hold, request_erasure
+
+
+@pytest.fixture(scope="module")
+def shared_office(tmp_path_factory):
+    with Office(tmp_path_factory.mktemp("office"), 3) as office:
+        yield office
+
+
+@pytest.fixture
+def office(shared_office):
+    yield shared_office
+    assert [error for browser in shared_office.browsers.values() for error in browser.script_errors()] == []
+
+
+def test_a_person_is_found_by_an_index_and_values_are_read_only_on_request(office):
+    office.admit("ada", "9434765919")
+    office.put("person/ada/dose", '{"mg":1.50,"batch":12345678901234567890}')
+    office.cluster.error("rota", "get person/ada/allergy")
+    office.cluster.call(None, "kv/range", client="app", key=b"person/ada/patient",
+                        headers={"strongroom-end-user-token": office.provider.end_user_token("dr-shah"), "purpose": "referral"})
+    dana = office.sign_in("dana")
+    dana.submit("Find", {"Search by": "nhs-number", "Value": "9434765919"})
+    dana.press("person/ada/")
+    dana.see(r"Records\s+3\s+4 versions.*Retained until.*Counted from the last change.*Legal holds\s+None.*None in effect")
+    rows = [row[1:] for row in dana.rows("Accesses")]
+    assert rows[-1] == ["app", "nurse-amin claimed", "Write patient", "treatment"]
+    assert ["app", "oidc:corp:dr-shah verified", "Read patient", "referral"] in rows
+    dana.submit("Filter", {"On behalf of": "dr-jones"})
+    assert [row[3:] for row in dana.rows("Accesses")] == [["Read allergy", "ward-round"]]
+    dana.submit("Filter", {"On behalf of": "", "Show": "Denied or failed", "Account": "rota"})
+    assert ["PERMISSION_DENIED" in row[3] for row in dana.rows("Accesses")] == [True]
+    dana.submit("Filter", {"To": "2020-01-01"})
+    assert dana.rows("Accesses") == [] and office.entries("ada", "history.list") == []
+
+    dana.press("View records")
+    dana.submit("List the records", {"Purpose": "complaint-4"})
+    assert len(dana.rows("Versions")) == 4 and "penicillin" not in dana.page_source
+    dana.press("Show", "dose")
+    dana.see(r'"mg": 1\.50,\s+"batch": 12345678901234567890')
+    last = office.entries("ada", "history.list")[-1]
+    assert (last["user"], last["purpose"], last["keys"]) == (DANA, "complaint-4", [{"use": "read", "key": "person/ada/dose"}])
+
+
+def test_each_role_is_offered_only_what_it_may_do(office):
+    office.admit("bea", "111")
+    noor = office.sign_in("noor")
+    assert "You may not read these records" in noor.open_person("bea")
+    assert noor.offers("Request erasure") and not noor.offers("View records") and not noor.offers("Answer an access request")
+    assert "no records under this ID" in noor.open_person("Bea") and not noor.offers("Request erasure")
+    inspector = office.sign_in("inspector")
+    assert "ward-round" in inspector.open_person("person/bea/") and not inspector.offers("Place a hold")
+    office.sign_in("nurse", expected="Your account may not use the console")
+
+
+def test_an_access_request_has_the_data_of_the_command_and_a_readable_summary(office, tmp_path):
+    office.admit("cai")
+    scan = tmp_path / "scan.pdf"
+    scan.write_bytes(os.urandom(2_500_000))
+    office.cluster.run("app", f"blob put person/cai/scan --file {scan} --media-type application/pdf")
+    dana = office.sign_in("dana")
+    dana.open_person("cai")
+    dana.press("Answer an access request")
+    dana.submit("Prepare the export", {"Your reference for the request": "SAR 17"})
+    dana.see(r"The export is complete.*3 current records, and 4 versions")
+    lines = [json.loads(line) for line in dana.download("Download the data file", "access-request-SAR-17.jsonl").read_text().splitlines()]
+    assert dana.download("document-1.pdf", "document-1.pdf").read_bytes() == scan.read_bytes()
+    summary = dana.download("Download the summary", "access-request-SAR-17.html")
+    assert {(entry["user"], entry["purpose"], entry["outcome"]) for entry in office.entries("cai", "subject.export")} == {(DANA, "SAR 17", "admitted")}
+
+    office.cluster.strongroom("export", "--subject", "person/cai/", "--no-audit", "--file", tmp_path / "command.jsonl")
+    expected = [json.loads(line) for line in (tmp_path / "command.jsonl").read_text().splitlines()]
+    assert lines[:len(expected) - 1] == expected[:-1] and lines[-1]["audit"] == "complete"
+    dana.get(summary.as_uri())
+    dana.see(r"Current version.*penicillin.*none.*document-1\.pdf.*dr-jones\s+no\s+ward-round\s+read\s+1")
+
+
+def test_a_hold_is_released_by_case_and_by_two_people(office):
+    def cases():
+        return sorted(hold["case"] for hold in office.cluster.run("root", "hold list") if hold["subject"] == "person/dev/")
+
+    office.admit("dev")
+    dana = office.sign_in("dana")
+    for case in ("inquest-17", "claim-3"):
+        dana.open_person("dev")
+        place_hold(dana, case)
+        dana.see("The hold is in place")
+    assert not dana.offers("Request erasure")
+    dana.press("Legal holds")
+    dana.press("Release", "inquest-17")
+    dana.submit("Request the release", {"Reason": "verdict given"})
+    dana.see("The release now waits")
+    assert cases() == ["claim-3", "inquest-17"]
+    approve(office.sign_in("officer"), "verdict given")
+    assert cases() == ["claim-3"]
+    assert [(entry["operation"], entry["user"] or entry["certificate"]) for entry in office.entries("dev", "policy.hold,policy.release_hold,pending")
+            if "dev" in entry["keys"][0]["key"]] == [("policy.hold", DANA)] * 2 + [("policy.release_hold", DANA), ("pending.confirm", "officer")]
+
+
+def test_an_erasure_is_followed_to_its_certificate(office):
+    office.admit("eve")
+    dana = office.sign_in("dana")
+    dana.open_person("eve")
+    request_erasure(dana)
+    dana.see("Step 1 of 3")
+    assert not dana.offers("Print the certificate") and office.erasure_state("eve") == "HIDDEN"
+    dana.press("See who can approve")
+    dana.see(rf"person/eve/.*{DANA}.*request 17.*Due.*a different person must approve it.*officer")
+    noor = office.sign_in("noor")
+    noor.press("Approvals")
+    noor.see("needs an administrator's certificate and key")
+    assert not noor.offers("Approve", "person/eve/")
+
+    officer = office.sign_in("officer")
+    approve(officer, "person/eve/")
+    officer.see("Certificate of erasure")
+    noor.press("Erasures")
+    noor.press("person/eve/")
+    noor.see(rf"Certificate of erasure.*2 current records.*by {DANA}.*request 17.*by officer.*checked.*Completed\s+\d.*Limitations")
+    places = noor.rows("Copies of the key")
+    assert sorted(row[1] for row in places) == ["n1", "n2", "n3", "offsite"] and all(row[2] == "Destroyed" and "UTC" in row[3] for row in places)
+    confirmation, = office.entries("eve", "erasure.confirm")
+    assert f"Entry {confirmation['entry']} of the audit log" in noor.text() and office.erasure_state("eve") == "COMPLETE"
+    assert "kvs" not in office.cluster.call(None, "kv/range", client="app", key=b"person/eve/allergy")
+    noor.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": "print"})
+    printed = noor.text()
+    noor.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": ""})
+    assert printed.startswith("Certificate of erasure") and "person/eve/" in printed and "Print the" not in printed
+
+
+def test_an_erasure_needs_a_current_page_and_can_be_rejected(office):
+    office.admit("fay")
+    dana = office.sign_in("dana")
+    dana.open_person("fay")
+    office.put("person/fay/admission", "today")
+    request_erasure(dana)
+    dana.see(r"have changed since you opened the page.*Nothing was changed")
+    dana.press("Cancel")
+    dana.open_person("fay")
+    request_erasure(dana)
+    dana.see("Step 1 of 3")
+    noor = office.sign_in("noor")
+    noor.press("Approvals")
+    noor.press("Reject", "person/fay/")
+    noor.submit("Reject the request", {"Reason": "still in our care"})
+    noor.see("will not be carried out")
+    assert office.cluster.strongroom("get", "person/fay/allergy").stdout.strip() == "penicillin"
+    assert [entry["user"] for entry in office.entries("fay", "erasure.cancel")] == ["oidc:corp:noor"]
+
+
+def test_a_privacy_officer_is_the_second_person_of_an_engineer(office):
+    office.admit("gus")
+    office.cluster.run("root", "erase person/gus/ --reason ticket-9 --yes")
+    office.cluster.run("root", "user add locum --no-password")
+    office.cluster.run("root", "user grant-role locum care")
+    dana = office.sign_in("dana")
+    approve(dana, "ticket-9")
+    dana.see("Certificate of erasure")
+    assert [entry["user"] for entry in office.entries("gus", "erasure.confirm")] == [DANA]
+    dana.press("Approvals")
+    dana.see(r"Widen access.*locum.*readwrite on person/.*Your roles do not permit")
+    approve(office.sign_in("officer"), "locum")
+    assert office.cluster.run("root", "user get locum")[0]["roles"] == ["care"]
+
+
+def test_the_access_review_shows_readers_emergencies_and_mass_reads(office):
+    cluster = office.cluster
+    with cluster.nodes[2].channel(client="app") as channel:
+        kv = etcdrpc.KVStub(channel)
+        for i in range(40):
+            kv.Put(etcdrpc.PutRequest(key=f"person/ward-{i}/bed".encode(), value=b"1"))
+        for _ in range(100):
+            kv.Range(etcdrpc.RangeRequest(key=b"person/ward-", range_end=b"person/ward."))
+    cluster.run("deputy", "emergency open person/ward-1/ --reason unconscious")
+    inspector = office.sign_in("inspector")
+    inspector.press("Access review")
+    inspector.see(r"Open now: deputy can read person/ward-1/")
+    readers = {row[0]: row[1] for row in inspector.rows("Protected records")}
+    assert "app" in readers["person/"] and "reader" in readers["person/"] and "rota" not in readers["person/"]
+    assert [row[1:] for row in inspector.rows("Emergency accesses")] == [["deputy", "person/ward-1/", "unconscious"]]
+    reads = len(search(cluster, "--actor", "app", "--reads", client="root"))
+    first = inspector.rows("Reads by account")[0]
+    assert (first[0].split()[0], first[1], first[3]) == ("app", str(reads), "100")
+    assert ("Unusual" in first[0]) == (int(first[2]) >= 100)  # midnight can divide the reads
+    assert re.fullmatch(r"app n3 \d+ Above the limit ", " ".join(inspector.rows("People read in an hour")[0]))
+
+
+def test_the_report_has_the_results_of_the_command_for_any_period(office):
+    office.admit("hal")
+    inspector = office.sign_in("inspector")
+    inspector.press("Compliance report")
+    inspector.submit("Open the report", {"From": "2020-01-01"})
+    inspector.see(r"Is the audit log intact\? proved\s+3 of 3 members")
+    assert Report(office.cluster, client="root").conclusion("access") in inspector.text()
+    day = datetime.datetime.strptime(inspector.see(r"Made\s+(\d+ \w{3})\w? (\d+)").expand(r"\1 \2"), "%d %b %Y").date()
+    assert "Strongroom compliance report" in inspector.download("Download for printing", f"compliance-report-{day}.html").read_text()
+    inspector.submit("Open the report", {"To": "2020-12-31"})
+    inspector.see("The period ends before the members' audit log begins")
+    assert {entry["user"] for entry in search(office.cluster, "--operation", "review.report", client="root")} == {"oidc:corp:inspector"}
