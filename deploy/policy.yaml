@@ -165,6 +165,13 @@ auth:
   #     people:
   #       - certificate: root # a name in cluster.administrators
   #         accounts: [f81d4fae] # all accounts of that person at this issuer, up to 8
+  #     # Lets its accounts use the console port, regardless of client_certificates (docs/operations/console-setup.md).
+  #     console:
+  #       client_id: strongroom-console # a public client that uses PKCE
+  #       authorization_url: https://login.example.org/authorize # the provider's authorization_endpoint
+  #       token_url: https://login.example.org/token # its token_endpoint, which must allow CORS
+  #       scope: openid # the scopes to request, separated by spaces
+  #       resource: https://strongroom.example.org # for a provider that selects the audience by RFC 8707; default: none
 
 # Users and roles (docs/operations/users.md). Applying the file makes each one that it names exactly as declared,
 # as the commands `strongroom user` and `role` would. `strongroom policy show` does not print them.

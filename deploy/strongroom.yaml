@@ -175,6 +175,21 @@ admin:
   # `strongroom cluster init` sets it. Default: none.
   # loopback_listen: 127.0.0.1:2382
 
+# The console port, for the browsers of privacy officers (docs/operations/console-setup.md). It always uses TLS.
+console:
+  # The address to listen on. Default: none, and the console is off.
+  # listen: 0.0.0.0:2383
+  # Up to 16 origins at which browsers reach the console of any node. The page continues at another one if
+  # its node fails. Requests for other hosts are rejected, except for 127.0.0.1, localhost, and [::1].
+  # urls: ["https://n1.example.org:2383", "https://n2.example.org:2383"]
+  # A server certificate that browsers trust, from any CA. Default: that of client.tls, whose CA and
+  # revocation lists verify client certificates in either case.
+  # certificate: /etc/strongroom/tls/console.crt
+  # The key of that certificate.
+  # private_key: /etc/strongroom/tls/console.key
+  # The page signs its user out after this long without input, 5s to 8h.
+  idle_timeout: 15m
+
 # The database and its integrity checks.
 storage:
   # With less free space than this, on the disk or inside the database file, puts are rejected. Deletes,

@@ -5,8 +5,4 @@ strongroom_library(sr_admin
     LINK sr_backup_metrics sr_backup_policy sr_cluster sr_status sr_snapshots sr_rpc sr_consensus sr_net sr_home_page)
 
 strongroom_library(sr_home_page SOURCES home_page.c LINK sr_base PkgConfig::openssl)
-file(READ home.html html HEX)
-string(REGEX REPLACE "(..)" "'\\\\x\\1',\n" html "${html}")
-file(CONFIGURE OUTPUT home_html.inc CONTENT "@html@" @ONLY)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS home.html)
-target_include_directories(sr_home_page PRIVATE ${CMAKE_BINARY_DIR})
+strongroom_embed(sr_home_page sr_home_files ${CMAKE_CURRENT_SOURCE_DIR} home.html)

@@ -10,20 +10,20 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/embedded.h"
 
 #define HASH_TEXT_BYTES 45
 
-static const char html[] = {
-#include "node/admin/home_html.inc"
-    0};
+extern const struct sr_embedded_file sr_home_files[]; /* only home.html */
 
 void sr_home_page(struct sr_buf *page)
 {
-    sr_buf_append(page, html, sizeof(html) - 1);
+    sr_buf_append(page, sr_home_files[0].data, sr_home_files[0].size);
 }
 
 static void hash_between(const char *open, const char *close, char ret[HASH_TEXT_BYTES])
 {
+    const char *html = (const char *)sr_home_files[0].data;
     const char *begin = strstr(html, open);
     const char *end = strstr(html, close);
     sr_check(begin != NULL && end != NULL && begin < end);

@@ -13,10 +13,21 @@ struct sr_tls_files sr_tls_files_of(const struct sr_config_tls *tls)
                                  .crl_warns = tls->crl_warns};
 }
 
+bool sr_port_has_tls_files(const struct sr_config *config, enum sr_port port)
+{
+    if (port == SR_PORT_CONSOLE) {
+        return config->console.listen != NULL && config->console.certificate != NULL;
+    }
+    return port != SR_PORT_ADMIN || config->admin.tls != NULL;
+}
+
 struct sr_tls_files sr_port_tls_files(const struct sr_config *config, enum sr_port port)
 {
+    const struct sr_config_tls console = {.certificate = config->console.certificate,
+                                          .private_key = config->console.private_key,
+                                          .ca = config->client.tls.ca};
     const struct sr_config_tls *ports[SR_PORT_COUNT] = {&config->client.tls, &config->peer.tls,
-                                                        config->admin.tls};
+                                                        config->admin.tls, &console};
     struct sr_tls_files files = sr_tls_files_of(ports[port]);
     if (port == SR_PORT_PEER) {
         files.member = config->name;
@@ -30,9 +41,11 @@ struct sr_tls_files sr_port_tls_files(const struct sr_config *config, enum sr_po
 int sr_port_tls_load(const struct sr_config *config, struct sr_tls_bundle *ret[SR_PORT_COUNT],
                      struct sr_err *err)
 {
-    enum sr_port end = config->admin.tls != NULL ? SR_PORT_COUNT : SR_PORT_ADMIN;
-    ret[SR_PORT_CLIENT] = ret[SR_PORT_PEER] = ret[SR_PORT_ADMIN] = NULL;
-    for (enum sr_port i = 0; i < end; i++) {
+    ret[SR_PORT_CLIENT] = ret[SR_PORT_PEER] = ret[SR_PORT_ADMIN] = ret[SR_PORT_CONSOLE] = NULL;
+    for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
+        if (!sr_port_has_tls_files(config, i)) {
+            continue;
+        }
         struct sr_tls_files files = sr_port_tls_files(config, i);
         if (sr_tls_bundle_load(&files, &ret[i], err) != SR_OK) {
             sr_port_tls_unload(ret);

@@ -33,5 +33,8 @@ void sr_api_stop(struct sr_api *api);
 void sr_api_free(struct sr_api *api);
 /* The callbacks for sr_rpc_set_handler. */
 struct sr_rpc_handler sr_api_handler(struct sr_api *api);
+/* Returns the latest policy that this node has applied. Call it from a callback of the loop of
+ * @api, and use the result only until that returns. */
+const struct sr_policy *sr_api_policy(struct sr_api *api);
 
 #endif

@@ -140,6 +140,12 @@ void sr_api_free(struct sr_api *api)
     }
 }
 
+const struct sr_policy *sr_api_policy(struct sr_api *api)
+{
+    api_access_refresh(api);
+    return api_policy(api);
+}
+
 struct sr_rpc_handler sr_api_handler(struct sr_api *api)
 {
     struct sr_rpc_handler handler = api_rpc_handler(api);

@@ -14,6 +14,7 @@
 #include "proto/level.h"
 #include "proto/member.h"
 #include "storage/policy/table.h"
+#include "storage/policy/web_origin.h"
 
 static const char *address(const char *text)
 {
@@ -169,6 +170,12 @@ static const struct sr_config_key config_keys[] = {
     TEXT("admin.loopback_listen", admin.loopback_listen, .check = address),
     OPTIONAL("admin.tls", admin.tls, OF_STRUCT(sr_config_tls, tls_keys), RELOAD),
     BOOLEAN("admin.unauthenticated_probes", admin.unauthenticated_probes),
+
+    TEXT("console.listen", console.listen, .check = address),
+    LIST("console.urls", console.urls, OF(sr_web_origin_check), 0, 16),
+    TEXT("console.certificate", console.certificate, .check = path),
+    TEXT("console.private_key", console.private_key, .check = path),
+    DURATION("console.idle_timeout", console.idle_timeout_ms, 5 * SECOND, 8 * HOUR, 15 * MINUTE),
 
     NUMBER("storage.disk_reserve_bytes", storage.disk_reserve_bytes, 0, TIB, 256 * MIB),
     NUMBER("storage.compression_min_bytes", storage.compression_min_bytes, 0, 4 * MIB, 4096),

@@ -152,6 +152,12 @@ static int check_ports(const struct sr_config_source *source, const struct sr_co
                                 "\"%s\" is not a loopback address, so admin.tls is required",
                                 config->admin.listen);
     }
+    if (config->console.certificate != NULL && config->console.private_key == NULL) {
+        return sr_config_reject(source, err, "console.certificate", "requires console.private_key");
+    }
+    if (config->console.private_key != NULL && config->console.certificate == NULL) {
+        return sr_config_reject(source, err, "console.private_key", "requires console.certificate");
+    }
     return SR_OK;
 }
 

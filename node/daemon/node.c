@@ -25,6 +25,7 @@
 #include "node/cluster/controller_loop.h"
 #include "node/cluster/initial_members.h"
 #include "node/cluster/join_server.h"
+#include "node/console/site.h"
 #include "node/daemon/member_checks.h"
 #include "node/daemon/node_internal.h"
 #include "node/daemon/reload.h"
@@ -113,6 +114,26 @@ static int open_storage(struct sr_node *node, struct sr_err *err)
     return sr_node_resolve_lineage(node, err);
 }
 
+static bool make_console_page(const void *config, void *api, struct sr_rpc_console_page *page)
+{
+    return sr_console_page(config, sr_api_policy(api), page);
+}
+
+static int open_console_port(struct sr_node *node, struct sr_err *err)
+{
+    const struct sr_config *config = node->config;
+    struct sr_rpc_console_options options = {
+        .listen = config->console.listen,
+        .urls = config->console.urls,
+        .url_count = config->console.urls_count,
+        .certificate_port = sr_certificates_port(node->certificates, SR_PORT_CONSOLE),
+        .on_page = make_console_page,
+        .arg = config,
+    };
+    SR_TRY_PREFIX(sr_rpc_open_console(node->rpc, &options, err), err, "console port");
+    return SR_OK;
+}
+
 static int open_client_loops(struct sr_node *node, struct sr_err *err)
 {
     struct sr_tls_files tls = {.port = sr_certificates_port(node->certificates, SR_PORT_CLIENT)};
@@ -125,7 +146,7 @@ static int open_client_loops(struct sr_node *node, struct sr_err *err)
         .connections_max = sr_descriptors_for(node->config->client.max_connections),
     };
     SR_TRY_PREFIX(sr_rpc_open(&options, &node->rpc, err), err, "client port");
-    return SR_OK;
+    return node->config->console.listen != NULL ? open_console_port(node, err) : SR_OK;
 }
 
 static void start_snapshots(struct sr_node *node)

@@ -43,8 +43,7 @@ static int check_tls(struct sr_err *first, const struct sr_config *config, enum 
     struct sr_err err = {0};
     struct sr_tls_bundle *bundle = NULL;
     struct sr_tls_faults faults;
-    char field[16];
-    (void)snprintf(field, sizeof(field), "%s.tls", sr_port_name(port));
+    const char *field = sr_port_tls_setting(port);
     if (sr_tls_bundle_load(&files, &bundle, &err) != SR_OK) {
         return report(first, field, err.text);
     }
@@ -81,15 +80,18 @@ static int check_port(struct sr_err *first, const char *field, const char *text,
 /* A running node holds its ports, and its periodic check must not wait for the resolver. */
 static int check_listeners(struct sr_err *first, const struct sr_config *config)
 {
-    enum { COUNT = 4 };
+    enum { COUNT = 5 };
     static const char *const fields[COUNT] = {"client.listen", "peer.listen", "admin.listen",
-                                              "admin.loopback_listen"};
+                                              "admin.loopback_listen", "console.listen"};
     const char *texts[COUNT] = {config->client.listen, config->peer.listen, config->admin.listen,
-                                config->admin.loopback_listen};
+                                config->admin.loopback_listen, config->console.listen};
     struct sockaddr_storage addresses[COUNT] = {0};
     bool is_running = sr_datadir_is_locked(config->data_dir);
     int found = 0;
-    for (size_t i = 0; i < COUNT && texts[i] != NULL; i++) {
+    for (size_t i = 0; i < COUNT; i++) {
+        if (texts[i] == NULL) {
+            continue;
+        }
         struct sr_err err = {0};
         if (is_running) {
             (void)sr_address_numeric(texts[i], &addresses[i], &err);
@@ -99,8 +101,8 @@ static int check_listeners(struct sr_err *first, const struct sr_config *config)
             found += report(first, fields[i], err.text);
         }
         for (size_t k = 0; k < i; k++) {
-            if (strcmp(texts[i], texts[k]) == 0 ||
-                sr_addresses_conflict(&addresses[i], &addresses[k])) {
+            if (texts[k] != NULL && (strcmp(texts[i], texts[k]) == 0 ||
+                                     sr_addresses_conflict(&addresses[i], &addresses[k]))) {
                 sr_err_set(&err, SR_INVALID, "%s uses the same port", fields[k]);
                 found += report(first, fields[i], err.text);
             }
@@ -226,10 +228,8 @@ int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct
 {
     int found = check_writable(first, config->data_dir);
     found += check_data(first, config, depth, NULL);
-    found += check_tls(first, config, SR_PORT_CLIENT, depth);
-    found += check_tls(first, config, SR_PORT_PEER, depth);
-    if (config->admin.tls != NULL) {
-        found += check_tls(first, config, SR_PORT_ADMIN, depth);
+    for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
+        found += sr_port_has_tls_files(config, i) ? check_tls(first, config, i, depth) : 0;
     }
     found += check_backup(first, config);
     return found + check_listeners(first, config);

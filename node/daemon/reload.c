@@ -161,8 +161,7 @@ static int commit(struct sr_node *node, struct prepared *prepared, struct sr_set
         prepared->backups = NULL;
     }
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
-        char name[SR_SETTING_BYTES];
-        (void)snprintf(name, sizeof(name), "%s.tls", sr_port_name(i));
+        const char *name = sr_port_tls_setting(i);
         if (renewed[i] && !sr_settings_have(applied, name)) {
             sr_settings_add(applied, name);
         }

@@ -82,7 +82,9 @@ size_t sr_certificates_expiries(const struct sr_certificates *certificates,
         sr_tls_bundle_free(bundle);
         const char *name = sr_port_name(i);
         out[count++] = describe_expiry(name, "own", expiries.own, WARNING_DAYS);
-        out[count++] = describe_expiry(name, "ca", expiries.ca, WARNING_DAYS);
+        if (i != SR_PORT_CONSOLE) { /* the client port reports that CA */
+            out[count++] = describe_expiry(name, "ca", expiries.ca, WARNING_DAYS);
+        }
         if (expiries.crl.not_after != INT64_MAX) {
             out[count++] = describe_expiry(name, "crl", expiries.crl, CRL_WARNING_DAYS);
         }
@@ -274,7 +276,14 @@ static void *watch_certificates(void *arg)
 
 const char *sr_port_name(enum sr_port port)
 {
-    static const char *const names[SR_PORT_COUNT] = {"client", "peer", "admin"};
+    static const char *const names[SR_PORT_COUNT] = {"client", "peer", "admin", "console"};
+    return names[port];
+}
+
+const char *sr_port_tls_setting(enum sr_port port)
+{
+    static const char *const names[SR_PORT_COUNT] = {"client.tls", "peer.tls", "admin.tls",
+                                                     "console.certificate"};
     return names[port];
 }
 

@@ -15,11 +15,14 @@
 
 struct sr_certificates;
 
-enum sr_port { SR_PORT_CLIENT, SR_PORT_PEER, SR_PORT_ADMIN, SR_PORT_COUNT };
+/* The console port has a bundle only with console.certificate, and uses only its chain and key. */
+enum sr_port { SR_PORT_CLIENT, SR_PORT_PEER, SR_PORT_ADMIN, SR_PORT_CONSOLE, SR_PORT_COUNT };
 #define SR_CERTIFICATE_EXPIRIES_MAX (3 * SR_PORT_COUNT)
 
-/* Returns "client", "peer", or "admin". */
+/* Returns "client", "peer", "admin", or "console". */
 const char *sr_port_name(enum sr_port port);
+/* Returns the setting that has the files of @port, such as "client.tls". */
+const char *sr_port_tls_setting(enum sr_port port);
 
 /* Creates the set of certificates for all ports. Takes ownership of @bundles. A NULL entry means
  * that the port has no TLS. */

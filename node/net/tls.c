@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "node/net/tls_console.h"
 #include "node/net/tls_internal.h"
 
 /* Maximum number of intermediate certificates between the peer's leaf and the CA. */
@@ -208,10 +209,39 @@ int sr_tls_admin_new(const struct sr_tls_files *files, bool accepts_anonymous, s
     return SR_OK;
 }
 
+/* It issues no tickets. They would have the keys of the client port, although their holders may
+ * have presented no certificate. */
+struct sr_tls *sr_tls_console_new(const struct sr_tls *client_port,
+                                  struct sr_tls_port *certificate_port)
+{
+    struct sr_tls *tls = sr_zalloc(sizeof(*tls));
+    atomic_init(&tls->references, 1);
+    tls->port = client_port->port;
+    tls->certificate_port = certificate_port;
+    tls->is_server = true;
+    tls->accepts_anonymous = true;
+    memcpy(tls->alpn, client_port->alpn, client_port->alpn_size);
+    tls->alpn_size = client_port->alpn_size;
+    return tls;
+}
+
 int sr_tls_client_new(const struct sr_tls_files *files, const char *alpn, struct sr_tls **ret,
                       struct sr_err *err)
 {
     return tls_new(files, alpn, false, false, ret, err);
+}
+
+static void use_certificate_of(SSL *ssl, struct sr_tls_port *port)
+{
+    struct sr_tls_bundle *bundle = sr_tls_port_get(port);
+    STACK_OF(X509) *intermediates = NULL;
+    sr_check(SSL_CTX_get0_chain_certs(bundle->ctx, &intermediates) == 1);
+    SSL_certs_clear(ssl); /* OpenSSL keeps one certificate for each type of key */
+    if (SSL_use_cert_and_key(ssl, SSL_CTX_get0_certificate(bundle->ctx),
+                             SSL_CTX_get0_privatekey(bundle->ctx), intermediates, 1) != 1) {
+        ERR_clear_error(); /* the handshake then fails for lack of a certificate */
+    }
+    sr_tls_bundle_free(bundle);
 }
 
 SSL *sr_tls_session(struct sr_tls *tls)
@@ -220,6 +250,9 @@ SSL *sr_tls_session(struct sr_tls *tls)
     SSL *ssl = SSL_new(bundle->ctx);
     sr_tls_bundle_free(bundle);
     sr_check(ssl != NULL && SSL_set_app_data(ssl, tls) == 1);
+    if (tls->certificate_port != NULL) {
+        use_certificate_of(ssl, tls->certificate_port);
+    }
     /* A client gets one stateless ticket, which carries its certificate. */
     sr_check(SSL_set_num_tickets(ssl, tls->resumption ? 1 : 0) == 1);
     if (sr_tls_accepts_anonymous(tls)) {

@@ -60,10 +60,11 @@ struct tls_validation {
 
 struct sr_tls {
     struct sr_tls_port *port;
+    struct sr_tls_port *certificate_port; /* has the certificate to present; NULL: port has it */
     bool owns_port;
     bool is_server;
     bool resumption;
-    bool accepts_own; /* only sr_tls_admin_new sets these two */
+    bool accepts_own; /* only sr_tls_admin_new sets this */
     bool accepts_anonymous;
     atomic_uint references;  /* the owner's, and one for each stream */
     unsigned char alpn[256]; /* as on the wire: length, name, length, name, ... */

@@ -458,7 +458,7 @@ bool rpc_budget_open_call(struct rpc_call *call, bool is_stream)
     rpc_loop_log_client(connection->loop, "call rejected",
                         sr_stream_peer_address(connection->stream),
                         "too many open calls for the memory budget");
-    if (grpc_is_content_type(sr_buf_bytes(&call->content_type))) {
+    if (!connection->is_console && grpc_is_content_type(sr_buf_bytes(&call->content_type))) {
         rpc_call_reject(call, share_error != NULL ? SR_API_SHARE_EXCEEDED : SR_API_TOO_MANY_CALLS,
                         share_error);
     } else {

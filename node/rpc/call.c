@@ -62,6 +62,7 @@ struct rpc_call *rpc_call_new(struct rpc_connection *connection, int32_t stream_
     call->call.revocation_id = connection->revocation_id;
     call->call.key_fingerprint = connection->has_key ? connection->key_fingerprint : NULL;
     call->call.is_anonymous = connection->is_anonymous;
+    call->call.is_console = connection->is_console;
     call->call.has_logged_in = &connection->has_logged_in;
     call->call.connection_tokens = &connection->tokens;
     call->call.client = (struct sr_bytes){connection->client, connection->client_size};

@@ -53,7 +53,7 @@ struct rpc_call {
     bool number_malformed;
     bool attribution_malformed;
     bool has_origin; /* browsers add it to every POST (Fetch Standard, "Origin header") */
-    struct sr_buf transfer_headers; /* for transfer.c: names and values, each NUL-terminated */
+    struct sr_buf transfer_headers; /* transfer.c, console.c: NUL-terminated names and values */
     struct sr_buf attribution;
     uint64_t timeout_ns;   /* UINT64_MAX: none */
     size_t content_length; /* SIZE_MAX: unknown */
@@ -101,6 +101,10 @@ struct rpc_call {
     struct sr_quota *quota; /* that counts those bytes too; may be NULL */
 
     /* The response. */
+    /* Static content that is sent instead of reply. With copies, anonymous clients could use up the
+     * memory budget for responses. */
+    struct sr_bytes file;
+    const char *security_policy; /* of a console page, while its headers are submitted */
     struct sr_buf reply;
     size_t reply_offset; /* bytes fetched by nghttp2, including the prefix */
     size_t reply_left;   /* bytes not yet fetched */

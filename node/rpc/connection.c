@@ -28,6 +28,9 @@
 #define DRAIN_NOTICE_NS (1000ULL * 1000000ULL)
 /* On the admin port: the time to read a response and to send the next request. */
 #define ADMIN_REQUEST_NS (10ULL * 1000000000ULL)
+/* On the console port, a connection is drained after this long without a request. A forgotten tab
+ * would otherwise keep its slot, and a browser reconnects by itself. */
+#define CONSOLE_IDLE_NS (60ULL * 1000000000ULL)
 
 static void link_connection(struct rpc_connection *connection)
 {
@@ -90,6 +93,12 @@ void rpc_connection_close(struct rpc_connection *connection, bool abort)
 
 /* ---- Admission ---- */
 
+static struct sr_handshakes *handshakes_of(const struct rpc_connection *connection)
+{
+    struct rpc_loop *loop = connection->loop;
+    return connection->is_console ? &loop->console_handshakes : &loop->handshakes;
+}
+
 void rpc_connection_reject(struct rpc_connection *connection, const char *reason)
 {
     rpc_loop_log_client(connection->loop, "connection rejected",
@@ -110,7 +119,7 @@ static bool admit_connection(struct rpc_connection *connection)
         (size_t)sr_gauge_read(&rpc->admitted) >= slots - (slots + 7) / 8) {
         rejection = "the remaining connections are reserved for clients with other credentials";
     }
-    sr_handshakes_remove(&connection->loop->handshakes, &connection->handshake);
+    sr_handshakes_remove(handshakes_of(connection), &connection->handshake);
     if (rejection != NULL) {
         sr_count(&rpc->metrics.rejected, 1);
         rpc_connection_reject(connection, rejection);
@@ -125,7 +134,7 @@ static bool admit_connection(struct rpc_connection *connection)
 static void release_slot(struct rpc_connection *connection)
 {
     struct sr_rpc *rpc = connection->loop->rpc;
-    sr_handshakes_remove(&connection->loop->handshakes, &connection->handshake);
+    sr_handshakes_remove(handshakes_of(connection), &connection->handshake);
     rpc_budget_close_connection(connection);
     if (connection->admitted) {
         sr_gauge_add(&rpc->admitted, -1);
@@ -135,7 +144,7 @@ static void release_slot(struct rpc_connection *connection)
 
 static void add_pending_handshake(struct rpc_connection *connection, uv_os_sock_t fd, uint16_t host)
 {
-    struct sr_handshakes *handshakes = &connection->loop->handshakes;
+    struct sr_handshakes *handshakes = handshakes_of(connection);
     connection->handshake.fd = fd;
     connection->handshake.host = host;
     struct sr_handshake *evicted = sr_handshakes_add(handshakes, &connection->handshake);
@@ -290,18 +299,20 @@ static void on_close(void *arg, struct sr_stream *stream, const struct sr_err *r
     rpc_loop_connection_closed(loop);
 }
 
-void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host)
+void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host, bool is_console)
 {
     static const struct sr_stream_events events = {
         .on_open = on_open, .on_data = on_data, .on_drain = on_drain, .on_close = on_close};
     struct rpc_connection *connection = sr_zalloc(sizeof(*connection));
     connection->loop = loop;
+    connection->is_console = is_console;
     connection->accepted_ns = connection->page_ns = sr_clock_monotonic_ns();
     struct sr_err err;
-    connection->stream = loop->rpc->is_admin && loop->rpc->tls == NULL
+    struct sr_tls *tls = is_console ? loop->rpc->console.tls : loop->rpc->tls;
+    connection->stream = loop->rpc->is_admin && tls == NULL
                              ? sr_stream_accept_plaintext(&loop->uv, fd, &events, connection, &err)
-                             : sr_stream_accept(&loop->uv, fd, loop->rpc->tls,
-                                                SR_HANDSHAKE_TIMEOUT_MS, &events, connection, &err);
+                             : sr_stream_accept(&loop->uv, fd, tls, SR_HANDSHAKE_TIMEOUT_MS,
+                                                &events, connection, &err);
     if (connection->stream == NULL) {
         rpc_loop_log_client(loop, "connection rejected", "", err.text);
         sr_free(connection);
@@ -449,6 +460,12 @@ static void check_keepalive(struct rpc_connection *connection, uint64_t now_ns)
     }
 }
 
+static bool is_idle_browser(const struct rpc_connection *connection, uint64_t now_ns)
+{
+    return connection->is_console && connection->call_count == 0 &&
+           now_ns > connection->page_ns + CONSOLE_IDLE_NS;
+}
+
 void rpc_connection_tick(struct rpc_connection *connection, uint64_t now_ns)
 {
     if (connection->closing) {
@@ -472,6 +489,9 @@ void rpc_connection_tick(struct rpc_connection *connection, uint64_t now_ns)
     }
     if (connection->drain == RPC_DRAIN_NOTIFIED &&
         now_ns - connection->drain_ns > DRAIN_NOTICE_NS) {
+        rpc_connection_drain(connection);
+    }
+    if (connection->drain == RPC_DRAIN_NONE && is_idle_browser(connection, now_ns)) {
         rpc_connection_drain(connection);
     }
     if (connection->ready_count + connection->unadmitted_count > 0) {

@@ -81,8 +81,9 @@ static void submit_request(struct rpc_http1 *http1)
         const struct http1_header *header = &http1->headers[i];
         if (is_named(http1, header, "expect")) {
             send_continue(http1);
-        } else if (!is_named(http1, header, "content-type") || http1->parser.method == HTTP_PUT) {
-            /* HTTP/1.1 is never gRPC, so only the PUT of a blob keeps its type. */
+        } else if (!is_named(http1, header, "content-type") || http1->parser.method == HTTP_PUT ||
+                   http1->connection->is_console) {
+            /* HTTP/1.1 is never gRPC, so the type is kept only where it cannot select that. */
             headers[count++] = (nghttp2_nv){.name = http1->text.data + header->name,
                                             .namelen = header->name_size,
                                             .value = http1->text.data + header->value,
@@ -304,6 +305,7 @@ const char *rpc_http_reason(const char *status)
                                         "408 Request Timeout",
                                         "409 Conflict",
                                         "412 Precondition Failed",
+                                        "415 Unsupported Media Type",
                                         "416 Range Not Satisfiable",
                                         "429 Too Many Requests",
                                         "431 Request Header Fields Too Large",

@@ -19,6 +19,7 @@
 #include "node/net/stream.h"
 #include "node/net/wake.h"
 #include "node/rpc/call_internal.h"
+#include "node/rpc/console.h"
 #include "node/rpc/grpc.h"
 #include "node/rpc/rpc.h"
 #include "proto/gateway.h"
@@ -154,6 +155,7 @@ struct rpc_connection {
     size_t first_size;
     struct sr_handshake handshake; /* pending until admitted; its host stays valid */
     bool admitted;     /* has a certificate or a login; counts against connections_max */
+    bool is_console;   /* it came to the console port */
     bool is_anonymous; /* these two as in struct sr_call */
     bool has_logged_in;
     struct sr_connection_tokens tokens;
@@ -164,7 +166,7 @@ struct rpc_connection {
     enum rpc_drain drain;
     uint64_t drain_ns;    /* when the drain started */
     uint64_t accepted_ns; /* monotonic */
-    uint64_t page_ns;     /* when it last requested a page, or was accepted */
+    uint64_t page_ns;     /* of its last page or console request, or else accepted_ns */
     uint64_t active_ns;   /* time of the last traffic */
     uint64_t sent_seen;   /* the last value of sr_stream_sent */
 
@@ -201,7 +203,7 @@ static inline bool rpc_is_unauthenticated(const struct rpc_connection *connectio
 
 /* Opens a client connection. Takes ownership of @fd, which comes from @host and is already counted
  * in the metrics. */
-void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host);
+void rpc_connection_open(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host, bool is_console);
 /* Sends pending output and dispatches waiting calls. */
 void rpc_connection_flush(struct rpc_connection *connection);
 void rpc_connection_mark_dirty(struct rpc_connection *connection);
@@ -241,6 +243,7 @@ struct rpc_control {
     enum rpc_control_kind kind;
     uv_os_sock_t fd; /* ACCEPT only; that kind is allocated, the others are part of the loop */
     uint16_t host;   /* ACCEPT only; see sr_host_slot */
+    bool is_console; /* ACCEPT only */
 };
 
 struct rpc_loop {
@@ -262,7 +265,8 @@ struct rpc_loop {
 
     struct rpc_connection *connections;
     size_t connection_count;
-    struct sr_handshakes handshakes; /* connections without a certificate or a login yet */
+    struct sr_handshakes handshakes;         /* connections without a certificate or a login yet */
+    struct sr_handshakes console_handshakes; /* the same for the console port */
     struct rpc_connection *dirty;
     size_t open_calls;
     struct rpc_call *free_calls;
@@ -313,7 +317,7 @@ int rpc_acceptor_open(struct rpc_acceptor *acceptor, struct sr_rpc *rpc, const c
 int rpc_acceptor_attach(struct rpc_acceptor *acceptor, uv_loop_t *loop, struct sr_err *err);
 /* Starts accepting, or resumes after a shortage of file descriptors. */
 void rpc_acceptor_resume(struct rpc_acceptor *acceptor);
-void rpc_acceptor_close(struct rpc_acceptor *acceptor); /* on loop 0, or while it is stopped */
+void rpc_close_acceptors(struct sr_rpc *rpc); /* on loop 0, or while it is stopped */
 
 /* ---- metrics.c ---- */
 
@@ -336,6 +340,11 @@ struct sr_rpc {
     struct sr_gauge admitted;                        /* authenticated connections */
     struct sr_gauge admitted_by_host[SR_HOST_SLOTS]; /* the same for each host */
     struct rpc_acceptor acceptor;
+    struct {
+        struct sr_tls *tls; /* NULL: there is no console port, and the other fields are not valid */
+        struct rpc_acceptor acceptor;
+        struct sr_rpc_console_options options;
+    } console;
     bool running;
     bool drained; /* sr_rpc_drain was called */
     pthread_mutex_t drain_mutex;

@@ -123,6 +123,7 @@ static void assign_connection(struct rpc_acceptor *acceptor, int fd)
     message->kind = RPC_CONTROL_ACCEPT;
     message->fd = fd;
     message->host = host;
+    message->is_console = acceptor == &rpc->console.acceptor;
     rpc_loop_post(&rpc->loops[acceptor->next_loop], message);
     acceptor->next_loop = (acceptor->next_loop + 1) % rpc->loop_count;
 }
@@ -197,7 +198,7 @@ void rpc_acceptor_resume(struct rpc_acceptor *acceptor)
     }
 }
 
-void rpc_acceptor_close(struct rpc_acceptor *acceptor)
+static void close_acceptor(struct rpc_acceptor *acceptor)
 {
     pause_polling(acceptor);
     if (acceptor->fd >= 0) {
@@ -210,23 +211,31 @@ void rpc_acceptor_close(struct rpc_acceptor *acceptor)
     }
 }
 
+void rpc_close_acceptors(struct sr_rpc *rpc)
+{
+    close_acceptor(&rpc->acceptor);
+    if (rpc->console.tls != NULL) {
+        close_acceptor(&rpc->console.acceptor);
+    }
+}
+
 /* ---- Commands from other threads ---- */
 
-static void accept_connection(struct rpc_loop *loop, uv_os_sock_t fd, uint16_t host)
+static void accept_connection(struct rpc_loop *loop, const struct rpc_control *message)
 {
     if (loop->draining || loop->stopping) {
-        close(fd);
+        close(message->fd);
         rpc_loop_connection_closed(loop);
         return;
     }
-    rpc_connection_open(loop, fd, host);
+    rpc_connection_open(loop, message->fd, message->host, message->is_console);
 }
 
 static void drain_loop(struct rpc_loop *loop)
 {
     loop->draining = true;
     if (loop == &loop->rpc->loops[0]) {
-        rpc_acceptor_close(&loop->rpc->acceptor);
+        rpc_close_acceptors(loop->rpc);
     }
     if (loop->handler.on_drain != NULL) {
         loop->handler.on_drain(loop->handler.arg);
@@ -259,7 +268,7 @@ static void on_control(uv_async_t *async)
         msg = msg->next;
         switch (message->kind) {
         case RPC_CONTROL_ACCEPT:
-            accept_connection(loop, message->fd, message->host);
+            accept_connection(loop, message);
             sr_free(message);
             break;
         case RPC_CONTROL_DRAIN:
@@ -434,6 +443,9 @@ static void on_tick(uv_timer_t *timer)
     }
     if (loop == &loop->rpc->loops[0]) {
         rpc_acceptor_resume(&loop->rpc->acceptor);
+        if (loop->rpc->console.tls != NULL) {
+            rpc_acceptor_resume(&loop->rpc->console.acceptor);
+        }
     }
     loop->handler.on_tick(loop->handler.arg, now_ns);
 }

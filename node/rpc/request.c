@@ -42,10 +42,13 @@ int rpc_request_begin(nghttp2_session *session, const nghttp2_frame *frame, void
     return 0;
 }
 
+/* The console port serves no streaming request. It rejects one like a unary call, so that the
+ * service never holds it open. */
 static bool is_stream(const struct rpc_call *call)
 {
     const struct sr_rpc_handler *handler = &call->connection->loop->handler;
-    return handler->is_stream != NULL && handler->is_stream(handler->arg, call->call.path);
+    return !call->call.is_console && handler->is_stream != NULL &&
+           handler->is_stream(handler->arg, call->call.path);
 }
 
 static void headers_complete(struct rpc_call *call)

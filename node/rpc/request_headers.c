@@ -310,13 +310,16 @@ int rpc_request_header(nghttp2_session *session, const nghttp2_frame *frame, con
     if (call->header_bytes > (size_t)SR_HEADER_BYTES_MAX) {
         return 0;
     }
+    if (connection->is_console) {
+        rpc_console_save_header(call, (const char *)name, (const char *)value);
+    }
     const struct known_header *known = find_header((struct sr_bytes){name, name_size});
     if (known != NULL) {
         known->parse(call, (struct sr_bytes){value, value_size});
     } else if (starts_with((struct sr_bytes){name, name_size}, "strongroom-") ||
                starts_with((struct sr_bytes){name, name_size}, "grpc-metadata-strongroom-")) {
         call->has_ignored_metadata = true;
-    } else if (call->method != RPC_POST) {
+    } else if (call->method != RPC_POST && !connection->is_console) {
         rpc_transfer_add_header(call, (const char *)name, (const char *)value);
     }
     return 0;
@@ -333,8 +336,8 @@ bool rpc_request_reject_headers(struct rpc_call *call)
 {
     struct sr_bytes content_type = {call->content_type.data, call->content_type.size};
     /* The type of a PUT is that of a blob, and can be any. */
-    call->is_web =
-        !grpc_is_content_type(content_type) || call->has_origin || call->method == RPC_PUT;
+    call->is_web = !grpc_is_content_type(content_type) || call->has_origin ||
+                   call->method == RPC_PUT || call->call.is_console;
     if (call->header_bytes > (size_t)SR_HEADER_BYTES_MAX) {
         reject_with_status(call, "431", SR_API_HEADERS_TOO_LARGE, NULL);
     } else if (call->malformed || !call->has_path || !call->has_method) {

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/thread.h"
+#include "node/net/tls_console.h"
 #include "node/rpc/internal.h"
 #include "proto/budgets.h"
 
@@ -47,6 +48,23 @@ int sr_rpc_open(const struct sr_rpc_options *options, struct sr_rpc **ret, struc
     SR_TRY(open_components(rpc, options, err));
     *ret = SR_TAKE(rpc);
     return SR_OK;
+}
+
+int sr_rpc_open_console(struct sr_rpc *rpc, const struct sr_rpc_console_options *options,
+                        struct sr_err *err)
+{
+    sr_check(!rpc->running && !rpc->is_admin && rpc->console.tls == NULL);
+    SR_TRY(rpc_acceptor_open(&rpc->console.acceptor, rpc, options->listen, err));
+    rpc->console.tls = sr_tls_console_new(rpc->tls, options->certificate_port);
+    rpc->console.options = *options;
+    /* With separate slots, anonymous browsers cannot evict the handshakes of applications. The
+     * total stays the same, because file descriptors are reserved for it. */
+    for (unsigned i = 0; i < rpc->loop_count; i++) {
+        struct rpc_loop *loop = &rpc->loops[i];
+        loop->console_handshakes.slots = loop->handshakes.slots / 4;
+        loop->handshakes.slots -= loop->console_handshakes.slots;
+    }
+    return rpc_acceptor_attach(&rpc->console.acceptor, &rpc->loops[0].uv, err);
 }
 
 int sr_rpc_open_admin(const struct sr_rpc_admin_options *options, struct sr_rpc **ret,
@@ -149,10 +167,11 @@ void sr_rpc_free(struct sr_rpc *rpc)
         return;
     }
     sr_check(!rpc->running);
-    rpc_acceptor_close(&rpc->acceptor);
+    rpc_close_acceptors(rpc);
     for (unsigned i = 0; i < rpc->loop_count; i++) {
         rpc_loop_close(&rpc->loops[i]);
     }
+    sr_tls_free(rpc->console.tls);
     sr_tls_free(rpc->tls);
     rpc_metrics_close(&rpc->metrics);
     pthread_cond_destroy(&rpc->drain_cond);

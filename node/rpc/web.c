@@ -53,17 +53,9 @@ static const char *const http_statuses[SR_RPC_CODES] = {
 
 /* ---- Headers ---- */
 
-#define HEADERS_MAX 12
-
-struct head {
-    nghttp2_nv headers[HEADERS_MAX];
-    size_t count;
-};
-
-/* @value must stay valid until the headers are submitted. */
-static void add_header(struct head *head, const char *name, const char *value)
+void rpc_head_add(struct rpc_head *head, const char *name, const char *value)
 {
-    sr_check(head->count < HEADERS_MAX);
+    sr_check(head->count < RPC_HEADERS_MAX);
     head->headers[head->count++] = rpc_copied_header(name, sr_bytes_of(value));
 }
 
@@ -71,45 +63,48 @@ static void add_header(struct head *head, const char *name, const char *value)
 static void begin_response(struct rpc_call *call, const char *status, const char *type,
                            size_t length, nghttp2_data_source_read_callback read)
 {
-    struct head head = {.count = 0};
+    struct rpc_head head = {.count = 0};
     char length_text[24];
     char date[40];
     struct tm utc;
     time_t now = (time_t)(sr_clock_wall_ms() / 1000);
     strftime(date, sizeof(date), "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now, &utc));
-    add_header(&head, ":status", status);
-    add_header(&head, "content-type", type);
-    add_header(&head, "date", date);
+    rpc_head_add(&head, ":status", status);
+    rpc_head_add(&head, "content-type", type);
+    rpc_head_add(&head, "date", date);
     const struct sr_rpc *rpc = call->connection->loop->rpc;
     if (rpc->is_admin) {
-        add_header(&head, "content-security-policy", rpc->page_policy);
+        rpc_head_add(&head, "content-security-policy", rpc->page_policy);
     }
-    if (rpc->is_admin || call->call.http != NULL) {
-        add_header(&head, "x-content-type-options", "nosniff");
-        add_header(&head, "cache-control", "no-store");
+    if (call->call.is_console) {
+        rpc_console_add_headers(call, &head);
+    }
+    if (rpc->is_admin || call->call.is_console || call->call.http != NULL) {
+        rpc_head_add(&head, "x-content-type-options", "nosniff");
+        rpc_head_add(&head, "cache-control", "no-store");
     }
     const struct rpc_transfer *transfer = rpc_transfer_of(call);
     /* The text of the type cannot distinguish a blob from an error, because both can be JSON. */
     if (transfer != NULL && type == transfer->media_type) {
         /* The writer has chosen the type. If a proxy passes the blob to a browser, a script in HTML
          * or SVG must not run with the reader's credentials. */
-        add_header(&head, "content-security-policy", "sandbox; default-src 'none'");
-        add_header(&head, "content-disposition", "attachment");
-        add_header(&head, "accept-ranges", "bytes");
-        add_header(&head, "etag", transfer->etag);
+        rpc_head_add(&head, "content-security-policy", "sandbox; default-src 'none'");
+        rpc_head_add(&head, "content-disposition", "attachment");
+        rpc_head_add(&head, "accept-ranges", "bytes");
+        rpc_head_add(&head, "etag", transfer->etag);
         if (transfer->content_range[0] != 0) {
-            add_header(&head, "content-range", transfer->content_range);
+            rpc_head_add(&head, "content-range", transfer->content_range);
         }
     }
     if (strcmp(status, "405") == 0) {
-        add_header(&head, "allow",
-                   call->json != NULL ? "POST"
-                   : transfer != NULL ? "DELETE, GET, HEAD, PUT"
-                                      : "GET, HEAD");
+        rpc_head_add(&head, "allow",
+                     call->json != NULL ? "POST"
+                     : transfer != NULL ? "DELETE, GET, HEAD, PUT"
+                                        : "GET, HEAD");
     }
     if (length != SIZE_MAX) {
         snprintf(length_text, sizeof(length_text), "%zu", length);
-        add_header(&head, "content-length", length_text);
+        rpc_head_add(&head, "content-length", length_text);
     }
     nghttp2_data_provider provider = {.source = {.ptr = call}, .read_callback = read};
     rpc_response_submitted(call, nghttp2_submit_response(call->connection->session, call->stream_id,
@@ -119,6 +114,11 @@ static void begin_response(struct rpc_call *call, const char *status, const char
 
 /* ---- Responses of known length ---- */
 
+static struct sr_bytes body_of(const struct rpc_call *call)
+{
+    return call->file.data != NULL ? call->file : sr_buf_bytes(&call->reply);
+}
+
 static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *out, size_t size,
                          uint32_t *data_flags, nghttp2_data_source *source, void *user_data)
 {
@@ -127,24 +127,23 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream_id, uint8_t *o
     (void)user_data;
     struct rpc_call *call = source->ptr;
     size_t taken = size < call->reply_left ? size : call->reply_left;
-    memcpy(out, call->reply.data + call->reply_offset, taken);
+    memcpy(out, body_of(call).data + call->reply_offset, taken);
     rpc_response_consumed(call, taken);
     *data_flags |= call->reply_left == 0 ? NGHTTP2_DATA_FLAG_EOF : 0;
     return (ssize_t)taken;
 }
 
-/* Sends the reply buffer of a finished call. */
+/* Sends the body of a finished call. */
 static void send_reply(struct rpc_call *call, const char *status, const char *type)
 {
-    size_t size = call->reply.size;
+    size_t size = body_of(call).size;
     bool has_body = size > 0 && call->method != RPC_HEAD;
     rpc_response_queued(call, has_body ? size : 0);
     begin_response(call, status, type, size, has_body ? read_body : NULL);
 }
 
-/* Responds with @body, taking it over. @status and @type must be string literals. */
-static void respond(struct rpc_call *call, const char *status, const char *type,
-                    struct sr_buf *body)
+void rpc_web_respond(struct rpc_call *call, const char *status, const char *type,
+                     struct sr_buf *body)
 {
     sr_check(call->state != RPC_CALL_RESPONDED && !call->streams);
     rpc_call_finish(call);
@@ -155,11 +154,11 @@ static void respond(struct rpc_call *call, const char *status, const char *type,
     send_reply(call, status, type);
 }
 
-static void respond_text(struct rpc_call *call, const char *status, const char *text)
+void rpc_web_respond_text(struct rpc_call *call, const char *status, const char *text)
 {
     struct sr_buf body = {0};
     sr_buf_append(&body, text, strlen(text));
-    respond(call, status, "text/plain; charset=utf-8", &body);
+    rpc_web_respond(call, status, "text/plain; charset=utf-8", &body);
 }
 
 /* etcd uses different error formats for unary and streaming calls. */
@@ -390,16 +389,16 @@ static void respond_with_page(struct rpc_call *call)
     /* Clients read /version to choose a protocol before they log in. */
     if (!call->connection->loop->rpc->is_admin && page.is_anonymous &&
         strcmp(path, "/version") != 0) {
-        respond_text(call, "403", "a client certificate is required\n");
+        rpc_web_respond_text(call, "403", "a client certificate is required\n");
         return;
     }
     bool found = handler->on_page != NULL && handler->on_page(handler->arg, &page);
     if (!found) {
-        respond_text(call, "404", "404 page not found\n");
+        rpc_web_respond_text(call, "404", "404 page not found\n");
     } else if (call->method == RPC_GET || call->method == RPC_HEAD || page.status == 403) {
-        respond(call, status_text(page.status), page.type, &page.body);
+        rpc_web_respond(call, status_text(page.status), page.type, &page.body);
     } else {
-        respond_text(call, "405", "Method Not Allowed\n");
+        rpc_web_respond_text(call, "405", "Method Not Allowed\n");
     }
     sr_buf_close(&page.body);
 }
@@ -415,10 +414,10 @@ static bool begin_transfer(struct rpc_call *call)
     const char *error = rpc_transfer_begin(call);
     call->call.operations = &rpc_web_operations;
     if (rpc_transfer_is_from_browser(call)) {
-        respond_text(call, "403",
-                     "requests from web pages, or for another host, are not allowed\n");
+        rpc_web_respond_text(call, "403",
+                             "requests from web pages, or for another host, are not allowed\n");
     } else if (call->method == RPC_POST || call->method == RPC_OTHER_METHOD) {
-        respond_text(call, "405", "Method Not Allowed\n");
+        rpc_web_respond_text(call, "405", "Method Not Allowed\n");
     } else if (error != NULL) {
         rpc_call_reject(call, SR_API_TRANSFER_INVALID, error);
     }
@@ -434,10 +433,13 @@ bool rpc_web_begin(struct rpc_call *call)
     }
     call->json = sr_gateway_find(path);
     call->call.is_json = true;
+    if (call->call.is_console) {
+        return rpc_console_begin(call);
+    }
     if (call->has_origin) { /* any website could use the browser's certificate, or a local proxy */
-        respond_text(call, "403", "requests from web pages are not allowed\n");
+        rpc_web_respond_text(call, "403", "requests from web pages are not allowed\n");
     } else if (call->json != NULL && call->method != RPC_POST) {
-        respond_text(call, "405", "Method Not Allowed\n");
+        rpc_web_respond_text(call, "405", "Method Not Allowed\n");
     } else if (call->json != NULL) {
         call->call.path = call->json->path;
         call->call.operations = &rpc_web_operations;
@@ -445,7 +447,7 @@ bool rpc_web_begin(struct rpc_call *call)
     } else if (strncmp(path, RPC_TRANSFER_PATH, strlen(RPC_TRANSFER_PATH)) == 0) {
         return begin_transfer(call);
     } else if (is_below_v3(path)) {
-        respond_text(call, "404", "Not Found\n");
+        rpc_web_respond_text(call, "404", "Not Found\n");
     } else {
         respond_with_page(call);
     }

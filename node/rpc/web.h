@@ -22,6 +22,20 @@ bool rpc_web_next_value(struct rpc_call *call, size_t at, struct sr_bytes *ret);
 
 /* ---- Responses ---- */
 
+#define RPC_HEADERS_MAX 20
+
+struct rpc_head {
+    nghttp2_nv headers[RPC_HEADERS_MAX];
+    size_t count;
+};
+
+/* @value must stay valid until the headers are submitted. */
+void rpc_head_add(struct rpc_head *head, const char *name, const char *value);
+/* Responds with @body, taking it over. @status and @type must be string literals. */
+void rpc_web_respond(struct rpc_call *call, const char *status, const char *type,
+                     struct sr_buf *body);
+void rpc_web_respond_text(struct rpc_call *call, const char *status, const char *text);
+
 extern const struct sr_call_operations rpc_web_operations;
 /* Sends the error of a finished call. @status is the HTTP status that gRPC would use, which is 200
  * for errors of the service. */
@@ -33,5 +47,14 @@ void rpc_web_put_message(struct rpc_call *call, struct sr_bytes message);
 /* Appends the end of the stream, with the error if there is one. */
 void rpc_web_put_end(struct rpc_call *call, const struct sr_failure *failure);
 void rpc_download_free(struct rpc_download *download); /* accepts NULL */
+
+/* ---- console.c: requests on the console port ---- */
+
+/* Keeps a request header if the next two functions need it. */
+void rpc_console_save_header(struct rpc_call *call, const char *name, const char *value);
+/* Continues rpc_web_begin, which has set call->json, and has the same result. */
+bool rpc_console_begin(struct rpc_call *call);
+/* Adds the headers that restrict browsers, and those of CORS, to any response. */
+void rpc_console_add_headers(const struct rpc_call *call, struct rpc_head *head);
 
 #endif

@@ -12,6 +12,7 @@
 #include "storage/encryption/archive_key.h"
 #include "storage/policy/policy.h"
 #include "storage/policy/table.h"
+#include "storage/policy/web_origin.h"
 
 _Static_assert(SR_SUBJECT_PATTERN_BYTES_MAX == 127, "see the rule");
 
@@ -197,6 +198,17 @@ static const struct sr_config_key person_keys[] = {
     {0}};
 #undef OWNER
 
+/* The section admits tokens without a certificate, and decides where people type their passwords. */
+#define OWNER struct sr_issuer_console
+static const struct sr_config_key issuer_console_keys[] = {
+    SHORT_TEXT("client_id", client_id, REQUIRED, UNLESS_REMOVED),
+    SHORT_TEXT("authorization_url", authorization_url, .check = sr_web_url_check, REQUIRED, UNLESS_REMOVED),
+    SHORT_TEXT("token_url", token_url, .check = sr_web_url_check, REQUIRED, UNLESS_REMOVED),
+    SHORT_TEXT("scope", scope, UNLESS_REMOVED),
+    SHORT_TEXT("resource", resource, UNLESS_REMOVED),
+    {0}};
+#undef OWNER
+
 #define OWNER struct sr_issuer
 static const struct sr_config_key issuer_keys[] = {
     TEXT("name", name, .check = sr_schema_check_name, REQUIRED),
@@ -216,6 +228,7 @@ static const struct sr_config_key issuer_keys[] = {
     LIST("required_claims", required_claims, OF_STRUCT(sr_claim_test, claim_test_keys), 0, 8, LOWER),
     LIST("rules", rules, OF_STRUCT(sr_issuer_rule, issuer_rule_keys), 0, SR_ISSUER_RULES_MAX, HIGHER),
     LIST("people", people, OF_STRUCT(sr_issuer_person, person_keys), 0, SR_ADMINISTRATORS_MAX),
+    OPTIONAL("console", console, OF_STRUCT(sr_issuer_console, issuer_console_keys), UNLESS_REMOVED),
     {0}};
 #undef OWNER
 

@@ -209,7 +209,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     fake_stream.is_undecided = !choices.with_preface;
     loop->draining = false;
     loop->drain_reported = true;
-    rpc_connection_open(loop, -1, 0);
+    rpc_connection_open(loop, -1, 0, false);
     fake_stream.events->on_open(fake_stream.arg, &fake_stream);
     rpc_loop_flush(loop);
     feed(data + 1, size - 1, &choices);

@@ -184,6 +184,7 @@ class Node:
         self.process = None
         self.backup = None
         self.audit = None
+        self.console = None
         self.subjects = None  # erasure.subjects
         self.grace_period_ms = 0  # erasure.grace_period; None: the default
         self.address_overrides = None  # peer.address_overrides
@@ -229,6 +230,7 @@ class Node:
                         "grace_period": "7d" if self.grace_period_ms is None else f"{self.grace_period_ms}ms"},
             **({"backup": self.backup} if self.backup else {}),
             **({"audit": self.audit} if self.audit else {}),
+            **({"console": self.console} if self.console else {}),
             **({"auth": self.cluster.auth} if self.cluster.auth else {}),
             "log": {"level": "info"},
         }

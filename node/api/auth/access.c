@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/api/auth/auth.h"
+#include "node/api/auth/console.h"
 #include "node/api/core/request_id.h"
 #include "node/cluster/join_token.h"
 #include "proto/access_change.h"
@@ -597,6 +598,9 @@ bool api_authenticate_call(struct sr_api *api, struct sr_call *call, unsigned fl
         (error != SR_API_ADMINISTRATOR_REVOKED || (flags & FOR_REVOKED) == 0)) {
         sr_call_fail_api(call, error);
         return false;
+    }
+    if (call->is_console) {
+        return api_authenticate_console(api, call, flags);
     }
     if ((flags & LOGIN) == 0 && api_has_identity_token(api, call) && api_auth_is_enabled(api)) {
         return api_authenticate_token(api, call, flags);

@@ -17,6 +17,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
+#include "node/api/auth/console.h"
 #include "node/api/auth/token_cache.h"
 #include "node/cluster/join_token.h"
 #include "proto/attribution.h"
@@ -326,6 +327,10 @@ static bool admit(struct sr_api *api, struct sr_call *call, enum sr_token_use us
 bool api_authenticate_token(struct sr_api *api, struct sr_call *call, unsigned flags)
 {
     if (!admit(api, call, SR_TOKEN_OF_CALLER, flags)) {
+        return false;
+    }
+    /* An account that the console denies must not get one of the client port's slots. */
+    if (call->is_console && !api_console_admits_caller(api, call)) {
         return false;
     }
     if (call->is_anonymous && !*call->has_logged_in) {

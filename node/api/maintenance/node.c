@@ -13,11 +13,27 @@
 
 #define REASON_BYTES_MAX 200
 
+/* The console port verifies clients as the client port does, but never accepts a password. */
+static void describe_console_port(const struct sr_certificates *certificates,
+                                  struct sr_arena *arena, Strongroom__V1__TlsPort *ret)
+{
+    sr_tls_port_describe(sr_certificates_port(certificates, SR_PORT_CLIENT), arena, ret);
+    ret->client_certificate_optional = false;
+    ret->unreplicated = 0; /* the client port reports them */
+    struct sr_tls_port *port = sr_certificates_port(certificates, SR_PORT_CONSOLE);
+    if (port != NULL) {
+        Strongroom__V1__TlsPort own = STRONGROOM__V1__TLS_PORT__INIT;
+        sr_tls_port_describe(port, arena, &own);
+        ret->chain = own.chain;
+        ret->n_chain = own.n_chain;
+    }
+}
+
 static void handle_tls_status(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const struct sr_config *config = api->env->config;
-    char *listen[SR_PORT_COUNT] = {config->client.listen, config->peer.listen,
-                                   config->admin.listen};
+    char *listen[SR_PORT_COUNT] = {config->client.listen, config->peer.listen, config->admin.listen,
+                                   config->console.listen};
     Strongroom__V1__TlsStatusResponse response = STRONGROOM__V1__TLS_STATUS_RESPONSE__INIT;
     Strongroom__V1__TlsPort ports[SR_PORT_COUNT];
     Strongroom__V1__TlsPort *pointers[SR_PORT_COUNT];
@@ -25,17 +41,21 @@ static void handle_tls_status(struct sr_api *api, struct sr_call *call, Protobuf
     (void)message;
     sr_arena_init(&arena, SIZE_MAX / 2);
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
+        if (listen[i] == NULL) {
+            continue;
+        }
         struct sr_tls_port *port = sr_certificates_port(api->env->certificates, i);
         strongroom__v1__tls_port__init(&ports[i]);
         ports[i].name = sr_unconst(sr_port_name(i));
         ports[i].listen = listen[i];
-        pointers[i] = &ports[i];
-        if (port != NULL) {
+        pointers[response.n_ports++] = &ports[i];
+        if (i == SR_PORT_CONSOLE) {
+            describe_console_port(api->env->certificates, &arena, &ports[i]);
+        } else if (port != NULL) {
             sr_tls_port_describe(port, &arena, &ports[i]);
         }
     }
     response.ports = pointers;
-    response.n_ports = SR_PORT_COUNT;
     response.administrators = api_policy(api)->cluster.administrators;
     response.n_administrators = api_policy(api)->cluster.administrators_count;
     api_reply(api, call, 0, &response.base);

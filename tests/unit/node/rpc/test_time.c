@@ -61,7 +61,7 @@ static int setup(void **state)
     rpc.message_bytes_max = SR_MESSAGE_BYTES_MAX;
     loop->handler = (struct sr_rpc_handler){
         .on_call = on_call, .on_cancel = on_call, .on_msg = on_msg, .on_tick = on_tick};
-    rpc_connection_open(loop, -1, 0);
+    rpc_connection_open(loop, -1, 0, false);
     return 0;
 }
 
@@ -92,6 +92,20 @@ static void tick_at(uint64_t second)
     rpc_budget_update_pressure(loop, now_ns);
     rpc_connection_tick(loop->connections, now_ns);
     rpc_loop_flush(loop);
+}
+
+static void idle_browser(void **state)
+{
+    (void)state;
+    fake_stream.events->on_open(fake_stream.arg, &fake_stream);
+    loop->connections->is_console = true;
+    receive(preface, sizeof(preface));
+    tick_at(59);
+    assert_int_equal(loop->connections->drain, RPC_DRAIN_NONE);
+    tick_at(61);
+    assert_int_equal(loop->connections->drain, RPC_DRAIN_NOTIFIED);
+    tick_at(63);
+    assert_true(loop->connections->closing);
 }
 
 /* Stream 1: POST / of application/grpc. */
@@ -494,6 +508,7 @@ int main(void)
         TEST(silent_client),
         TEST(responsive_client),
         TEST(drain_without_pong),
+        TEST(idle_browser),
         TEST(ping_flood),
         TEST(reset_flood),
         TEST(client_that_does_not_read),
