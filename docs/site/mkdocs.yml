@@ -43,6 +43,7 @@ nav:
       - C: docs/client.md
       - .NET: client/dotnet/README.md
       - Identity providers: docs/operations/identity-providers.md
+      - Set up the web console: docs/operations/console-setup.md
       - Clients without certificates: docs/operations/without-certificates.md
       - Storage for kube-apiserver: docs/operations/kube-apiserver.md
   - Operators:

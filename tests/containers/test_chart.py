@@ -27,6 +27,18 @@ def test_an_empty_list_opens_no_port(tools, sandbox):
     assert {rule["ports"][0]["port"]: len(rule["from"]) for rule in policy["spec"]["ingress"]} == {2379: 1, 2380: 1}
 
 
+def test_the_web_console_of_the_guide(tools, sandbox):
+    values = yaml.safe_load(blocks_of(ROOT / "docs/operations/console-setup.md", "yaml")[-1])
+    assert yaml.safe_load(rendered(sandbox, "config", values)["data"]["n1.yaml"])["console"] == {
+        "listen": "0.0.0.0:2383", "urls": values["webConsole"]["urls"],
+        "certificate": "/etc/strongroom/console.crt", "private_key": "/etc/strongroom/console.key"}
+    assert "path: console.key" in sandbox.run(f"{RENDER} -f values.yaml -s templates/members.yaml")
+    assert rendered(sandbox, "web-console", values)["spec"]["ports"] == [{"name": "web-console", "port": 443, "targetPort": "web-console"}]
+    rule = {"ports": [{"port": 2383}], "from": values["networkPolicy"]["webConsole"]}
+    assert rule in rendered(sandbox, "network-policy", values)["spec"]["ingress"]
+    assert "2383" not in str(rendered(sandbox, "network-policy", {"webConsole": {"enabled": True}}))
+
+
 def test_large_numbers_get_no_exponent(tools, sandbox):
     made = rendered(sandbox, "config", {"config": {"unstable": {"max_db_bytes": 1 << 40}}})
     assert f"max_db_bytes: {1 << 40}" in made["data"]["n1.yaml"]

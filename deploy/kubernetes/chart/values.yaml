@@ -55,6 +55,13 @@ serviceAccountTokens: false
 # the chart does not use that certificate to apply the policy either, and prints the command.
 console: true
 
+# The web console, on port 2383 of the Service RELEASE-web-console. See docs/operations/console-setup.md.
+webConsole:
+  enabled: false
+  urls: [] # the origins that browsers use, such as https://records.example.org
+  certificateSecret: "" # a Secret with a tls.crt and tls.key that browsers trust; default: each member's own
+  service: {type: ClusterIP, port: 2383, annotations: {}}
+
 # Allowed sources besides the members and the console. An empty list allows no others.
 networkPolicy:
   enabled: true
@@ -64,6 +71,7 @@ networkPolicy:
   monitoring:
     - namespaceSelector:
         matchLabels: {kubernetes.io/metadata.name: monitoring}
+  webConsole: [] # such as your ingress controller, or an ipBlock
 
 # If an issuer is set, cert-manager issues and renews the member and administrator certificates.
 certManager:

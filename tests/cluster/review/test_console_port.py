@@ -39,7 +39,7 @@ def test_files_need_no_credentials(site):
         "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'")
 
 
-def test_config_says_how_to_sign_in(site):
+def test_config_shows_how_to_sign_in(site):
     config = json.loads(fetch(site, "GET", "/config.json").body)
     assert config.pop("version")
     assert config == {"cluster": site.name, "urls": [site.nodes[0].console_url], "idle_timeout_ms": 900000, "has_certificate": False,

@@ -64,4 +64,15 @@ peer:
 admin:
   tls: {<<: *tls, ca: /etc/strongroom/monitoring-ca.crt}
   unauthenticated_probes: true
+{{- if (.Values.webConsole).enabled }}
+console:
+  listen: 0.0.0.0:2383
+  {{- with .Values.webConsole.urls }}
+  urls: {{ toJson . }}
+  {{- end }}
+  {{- if .Values.webConsole.certificateSecret }}
+  certificate: /etc/strongroom/console.crt
+  private_key: /etc/strongroom/console.key
+  {{- end }}
+{{- end }}
 {{- end }}

@@ -67,6 +67,9 @@ spec:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
             - {name: admin, containerPort: 2381}
+            {{- if ($.Values.webConsole).enabled }}
+            - {name: web-console, containerPort: 2383}
+            {{- end }}
           resources: {{- toYaml $.Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/strongroom}
@@ -91,6 +94,11 @@ spec:
                   items: [{key: {{ $name }}.yaml, path: {{ $full }}-0.yaml}, {key: policy.yaml, path: policy.yaml}]
               - secret: {name: {{ $full }}}
               - secret: {name: {{ $full }}-tls}
+              {{- if and ($.Values.webConsole).enabled ($.Values.webConsole).certificateSecret }}
+              - secret:
+                  name: {{ $.Values.webConsole.certificateSecret | quote }}
+                  items: [{key: tls.crt, path: console.crt}, {key: tls.key, path: console.key}]
+              {{- end }}
         - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 64Mi}}
         {{- if $.Values.serviceAccountTokens }}
         - name: kubernetes-api

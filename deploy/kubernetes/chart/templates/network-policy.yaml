@@ -21,6 +21,10 @@ spec:
         {{- with .Values.networkPolicy.clients }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+    {{- if and (.Values.webConsole).enabled .Values.networkPolicy.webConsole }}
+    - ports: [{port: 2383}]
+      from: {{- toYaml .Values.networkPolicy.webConsole | nindent 8 }}
+    {{- end }}
     {{- with .Values.networkPolicy.monitoring }}
     - ports: [{port: 2381}]
       from: {{- toYaml . | nindent 8 }}
