@@ -104,6 +104,7 @@ nav:
       - docs/limits.md
       - docs/architecture.md
       - Threat model: docs/security.md
+      - docs/console.md
       - docs/compliance.md
       - docs/reference/evidence.md
       - docs/etcd-compatibility.md
