@@ -86,6 +86,27 @@ void sr_append_prefix_end(struct sr_bytes prefix, struct sr_buf *out)
     out->data[out->size - 1]++;
 }
 
+const char *sr_permission_access_name(const Authpb__Permission *permission)
+{
+    static const char *const names[] = {"read", "write", "readwrite"};
+    return (size_t)permission->permtype < sizeof(names) / sizeof(names[0])
+               ? names[permission->permtype]
+               : "?";
+}
+
+const char *sr_permission_range_kind(const Authpb__Permission *permission)
+{
+    ProtobufCBinaryData end = permission->range_end;
+    struct sr_buf after = {0};
+    sr_append_prefix_end(sr_bytes_from(permission->key), &after);
+    bool is_prefix = sr_bytes_equal(sr_buf_bytes(&after), sr_bytes_from(end));
+    sr_buf_close(&after);
+    if (is_prefix || end.len == 0) {
+        return is_prefix ? "prefix" : "key";
+    }
+    return end.len == 1 && end.data[0] == 0 ? "from-key" : "end";
+}
+
 /* ---- Phrases ---- */
 
 static void append_quoted(struct sr_buf *out, const char *label, struct sr_bytes name)

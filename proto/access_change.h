@@ -41,4 +41,8 @@ void sr_access_change_describe(const Strongroom__AuthChange *change, struct sr_b
 /* Appends etcd's range end for the keys that begin with @prefix. One zero byte means no end. */
 void sr_append_prefix_end(struct sr_bytes prefix, struct sr_buf *out);
 
+/* Return "read", "write", or "readwrite"; and the option that selects the range, or "key". */
+const char *sr_permission_access_name(const Authpb__Permission *permission);
+const char *sr_permission_range_kind(const Authpb__Permission *permission);
+
 #endif

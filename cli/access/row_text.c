@@ -24,7 +24,7 @@ void row_text_append(struct sr_buf *text, const char *label, struct sr_bytes nam
 static void append_range(struct sr_buf *text, const Strongroom__ControlPrincipal *role,
                          const Authpb__Permission *range)
 {
-    const char *kind = auth_kind_of_range(range);
+    const char *kind = sr_permission_range_kind(range);
     row_text_append(text, " of role ", sr_bytes_of(role->name));
     row_text_append(text, " on ", sr_bytes_from(range->key));
     if (strcmp(kind, "end") == 0) {
@@ -98,7 +98,7 @@ void row_text_describe(const Strongroom__ControlValue *value, struct sr_buf *tex
         break;
     case SR_CONTROL_KIND(PERMISSION):
         row_text_append(text, "permission ",
-                        sr_bytes_of(auth_access_name(value->permission->permission)));
+                        sr_bytes_of(sr_permission_access_name(value->permission->permission)));
         append_range(text, value->permission->role, value->permission->permission);
         break;
     case SR_CONTROL_KIND(RULE):

@@ -93,7 +93,7 @@ void access_add_protected_rows(const Strongroom__V1__DescribeAccessResponse *acc
 static void add_permission(json_t *rows, const char *user, const char *role,
                            const Authpb__Permission *permission, const char *access)
 {
-    const char *range = auth_kind_of_range(permission);
+    const char *range = sr_permission_range_kind(permission);
     if (strcmp(range, "from-key") == 0 && permission->key.len == 1 &&
         permission->key.data[0] == 0) {
         report_add_row(rows, "{so so ss ss}", "user", report_json_text(user), "role",
@@ -119,7 +119,7 @@ static void add_role(const Strongroom__V1__DescribeAccessResponse *access, json_
     const Strongroom__Role *role = find_role(access->state, name);
     for (size_t i = 0; i < role->n_permissions; i++) {
         add_permission(rows, user, name, role->permissions[i],
-                       auth_access_name(role->permissions[i]));
+                       sr_permission_access_name(role->permissions[i]));
     }
     for (size_t i = 0; i < role->n_rules; i++) {
         const Strongroom__V1__Rule *rule = role->rules[i];

@@ -21,8 +21,4 @@ int auth_change(struct command_context *ctx, enum sr_method_id method,
 /* Prints @count @names, one per line or as the JSON array @field. Returns EXIT_DONE. */
 int auth_print_names(const char *field, char *const *names, size_t count);
 
-/* Return "read", "write", or "readwrite"; and the option that selects the range, or "key". */
-const char *auth_access_name(const Authpb__Permission *permission);
-const char *auth_kind_of_range(const Authpb__Permission *permission);
-
 #endif

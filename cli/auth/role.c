@@ -9,8 +9,6 @@
 #include "proto/strongroom.pb-c.h"
 
 #define ACCESS_COUNT 3
-static const char *const accesses[ACCESS_COUNT] = {"read", "write",
-                                                   "readwrite"}; /* in protobuf order */
 
 /* Builds a permission for the keys that the last argument and the options select. It points into
  * @end. */
@@ -65,7 +63,9 @@ static int grant_permission(struct command_context *ctx)
         return change_rule(ctx, STRONGROOM__V1__RULE__KIND__ERASE, false);
     }
     unsigned access = 0;
-    while (access + 1 < ACCESS_COUNT && strcmp(ctx->args[1], accesses[access]) != 0) {
+    while (access + 1 < ACCESS_COUNT &&
+           strcmp(ctx->args[1],
+                  sr_permission_access_name(&(Authpb__Permission){.permtype = access})) != 0) {
         access++;
     }
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
@@ -95,31 +95,13 @@ static int revoke_permission(struct command_context *ctx)
                        "no longer has the permission");
 }
 
-const char *auth_access_name(const Authpb__Permission *permission)
-{
-    return (unsigned)permission->permtype < ACCESS_COUNT ? accesses[permission->permtype] : "?";
-}
-
-const char *auth_kind_of_range(const Authpb__Permission *permission)
-{
-    ProtobufCBinaryData end = permission->range_end;
-    struct sr_buf after = {0};
-    sr_append_prefix_end(sr_bytes_from(permission->key), &after);
-    bool is_prefix = sr_bytes_equal(sr_buf_bytes(&after), sr_bytes_from(end));
-    sr_buf_close(&after);
-    if (is_prefix || end.len == 0) {
-        return is_prefix ? "prefix" : "key";
-    }
-    return end.len == 1 && end.data[0] == 0 ? "from-key" : "end";
-}
-
 static void print_permission(struct output_table *table, const Authpb__Permission *permission,
                              const char *access)
 {
     struct strongroom_bytes key = {(const char *)permission->key.data, permission->key.len};
     struct strongroom_bytes end = {(const char *)permission->range_end.data,
                                    permission->range_end.len};
-    const char *kind = auth_kind_of_range(permission);
+    const char *kind = sr_permission_range_kind(permission);
     bool has_end = strcmp(kind, "end") == 0;
     if (output_is_json()) {
         json_t *object =
@@ -148,7 +130,7 @@ static int get_role(struct command_context *ctx)
         output_table_open(&table, titles, 3);
     }
     for (size_t i = 0; i < response->n_perm; i++) {
-        print_permission(&table, response->perm[i], auth_access_name(response->perm[i]));
+        print_permission(&table, response->perm[i], sr_permission_access_name(response->perm[i]));
     }
     Strongroom__V1__RoleRulesRequest role = STRONGROOM__V1__ROLE_RULES_REQUEST__INIT;
     enum sr_grpc_code code = SR_GRPC_OK;
