@@ -17,11 +17,8 @@ const Strongroom__V1__DescribeAccessResponse *access_fetch(struct sr_remote *rem
 /* Prints the pending @change, and whom it concerns in the cluster, which has @state. */
 bool access_print_change(struct sr_remote *remote, const Strongroom__V1__PolicyState *state,
                          const Strongroom__AuthChange *change, json_t *changes, struct sr_err *err);
-/* Prints what the declarations and issuers' rules of @policy would change in the cluster, which has
- * @state. */
-bool access_print_declared(struct sr_remote *remote, const Strongroom__V1__PolicyState *state,
-                           const struct sr_policy *policy, json_t *changes, struct sr_err *err);
-void access_print_index(const Strongroom__V1__IndexCreateRequest *index, bool is_protected,
-                        json_t *changes);
+void access_print_index(const Strongroom__V1__IndexCreateRequest *index, json_t *changes);
+/* Prints a change from storage/state/review/changes.h that is not a setting. */
+void access_print_line(const json_t *change);
 
 #endif

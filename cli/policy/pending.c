@@ -156,7 +156,7 @@ static bool print_action(struct sr_remote *remote, const Strongroom__V1__PolicyS
         is_readable = access_print_change(remote, state, action->access, changes_of(object), err);
         break;
     case SR_ACTION_KIND(CREATE_INDEX):
-        access_print_index(action->create_index, true, changes_of(object));
+        access_print_index(action->create_index, changes_of(object));
         break;
     case SR_ACTION_KIND(REINSTATE):
         print_named(object, "identity", sr_binary_from(sr_bytes_of(action->reinstate->name)),

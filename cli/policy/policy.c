@@ -13,6 +13,7 @@
 #include "cli/policy/access_changes.h"
 #include "proto/pending_action.h"
 #include "storage/policy/diff.h"
+#include "storage/state/review/changes.h"
 
 #define POLL_MS  100
 #define AWAIT_MS (SR_LAST_BACKUP_TIMEOUT_MS + 5000)
@@ -46,13 +47,6 @@ void policy_await_version(struct sr_remote *remote, uint64_t version)
 
 /* ---- Printing ---- */
 
-/* A value that came through the API need not be UTF-8, and must not disappear from a review. */
-static json_t *json_value(const char *value)
-{
-    json_t *text = value != NULL ? json_string(value) : json_null();
-    return text != NULL ? text : json_string("(not UTF-8)");
-}
-
 /* Prints the UTF-8 @text in YAML's double quotes, as ASCII. A JSON string would not do, because
  * YAML rejects the surrogate pairs that it has for characters beyond U+FFFF. */
 static void print_quoted(const char *text)
@@ -83,7 +77,7 @@ static void print_value(const char *value)
         fputs(value, stdout);
         return;
     }
-    json_t *text = json_value(value);
+    json_t *text = sr_review_value(value);
     print_quoted(json_string_value(text));
     json_decref(text);
 }
@@ -113,45 +107,45 @@ static void print_setting(const Strongroom__V1__PolicySetting *setting, const ch
     putchar('\n');
 }
 
-static void print_difference(void *arg, const struct sr_policy_difference *difference)
+static void print_difference(const json_t *change)
 {
-    json_array_append_new(arg,
-                          json_pack("{ss so so sb}", "path", difference->path, "from",
-                                    json_value(difference->from), "to", json_value(difference->to),
-                                    "weakens", difference->weakens));
-    if (output_is_json()) {
-        return;
-    }
+    const char *from = json_string_value(json_object_get(change, "from"));
+    const char *to = json_string_value(json_object_get(change, "to"));
     printf("%c %s: ",
-           difference->from == NULL ? '+'
-           : difference->to == NULL ? '-'
-                                    : '~',
-           difference->path);
-    if (difference->from != NULL) {
-        print_value(difference->from);
+           from == NULL ? '+'
+           : to == NULL ? '-'
+                        : '~',
+           json_string_value(json_object_get(change, "path")));
+    if (from != NULL) {
+        print_value(from);
     }
-    if (difference->to != NULL) {
-        fputs(difference->from != NULL ? " -> " : "", stdout);
-        print_value(difference->to);
+    if (to != NULL) {
+        fputs(from != NULL ? " -> " : "", stdout);
+        print_value(to);
     }
-    puts(difference->weakens ? " (weakens protection)" : "");
+    puts(json_is_true(json_object_get(change, "weakens")) ? " (weakens protection)" : "");
 }
 
 json_t *policy_print_changes(struct sr_remote *remote, const Strongroom__V1__PolicyState *state,
                              const struct sr_policy *to, struct sr_err *err)
 {
-    struct sr_policy from;
-    json_t *changes = NULL;
-    if (sr_policy_unpack(state->settings, state->n_settings, &from, err) == SR_OK) {
-        changes = json_array();
-        (void)sr_policy_compare(&from, to, print_difference, changes);
-    } else {
-        (void)sr_err_prefix(err, "this version cannot read the cluster's policy");
+    const Strongroom__V1__DescribeAccessResponse *access = NULL;
+    if (sr_review_needs_users(to) && (access = access_fetch(remote, err)) == NULL) {
+        return NULL;
     }
-    sr_policy_close(&from);
-    if (changes != NULL && !access_print_declared(remote, state, to, changes, err)) {
+    const struct sr_review_basis basis = {state, access != NULL ? access->state : NULL, SIZE_MAX};
+    json_t *changes = json_array();
+    if (sr_review_policy(&basis, to, changes, err) != SR_OK) {
         json_decref(changes);
         return NULL;
+    }
+    for (size_t i = 0; !output_is_json() && i < json_array_size(changes); i++) {
+        const json_t *change = json_array_get(changes, i);
+        if (json_object_get(change, "change") != NULL) {
+            access_print_line(change);
+        } else {
+            print_difference(change);
+        }
     }
     return changes;
 }
@@ -169,7 +163,7 @@ static int show(struct command_context *ctx)
     json_t *settings = json_object();
     for (size_t i = 0; i < state->n_settings; i++) {
         json_object_set_new(settings, state->settings[i]->path,
-                            json_value(state->settings[i]->value));
+                            sr_review_value(state->settings[i]->value));
     }
     output_result(json_pack("{sI so}", "version", (json_int_t)state->version, "settings", settings),
                   "# version %" PRIu64 "\n", state->version);

@@ -24,7 +24,8 @@ strongroom_library(sr_api
         maintenance/node.c
         policy/describe_access.c policy/policy.c policy/retention.c
         review/count_audit.c review/describe_erasure.c review/describe_subject.c review/list_access.c
-        review/list_pending.c review/report.c review/review.c review/search_audit.c
+        review/list_pending.c review/pending_effects.c review/pending_eligibility.c
+        review/report.c review/review.c review/search_audit.c
         subject/subject.c
         watch/interval_tree.c watch/watch.c watch/watch_group.c watch/watch_history.c watch/watch_index.c
         watch/watch_live.c watch/watcher.c

@@ -9,6 +9,7 @@ strongroom_library(sr_state
         policy/admission.c policy/confirmation.c policy/identities.c policy/issuer_keys.c
         policy/policy_state.c policy/retention_edit.c policy/safeguards.c policy/suspensions.c
         users/reconcile.c users/sessions_command.c users/users_command.c users/users_state.c
+        review/changes.c
         values/command_values.c values/dictionaries.c
         subject/erasure_state.c subject/subject_command.c subject/subject_result.c
         blob/format.c blob/garbage.c blob/read.c blob/source.c blob/upload.c

@@ -480,9 +480,15 @@ static bool is_delegated(struct sr_api *api, const Strongroom__Caller *caller,
 
 bool api_may_read_audit(struct sr_api *api, const struct sr_call *call)
 {
+    return api_may_administer(api, call, NULL, READS_AUDIT);
+}
+
+bool api_may_administer(struct sr_api *api, const struct sr_call *call,
+                        const ProtobufCMessage *message, unsigned flags)
+{
     Strongroom__Caller caller;
     if (api_identify(api, call, &caller) == SR_API_NONE &&
-        is_delegated(api, &caller, NULL, READS_AUDIT)) {
+        is_delegated(api, &caller, message, flags)) {
         return true;
     }
     return lists_administrators(api) ? api_is_named_admin(api, call)

@@ -100,6 +100,10 @@ enum sr_api_error api_permits_user_management(struct sr_api *api, const struct s
 enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *call);
 /* Whether the caller may read the audit log. */
 bool api_may_read_audit(struct sr_api *api, const struct sr_call *call);
+/* Whether the caller's rights suffice for an ADMIN_ONLY method with @flags. Nothing is logged.
+ * @message is its request, which only the flags about a subject need. */
+bool api_may_administer(struct sr_api *api, const struct sr_call *call,
+                        const ProtobufCMessage *message, unsigned flags);
 /* Authorizes a running ADMIN_ONLY call again. */
 enum sr_api_error api_reauthorize(struct sr_api *api, const struct sr_call *call);
 /* Whether the client's certificate identity is in cluster.administrators. False for a call with an

@@ -68,10 +68,15 @@ static bool is_former_administrator(const struct sr_policy *policy,
 bool sr_policy_admits_only_as_officer(struct sr_store *store, const Strongroom__Command *command)
 {
     const struct sr_policy *policy = sr_policy_current(store);
-    const struct sr_access *access = store->apply_context->access;
+    return sr_users_auth_enabled(store) &&
+           sr_policy_is_only_officer(policy, store->apply_context->access, command);
+}
+
+bool sr_policy_is_only_officer(const struct sr_policy *policy, const struct sr_access *access,
+                               const Strongroom__Command *command)
+{
     const Strongroom__Caller *caller = command->user;
     if (policy == NULL || caller == NULL || !sr_command_is_for_privacy_officers(command) ||
-        !sr_users_auth_enabled(store) ||
         !sr_access_has_role(access, caller, SR_ROLE_PRIVACY_OFFICER)) {
         return false;
     }

@@ -13,6 +13,9 @@
 #include "proto/command.h"
 #include "storage/mvcc/store.h"
 
+struct sr_access;
+struct sr_policy;
+
 /* Returns why the policy forbids @command, or SR_API_NONE. The reasons are a revoked certificate or
  * name, a public key to which the name is not bound, a caller who is no longer an administrator,
  * and a change of erasure that only a policy command may make. Until the cluster has a policy, only
@@ -28,5 +31,8 @@ enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Comm
  * command does not show, so the code that finds the action must check this. It is false while
  * authentication is disabled, because roles do not count then. */
 bool sr_policy_admits_only_as_officer(struct sr_store *store, const Strongroom__Command *command);
+/* The same while authentication is enabled, for any thread. @policy may be NULL. */
+bool sr_policy_is_only_officer(const struct sr_policy *policy, const struct sr_access *access,
+                               const Strongroom__Command *command);
 
 #endif

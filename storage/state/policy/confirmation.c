@@ -19,10 +19,11 @@
 #include "storage/state/core/context.h"
 #include "storage/state/policy/policy_state.h"
 
-static bool is_officer(const struct sr_store *store, const Strongroom__Caller *caller)
+static bool is_officer(const struct sr_confirmation *confirmation, const Strongroom__Caller *caller)
 {
-    const struct sr_access *access = store->apply_context->access;
-    return sr_users_auth_enabled(store) && sr_access_protected_keys(access)->ranges.count > 0 &&
+    const struct sr_access *access = confirmation->access;
+    return confirmation->is_for_privacy_officers && confirmation->is_auth_enabled &&
+           sr_access_protected_keys(access)->ranges.count > 0 &&
            sr_access_has_role(access, caller, SR_ROLE_PRIVACY_OFFICER);
 }
 
@@ -40,28 +41,50 @@ static enum sr_api_error check_people(const struct sr_policy *policy, const char
     return are_two ? SR_API_NONE : SR_API_SECOND_PERSON_UNKNOWN;
 }
 
+bool sr_confirmation_is_possible(const char *requester)
+{
+    return strncmp(requester, SR_REQUESTER_USER_PREFIX, strlen(SR_REQUESTER_USER_PREFIX)) != 0;
+}
+
+enum sr_api_error sr_confirmation_decide(const struct sr_confirmation *confirmation)
+{
+    const struct sr_policy *policy = confirmation->policy;
+    const Strongroom__Caller *caller = confirmation->caller;
+    const char *requester = confirmation->requester;
+    const char *approver = confirmation->approver;
+    if (caller != NULL && caller->token != NULL) {
+        return caller->administrator || is_officer(confirmation, caller)
+                   ? check_people(policy, confirmation->author, requester)
+                   : SR_API_SECOND_APPROVER;
+    }
+    /* Before the first policy, there is no list to check. Only an erasure can be confirmed then,
+     * because policy commands are rejected. */
+    bool is_eligible =
+        policy == NULL || sr_policy_lists_administrator(policy, approver) ||
+        is_officer(confirmation, &(Strongroom__Caller){.user = sr_unconst(approver)});
+    if (!is_eligible || sr_author_includes(requester, approver) ||
+        !sr_confirmation_is_possible(requester)) {
+        return SR_API_SECOND_APPROVER;
+    }
+    return confirmation->has_token_identities && sr_token_identity_parse(requester, NULL)
+               ? check_people(policy, requester, approver)
+               : SR_API_NONE;
+}
+
 enum sr_api_error sr_confirmation_check(struct sr_store *store, const char *requester,
                                         const char *approver, bool is_for_privacy_officers)
 {
     const struct sr_policy *policy = sr_policy_current(store);
     const struct sr_apply_context *context = store->apply_context;
-    const Strongroom__Caller *caller = context->caller;
-    if (caller != NULL && caller->token != NULL) {
-        return caller->administrator || (is_for_privacy_officers && is_officer(store, caller))
-                   ? check_people(policy, context->author, requester)
-                   : SR_API_SECOND_APPROVER;
-    }
-    /* Before the first policy, there is no list to check. Only an erasure can be confirmed then,
-     * because policy commands are rejected. */
-    bool is_eligible = policy == NULL || sr_policy_lists_administrator(policy, approver) ||
-                       (is_for_privacy_officers &&
-                        is_officer(store, &(Strongroom__Caller){.user = sr_unconst(approver)}));
-    if (!is_eligible || sr_author_includes(requester, approver) ||
-        strncmp(requester, SR_REQUESTER_USER_PREFIX, strlen(SR_REQUESTER_USER_PREFIX)) == 0) {
-        return SR_API_SECOND_APPROVER;
-    }
-    return context->policy->identities.has_token_identities &&
-                   sr_token_identity_parse(requester, NULL)
-               ? check_people(policy, requester, approver)
-               : SR_API_NONE;
+    const struct sr_confirmation confirmation = {
+        .policy = policy,
+        .access = context->access,
+        .is_auth_enabled = sr_users_auth_enabled(store),
+        .has_token_identities = context->policy->identities.has_token_identities,
+        .requester = requester,
+        .is_for_privacy_officers = is_for_privacy_officers,
+        .caller = context->caller,
+        .author = context->author,
+        .approver = approver};
+    return sr_confirmation_decide(&confirmation);
 }

@@ -123,22 +123,23 @@ int sr_declared_check(struct sr_policy_step *step, bool describes, enum sr_polic
     return SR_OK;
 }
 
-uint64_t sr_declared_digest(const struct sr_policy_step *step)
+uint64_t sr_declared_digest_of(const Strongroom__AuthState *users,
+                               const Strongroom__V1__PolicyState *state,
+                               const struct sr_policy *policy)
 {
     /* The calls depend on the state, which can change while a policy waits. The digest covers the
      * calls and not the file, so that only what was reviewed is carried out. An index contributes
      * only its name, because its definition is in the pending file, which cannot change. */
     SR_AUTO(sr_buf_close) struct sr_buf lines = {0};
     SR_AUTO(sr_access_changes_close) struct sr_access_changes changes;
-    sr_access_changes_open(&changes, sr_access_auth_state(sr_step_access(step)),
-                           step->policy.access);
+    sr_access_changes_open(&changes, users, policy->access);
     for (size_t i = 0; i < changes.count; i++) {
         sr_access_change_describe(&changes.list[i], &lines);
         sr_buf_append_u8(&lines, '\n');
     }
-    for (unsigned i = 0; i < step->policy.indexes_count; i++) {
-        if (sr_index_named(&step->next, step->policy.indexes[i].name) == NULL) {
-            sr_buf_append_text(&lines, step->policy.indexes[i].name);
+    for (unsigned i = 0; i < policy->indexes_count; i++) {
+        if (sr_index_named(state, policy->indexes[i].name) == NULL) {
+            sr_buf_append_text(&lines, policy->indexes[i].name);
             sr_buf_append_u8(&lines, '\n');
         }
     }
@@ -149,6 +150,12 @@ uint64_t sr_declared_digest(const struct sr_policy_step *step)
     uint8_t digest[SR_SHA256_BYTES];
     sr_check(sr_sha256(sr_buf_bytes(&lines), digest, NULL) == SR_OK);
     return sr_get_u64(digest);
+}
+
+uint64_t sr_declared_digest(const struct sr_policy_step *step)
+{
+    return sr_declared_digest_of(sr_access_auth_state(sr_step_access(step)), &step->next,
+                                 &step->policy);
 }
 
 static int apply_access(struct sr_policy_step *step, const char *requester)

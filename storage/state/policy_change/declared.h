@@ -28,6 +28,10 @@ int sr_declared_check(struct sr_policy_step *step, bool describes, enum sr_polic
  * pending policy stores it. If it differs later, the file would do something that was not reviewed,
  * such as bringing back a deleted user. */
 uint64_t sr_declared_digest(const struct sr_policy_step *step);
+/* The same for @policy in a cluster with @users and @state. Any thread. */
+uint64_t sr_declared_digest_of(const Strongroom__AuthState *users,
+                               const Strongroom__V1__PolicyState *state,
+                               const struct sr_policy *policy);
 /* Applies the checked declarations for @requester. Each change gets an audit entry, which clears
  * the description of the step's own. If the other effects of the policy have made the changes of
  * users and roles impossible, those are omitted, and an audit entry has the error. That can happen

@@ -9,7 +9,7 @@
  * its step has memory for only one.
  *
  * One table leads to the feature of each kind. A new kind needs a row here, its name and object in
- * proto/pending_action.c, and a case in sr_policy_state_check.
+ * proto/pending_action.c, and cases in sr_policy_state_check and api_effects_of_action.
  */
 #include "storage/state/policy_change/pending_command.h"
 
@@ -72,6 +72,20 @@ static const struct action_handlers *handlers_of(const Strongroom__V1__PendingAc
     return &kinds[kind];
 }
 
+bool sr_pending_is_for_privacy_officers(const Strongroom__V1__PendingAction *action)
+{
+    return handlers_of(action)->is_for_privacy_officers;
+}
+
+bool sr_pending_has_revoked_requester(const struct sr_policy_cache *cache,
+                                      const Strongroom__V1__PolicyState *state,
+                                      const Strongroom__V1__PendingAction *action)
+{
+    return !sr_action_is_decided(action) &&
+           (sr_policy_cache_revokes(cache, action->requester_revocation_id) ||
+            sr_identities_lost_issuer(state, action->requester));
+}
+
 static void describe_action(struct sr_policy_step *step, const char *operation,
                             const Strongroom__V1__PendingAction *action)
 {
@@ -94,10 +108,7 @@ static int carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAction 
      *
      * A decided purge is exempt, because it was already confirmed or due, and no longer rests on
      * its requester alone. */
-    if (!sr_action_is_decided(action) &&
-        (sr_policy_cache_revokes(step->store->apply_context->policy,
-                                 action->requester_revocation_id) ||
-         sr_identities_lost_issuer(&step->next, action->requester))) {
+    if (sr_pending_has_revoked_requester(step->store->apply_context->policy, &step->next, action)) {
         return sr_reject(step->err, SR_API_REQUESTER_REVOKED);
     }
     SR_TRY(handlers_of(action)->carry_out(step, action));

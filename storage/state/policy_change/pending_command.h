@@ -40,4 +40,16 @@ int sr_pending_cancel(struct sr_policy_step *step,
  * A step has memory for carrying out one action, so further due ones wait for the next command. */
 int sr_pending_advance(struct sr_policy_step *step, uint64_t elapsed_ms);
 
+/* ---- Any thread ---- */
+
+struct sr_policy_cache;
+
+/* Whether privacy officers may confirm and cancel @action, which is from an installed state. */
+bool sr_pending_is_for_privacy_officers(const Strongroom__V1__PendingAction *action);
+/* Whether @action cannot take effect, because its requester's certificate or issuer is no longer
+ * trusted. */
+bool sr_pending_has_revoked_requester(const struct sr_policy_cache *cache,
+                                      const Strongroom__V1__PolicyState *state,
+                                      const Strongroom__V1__PendingAction *action);
+
 #endif

@@ -9,6 +9,7 @@ import shutil
 
 import pytest
 
+from harness.auth.pending import pending_effects
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.purges import confirm, request_purge
 from harness.backup.recover import RecoverySource, backdate, move, recover
@@ -190,6 +191,7 @@ def test_the_release_of_a_hold_waits_for_the_grace_period(site):
     new = miss(site, release)
     assert texts(accept(site, new, merge(site, new)), "pending") == ["release hold on person/1/ for case claim"]
     assert (holds(new), [action["kind"] for action in cli_json(new, "pending", "list")]) == (["person/1/"], ["merge", "release"])
+    assert re.search("no longer wait for the legal holds.*Release the legal hold.*cannot take effect yet", pending_effects(new), re.S)
     assert texts(merge(site, new)) == []
 
 

@@ -18,6 +18,7 @@ from harness.admin import metric, page, wait_unready
 from harness.alerts import RULES, promtool
 from harness.audit import cluster as audited
 from harness.audit.report import Report
+from harness.auth.pending import pending_effects
 from harness.auth.tls import connect
 from harness.auth.users import run_confirmed
 from harness.backup.remainders import discard, superseded, wait_inherited
@@ -406,6 +407,7 @@ def test_discarding_a_remainder_needs_a_second_administrator(protected):
     pending = discard(cluster, old)["pending_id"]
     [action] = run(cluster, "pending", "list")
     assert (action["id"], action["kind"], action["cluster"]) == (pending, "discard", old) and action["left_ms"] > 6 * 86400000
+    assert f"Give up what only the backups of the superseded cluster {old} have" in pending_effects(cluster)
     assert "other than its requester" in error_of(cluster, "pending", "confirm", pending)
     assert has_keys() and superseded(cluster, old)["remainder"] == "records"
     run(cluster, "pending", "confirm", pending, client="officer")

@@ -147,6 +147,7 @@ METHODS = [
     ("strongroom.v1.Policy/GetRetention", field(1, "other/1/"), ROOT),
     ("strongroom.v1.Erasure/ListDue", b"", ROOT),
     ("strongroom.v1.Policy/AddDictionary", b"", ROOT),
+    ("strongroom.v1.Review/ListPending", b"", ROOT),
     ("strongroom.v1.Policy/RemoveDictionary", b"", ROOT),
     ("strongroom.v1.Node/TlsStatus", b"", ROOT),
     ("strongroom.v1.Node/Reload", b"", ROOT),
