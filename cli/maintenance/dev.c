@@ -28,6 +28,8 @@ struct dev {
     struct dev_node node;
     bool is_plaintext;
     struct dev_proxy proxy;
+    struct dev_proxy console; /* as root */
+    struct dev_proxy officer_console;
 };
 
 struct variable {
@@ -41,6 +43,7 @@ static int read_settings(const struct command_context *ctx, struct dev *dev)
     dev->is_plaintext = option_is_set(ctx, "--plaintext");
     dev->settings = (struct dev_settings){
         .on_all_interfaces = option_is_set(ctx, "--all-interfaces"),
+        .has_console = dev->command == NULL,
         .dir = option_text(ctx, "--dir", NULL),
         .port = (int)option_number(ctx, "--port",
                                    dev->command != NULL ? DEV_PORT_FREE : DEV_PORT_DEFAULT)};
@@ -125,8 +128,10 @@ static void print_text(const struct dev *dev, const struct variable *variables)
         print_for_shell(variables);
     }
     printf("# Ready after %u ms. Paste these lines into another shell.\n"
+           "# The console, as root: %s/\n"
+           "# The console, as officer, who confirms what root requests: %s/\n"
            "# Ctrl-C ends the node and removes its data.\n",
-           (unsigned)elapsed_ms(dev));
+           (unsigned)elapsed_ms(dev), dev->console.listener.url, dev->officer_console.listener.url);
 }
 
 static void print_json(const struct dev *dev, const struct variable *variables)
@@ -142,6 +147,9 @@ static void print_json(const struct dev *dev, const struct variable *variables)
     json_t *json = json_pack("{so}", "environment", environment);
     sr_json_set_text(json, "directory", dev->node.dir);
     sr_json_set_text(json, "admin_url", admin_url);
+    json_object_set_new(json, "console_url", json_sprintf("%s/", dev->console.listener.url));
+    json_object_set_new(json, "officer_console_url",
+                        json_sprintf("%s/", dev->officer_console.listener.url));
     sr_json_set_integer(json, "node_pid", dev->node.pid);
     sr_json_set_number(json, "ready_ms", elapsed_ms(dev));
     output_object(json);
@@ -229,7 +237,12 @@ static int start(struct dev *dev, struct sr_err *err)
     int port = dev->settings.port;
     dev->settings.port = dev->is_plaintext ? DEV_PORT_FREE : port;
     SR_TRY(dev_node_open(&dev->node, &dev->settings, err));
-    return dev->is_plaintext ? dev_proxy_open(&dev->proxy, &dev->node, port, err) : SR_OK;
+    SR_TRY(dev->is_plaintext ? dev_proxy_open(&dev->proxy, &dev->node, port, err) : SR_OK);
+    if (!dev->settings.has_console) {
+        return SR_OK;
+    }
+    SR_TRY(dev_proxy_open_console(&dev->console, &dev->node, "root", err));
+    return dev_proxy_open_console(&dev->officer_console, &dev->node, "officer", err);
 }
 
 static int run_dev(struct command_context *ctx)
@@ -243,6 +256,8 @@ static int run_dev(struct command_context *ctx)
     block_signals(&dev);
     code = start(&dev, &err) == SR_OK ? use_node(&dev) : report_start_failure(&err);
     dev_proxy_close(&dev.proxy);
+    dev_proxy_close(&dev.console);
+    dev_proxy_close(&dev.officer_console);
     dev_node_close(&dev.node);
     return code;
 }
@@ -252,8 +267,10 @@ const struct command dev_commands[] = {
         "dev", "-- [COMMAND]...", run_dev, "run a disposable node for development and tests",
         "Runs one node on 127.0.0.1. Its keys and data are in a new directory under TMPDIR, which "
         "is removed on exit. Once the node is ready, prints the environment for strongroom, "
-        "libstrongroom, and etcdctl, and runs until Ctrl-C. JSON output is one line with "
-        "environment, directory, admin_url, node_pid, and ready_ms.\n"
+        "libstrongroom, and etcdctl, and the addresses of the web console for root and officer, "
+        "which only your Unix user can open. Runs until Ctrl-C. JSON output is one line with "
+        "environment, directory, admin_url, console_url, officer_console_url, node_pid, and "
+        "ready_ms.\n"
         "With a COMMAND, prints nothing, runs it in that environment, and exits with its exit "
         "code.",
         OPTIONS(

@@ -265,6 +265,9 @@ static int write_config(const struct dev_node *node, const char *path, struct sr
             (const char *)dir.data + 1, node->ports[DEV_CLIENT], node->ports[DEV_PEER],
             node->ports[DEV_ADMIN], node->settings->on_all_interfaces ? "0.0.0.0" : "127.0.0.1");
     sr_buf_close(&dir);
+    if (node->settings->has_console) {
+        fprintf(file, "console: {listen: '127.0.0.1:%d'}\n", node->ports[DEV_CONSOLE]);
+    }
     return fclose(file) == 0 ? SR_OK : sr_err_errno(err, SR_IO, errno, "%s", path);
 }
 

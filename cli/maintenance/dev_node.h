@@ -18,11 +18,12 @@
 #define DEV_PORT_FREE    0
 #define DEV_PORT_DEFAULT (-1) /* 2379, or a free port if that is in use */
 
-enum { DEV_CLIENT, DEV_PEER, DEV_ADMIN, DEV_PORT_COUNT };
+enum { DEV_CLIENT, DEV_PEER, DEV_ADMIN, DEV_CONSOLE, DEV_PORT_COUNT };
 
 struct dev_settings {
     int port;                     /* for clients */
     bool on_all_interfaces;       /* for clients; otherwise only on the loopback address */
+    bool has_console;             /* on the loopback address */
     const char *dir;              /* to create; NULL: a new one under TMPDIR */
     struct default_policy policy; /* with users, authentication is enabled */
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the proxy in front of a development node.
+ * Runs the proxies in front of a development node.
  */
 #include "cli/maintenance/dev_proxy.h"
 
@@ -41,6 +41,17 @@ static int start(struct dev_proxy *proxy, struct proxy_server *server, struct sr
     return SR_OK;
 }
 
+static int open_proxy(struct dev_proxy *proxy, const struct proxy_options *options, int port,
+                      struct sr_err *err)
+{
+    SR_AUTO_PTR(proxy_server_free) struct proxy_server *server = NULL;
+    SR_TRY(proxy_server_new(options, &server, err));
+    SR_TRY(listen_on(&proxy->listener, port, err));
+    int status = start(proxy, server, err);
+    close(proxy->listener.fd);
+    return status;
+}
+
 int dev_proxy_open(struct dev_proxy *proxy, struct dev_node *node, int port, struct sr_err *err)
 {
     char *endpoint = node->endpoint;
@@ -50,12 +61,26 @@ int dev_proxy_open(struct dev_proxy *proxy, struct dev_node *node, int port, str
                                           .endpoints = &endpoint,
                                           .endpoint_count = 1,
                                           .connections_max = PROXY_CONNECTIONS_DEFAULT};
-    SR_AUTO_PTR(proxy_server_free) struct proxy_server *server = NULL;
-    SR_TRY(proxy_server_new(&options, &server, err));
-    SR_TRY(listen_on(&proxy->listener, port, err));
-    int status = start(proxy, server, err);
-    close(proxy->listener.fd);
-    return status;
+    return open_proxy(proxy, &options, port, err);
+}
+
+int dev_proxy_open_console(struct dev_proxy *proxy, const struct dev_node *node, const char *name,
+                           struct sr_err *err)
+{
+    char address[32];
+    char certificate[DEV_PATH_BYTES];
+    char key[DEV_PATH_BYTES];
+    (void)snprintf(address, sizeof(address), "127.0.0.1:%d", node->ports[DEV_CONSOLE]);
+    (void)snprintf(certificate, sizeof(certificate), "%s/%.63s.crt", node->dir, name);
+    (void)snprintf(key, sizeof(key), "%s/%.63s.key", node->dir, name);
+    char *endpoint = address;
+    const struct proxy_options options = {
+        .files = {.certificate = certificate, .private_key = key, .ca = node->ca},
+        .endpoints = &endpoint,
+        .endpoint_count = 1,
+        .connections_max = PROXY_CONNECTIONS_DEFAULT,
+        .only_own_user = true};
+    return open_proxy(proxy, &options, DEV_PORT_FREE, err);
 }
 
 void dev_proxy_close(struct dev_proxy *proxy)

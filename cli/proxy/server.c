@@ -17,6 +17,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "cli/proxy/peer_user.h"
 #include "cli/util/output.h"
 #include "node/net/address.h"
 #include "node/net/blocking.h"
@@ -40,6 +41,7 @@ struct proxy_server {
     struct endpoint endpoints[PROXY_ENDPOINTS_MAX];
     size_t endpoint_count;
     unsigned connections_max;
+    bool only_own_user;
     atomic_size_t next_endpoint;
     atomic_bool stop;
     _Atomic uint64_t quiet_until_ns;
@@ -145,13 +147,25 @@ static bool start_connection(struct proxy_server *server, int fd)
     return slot->server != NULL;
 }
 
+static bool is_permitted(struct proxy_server *server, int fd)
+{
+    struct sr_err err = {0};
+    int status = server->only_own_user ? proxy_check_peer_user(fd, &err) : SR_OK;
+    if (status != SR_OK && status != SR_NOT_FOUND) { /* browsers close spare connections */
+        warn(server, "connection rejected", err.text);
+    }
+    return status == SR_OK;
+}
+
 static void accept_connection(struct proxy_server *server, int listener)
 {
     int on = 1;
     int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd >= 0) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)); /* fails on Unix sockets */
-        if (!start_connection(server, fd)) {
+        if (!is_permitted(server, fd)) {
+            close(fd);
+        } else if (!start_connection(server, fd)) {
             close(fd);
             warn(server, "connection rejected", "too many connections; see --max-connections");
         }
@@ -230,6 +244,7 @@ int proxy_server_new(const struct proxy_options *options, struct proxy_server **
     struct sr_tls_bundle *bundle = NULL;
     server->endpoint_count = options->endpoint_count;
     server->connections_max = options->connections_max;
+    server->only_own_user = options->only_own_user;
     server->connections = sr_zalloc(options->connections_max * sizeof(*server->connections));
     for (size_t i = 0; i < options->endpoint_count; i++) {
         SR_TRY(parse_endpoint(options->endpoints[i], &server->endpoints[i], err));

@@ -15,6 +15,7 @@ struct proxy_options {
     char *const *endpoints; /* "[https://]host[:port]" */
     size_t endpoint_count;  /* 1 to PROXY_ENDPOINTS_MAX */
     unsigned connections_max;
+    bool only_own_user; /* reject the connections of other Unix users; requires a TCP listener */
 };
 
 struct proxy_server;

@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 import threading
+import urllib.request
 
 from harness.cluster import LONG_TIMEOUT_S, STRONGROOM, WAIT_TIMEOUT_S
 from harness.runner.report import reason_in
@@ -40,3 +41,11 @@ def dev_node(directory, port=0, *words, **options):
     with running(STRONGROOM, "dev", "--port", str(port), "-o", "json", *words, env={"TMPDIR": directory},
                  **options) as process:
         yield process, json.loads(process.stdout.readline())
+
+
+def caller_at(url):
+    """Returns the response of Auth.DescribeCaller through the relay of a console at url."""
+    headers = {"Content-Type": "application/json", "Origin": url.rstrip("/")}
+    request = urllib.request.Request(url + "v3/strongroom/auth/describe-caller", b"{}", headers)
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=WAIT_TIMEOUT_S) as response:
+        return json.load(response)
