@@ -10,7 +10,7 @@ import sys
 import urllib.request
 
 from harness.cluster import ROOT, STRONGROOM, is_free, wait_for
-from harness.dev_node import run
+from harness.dev_node import caller_at, run
 from harness.quickstart import location  # noqa: F401
 from harness.quickstart import QUICKSTART
 from harness.runbook import blocks_of
@@ -26,6 +26,9 @@ def test_up_runs_the_whole_product(location):
     assert sorted(member["zone"] for member in status["members"]) == ["a", "b", "c"]
     assert status["backup"]["targets"][0]["last_test_success_ms"]
 
+    consoles = re.findall(r"(http://\S+) \(as ", printed)
+    assert caller_at(consoles[0])["roles"] == ["privacy", "privacy-officer"] and caller_at(consoles[1])["administrator"]
+
     as_administrator = re.search("Act as an administrator: +(.*)", printed)[1]
     commands = printed.split("Use it:\n")[1].split("\n\n")[0] + f"""
         {as_administrator}
@@ -40,9 +43,13 @@ def test_up_runs_the_whole_product(location):
     assert "choose another --dir" in run(QUICKSTART, "tour", *options, code=1).stderr
     os.kill(int((directory / "n2/pid").read_text().split()[0]), 9)
     wait_for(lambda: is_free(base + 10), "n2 to exit")
+    assert all(caller_at(consoles[0]) for _ in range(3))  # one of these tries n2 first
+    os.kill(int((directory / "console-officer/pid").read_text().split()[0]), 9)
+    wait_for(lambda: is_free(base + 5), "the relay to exit")
     run(QUICKSTART, "up", "--dir", directory)
+    assert all(map(caller_at, consoles))
     run(QUICKSTART, "down", "--dir", directory)
-    assert not directory.exists() and is_free(base)
+    assert not directory.exists() and all(map(is_free, range(base, base + 6)))
 
 
 def test_plain_is_only_the_store(location):
