@@ -3,13 +3,9 @@ add_executable(strongroom
     commands.c completion.c help.c main.c manual.c parse.c profile.c
     access/emergency.c access/identity.c access/merge_changes.c access/merge_signers.c access/row_text.c
     access/witness.c
-    audit/audit.c audit/audit_follow.c audit/audit_log.c audit/audit_search.c audit/coverage.c audit/operations.c
-    audit/report.c audit/report_access.c audit/report_audit.c audit/report_encryption.c audit/report_entries.c
-    audit/report_entry.c audit/report_history.c
-    audit/report_erasure.c audit/report_html.c audit/report_phrases.c audit/report_print.c audit/report_privileges.c
-    audit/report_region.c audit/report_resilience.c audit/report_retention.c audit/report_section.c
-    audit/report_signature.c audit/report_tls.c
-    auth/access_rows.c auth/auth.c auth/role.c auth/user.c
+    audit/audit.c audit/audit_follow.c audit/audit_inputs.c audit/audit_search.c audit/operations.c
+    audit/report.c audit/report_print.c audit/report_signature.c
+    auth/auth.c auth/role.c auth/user.c
     backup/backup.c backup/discard_losses.c backup/print.c backup/rehearsal.c backup/restore_print.c backup/restore_test.c
     backup/restore_estimate.c backup/source.c backup/verify.c
     cluster/busiest.c cluster/drain.c cluster/init.c cluster/init_files.c cluster/member.c
@@ -34,11 +30,11 @@ add_executable(strongroom
     offline/takeover_hidden.c offline/unseal.c offline/work_dir.c
     policy/access_changes.c policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c policy/purge_wait.c
     proxy/listener.c proxy/peer_user.c proxy/proxy.c proxy/server.c
-    rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c
+    rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c rpc/report_source.c
     util/consent.c util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c
     watch/watch.c)
 target_link_libraries(strongroom PRIVATE
-    strongroom_static sr_proto sr_cluster sr_failover
+    strongroom_static sr_proto sr_cluster sr_failover sr_report
     sr_datadir_from_backup sr_datadir_from_etcd sr_restore sr_config sr_oidc PkgConfig::openssl
     PkgConfig::libcurl PkgConfig::libdw)
 strongroom_use_precompiled(strongroom)

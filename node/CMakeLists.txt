@@ -11,6 +11,7 @@ endfunction()
 
 # The daemon. Each folder depends only on those listed above it.
 add_subdirectory(config)
+add_subdirectory(report)
 add_subdirectory(net)
 add_subdirectory(peer)
 add_subdirectory(rpc)

@@ -13,6 +13,7 @@
 #include "cli/audit/coverage.h"
 #include "cli/backup/source.h"
 #include "cli/core/command.h"
+#include "cli/rpc/report_source.h"
 #include "cli/util/output.h"
 #include "cli/util/text.h"
 
@@ -403,7 +404,8 @@ static int add_copies(struct audit *audit, struct audit_log *log)
         }
     }
     if (audit->with_nodes) {
-        SR_TRY(audit_log_add_members(log, audit->remote, &audit->err));
+        struct remote_source source = remote_source_of(audit->remote);
+        SR_TRY(audit_log_add_members(log, &source.base, &audit->err));
     }
     return SR_OK;
 }

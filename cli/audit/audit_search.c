@@ -5,11 +5,11 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/rfc3339.h"
 #include "cli/audit/audit_log.h"
+#include "cli/audit/coverage.h"
 #include "cli/util/output.h"
 #include "cli/util/progress.h"
 #include "cli/util/text.h"
@@ -96,75 +96,6 @@ int audit_query_parse(const struct command_context *ctx, struct sr_audit_query *
     return check_query(ctx, query);
 }
 
-static ProtobufCBinaryData condition_of(const char *text)
-{
-    return sr_binary_from(sr_bytes_of(text != NULL ? text : ""));
-}
-
-static void add_filter(struct audit_log *log, const struct sr_audit_query *query,
-                       const char *operations, uint64_t since_ms)
-{
-    sr_check(log->filter_count < SR_AUDIT_FILTERS_MAX);
-    Strongroom__V1__AuditFilter *filter = &log->filters[log->filter_count];
-    log->filter_list[log->filter_count++] = filter;
-    strongroom__v1__audit_filter__init(filter);
-    filter->record = condition_of(query->key);
-    filter->is_prefix = query->is_prefix;
-    filter->user = condition_of(query->user);
-    filter->on_behalf_of = condition_of(query->on_behalf_of);
-    filter->operations = condition_of(operations);
-    filter->only_denied = query->only_denied;
-    filter->since_ms = since_ms;
-    filter->until_ms = query->until_ms;
-}
-
-void audit_log_select(struct audit_log *log, const struct sr_audit_query *query)
-{
-    if (log->scans_all || log->anchors.size > 0) { /* an anchor confirms only an unbroken chain */
-        return;
-    }
-    add_filter(log, query, query->operation, query->since_ms);
-    log->queries[log->query_count++] = *query;
-    if (query->since_ms != 0 && sr_audit_query_includes_watchers(query)) {
-        add_filter(log, query, "watch", 0);
-    }
-}
-
-void audit_log_select_any_time(struct audit_log *log, uint64_t future_ms)
-{
-    for (size_t i = 0; i < log->filter_count; i++) {
-        log->filters[i].since_ms = log->filters[i].until_ms = 0;
-    }
-    add_filter(log, &(struct sr_audit_query){0}, NULL, future_ms);
-}
-
-struct excluded {
-    const struct audit_log *log;
-    uint64_t match; /* an entry; 0: none */
-};
-
-static void find_match(void *arg, const struct sr_audit_entry *entry)
-{
-    struct excluded *excluded = arg;
-    for (size_t i = 0; i < excluded->log->query_count; i++) {
-        if (sr_audit_query_matches(&excluded->log->queries[i], entry)) {
-            excluded->match = entry->number;
-        }
-    }
-}
-
-int audit_log_check_excluded(const struct audit_log *log, const struct sr_audit_block *block,
-                             struct sr_err *err)
-{
-    struct excluded excluded = {.log = log};
-    SR_TRY(sr_audit_block_each(block, find_match, &excluded, err));
-    return excluded.match == 0
-               ? SR_OK
-               : sr_audit_corrupt(
-                     err, excluded.match,
-                     "false index: a block that it excludes has a match; use --full-scan");
-}
-
 /* ---- Printing ---- */
 
 static struct strongroom_bytes to_client_bytes(struct sr_bytes bytes)
@@ -231,4 +162,19 @@ void audit_entry_print(const struct sr_audit_entry *entry, const char *position)
         print_key(key.end);
     }
     putchar('\n');
+}
+
+bool audit_coverage_warn(const struct sr_audit_coverage *coverage, bool is_empty)
+{
+    char text[SR_AUDIT_GAP_CHARS];
+    for (enum sr_audit_gap gap = 0; gap < SR_AUDIT_GAP_UNAUTHENTICATED; gap++) {
+        if (sr_audit_coverage_text(coverage, gap, text) != NULL) {
+            output_warning("%s", text);
+        }
+    }
+    if (coverage->query->key != NULL && strchr(coverage->query->key, '*') != NULL) {
+        output_warning("the star was searched for literally, and not as a pattern");
+        return false; /* a script would take an empty result for proof that no key was used */
+    }
+    return sr_audit_coverage_is_complete(coverage, is_empty);
 }

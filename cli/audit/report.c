@@ -2,8 +2,8 @@
  *
  * Implements `strongroom audit report` and `strongroom audit verify-report`.
  *
- * The report reads the audit log, the policy, and the permissions once, builds each section as
- * JSON, renders that in memory, and signs the result. All of its calls are open to the role audit.
+ * The command builds the report itself (node/report), so that it relies on no single node. It
+ * renders the report in memory, and signs the result.
  */
 #include <inttypes.h>
 
@@ -11,131 +11,15 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/rfc3339.h"
-#include "cli/audit/report.h"
+#include "cli/audit/audit_log.h"
 #include "cli/audit/report_print.h"
 #include "cli/audit/report_signature.h"
-#include "cli/policy/access_changes.h"
-#include "cli/policy/policy.h"
+#include "cli/rpc/members.h"
+#include "cli/rpc/report_source.h"
 #include "cli/util/progress.h"
+#include "node/report/report.h"
 
 #define REPORT_BYTES_MAX ((size_t)1 << 30)
-
-static const struct {
-    const char *id;
-    const char *text;
-    void (*build)(struct report *report);
-} questions[] = {
-    {"access", "Who can read the protected records?", report_permissions},
-    {"record", "Who accessed this record?", report_record_access},
-    {"emergency", "Who used emergency access?", report_emergencies},
-    {"grants", "Who widened access, and what is pending?", report_grants},
-    {"privileges", "Who has privileges?", report_privileges},
-    {"issuers", "Which identity providers are trusted?", report_issuers},
-    {"logins", "Who failed to log in?", report_logins},
-    {"log", "Is the audit log intact?", report_audit_log},
-    {"retention", "What is kept for how long, and was anything removed early?", report_retention},
-    {"erasure", "Who was erased, and is that complete?", report_erasure},
-    {"encryption", "Is a stolen disk or backup unreadable?", report_encryption},
-    {"keys", "When were keys rotated?", report_key_rotation},
-    {"tls", "How are connections encrypted, and until when?", report_tls},
-    {"restores", "When did a restore test last pass, and how long did it take?",
-     report_restore_tests},
-    {"zones", "What happens if a zone is lost now?", report_zones},
-    {"standbys", "What happens if the primary region is lost now?", report_standbys},
-};
-
-/* A call that succeeds at its second endpoint leaves the first one's error, so these reset it. */
-static void read_policy_and_access(struct report *report)
-{
-    const Strongroom__V1__PolicyGetResponse *response =
-        policy_fetch(report->remote, false, &report->policy_err);
-    if (response != NULL) {
-        report->policy_state = response->state;
-        report->policy_err.status =
-            sr_policy_unpack(response->state->settings, response->state->n_settings,
-                             &report->policy, &report->policy_err);
-    }
-    report->access = access_fetch(report->remote, &report->access_err);
-    if (report->access != NULL) {
-        report->access_err.status = SR_OK;
-    }
-}
-
-static void read_cluster(struct report *report)
-{
-    const Members *members = report->members;
-    report->temporaries = json_array();
-    report->nodes = sr_zalloc((members->n_members + 1) * sizeof(*report->nodes));
-    for (size_t i = 0; i < members->n_members; i++) {
-        sr_remote_open_like(&report->nodes[i], report->remote);
-        sr_remote_redirect(&report->nodes[i], members->members[i]->client_urls,
-                           members->members[i]->n_client_urls);
-    }
-    report_read_audit(report);
-    read_policy_and_access(report);
-}
-
-static void report_close(struct report *report)
-{
-    for (size_t i = 0; report->nodes != NULL && i < report->members->n_members; i++) {
-        sr_remote_close(&report->nodes[i]);
-    }
-    sr_free(report->nodes);
-    for (size_t i = 0; i < REPORT_TOPIC_COUNT; i++) {
-        json_decref(report->found[i].rows);
-    }
-    audit_log_close(&report->log);
-    sr_policy_close(&report->policy);
-    json_decref(report->temporaries);
-}
-
-/* Adds the totals and the sections to @document, and returns the exit code. */
-static int build_sections(struct report *report, json_t *document)
-{
-    unsigned counts[REPORT_RESULT_COUNT] = {0};
-    json_t *sections = json_array();
-    for (size_t i = 0; i < sizeof(questions) / sizeof(questions[0]); i++) {
-        if ((questions[i].build == report_record_access && report->query.key == NULL) ||
-            (questions[i].build == report_issuers && !report_covers_issuers(report))) {
-            continue;
-        }
-        json_array_append_new(sections,
-                              report_begin_section(report, questions[i].id, questions[i].text));
-        progress_show("checking: %s", questions[i].id);
-        questions[i].build(report);
-        counts[report_end_section(report)]++;
-    }
-    progress_clear();
-    json_object_set_new(document, "results",
-                        json_sprintf("%u proved, %u not met, %u not verifiable",
-                                     counts[REPORT_PROVED], counts[REPORT_NOT_MET],
-                                     counts[REPORT_NOT_VERIFIABLE]));
-    json_object_set_new(document, "sections", sections);
-    return counts[REPORT_NOT_MET] > 0          ? EXIT_CONFLICT
-           : counts[REPORT_NOT_VERIFIABLE] > 0 ? EXIT_FAILED
-                                               : EXIT_DONE;
-}
-
-/* The stated period begins no earlier than the audit log, unless it also ends before that. */
-static uint64_t period_start_ms(const struct report *report)
-{
-    const struct sr_audit_query *query = &report->query;
-    uint64_t first_ms = report->coverage.first_ms;
-    bool ends_earlier = query->until_ms != 0 && query->until_ms < first_ms;
-    return ends_earlier || query->since_ms > first_ms ? query->since_ms : first_ms;
-}
-
-static json_t *begin_document(const struct report *report, const char *author)
-{
-    const Members *members = report->members;
-    const struct sr_audit_query *query = &report->query;
-    return json_pack("{so so so so so ss}", "cluster",
-                     sr_json_id(members->header != NULL ? members->header->cluster_id : 0),
-                     "version", report_json_text(members->version), "time",
-                     report_json_time(report->now_ms), "since",
-                     report_json_time(period_start_ms(report)), "until",
-                     report_json_time(query->until_ms), "signed_by", author);
-}
 
 static ssize_t append_output(void *out, const char *data, size_t size)
 {
@@ -145,23 +29,22 @@ static ssize_t append_output(void *out, const char *data, size_t size)
 
 static void render(json_t *document, struct sr_buf *out)
 {
-    FILE *stream = fopencookie(out, "w", (cookie_io_functions_t){.write = append_output});
-    sr_check(stream != NULL);
-    if (output_is_json()) { /* in ASCII, so that a client's key cannot control a terminal */
-        sr_check(json_dumpf(document, stream, JSON_COMPACT | JSON_ENSURE_ASCII) == 0);
-        fputc('\n', stream);
+    if (output_is_json()) {
+        report_render_json(document, out);
     } else if (output_is_html()) {
-        report_print_html(stream, document);
+        report_render_html(document, out);
     } else {
+        FILE *stream = fopencookie(out, "w", (cookie_io_functions_t){.write = append_output});
+        sr_check(stream != NULL);
         report_print_text(stream, document);
+        sr_check(!ferror(stream) && fclose(stream) == 0);
     }
-    sr_check(!ferror(stream) && fclose(stream) == 0);
 }
 
 static int print_report(struct command_context *ctx, struct report *report)
 {
-    const char *certificate = report->remote->settings[SETTING_CERTIFICATE];
-    const char *key = report->remote->settings[SETTING_KEY];
+    const char *certificate = ctx->remote.settings[SETTING_CERTIFICATE];
+    const char *key = ctx->remote.settings[SETTING_KEY];
     const char *hint = "use a client certificate with an ECDSA or RSA key, or --unsigned";
     bool signs = !option_is_set(ctx, "--unsigned");
     SR_AUTO(report_signer_close) struct report_signer signer = {0};
@@ -172,9 +55,12 @@ static int print_report(struct command_context *ctx, struct report *report)
     if (signs && report_signer_open(&signer, certificate, key, &ctx->err) != SR_OK) {
         return output_failure(ctx->command, EXIT_FAILED, hint, "%s", ctx->err.text);
     }
-    read_cluster(report);
-    json_t *document = begin_document(report, signs ? signer.author : "(not signed)");
-    int code = build_sections(report, document);
+    enum report_result worst = REPORT_PROVED;
+    json_t *document = report_build(report, signs ? signer.author : NULL, &worst);
+    progress_clear();
+    int code = worst == REPORT_NOT_MET          ? EXIT_CONFLICT
+               : worst == REPORT_NOT_VERIFIABLE ? EXIT_FAILED
+                                                : EXIT_DONE;
     SR_AUTO(sr_buf_close) struct sr_buf bytes = {0};
     render(document, &bytes);
     json_decref(document);
@@ -189,6 +75,7 @@ static int print_report(struct command_context *ctx, struct report *report)
 
 static int run_report(struct command_context *ctx)
 {
+    struct remote_source source = {0};
     SR_AUTO(report_close)
     struct report report = {.log.scans_all = option_is_set(ctx, "--full-scan"),
                             .key_service = option_text(ctx, "--key-service", NULL)};
@@ -202,9 +89,10 @@ static int run_report(struct command_context *ctx)
         return EXIT_USAGE;
     }
     report.now_ms = sr_clock_wall_ms(); /* after parsing, so that no age is in the future */
-    report.remote = command_remote(ctx);
-    report.members = members_fetch(report.remote, &ctx->err);
-    return report.members == NULL ? sr_remote_fail(report.remote, &ctx->err)
+    source = remote_source_of(command_remote(ctx));
+    report.source = &source.base;
+    report.members = members_fetch(source.remote, &ctx->err);
+    return report.members == NULL ? sr_remote_fail(source.remote, &ctx->err)
                                   : print_report(ctx, &report);
 }
 

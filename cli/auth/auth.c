@@ -9,7 +9,9 @@
 #include <string.h>
 
 #include "cli/access/witness.h"
-#include "cli/auth/access_rows.h"
+#include "cli/audit/report_print.h"
+#include "cli/rpc/report_source.h"
+#include "node/report/access_rows.h"
 
 /* Returns the ID of the pending action that the last call has created, or 0. */
 static uint64_t pending_id_of(const struct sr_remote *remote)
@@ -88,6 +90,30 @@ static int show_status(struct command_context *ctx)
     return EXIT_DONE;
 }
 
+static int describe_access(struct command_context *ctx)
+{
+    struct remote_source source = remote_source_of(command_remote(ctx));
+    struct access_description description = {0};
+    if (access_describe(&source.base, 0, &description, &ctx->err) != SR_OK) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    if (!description.is_enabled) {
+        output_warning("authentication is disabled, so every client may read and write everything");
+    }
+    if (output_is_json()) {
+        output_object(description.tables);
+        return EXIT_DONE;
+    }
+    const char *title = NULL;
+    json_t *rows = NULL;
+    json_object_foreach (description.tables, title, rows) {
+        printf("== %s\n", title);
+        report_print_text_rows(stdout, rows);
+    }
+    json_decref(description.tables);
+    return EXIT_DONE;
+}
+
 const struct command auth_commands[] = {
     GROUP("auth", "enable or disable authentication",
           "While authentication is disabled, every certificate from the CA may read and write "
@@ -95,7 +121,7 @@ const struct command auth_commands[] = {
     COMMAND("auth enable", "", enable_auth, "enable authentication",
             "Enables authentication. The user root must exist and have the role root.",
             REMOTE_OPTIONS),
-    COMMAND("auth describe", "", access_run_describe, "list who may do what",
+    COMMAND("auth describe", "", describe_access, "list who may do what",
             "Lists the readers and writers of each protected prefix, the permissions of each user, "
             "and the privileged identities with the methods that they may call. For "
             "administrators, and for users with the role audit.",

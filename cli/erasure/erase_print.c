@@ -29,12 +29,6 @@ json_t *erase_print_holders(const Strongroom__V1__ErasureStatusResponse *status,
     return list;
 }
 
-const char *erase_copy_kind(const Strongroom__KeyCopy *copy)
-{
-    static const char *const kinds[] = {"location", "member", "cluster"};
-    return (size_t)copy->kind < sizeof(kinds) / sizeof(kinds[0]) ? kinds[copy->kind] : "others";
-}
-
 json_t *erase_print_former(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
 {
     json_t *list = json_array();
@@ -222,19 +216,6 @@ json_t *erase_print_state(const char *subject, const Strongroom__V1__ErasureQuer
     json_object_set_new(result, "state", json_string(state));
     json_object_set_new(result, "held", json_boolean(found->held));
     return result;
-}
-
-uint64_t erase_last_expiry_ms(const Strongroom__V1__ErasureStatusResponse *status)
-{
-    uint64_t last_ms = 0;
-    for (size_t i = 0; i < status->n_readable_backups; i++) {
-        uint64_t expires_ms = status->readable_backups[i]->expires_ms;
-        if (expires_ms == 0) {
-            return 0;
-        }
-        last_ms = expires_ms > last_ms ? expires_ms : last_ms;
-    }
-    return last_ms;
 }
 
 static json_t *print_superseded(const Strongroom__V1__ReadableBackup *backup)

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+#include "node/report/statuses.h"
 #include "proto/erasure.pb-c.h"
 
 /* Prints which members and targets have destroyed the key of erasure @number. @status may be
@@ -39,10 +40,5 @@ json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status
 /* Prints the rest of `erase status`. Takes the array @hidden, of the results of erase_print_hidden.
  */
 void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status, json_t *hidden);
-
-/* Returns "location", "member", "cluster", or "others". */
-const char *erase_copy_kind(const Strongroom__KeyCopy *copy);
-/* Returns when the last readable backup expires, in Unix milliseconds, or 0 if that is unknown. */
-uint64_t erase_last_expiry_ms(const Strongroom__V1__ErasureStatusResponse *status);
 
 #endif

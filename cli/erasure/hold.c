@@ -10,6 +10,7 @@
 #include "base/rfc3339.h"
 #include "cli/access/witness.h"
 #include "cli/policy/purge_wait.h"
+#include "cli/rpc/report_source.h"
 #include "cli/util/text.h"
 #include "proto/message.h"
 
@@ -17,18 +18,8 @@ bool hold_each(struct sr_remote *remote,
                void (*visit)(void *arg, const Strongroom__V1__LegalHold *hold), void *arg,
                struct sr_err *err)
 {
-    Strongroom__V1__ListHoldsRequest request = STRONGROOM__V1__LIST_HOLDS_REQUEST__INIT;
-    const Strongroom__V1__ListHoldsResponse *page;
-    do {
-        page = (const void *)sr_remote_call(remote, SR_METHOD_POLICY_LIST_HOLDS, REMOTE_READ,
-                                            &request.base, NULL, err);
-        for (size_t i = 0; page != NULL && i < page->n_holds; i++) {
-            visit(arg, page->holds[i]);
-            request.after = page->holds[i]->subject;
-            request.after_case = page->holds[i]->case_name;
-        }
-    } while (page != NULL && page->more);
-    return page != NULL;
+    struct remote_source source = remote_source_of(remote);
+    return report_each_hold(&source.base, visit, arg, err);
 }
 
 /* Returns the subject, prefix, or key in the command's argument. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists the legal holds, for the command and the report.
+ * Lists the legal holds, and sends changes of them.
  */
 #ifndef SR_CLI_ERASURE_HOLD_H
 #define SR_CLI_ERASURE_HOLD_H

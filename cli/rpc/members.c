@@ -128,11 +128,6 @@ json_t *member_change_json(const char *done, const char *name, uint64_t id)
     return json_pack("{ss ss so}", "done", done, "name", name, "id", sr_json_id(id));
 }
 
-const char *member_name(const Member *member)
-{
-    return *member->name != 0 ? member->name : "(not joined)";
-}
-
 const char *member_role(const Member *member)
 {
     bool to_vote = member->desired_role == STRONGROOM__V1__ROLE__VOTER;
@@ -230,19 +225,6 @@ static void print_scrub(const char *name, const Strongroom__V1__Scrub *scrub)
         printf("; in progress, %u%%", scrub->percent);
     }
     puts("");
-}
-
-const Member *members_best_standby(const Members *members)
-{
-    const Member *best = NULL;
-    for (size_t i = 0; i < members->n_members; i++) {
-        const Member *member = members->members[i];
-        if (member->desired_role == STRONGROOM__V1__ROLE__STANDBY &&
-            (best == NULL || member->lag_ms < best->lag_ms)) {
-            best = member;
-        }
-    }
-    return best;
 }
 
 void members_print_summary(const Members *members)

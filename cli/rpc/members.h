@@ -6,10 +6,8 @@
 #define SR_CLI_RPC_MEMBERS_H
 
 #include "cli/rpc/remote.h"
+#include "node/report/statuses.h"
 #include "proto/strongroom.pb-c.h"
-
-typedef Strongroom__V1__MemberStatusResponse Members;
-typedef Strongroom__V1__Member Member;
 
 /* Fetches the members, sorted by name, into the remote's arena. Returns NULL and sets @err if no
  * endpoint responds. */
@@ -22,8 +20,6 @@ const Member *members_find(const Members *members, const char *name_or_id);
 /* The same. If there is none, @err lists the existing members. */
 const Member *members_require(const Members *members, const char *name_or_id, struct sr_err *err);
 const Member *members_by_id(const Members *members, uint64_t id);
-/* Returns the standby with the least lag, or NULL if there is none. */
-const Member *members_best_standby(const Members *members);
 /* Stops calling @member, which is about to stop. Uses the other endpoints or, if there are none,
  * the client URLs of the other members. */
 void members_exclude_endpoint(struct sr_remote *remote, const Members *members,
@@ -33,8 +29,6 @@ int members_remove(struct sr_remote *remote, const Member *member, bool force, s
 /* Returns "voter", "learner", "standby", "voter-to-be", or "standby-to-be". The role is in
  * parentheses if the member is not in the Raft configuration. */
 const char *member_role(const Member *member);
-/* Returns its name, or "(not joined)" for a member slot without a node. */
-const char *member_name(const Member *member);
 
 /* Returns the state of @member when no leader reports it. May use @out. */
 typedef const char *(*member_state_cb)(const void *arg, const Member *member,

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "cli/audit/report.h"
+#include "node/report/report.h"
 #include "proto/backup_service.pb-c.h"
 #include "storage/backup/archive.h"
 

@@ -7,14 +7,20 @@
  * An audit entry has more fields than fit across a page. So long and rarely needed columns are
  * printed below their row, over the full width.
  */
+#include <stdarg.h>
 #include <string.h>
 
-#include "cli/audit/report_print.h"
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "node/report/render.h"
 #include "storage/audit/detail.h"
 
-#define SHORT_CELL_BYTES     24 /* fits a timestamp; longer cells may wrap anywhere */
-#define ENTRY_COLUMNS_ACROSS "entry|time|operation|user|certificate|outcome"
-#define OTHER_COLUMNS_BELOW  "sha256|head|methods|used|end_user_audiences|required_claims"
+#define SHORT_CELL_BYTES 24 /* fits a timestamp; longer cells may wrap anywhere */
+
+static const char *const entry_columns_across[] = {"entry",       "time",    "operation", "user",
+                                                   "certificate", "outcome", NULL};
+static const char *const other_columns_below[] = {
+    "sha256", "head", "methods", "used", "end_user_audiences", "required_claims", NULL};
 
 static const char page_head[] =
     "<!DOCTYPE html>\n<html lang=en><meta charset=utf-8>\n"
@@ -52,46 +58,63 @@ static const char page_head[] =
     "</style>\n"
     "<h1>Strongroom compliance report</h1>\n";
 
-static void print_bytes(FILE *out, struct strongroom_bytes text)
+/* Prints short markup, in which no argument comes from a client. */
+__attribute__((format(printf, 2, 3))) static void print_markup(struct sr_buf *out,
+                                                               const char *format, ...)
+{
+    char text[256];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    sr_buf_append_text(out, text);
+}
+
+static void print_bytes(struct sr_buf *out, struct sr_bytes text)
 {
     for (size_t i = 0; i < text.size; i++) {
-        fprintf(out, strchr("<>&\"'", text.data[i]) != NULL ? "&#%d;" : "%c", text.data[i]);
+        if (strchr("<>&\"'", text.data[i]) != NULL) {
+            print_markup(out, "&#%d;", text.data[i]);
+        } else {
+            sr_buf_append_u8(out, text.data[i]);
+        }
     }
 }
 
 /* Prints the markup @before, and then the string @name of @object. */
-static void print_field(FILE *out, const char *before, const json_t *object, const char *name)
+static void print_field(struct sr_buf *out, const char *before, const json_t *object,
+                        const char *name)
 {
-    fputs(before, out);
-    print_bytes(out, strongroom_text(report_field(object, name)));
+    sr_buf_append_text(out, before);
+    print_bytes(out, sr_bytes_of(report_field(object, name)));
 }
 
-static void print_result(FILE *out, const char *before, const json_t *object)
+static void print_result(struct sr_buf *out, const char *before, const json_t *object)
 {
     const char *result = report_field(object, "result");
-    fprintf(out, "%s<b data-result='%s'>%s</b> ", before, result, result);
+    print_markup(out, "%s<b data-result='%s'>%s</b> ", before, result, result);
 }
 
 /* Prints the markup @before, and then a key of the JSON form as words. */
-static void print_label(FILE *out, const char *before, const char *key)
+static void print_label(struct sr_buf *out, const char *before, const char *key)
 {
-    fputs(before, out);
+    sr_buf_append_text(out, before);
     for (const char *at = key; *at != 0; at++) {
-        fputc(*at == '_' ? ' ' : *at, out);
+        sr_buf_append_u8(out, *at == '_' ? ' ' : (uint8_t)*at);
     }
 }
 
 /* A remedy is a constant, in which commands are between backticks. */
-static void print_remedy(FILE *out, const char *remedy)
+static void print_remedy(struct sr_buf *out, const char *remedy)
 {
     bool is_code = false;
-    fputs(" <strong>Remedy:</strong> ", out);
+    sr_buf_append_text(out, " <strong>Remedy:</strong> ");
     for (const char *at = remedy; *at != 0; at++) {
         if (*at == '`') {
             is_code = !is_code;
-            fputs(is_code ? "<code>" : "</code>", out);
+            sr_buf_append_text(out, is_code ? "<code>" : "</code>");
         } else {
-            print_bytes(out, (struct strongroom_bytes){at, 1});
+            print_bytes(out, (struct sr_bytes){(const uint8_t *)at, 1});
         }
     }
 }
@@ -99,21 +122,29 @@ static void print_remedy(FILE *out, const char *remedy)
 /* ---- Tables ---- */
 
 struct columns {
-    const char *across[OUTPUT_COLUMNS_MAX];
+    const char *across[REPORT_COLUMNS_MAX];
     size_t across_count;
-    const char *below[OUTPUT_COLUMNS_MAX];
+    const char *below[REPORT_COLUMNS_MAX];
     size_t below_count;
 };
 
+static bool is_listed(const char *const *list, const char *column)
+{
+    while (*list != NULL && strcmp(*list, column) != 0) {
+        list++;
+    }
+    return *list != NULL;
+}
+
 static struct columns arrange_columns(const json_t *rows)
 {
-    const char *all[OUTPUT_COLUMNS_MAX];
+    const char *all[REPORT_COLUMNS_MAX];
     size_t count = report_find_columns(rows, all);
     bool has_entries = count > 0 && strcmp(all[0], "entry") == 0;
     struct columns columns = {0};
     for (size_t i = 0; i < count; i++) {
-        if (has_entries ? !text_is_one_of(ENTRY_COLUMNS_ACROSS, all[i])
-                        : text_is_one_of(OTHER_COLUMNS_BELOW, all[i])) {
+        if (has_entries ? !is_listed(entry_columns_across, all[i])
+                        : is_listed(other_columns_below, all[i])) {
             columns.below[columns.below_count++] = all[i];
         } else {
             columns.across[columns.across_count++] = all[i];
@@ -128,50 +159,50 @@ static void format_cell(const json_t *row, const char *column, struct sr_buf *ou
     SR_AUTO(sr_buf_close) struct sr_buf raw = {0};
     report_format_value(report_cell(row, column), &raw);
     sr_buf_clear(out);
-    text_escape(text_of(&raw), false, out);
+    sr_escape(sr_buf_bytes(&raw), false, out);
 }
 
-static void print_escaped(FILE *out, const char *before, struct sr_bytes raw)
+static void print_escaped(struct sr_buf *out, const char *before, struct sr_bytes raw)
 {
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
-    text_escape((struct strongroom_bytes){(const char *)raw.data, raw.size}, false, &text);
-    fputs(before, out);
-    print_bytes(out, text_of(&text));
+    sr_escape(raw, false, &text);
+    sr_buf_append_text(out, before);
+    print_bytes(out, sr_buf_bytes(&text));
 }
 
 /* Prints each field of an audit entry's @detail on its own line, such as each changed setting. */
-static void print_detail(FILE *out, const json_t *detail)
+static void print_detail(struct sr_buf *out, const json_t *detail)
 {
     struct sr_bytes rest = {(const uint8_t *)json_string_value(detail), json_string_length(detail)};
     struct sr_bytes name;
     SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    fputs("<ul>", out);
+    sr_buf_append_text(out, "<ul>");
     while (sr_audit_detail_next(&rest, &name, &value)) {
         print_escaped(out, "<li><i>", name);
         print_escaped(out, ":</i> ", sr_buf_bytes(&value));
     }
-    fputs("</ul>", out);
+    sr_buf_append_text(out, "</ul>");
 }
 
-static void print_row(FILE *out, const json_t *row, const struct columns *columns)
+static void print_row(struct sr_buf *out, const json_t *row, const struct columns *columns)
 {
     SR_AUTO(sr_buf_close) struct sr_buf cell = {0};
-    fputs("\n<tbody><tr>", out);
+    sr_buf_append_text(out, "\n<tbody><tr>");
     for (size_t i = 0; i < columns->across_count; i++) {
         format_cell(row, columns->across[i], &cell);
-        fputs(cell.size > SHORT_CELL_BYTES ? "<td class=long>" : "<td>", out);
-        print_bytes(out, text_of(&cell));
+        sr_buf_append_text(out, cell.size > SHORT_CELL_BYTES ? "<td class=long>" : "<td>");
+        print_bytes(out, sr_buf_bytes(&cell));
     }
     if (columns->below_count > 0) {
-        fprintf(out, "<tr><td class=below colspan=%zu>", columns->across_count);
+        print_markup(out, "<tr><td class=below colspan=%zu>", columns->across_count);
     }
     for (size_t i = 0; i < columns->below_count; i++) {
         format_cell(row, columns->below[i], &cell);
         if (cell.size > 0 && strcmp(columns->below[i], "detail") != 0) {
             print_label(out, "<i>", columns->below[i]);
-            fputs(":</i> ", out);
-            print_bytes(out, text_of(&cell));
-            fputs("&emsp;", out);
+            sr_buf_append_text(out, ":</i> ");
+            print_bytes(out, sr_buf_bytes(&cell));
+            sr_buf_append_text(out, "&emsp;");
         }
     }
     if (json_string_length(json_object_get(row, "detail")) > 0) {
@@ -179,41 +210,42 @@ static void print_row(FILE *out, const json_t *row, const struct columns *column
     }
 }
 
-static void print_table(FILE *out, const json_t *table)
+static void print_table(struct sr_buf *out, const json_t *table)
 {
     const json_t *rows = json_object_get(table, "rows");
     print_field(out, "<h3>", table, "title");
     print_field(out, "</h3>\n<p class=command><code>", table, "command");
-    fputs("</code></p>\n", out);
+    sr_buf_append_text(out, "</code></p>\n");
     if (json_array_size(rows) == 0) {
-        fputs("<p>None.</p>\n", out);
+        sr_buf_append_text(out, "<p>None.</p>\n");
         return;
     }
     struct columns columns = arrange_columns(rows);
-    fputs("<div tabindex=0><table>\n<thead><tr>", out);
+    sr_buf_append_text(out, "<div tabindex=0><table>\n<thead><tr>");
     for (size_t i = 0; i < columns.across_count; i++) {
         print_label(out, "<th scope=col>", columns.across[i]);
     }
     for (size_t i = 0; i < json_array_size(rows); i++) {
         print_row(out, json_array_get(rows, i), &columns);
     }
-    fputs("\n</table></div>\n", out);
+    sr_buf_append_text(out, "\n</table></div>\n");
 }
 
 /* ---- The page ---- */
 
-static void print_summary(FILE *out, const json_t *sections)
+static void print_summary(struct sr_buf *out, const json_t *document)
 {
+    const json_t *sections = json_object_get(document, "sections");
     json_t *section = NULL;
     size_t i = 0;
-    fputs("<h2>Summary</h2>\n<table id=summary>\n"
-          "<thead><tr><th scope=col>Question<th scope=col>Result<th scope=col>Conclusion",
-          out);
+    sr_buf_append_text(
+        out, "<h2>Summary</h2>\n<table id=summary>\n"
+             "<thead><tr><th scope=col>Question<th scope=col>Result<th scope=col>Conclusion");
     json_array_foreach (sections, i, section) {
         size_t others = 0;
         const json_t *finding = report_main_finding(section, &others);
-        fprintf(out, "\n<tbody><tr><th scope=row><a href=#%s>%zu. ", report_field(section, "id"),
-                i + 1);
+        print_markup(out, "\n<tbody><tr><th scope=row><a href=#%s>%zu. ",
+                     report_field(section, "id"), i + 1);
         print_field(out, "", section, "question");
         print_result(out, "</a><td>", section);
         print_field(out, "<td class=long>", section, "conclusion");
@@ -222,20 +254,23 @@ static void print_summary(FILE *out, const json_t *sections)
             print_remedy(out, report_field(finding, "remedy"));
         }
         if (others > 0) {
-            fprintf(out, " <i>Further findings: %zu.</i>", others);
+            print_markup(out, " <i>Further findings: %zu.</i>", others);
         }
     }
-    fputs("\n</table>\n<p class=legend>" REPORT_LEGEND
-          " A printout has no signature: check the file with <code>strongroom audit "
-          "verify-report</code>.</p>\n",
-          out);
+    sr_buf_append_text(out, "\n</table>\n<p class=legend>" REPORT_LEGEND);
+    sr_buf_append_text(
+        out, report_field(document, "built_by") != NULL
+                 ? " One node has built this report, and it is not signed. For one that does not "
+                   "rely on that node, run <code>strongroom audit report</code>.</p>\n"
+                 : " A printout has no signature: check the file with <code>strongroom audit "
+                   "verify-report</code>.</p>\n");
 }
 
-static void print_section(FILE *out, const json_t *section, size_t number)
+static void print_section(struct sr_buf *out, const json_t *section, size_t number)
 {
     json_t *item = NULL;
     size_t i = 0;
-    fprintf(out, "<h2 id=%s>%zu. ", report_field(section, "id"), number);
+    print_markup(out, "<h2 id=%s>%zu. ", report_field(section, "id"), number);
     print_field(out, "", section, "question");
     print_result(out, " ", section);
     print_field(out, "</h2>\n<p>", section, "conclusion");
@@ -246,29 +281,30 @@ static void print_section(FILE *out, const json_t *section, size_t number)
             print_remedy(out, report_field(item, "remedy"));
         }
     }
-    fputs("</p>\n", out);
+    sr_buf_append_text(out, "</p>\n");
     json_array_foreach (json_object_get(section, "tables"), i, item) {
         print_table(out, item);
     }
 }
 
-void report_print_html(FILE *out, json_t *document)
+void report_render_html(json_t *document, struct sr_buf *out)
 {
     const char *name = NULL;
     json_t *item = NULL;
     size_t i = 0;
-    fprintf(out, "%s<dl>", page_head);
+    sr_buf_append_text(out, page_head);
+    sr_buf_append_text(out, "<dl>");
     json_object_foreach (document, name, item) {
         if (json_is_string(item)) {
             print_label(out, "\n<dt>", name);
             print_field(out, "<dd>", document, name);
         }
     }
-    fputs("\n</dl>\n", out);
-    print_summary(out, json_object_get(document, "sections"));
-    fputs("<main>\n", out);
+    sr_buf_append_text(out, "\n</dl>\n");
+    print_summary(out, document);
+    sr_buf_append_text(out, "<main>\n");
     json_array_foreach (json_object_get(document, "sections"), i, item) {
         print_section(out, item, i + 1);
     }
-    fputs("</main>\n", out);
+    sr_buf_append_text(out, "</main>\n");
 }

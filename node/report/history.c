@@ -8,7 +8,7 @@
  */
 #include <string.h>
 
-#include "cli/audit/report.h"
+#include "node/report/report.h"
 #include "proto/subject.h"
 #include "storage/audit/detail.h"
 
@@ -258,10 +258,20 @@ static void add_removal(struct report_history *history, const struct sr_audit_en
     }
 }
 
+static bool exceeds_limit(const struct report *report)
+{
+    const struct report_history *history = &report->history;
+    size_t count = json_object_size(history->requesters) + json_object_size(history->confirmers) +
+                   json_object_size(history->canceled_by_holds) +
+                   json_object_size(history->open_emergencies);
+    return report->unfinished_max > 0 && count > report->unfinished_max;
+}
+
 void report_follow_entry(struct report *report, const struct sr_audit_entry *entry)
 {
     struct report_history *history = &report->history;
-    if (!report_entry_is(entry, REPORT_HISTORY_OPERATIONS) ||
+    history->is_incomplete |= exceeds_limit(report);
+    if (history->is_incomplete || !report_entry_is(entry, REPORT_HISTORY_OPERATIONS) ||
         !sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("ok"))) {
         return;
     }

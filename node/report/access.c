@@ -3,8 +3,8 @@
  * Builds the report sections on access to the records: who has it now, how it was widened, and who
  * has used emergency access.
  */
-#include "cli/audit/report.h"
-#include "cli/auth/access_rows.h"
+#include "node/report/access_rows.h"
+#include "node/report/report.h"
 #include "proto/access_change.h"
 #include "proto/pending_action.h"
 
@@ -51,16 +51,25 @@ static void list_permissions(struct report *report)
             "No key is protected, so one administrator can give any user access to every record.");
     } else {
         json_t *rows = report_add_table(report, "Protected prefixes", "strongroom auth describe");
-        access_add_protected_rows(access, &holders, rows);
-        summarize_readers(report, rows);
+        if (access_add_protected_rows(access, &holders, report->table_bytes_max, rows)) {
+            summarize_readers(report, rows);
+        } else {
+            report_not_verifiable(report, "Run `strongroom audit report`, which has no such limit.",
+                                  "The readers are too many to list. The table has only %zu of the "
+                                  "%zu protected prefixes.",
+                                  json_array_size(rows), access->n_protected_prefixes);
+        }
         report_conclude(
             report,
             "The holders of the CA key, a recovery key, or root on a member need no grant.");
         report_prove(report, "Authentication is enabled. A protected key needs one of the "
                              "permissions below, also for an administrator.");
     }
-    access_add_permission_rows(access, &holders,
-                               report_add_table(report, "Permissions", "strongroom auth describe"));
+    json_t *permissions = report_add_table(report, "Permissions", "strongroom auth describe");
+    if (!access_add_permission_rows(access, &holders, report->table_bytes_max, permissions)) {
+        report_note(report, "Permissions: these are only the first %zu.",
+                    json_array_size(permissions));
+    }
 }
 
 void report_permissions(struct report *report)

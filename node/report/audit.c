@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/rfc3339.h"
-#include "cli/audit/report.h"
+#include "node/report/report.h"
 #include "proto/subject.h"
 
 static void check_moved(struct report *report)

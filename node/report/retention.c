@@ -6,7 +6,7 @@
  * The records of an erased subject no longer show when their retention would have expired. So apply
  * writes that time into the audit entry, as retained_until, and this section searches for it.
  */
-#include "cli/audit/report.h"
+#include "node/report/report.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/subject.h"
 

@@ -8,7 +8,7 @@
  */
 #include <string.h>
 
-#include "cli/audit/report.h"
+#include "node/report/report.h"
 #include "proto/backup_service.pb-c.h"
 
 /* A standby that lags by more does not meet the requirement, as in deploy/alerts.yaml. */

@@ -6,11 +6,8 @@
  */
 #include <string.h>
 
-#include "cli/audit/report.h"
-#include "cli/audit/report_print.h"
-#include "cli/auth/access_rows.h"
-#include "cli/auth/auth.h"
-#include "cli/policy/access_changes.h"
+#include "node/report/access_rows.h"
+#include "node/report/report.h"
 #include "proto/access_change.h"
 #include "storage/state/auth/key_ranges.h"
 
@@ -78,16 +75,38 @@ static json_t *list_holders(const Strongroom__V1__DescribeAccessResponse *access
     return names;
 }
 
-void access_add_protected_rows(const Strongroom__V1__DescribeAccessResponse *access,
-                               const struct sr_holders *holders, json_t *rows)
+/* Adds the sizes of the @rows from *@measured on to *@bytes. Removes the rows beyond @bytes_max,
+ * and then returns false. */
+static bool trim_rows(json_t *rows, size_t bytes_max, size_t *measured, size_t *bytes)
 {
+    for (; *measured < json_array_size(rows); ++*measured) {
+        *bytes += report_row_bytes(rows, *measured);
+        if (*bytes > bytes_max) {
+            break;
+        }
+    }
+    while (json_array_size(rows) > *measured) {
+        json_array_remove(rows, json_array_size(rows) - 1);
+    }
+    return *bytes <= bytes_max;
+}
+
+bool access_add_protected_rows(const Strongroom__V1__DescribeAccessResponse *access,
+                               const struct sr_holders *holders, size_t bytes_max, json_t *rows)
+{
+    size_t bytes = 0;
+    size_t measured = 0;
     for (size_t i = 0; i < access->n_protected_prefixes; i++) {
         struct sr_bytes prefix = sr_bytes_from(access->protected_prefixes[i]);
         report_add_row(
             rows, "{so so so}", "prefix", report_json_bytes(prefix.data, prefix.size), "readers",
             list_holders(access, holders, prefix, AUTHPB__PERMISSION__TYPE__READ), "writers",
             list_holders(access, holders, prefix, AUTHPB__PERMISSION__TYPE__WRITE));
+        if (bytes_max > 0 && !trim_rows(rows, bytes_max, &measured, &bytes)) {
+            return false;
+        }
     }
+    return true;
 }
 
 static void add_permission(json_t *rows, const char *user, const char *role,
@@ -129,15 +148,21 @@ static void add_role(const Strongroom__V1__DescribeAccessResponse *access, json_
     }
 }
 
-void access_add_permission_rows(const Strongroom__V1__DescribeAccessResponse *access,
-                                const struct sr_holders *holders, json_t *rows)
+bool access_add_permission_rows(const Strongroom__V1__DescribeAccessResponse *access,
+                                const struct sr_holders *holders, size_t bytes_max, json_t *rows)
 {
+    size_t bytes = 0;
+    size_t measured = 0;
     for (size_t i = 0; i < holders->count; i++) {
         const struct sr_holder *holder = &holders->list[i];
         for (size_t k = 0; k < holder->role_count; k++) {
             add_role(access, rows, holder->name, holder->roles[k]);
+            if (bytes_max > 0 && !trim_rows(rows, bytes_max, &measured, &bytes)) {
+                return false;
+            }
         }
     }
+    return true;
 }
 
 /* Returns the methods without their packages, as "Policy/Apply". */
@@ -176,42 +201,27 @@ static bool has_issuers(const Strongroom__V1__DescribeAccessResponse *access)
     return false;
 }
 
-static int read_policy(struct sr_remote *remote, struct sr_policy *ret, struct sr_err *err)
+int access_describe(struct report_source *source, size_t bytes_max, struct access_description *ret,
+                    struct sr_err *err)
 {
-    const Strongroom__V1__PolicyGetResponse *response = policy_fetch(remote, false, err);
-    if (response == NULL) {
+    const Strongroom__V1__DescribeAccessResponse *access = report_fetch_access(source, err);
+    const Strongroom__V1__PolicyState *state = NULL;
+    SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
+    if (access == NULL) {
         return err->status;
     }
-    return sr_policy_unpack(response->state->settings, response->state->n_settings, ret, err);
-}
-
-int access_run_describe(struct command_context *ctx)
-{
-    const Strongroom__V1__DescribeAccessResponse *access =
-        access_fetch(command_remote(ctx), &ctx->err);
-    SR_AUTO(sr_policy_close) struct sr_policy policy = {0};
-    if (access == NULL ||
-        (has_issuers(access) && read_policy(&ctx->remote, &policy, &ctx->err) != SR_OK)) {
-        return sr_remote_fail(&ctx->remote, &ctx->err);
-    }
-    if (!access->state->enabled) {
-        output_warning("authentication is disabled, so every client may read and write everything");
+    if (has_issuers(access)) {
+        SR_TRY(report_fetch_policy(source, &state, &policy, err));
     }
     SR_AUTO(sr_holders_close) struct sr_holders holders = sr_holders_of(access->state, &policy);
-    json_t *tables = json_pack("{s[] s[] s[]}", "protected", "permissions", "privileges");
-    access_add_protected_rows(access, &holders, json_object_get(tables, "protected"));
-    access_add_permission_rows(access, &holders, json_object_get(tables, "permissions"));
-    access_add_privilege_rows(access, json_object_get(tables, "privileges"));
-    if (output_is_json()) {
-        output_object(tables);
-        return EXIT_DONE;
-    }
-    const char *title = NULL;
-    json_t *rows = NULL;
-    json_object_foreach (tables, title, rows) {
-        printf("== %s\n", title);
-        report_print_text_rows(stdout, rows);
-    }
-    json_decref(tables);
-    return EXIT_DONE;
+    *ret = (struct access_description){.tables = json_object(),
+                                       .is_enabled = access->state->enabled,
+                                       .emergencies = access->emergencies,
+                                       .emergency_count = access->n_emergencies};
+    ret->is_truncated = !access_add_protected_rows(access, &holders, bytes_max,
+                                                   sr_json_set_array(ret->tables, "protected"));
+    ret->is_truncated |= !access_add_permission_rows(access, &holders, bytes_max,
+                                                     sr_json_set_array(ret->tables, "permissions"));
+    access_add_privilege_rows(access, sr_json_set_array(ret->tables, "privileges"));
+    return SR_OK;
 }

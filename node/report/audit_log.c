@@ -1,86 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Fetches copies of the audit log from nodes, page by page, and reads exports and manifests.
+ * Fetches copies of the audit log from nodes, page by page, and reads exports.
  */
-#include "cli/audit/audit_log.h"
+#include "node/report/audit_log.h"
 
 #include <errno.h>
-#include <fts.h>
 #include <inttypes.h>
+#include <stdarg.h>
 #include <string.h>
 
+#include "base/alloc.h"
+#include "base/json/object.h"
 #include "base/list.h"
-#include "cli/backup/source.h"
-#include "cli/util/input.h"
-#include "cli/util/output.h"
-#include "cli/util/progress.h"
 #include "proto/message.h"
 #include "proto/rpc.pb-c.h"
-#include "storage/backup/manifest.h"
-#include "storage/encryption/signed.h"
-
-/* The timestamps of a manifest and a checkpoint may come from different nodes. */
-#define CLOCK_SKEW_MS 5000
-
-/* ---- Options ---- */
-
-const struct command_option audit_moved_options[] = {
-    OPTION("--from URL",
-           "include the audit entries that were moved to this backup target; repeatable",
-           .max_count = SR_AUDIT_SOURCES_MAX),
-    OPTION("--recovery-key FILE", "a private key that decrypts moved entries; repeatable",
-           .max_count = SR_AUDIT_SOURCES_MAX),
-    {0}};
-
-const struct command_option audit_scan_options[] = {
-    OPTION("--full-scan",
-           "read the entire audit log instead of its index, to prove that no entry is omitted"),
-    {0}};
-
-int audit_log_parse(struct audit_log *log, const struct command_context *ctx)
-{
-    struct sr_audit_segment_reader *moved = &log->moved;
-    struct source source = {0};
-    struct sr_err err = {0};
-    const char *path = NULL;
-    log->scans_all = option_is_set(ctx, "--full-scan");
-    if (option_is_set(ctx, "--from") != option_is_set(ctx, "--recovery-key")) {
-        return command_usage(ctx, "--from and --recovery-key require each other");
-    }
-    if (source_parse(ctx, &source) != EXIT_DONE) {
-        return EXIT_USAGE;
-    }
-    source.flags.profile = NULL; /* here, --profile names the cluster */
-    while ((path = option_at(ctx, "--recovery-key", moved->key_count)) != NULL) {
-        if (sr_recovery_private_read(path, &moved->keys[moved->key_count++], &err) != SR_OK) {
-            return output_failure(ctx->command, EXIT_FAILED,
-                                  "specify the file of a private recovery key", "%s", err.text);
-        }
-    }
-    while ((source.flags.url = option_at(ctx, "--from", moved->target_count)) != NULL) {
-        if (source_open_target(&source, &moved->targets[moved->target_count++], &err) != SR_OK) {
-            return output_failure(ctx->command, EXIT_FAILED, "check --from, and try again", "%s",
-                                  err.text);
-        }
-    }
-    return EXIT_DONE;
-}
 
 /* ---- Nodes ---- */
 
 struct node_copy {
     struct sr_audit_copy copy;
-    struct sr_remote remote;               /* calls only this node */
-    struct sr_reader page;                 /* allocated in the remote's arena */
+    struct report_source *source;          /* calls only this node */
+    struct sr_reader page;                 /* borrowed from the source */
     struct sr_audit_segment_reader *moved; /* NULL: the copy does not include moved entries */
     struct audit_log *log;
 };
 
-static void *call_node(struct sr_remote *remote, enum sr_method_id method,
-                       const ProtobufCMessage *request, struct sr_err *err)
+static const void *call_node(struct report_source *source, enum sr_method_id method,
+                             const ProtobufCMessage *request, struct sr_err *err)
 {
     enum sr_grpc_code code = SR_GRPC_OK;
-    void *response = sr_remote_call(remote, method, REMOTE_READ, request, &code, err);
+    const void *response = source->operations->call(source, method, request, &code, err);
     if (response == NULL) {
         err->status = code == SR_GRPC_DATA_LOSS || code == SR_GRPC_OUT_OF_RANGE ? SR_CORRUPT
                       : code == SR_GRPC_ABORTED                                 ? SR_AGAIN
@@ -89,18 +38,18 @@ static void *call_node(struct sr_remote *remote, enum sr_method_id method,
     return response;
 }
 
-static const Strongroom__V1__AuditStatusResponse *fetch_status(struct sr_remote *remote,
+static const Strongroom__V1__AuditStatusResponse *fetch_status(struct report_source *source,
                                                                struct sr_err *err)
 {
     Strongroom__V1__AuditStatusRequest request = STRONGROOM__V1__AUDIT_STATUS_REQUEST__INIT;
-    return call_node(remote, SR_METHOD_AUDIT_STATUS, &request.base, err);
+    return call_node(source, SR_METHOD_AUDIT_STATUS, &request.base, err);
 }
 
 /* Finds the entries that were moved after the node returned its checkpoint. SR_AGAIN: there are
  * none. */
 static int find_newly_moved(struct node_copy *node, uint64_t at, struct sr_err *err)
 {
-    const Strongroom__V1__AuditStatusResponse *response = fetch_status(&node->remote, err);
+    const Strongroom__V1__AuditStatusResponse *response = fetch_status(node->source, err);
     SR_AUTO(sr_audit_checkpoint_close) struct sr_audit_checkpoint now = {0};
     if (response == NULL) {
         return err->status;
@@ -133,10 +82,13 @@ static int next_in_database(struct node_copy *node, uint64_t after, struct sr_au
         request.until = next_head(node->log, after);
         request.filters = node->log->filter_list;
         request.n_filters = node->log->filter_count;
-        progress_show("reading the audit log after entry %llu", (unsigned long long)after);
-        sr_arena_reset(&node->remote.arena);
+        if (node->source->operations->show_progress != NULL) {
+            node->source->operations->show_progress("reading the audit log after entry %" PRIu64,
+                                                    after);
+        }
+
         const Strongroom__V1__AuditReadResponse *response =
-            call_node(&node->remote, SR_METHOD_AUDIT_READ, &request.base, err);
+            call_node(node->source, SR_METHOD_AUDIT_READ, &request.base, err);
         if (response == NULL) {
             return err->status;
         }
@@ -211,8 +163,9 @@ static int find_moved(struct audit_log *log, struct sr_err *err)
     SR_TRY(sr_audit_segments_find(&log->moved, after, &log->moved_until, err));
     if ((filters.count > 0 || log->checks_indexes) &&
         sr_audit_segments_filter(&log->moved, after, sr_bytes_from(checkpoint->message->index_hash),
-                                 filters, &why) != SR_OK) {
-        output_warning("reading older segments without their indexes: %s", why.text);
+                                 filters, &why) != SR_OK &&
+        log->warn != NULL) {
+        log->warn("reading older segments without their indexes: %s", why.text);
     }
     return SR_OK;
 }
@@ -233,6 +186,17 @@ static int fail_too_many_copies(struct sr_err *err)
     return sr_err_set(err, SR_LIMIT, "more than %d copies", AUDIT_COPIES_MAX);
 }
 
+/* json_sprintf fails on text that is not UTF-8, and the problem would then go unreported. */
+__attribute__((format(printf, 1, 2))) static json_t *format_problem(const char *format, ...)
+{
+    char text[2 * SR_ERR_TEXT_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    return sr_json_string(text);
+}
+
 static void add_checks(struct audit_log *log, const char *node,
                        const Strongroom__V1__AuditStatusResponse *response)
 {
@@ -242,13 +206,14 @@ static void add_checks(struct audit_log *log, const char *node,
         if (check->missing > 0) {
             json_array_append_new(
                 log->lost,
-                json_sprintf("%" PRIu64
-                             " moved entries are missing or corrupt at target %s, according to %s",
-                             check->missing, check->target, node));
+                format_problem(
+                    "%" PRIu64
+                    " moved entries are missing or corrupt at target %s, according to %s",
+                    check->missing, check->target, node));
         }
         if (check->failed) {
-            json_array_append_new(log->unchecked, json_sprintf("%s cannot read them at target %s",
-                                                               node, check->target));
+            json_array_append_new(log->unchecked, format_problem("%s cannot read them at target %s",
+                                                                 node, check->target));
         }
         oldest_ms = i == 0 || check->checked_ms < oldest_ms ? check->checked_ms : oldest_ms;
     }
@@ -267,9 +232,9 @@ const char *audit_log_unchecked(const struct audit_log *log)
     return log->checked_ms == 0 ? "no member has checked them at a backup target" : NULL;
 }
 
-int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
+int audit_log_add_source(struct audit_log *log, struct report_source *source, struct sr_err *err)
 {
-    const Strongroom__V1__AuditStatusResponse *response = fetch_status(remote, err);
+    const Strongroom__V1__AuditStatusResponse *response = fetch_status(source, err);
     if (response == NULL || log->count == AUDIT_COPIES_MAX) {
         return response == NULL ? err->status : fail_too_many_copies(err);
     }
@@ -280,12 +245,13 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
         sr_buf_append(&log->checkpoint, response->checkpoint.data, response->checkpoint.len);
     }
     if (response->checkpoint.len == 0) {
-        return sr_err_set(err, SR_NOT_FOUND, "%s has no audit log", remote->last_endpoint);
+        return sr_err_set(err, SR_NOT_FOUND, "%s has no audit log",
+                          source->operations->name(source));
     }
     struct node_copy *node = sr_zalloc(sizeof(*node));
-    sr_remote_open_like(&node->remote, remote);
-    sr_remote_redirect(&node->remote, &remote->client_url, 1);
-    node->copy.name = node->remote.endpoints[0];
+    node->source = source->operations->open_responder(source);
+    node->copy.name = source->operations->name(node->source);
+    log->warn = source->operations->warn;
     node->log = log;
     node->copy.next = read_node_block;
     node->copy.is_current = true;
@@ -295,30 +261,28 @@ int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct s
                                     err);
 }
 
-int audit_log_add_members(struct audit_log *log, struct sr_remote *remote, struct sr_err *err)
+int audit_log_add_members(struct audit_log *log, struct report_source *source, struct sr_err *err)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     const Etcdserverpb__MemberListResponse *response =
-        call_node(remote, SR_METHOD_ETCD_CLUSTER_MEMBER_LIST, &request.base, err);
+        call_node(source, SR_METHOD_ETCD_CLUSTER_MEMBER_LIST, &request.base, err);
     size_t before = log->count;
     int status =
         response == NULL ? err->status : sr_err_set(err, SR_REJECTED, "no member has an address");
     log->unreachable = json_array();
     for (size_t i = 0; response != NULL && status != SR_CORRUPT && i < response->n_members; i++) {
         const Etcdserverpb__Member *member = response->members[i];
-        struct sr_remote one = {0};
         if (member->n_clienturls == 0) {
             continue; /* it has never started */
         }
-        sr_remote_open_like(&one, remote);
-        sr_remote_redirect(&one, member->clienturls, member->n_clienturls);
-        status = audit_log_add_node(log, &one, err);
+        struct report_source *one = source->operations->open_member(
+            source, member->id, member->clienturls, member->n_clienturls);
+        status = audit_log_add_source(log, one, err);
         if (status != SR_OK) {
             json_array_append_new(log->unreachable,
-                                  json_sprintf("%s: %s", member->name, err->text));
-            remote->hint = one.hint;
+                                  format_problem("%s: %s", member->name, err->text));
         }
-        sr_remote_close(&one);
+        report_source_close(one);
     }
     return status != SR_CORRUPT && log->count > before ? SR_OK : status;
 }
@@ -337,58 +301,6 @@ int audit_log_add_file(struct audit_log *log, const char *path, struct sr_err *e
     struct sr_audit_export *export = sr_zalloc(sizeof(*export));
     log->copies[log->count++] = &export->copy;
     return sr_audit_export_open(file, path, export, err);
-}
-
-static int add_manifest(struct audit_log *log, const char *path, struct sr_err *err)
-{
-    SR_AUTO(sr_buf_close) struct sr_buf file = {0};
-    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
-    SR_TRY_PREFIX(input_read(path, SR_SIGNED_BYTES_MAX, &file, err), err, "%s", path);
-    SR_TRY_PREFIX(
-        sr_manifest_open(sr_buf_bytes(&file), &(struct sr_manifest_expect){0}, &manifest, err), err,
-        "%s", path);
-    if (manifest->body->audit_until > 0) {
-        struct sr_audit_anchor anchor = {.link.number = manifest->body->audit_until,
-                                         .time_ms = manifest->body->finished_ms + CLOCK_SKEW_MS};
-        memcpy(anchor.link.hash, manifest->body->audit_hash.data, SR_AUDIT_HASH_BYTES);
-        sr_buf_append(&log->anchors, &anchor, sizeof(anchor));
-        if (anchor.link.number > log->newest_anchor) {
-            log->newest_anchor = anchor.link.number;
-            sr_fingerprint(manifest->public_key, log->newest_signer);
-        }
-        if (log->signers.size == 0 || memmem(log->signers.data, log->signers.size,
-                                             manifest->public_key, SR_SIGNING_BYTES) == NULL) {
-            sr_buf_append(&log->signers, manifest->public_key, SR_SIGNING_BYTES);
-        }
-    }
-    return SR_OK;
-}
-
-int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *err)
-{
-    FTS *walk = fts_open((char *[]){path, NULL}, FTS_LOGICAL, NULL);
-    const FTSENT *found = NULL;
-    size_t before = log->anchors.size;
-    if (walk == NULL) {
-        return sr_err_errno(err, SR_IO, errno, "open %s", path);
-    }
-    int status = SR_OK;
-    while (status == SR_OK && (found = fts_read(walk)) != NULL) {
-        const char *end = strrchr(found->fts_name, '.');
-        if (found->fts_info == FTS_DNR || found->fts_info == FTS_ERR ||
-            (found->fts_info == FTS_NS && found->fts_errno != ENOENT)) {
-            status = sr_err_errno(err, SR_IO, found->fts_errno, "read %s", found->fts_path);
-        } else if (found->fts_info == FTS_F &&
-                   (found->fts_level == 0 || (end != NULL && strcmp(end, ".srm") == 0))) {
-            status = add_manifest(log, found->fts_path, err);
-        }
-    }
-    (void)fts_close(walk);
-    SR_TRY(status);
-    return log->anchors.size == before
-               ? sr_err_set(err, SR_INVALID, "%s: no manifest contains a head of the audit log",
-                            path)
-               : SR_OK;
 }
 
 /* ---- All copies ---- */
@@ -435,7 +347,7 @@ void audit_log_close(struct audit_log *log)
         struct sr_audit_copy *copy = log->copies[i]; /* the first field of either struct */
         if (copy->next == read_node_block) {
             sr_audit_checkpoint_close(&copy->checkpoint);
-            sr_remote_close(&sr_container(copy, struct node_copy, copy)->remote);
+            report_source_close(sr_container(copy, struct node_copy, copy)->source);
         } else {
             sr_audit_export_close(sr_container(copy, struct sr_audit_export, copy));
         }

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/rfc3339.h"
-#include "cli/audit/report.h"
+#include "node/report/report.h"
 #include "storage/audit/detail.h"
 
 #define READ_ATTEMPTS         5
@@ -130,14 +130,25 @@ static bool is_searched(const struct sr_audit_query *query)
     return query->key != NULL || query->operation != NULL || query->only_denied;
 }
 
+/* Adds the row of @entry, and drops the oldest rows that exceed a limit. */
+static void add_row(struct report_entries *found, const struct sr_audit_entry *entry,
+                    size_t bytes_max)
+{
+    json_t *rows = found->rows;
+    found->count++;
+    json_array_append_new(rows, sr_audit_entry_json(entry));
+    found->bytes += bytes_max > 0 ? report_row_bytes(rows, json_array_size(rows) - 1) : 0;
+    while (json_array_size(rows) > REPORT_ENTRIES_MAX || found->bytes > bytes_max) {
+        found->bytes -= bytes_max > 0 ? report_row_bytes(rows, 0) : 0;
+        json_array_remove(rows, 0);
+    }
+}
+
 static void add_entry(struct report *report, enum report_topic topic,
                       const struct sr_audit_entry *entry)
 {
     struct report_entries *found = &report->found[topic];
-    if (++found->count > REPORT_ENTRIES_MAX) {
-        json_array_remove(found->rows, 0);
-    }
-    json_array_append_new(found->rows, sr_audit_entry_json(entry));
+    add_row(found, entry, report->table_bytes_max);
     struct sr_bytes outcome = entry->fields[SR_AUDIT_OUTCOME];
     bool has_succeeded = sr_bytes_equal(outcome, sr_bytes_of("ok")) ||
                          sr_bytes_equal(outcome, sr_bytes_of("admitted"));
@@ -186,7 +197,7 @@ static int read_log(struct report *report)
     report_reset_history(report);
     audit_log_select(&report->log,
                      &(struct sr_audit_query){.operation = REPORT_HISTORY_OPERATIONS});
-    SR_TRY(audit_log_add_members(&report->log, report->remote, &report->log_err));
+    SR_TRY(audit_log_add_members(&report->log, report->source, &report->log_err));
     return audit_log_search(&report->log, &(struct sr_audit_query){0}, &report->coverage,
                             classify_entry, report, &report->log_err);
 }
@@ -198,6 +209,12 @@ void report_read_audit(struct report *report)
         status = read_log(report);
     }
     report->log_err.status = status;
+    if (status == SR_OK && report->history.is_incomplete) {
+        (void)sr_err_set(&report->log_err, SR_LIMIT,
+                         "it has more than %zu unfinished requests at one time, which only "
+                         "`strongroom audit report` can follow",
+                         report->unfinished_max);
+    }
 }
 
 static const char *remedy_of(enum sr_audit_gap gap)
@@ -336,9 +353,10 @@ void report_add_audit_entries(struct report *report, enum report_topic topic)
     json_array_extend(report_add_table(report, topics[topic].title, (const char *)command.data),
                       report->found[topic].rows);
     sr_buf_close(&command);
-    if (report->found[topic].count > REPORT_ENTRIES_MAX) {
-        report_note(report, "%s: these are the newest %d of %" PRIu64 ".", topics[topic].title,
-                    REPORT_ENTRIES_MAX, report->found[topic].count);
+    size_t listed = json_array_size(report->found[topic].rows);
+    if (report->found[topic].count > listed) {
+        report_note(report, "%s: these are the newest %zu of %" PRIu64 ".", topics[topic].title,
+                    listed, report->found[topic].count);
     }
 }
 

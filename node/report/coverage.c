@@ -3,12 +3,11 @@
  * Searches the copies of the audit log, and finds the gaps that depend on a whole copy or on the
  * period of a query. storage/audit/coverage.c finds those that single entries show.
  */
-#include "cli/audit/coverage.h"
+#include "node/report/audit_log.h"
 
 #include <string.h>
 
 #include "base/clock.h"
-#include "cli/util/output.h"
 
 /* A query without a period covers the time from the oldest unexpired entry to the head. */
 static void add_ends(struct sr_audit_coverage *coverage, const struct sr_audit_copy *copy)
@@ -107,7 +106,9 @@ int audit_log_search(struct audit_log *log, const struct sr_audit_query *filter,
     }
     if (search.is_disordered && is_partial && log->moved.missing == 0) {
         /* All matches are found, but the index may have excluded entries by their wrong times. */
-        output_warning("a node's clock was wrong: searching again for misdated entries");
+        if (log->warn != NULL) {
+            log->warn("a node's clock was wrong: searching again for misdated entries");
+        }
         *coverage = (struct sr_audit_coverage){.query = coverage->query};
         search = (struct search){filter, coverage, .now_ms = search.now_ms};
         /* An index page with a future time does not show its `latest_ms`, so it is read in full. */
@@ -116,19 +117,4 @@ int audit_log_search(struct audit_log *log, const struct sr_audit_query *filter,
     }
     add_ends(coverage, newest);
     return SR_OK;
-}
-
-bool audit_coverage_warn(const struct sr_audit_coverage *coverage, bool is_empty)
-{
-    char text[SR_AUDIT_GAP_CHARS];
-    for (enum sr_audit_gap gap = 0; gap < SR_AUDIT_GAP_UNAUTHENTICATED; gap++) {
-        if (sr_audit_coverage_text(coverage, gap, text) != NULL) {
-            output_warning("%s", text);
-        }
-    }
-    if (coverage->query->key != NULL && strchr(coverage->query->key, '*') != NULL) {
-        output_warning("the star was searched for literally, and not as a pattern");
-        return false; /* a script would take an empty result for proof that no key was used */
-    }
-    return sr_audit_coverage_is_complete(coverage, is_empty);
 }

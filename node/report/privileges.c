@@ -8,9 +8,8 @@
  */
 #include <string.h>
 
-#include "cli/audit/report.h"
-#include "cli/auth/access_rows.h"
-#include "cli/policy/access_changes.h"
+#include "node/report/access_rows.h"
+#include "node/report/report.h"
 #include "proto/node.pb-c.h"
 #include "storage/state/policy/issuer_keys.h"
 
@@ -67,15 +66,14 @@ static void list_other_paths(struct report *report)
     }
 }
 
-/* The call has its own connection: a member that only lags can still serve the other sections. */
+/* The call has its own source: a member that only lags can still serve the other sections. */
 static void add_privileges_at(struct report *report, json_t *rows, const Member *member)
 {
-    SR_AUTO(sr_remote_close) struct sr_remote node = {0};
+    SR_AUTO_PTR(report_source_close)
+    struct report_source *node = report_open_member(report, member);
     struct sr_err err = {0};
-    sr_remote_open_like(&node, report->remote);
-    sr_remote_redirect(&node, member->client_urls, member->n_client_urls);
     const Strongroom__V1__DescribeAccessResponse *access =
-        member->up && node.endpoint_count > 0 ? access_fetch(&node, &err) : NULL;
+        member->up && node != NULL ? report_fetch_access(node, &err) : NULL;
     if (access == NULL) {
         report_not_verifiable(report, REMEDY_START_MEMBER,
                               "The failover operators of %s are unknown: %s", member_name(member),
@@ -199,14 +197,19 @@ static void add_issuer(struct report *report, json_t *rows, const struct sr_issu
 {
     const char *lifetime = report_period(report, issuer->max_token_lifetime_ms);
     const char *extension = report_period(report, issuer->outage_extension_ms);
-    report_add_row(rows, "{so so so ss ss so so}", "name", report_json_text(issuer->name), "issuer",
-                   report_json_text(issuer->issuer), "audience", report_json_text(issuer->audience),
-                   "max_token_lifetime", lifetime, "outage_extension", extension,
+    report_add_row(rows, "{so so so ss ss sb so so}", "name", report_json_text(issuer->name),
+                   "issuer", report_json_text(issuer->issuer), "audience",
+                   report_json_text(issuer->audience), "max_token_lifetime", lifetime,
+                   "outage_extension", extension, "console", issuer->console != NULL,
                    "end_user_audiences",
                    report_json_texts(issuer->end_user_audiences, issuer->end_user_audiences_count),
                    "required_claims", list_required_claims(issuer));
     report_conclude(report, "%s, whose tokens last at most %s, and %s longer in an outage.",
                     issuer->name, lifetime, issuer->outage_extension_ms > 0 ? extension : "no");
+    if (issuer->console != NULL) {
+        report_conclude(report, "Its accounts that may read the audit log can sign in on the "
+                                "console port without a client certificate.");
+    }
     if (issuer->rules_count > 0) {
         report_not_verifiable(
             report, "File the provider's list of the accounts with those claims with this report.",

@@ -4,11 +4,12 @@
  */
 #include <string.h>
 
-#include "cli/audit/report.h"
+#include "node/report/report.h"
 #include "proto/node.pb-c.h"
 
 /* A certificate that expires sooner does not meet the requirement. */
 #define CERTIFICATE_DAYS_MIN 14
+#define PORT_NAME_BYTES      256
 
 struct tls_tables {
     json_t *ports;
@@ -40,7 +41,8 @@ static void add_certificate(struct report *report, struct tls_tables *tables, co
                    "issuer", report_json_text(certificate->issuer), "expires",
                    report_json_time(expires_ms), "used", report_json_text(use), "sha256",
                    report_json_text(certificate->sha256));
-    uint64_t quarter_ms = (uint64_t)(certificate->not_after - certificate->not_before) * 250;
+    uint64_t quarter_ms =
+        ((uint64_t)certificate->not_after - (uint64_t)certificate->not_before) * 250;
     if (expires_ms < report->now_ms + CERTIFICATE_DAYS_MIN * REPORT_DAY_MS &&
         expires_ms < report->now_ms + quarter_ms) {
         report_not_met(report, "Renew it with `strongroom cert renew`.",
@@ -52,7 +54,7 @@ static void add_certificate(struct report *report, struct tls_tables *tables, co
 static void add_port(struct report *report, struct tls_tables *tables, const char *member,
                      const Strongroom__V1__TlsPort *port)
 {
-    char name[OUTPUT_CELL_BYTES];
+    char name[PORT_NAME_BYTES];
     char trust[sizeof(name) + sizeof("CA of ")];
     (void)snprintf(name, sizeof(name), "%s %s", member, port->name);
     (void)snprintf(trust, sizeof(trust), "CA of %s", name);

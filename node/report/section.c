@@ -7,8 +7,9 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/escape.h"
 #include "base/rfc3339.h"
-#include "cli/audit/report.h"
+#include "node/report/report.h"
 
 static const char *const result_names[REPORT_RESULT_COUNT] = {"note", "proved", "not verifiable",
                                                               "not met"};
@@ -19,7 +20,7 @@ static const char *const result_names[REPORT_RESULT_COUNT] = {"note", "proved", 
 static json_t *escaped(const void *data, size_t size)
 {
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
-    text_escape((struct strongroom_bytes){data, size}, false, &text);
+    sr_escape((struct sr_bytes){data, size}, false, &text);
     json_t *value = json_stringn(text.size > 0 ? (const char *)text.data : "", text.size);
     return value;
 }
@@ -101,6 +102,11 @@ void report_add_row(json_t *rows, const char *format, ...)
     va_end(arguments);
 }
 
+size_t report_row_bytes(const json_t *rows, size_t index)
+{
+    return json_dumpb(json_array_get(rows, index), NULL, 0, JSON_COMPACT);
+}
+
 void report_add_unique(json_t *list, json_t *item)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -142,7 +148,7 @@ const void *report_call(struct report *report, enum sr_method_id method,
                         const ProtobufCMessage *request)
 {
     struct sr_err err = {0};
-    const void *response = sr_remote_call(report->remote, method, REMOTE_READ, request, NULL, &err);
+    const void *response = report_source_call(report->source, method, request, &err);
     if (response == NULL) {
         (void)report_check_request(report, &err);
     }
@@ -152,12 +158,13 @@ const void *report_call(struct report *report, enum sr_method_id method,
 const void *report_call_member(struct report *report, size_t index, enum sr_method_id method,
                                const ProtobufCMessage *request)
 {
-    struct sr_remote *node = &report->nodes[index];
+    struct report_member *node = &report->nodes[index];
     struct sr_err err = {0};
-    const void *response = node->endpoint_count == 0 || node->hint != NULL
+    const void *response = node->source == NULL || node->has_failed
                                ? NULL
-                               : sr_remote_call(node, method, REMOTE_READ, request, NULL, &err);
+                               : report_source_call(node->source, method, request, &err);
     if (response == NULL) {
+        node->has_failed = true;
         report_not_verifiable(report, REMEDY_REQUEST, "Member %s did not respond%s%s",
                               member_name(report->members->members[index]),
                               err.status != SR_OK ? ": " : ".", err.text);

@@ -7,9 +7,7 @@
 #include <string.h>
 
 #include "base/rfc3339.h"
-#include "cli/audit/report.h"
-#include "cli/erasure/erase_print.h"
-#include "cli/erasure/hold.h"
+#include "node/report/report.h"
 #include "proto/erasure.pb-c.h"
 
 static void list_hidden(struct report *report, const Strongroom__V1__ErasureStatusResponse *status)
@@ -97,8 +95,10 @@ static void list_residues(struct report *report)
 
 struct hold_listing {
     json_t *rows;
-    json_t *unheld; /* of history.canceled_by_holds, those that no hold so far covers */
-    json_t *held;   /* a set of names: the others */
+    size_t count;            /* including the holds without a row */
+    size_t bytes, bytes_max; /* of the rows; see report.table_bytes_max */
+    json_t *unheld;          /* of history.canceled_by_holds, those that no hold so far covers */
+    json_t *held;            /* a set of names: the others */
 };
 
 static void move_held(struct hold_listing *listing, const Strongroom__V1__LegalHold *hold)
@@ -121,11 +121,16 @@ static void add_hold(void *arg, const Strongroom__V1__LegalHold *hold)
 {
     struct hold_listing *listing = arg;
     move_held(listing, hold);
+    listing->count++;
+    if (listing->bytes_max > 0 && listing->bytes > listing->bytes_max) {
+        return;
+    }
     report_add_row(listing->rows, "{so sb so so so so}", "subject",
                    report_json_bytes(hold->subject.data, hold->subject.len), "is_prefix",
                    hold->is_prefix, "case", report_json_text(hold->case_name), "since",
                    report_json_time(hold->time_ms), "requester", report_json_text(hold->requester),
                    "reason", report_json_text(hold->reason));
+    listing->bytes += report_row_bytes(listing->rows, listing->count - 1);
 }
 
 /* The cluster forgets a request that a hold has canceled, but the person has not withdrawn it. */
@@ -154,12 +159,17 @@ static void list_holds(struct report *report)
     struct sr_err err = {0};
     struct hold_listing listing = {
         .rows = report_add_table(report, "Legal holds", "strongroom hold list"),
+        .bytes_max = report->table_bytes_max,
         .unheld = report->history.canceled_by_holds,
         .held = report_new_names(report)};
-    if (!hold_each(report->remote, add_hold, &listing, &err)) {
+    if (!report_each_hold(report->source, add_hold, &listing, &err)) {
         (void)report_check_request(report, &err);
     } else if (report->log_err.status == SR_OK) {
         check_held_requests(report, &listing);
+    }
+    if (listing.count > json_array_size(listing.rows)) {
+        report_note(report, "Legal holds: these are the first %zu of %zu.",
+                    json_array_size(listing.rows), listing.count);
     }
 }
 

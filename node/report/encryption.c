@@ -7,7 +7,7 @@
  */
 #include <string.h>
 
-#include "cli/audit/report.h"
+#include "node/report/report.h"
 #include "proto/backup_service.pb-c.h"
 #include "storage/encryption/archive_key.h"
 

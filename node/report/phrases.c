@@ -7,7 +7,7 @@
 
 #include "base/duration.h"
 #include "base/rfc3339.h"
-#include "cli/audit/report.h"
+#include "node/report/report.h"
 
 /* A sentence lists at most this many names. The tables have the others. */
 #define LISTED_NAMES_MAX 6

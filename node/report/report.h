@@ -5,13 +5,15 @@
  *
  * A section has a conclusion, findings, and tables. Its result is "not verifiable" until it calls
  * report_prove, so a section that returns early cannot pass. A finding that is not met or not
- * verifiable overrides any proof, and needs a remedy. Main thread only.
+ * verifiable overrides any proof, and needs a remedy. One thread builds a report, and blocks.
  */
-#ifndef SR_CLI_AUDIT_REPORT_H
-#define SR_CLI_AUDIT_REPORT_H
+#ifndef SR_NODE_REPORT_REPORT_H
+#define SR_NODE_REPORT_REPORT_H
 
-#include "cli/audit/coverage.h"
-#include "cli/rpc/members.h"
+#include "base/alloc.h"
+#include "base/json/object.h"
+#include "node/report/audit_log.h"
+#include "node/report/statuses.h"
 #include "proto/encryption.pb-c.h"
 #include "proto/message.h"
 #include "storage/policy/policy.h"
@@ -58,6 +60,7 @@ enum report_result {
 struct report_entries {
     json_t *rows;   /* the newest */
     uint64_t count; /* including rows that were dropped */
+    size_t bytes;   /* of the rows, if report.table_bytes_max is set */
     uint64_t rejected_count;
     /* The rest is about the entries that took effect; for failed logins, about all. */
     uint64_t effective_count;
@@ -100,19 +103,29 @@ struct report_history {
     json_t *confirmers;       /* a set of names for the ID of each decided purge */
     json_t *open_emergencies; /* a count for each name */
     uint64_t cancellation_number, cancellation_ms; /* of the last entry erasure.cancel */
+    bool is_incomplete;                            /* report.unfinished_max was exceeded */
     bool has_removal;                              /* within the period */
 };
 
+/* The caller sets the first group of fields and log.scans_all, and zeros the rest. */
 struct report {
-    struct sr_remote *remote;
+    struct report_source *source;
     struct sr_audit_query query; /* the time and record from the options */
     const char *key_service;     /* from --key-service, or NULL */
     uint64_t now_ms;
+    const Members *members; /* from Cluster/MemberStatus */
+    const char *node;       /* the name of the node that builds it; NULL: the command does */
+    /* Limits on memory; 0: none. The report states what it omits because of them. */
+    size_t table_bytes_max; /* as JSON, of a table of audit entries, access, or holds */
+    size_t unfinished_max;  /* of the requests that the history follows at once */
+
     json_t *temporaries; /* owns the phrases and the sets of names */
 
     /* What is read once, before the first section. Each error has SR_OK after a success. */
-    const Members *members;
-    struct sr_remote *nodes; /* one for each member */
+    struct report_member {
+        struct report_source *source; /* NULL: it has no address */
+        bool has_failed;
+    } * nodes; /* one for each member */
     struct audit_log log;
     struct sr_err log_err;
     struct sr_audit_coverage coverage;
@@ -134,7 +147,16 @@ static inline bool report_covers_issuers(const struct report *report)
     return report->policy_state != NULL && report->policy_state->has_had_issuers;
 }
 
-/* ---- report_section.c ---- */
+/* ---- build.c ---- */
+
+/* Reads the cluster, and returns the new JSON form of the report. @signer is NULL if it will not be
+ * signed. @ret_worst receives the most severe result. A failed call becomes a finding. */
+json_t *report_build(struct report *report, const char *signer, enum report_result *ret_worst);
+void report_close(struct report *report);
+/* Returns a new source for @member, or NULL if that has no address. */
+struct report_source *report_open_member(const struct report *report, const Member *member);
+
+/* ---- section.c ---- */
 
 /* Starts the next section, which the caller owns. */
 json_t *report_begin_section(struct report *report, const char *id, const char *question);
@@ -158,14 +180,16 @@ bool report_check_request(struct report *report, const struct sr_err *err);
 json_t *report_add_table(struct report *report, const char *title, const char *command);
 /* Adds a row, built as by json_pack. Its keys are the columns. */
 void report_add_row(json_t *rows, const char *format, ...);
+/* Returns the size of the JSON text of the row at @index. */
+size_t report_row_bytes(const json_t *rows, size_t index);
 /* Takes ownership of @item, and appends it unless @list has an equal one. */
 void report_add_unique(json_t *list, json_t *item);
-/* Return new cell values. Invalid UTF-8 is escaped as by text_escape; the time 0 is null. */
+/* Return new cell values. Invalid UTF-8 is escaped as by sr_escape; the time 0 is null. */
 json_t *report_json_bytes(const void *data, size_t size);
 json_t *report_json_text(const char *text);
 json_t *report_json_texts(char *const *texts, size_t count);
 json_t *report_json_time(uint64_t ms);
-/* Calls @method as sr_remote_call does; a NULL @request is empty. On failure, adds a finding and
+/* Calls @method on the cluster; a NULL @request is empty. On failure, adds a finding and
  * returns NULL. */
 const void *report_call(struct report *report, enum sr_method_id method,
                         const ProtobufCMessage *request);
@@ -173,7 +197,7 @@ const void *report_call(struct report *report, enum sr_method_id method,
 const void *report_call_member(struct report *report, size_t index, enum sr_method_id method,
                                const ProtobufCMessage *request);
 
-/* ---- report_phrases.c: the results belong to @report ---- */
+/* ---- phrases.c: the results belong to @report ---- */
 
 /* "1 erasure", "2 erasures". */
 const char *report_count(struct report *report, uint64_t count, const char *noun);
@@ -187,7 +211,7 @@ void report_add_name(json_t *names, struct sr_bytes name);
 /* "ann, bob, and 12 more", or "none". */
 const char *report_names(struct report *report, json_t *names);
 
-/* ---- report_entry.c ---- */
+/* ---- entry.c ---- */
 
 /* @operations is a list, as for sr_audit_operations_match. */
 bool report_entry_is(const struct sr_audit_entry *entry, const char *operations);
@@ -200,7 +224,7 @@ void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names);
 /* Returns the first key or prefix of @entry, borrowed. It is empty if there is none. */
 struct sr_bytes report_entry_subject(const struct sr_audit_entry *entry);
 
-/* ---- report_history.c ---- */
+/* ---- history.c ---- */
 
 #define REPORT_HISTORY_OPERATIONS "policy,pending,erasure"
 
@@ -217,7 +241,7 @@ void report_summarize_changes(struct report *report, enum report_setting setting
 struct sr_bytes report_name_emergency(struct sr_bytes administrator, struct sr_bytes subject,
                                       struct sr_buf *out);
 
-/* ---- report_entries.c ---- */
+/* ---- entries.c ---- */
 
 /* Verifies the audit log on all members, and collects the entries of all topics. */
 void report_read_audit(struct report *report);
@@ -232,7 +256,7 @@ void report_add_audit_entries(struct report *report, enum report_topic topic);
  * date of the last. Does nothing if the log was not read. */
 void report_summarize_entries(struct report *report, enum report_topic topic, const char *noun);
 
-/* ---- report_encryption.c ---- */
+/* ---- encryption.c ---- */
 
 /* Returns the keys of the member at @index, like report_call_member. @locates as in KeyListRequest.
  */

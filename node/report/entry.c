@@ -3,7 +3,7 @@
  * Interprets one audit entry for the compliance report: what it did, to which subject, and who
  * acted.
  */
-#include "cli/audit/report.h"
+#include "node/report/report.h"
 #include "proto/author.h"
 #include "storage/audit/detail.h"
 #include "storage/audit/key_list.h"

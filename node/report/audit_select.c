@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Turns queries into filters for the nodes' index of the audit log, and checks that a block which
+ * the index has excluded has no match.
+ */
+#include "base/check.h"
+#include "node/report/audit_log.h"
+#include "proto/message.h"
+
+static ProtobufCBinaryData condition_of(const char *text)
+{
+    return sr_binary_from(sr_bytes_of(text != NULL ? text : ""));
+}
+
+static void add_filter(struct audit_log *log, const struct sr_audit_query *query,
+                       const char *operations, uint64_t since_ms)
+{
+    sr_check(log->filter_count < SR_AUDIT_FILTERS_MAX);
+    Strongroom__V1__AuditFilter *filter = &log->filters[log->filter_count];
+    log->filter_list[log->filter_count++] = filter;
+    strongroom__v1__audit_filter__init(filter);
+    filter->record = condition_of(query->key);
+    filter->is_prefix = query->is_prefix;
+    filter->user = condition_of(query->user);
+    filter->on_behalf_of = condition_of(query->on_behalf_of);
+    filter->operations = condition_of(operations);
+    filter->only_denied = query->only_denied;
+    filter->since_ms = since_ms;
+    filter->until_ms = query->until_ms;
+}
+
+void audit_log_select(struct audit_log *log, const struct sr_audit_query *query)
+{
+    if (log->scans_all || log->anchors.size > 0) { /* an anchor confirms only an unbroken chain */
+        return;
+    }
+    add_filter(log, query, query->operation, query->since_ms);
+    log->queries[log->query_count++] = *query;
+    if (query->since_ms != 0 && sr_audit_query_includes_watchers(query)) {
+        add_filter(log, query, "watch", 0);
+    }
+}
+
+void audit_log_select_any_time(struct audit_log *log, uint64_t future_ms)
+{
+    for (size_t i = 0; i < log->filter_count; i++) {
+        log->filters[i].since_ms = log->filters[i].until_ms = 0;
+    }
+    add_filter(log, &(struct sr_audit_query){0}, NULL, future_ms);
+}
+
+struct excluded {
+    const struct audit_log *log;
+    uint64_t match; /* an entry; 0: none */
+};
+
+static void find_match(void *arg, const struct sr_audit_entry *entry)
+{
+    struct excluded *excluded = arg;
+    for (size_t i = 0; i < excluded->log->query_count; i++) {
+        if (sr_audit_query_matches(&excluded->log->queries[i], entry)) {
+            excluded->match = entry->number;
+        }
+    }
+}
+
+int audit_log_check_excluded(const struct audit_log *log, const struct sr_audit_block *block,
+                             struct sr_err *err)
+{
+    struct excluded excluded = {.log = log};
+    SR_TRY(sr_audit_block_each(block, find_match, &excluded, err));
+    return excluded.match == 0
+               ? SR_OK
+               : sr_audit_corrupt(
+                     err, excluded.match,
+                     "false index: a block that it excludes has a match; use --full-scan");
+}
