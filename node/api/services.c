@@ -9,6 +9,7 @@
 #include "node/api/backup/backup.h"
 #include "node/api/blob/blob.h"
 #include "node/api/cluster/cluster.h"
+#include "node/api/core/query.h"
 #include "node/api/encryption/encryption.h"
 #include "node/api/erasure/erasure.h"
 #include "node/api/failover/failover.h"
@@ -24,29 +25,19 @@
 #include "node/api/watch/watch.h"
 
 /* Service states are searched in this order, so the busiest come first. */
-static const struct api_service *const services[] = {&api_kv_service,
-                                                     &api_lease_service,
-                                                     &api_auth_service,
-                                                     &api_audit_service,
-                                                     &api_erasure_service,
-                                                     &api_watch_service,
-                                                     &api_lock_service,
-                                                     &api_blob_service,
-                                                     &api_cluster_service,
-                                                     &api_cluster_admin_service,
-                                                     &api_maintenance_service,
-                                                     &api_node_service,
-                                                     &api_health_service,
-                                                     &api_backup_service,
-                                                     &api_encryption_service,
-                                                     &api_history_service,
-                                                     &api_index_service,
-                                                     &api_failover_service,
-                                                     &api_identity_service,
-                                                     &api_policy_service,
-                                                     &api_subject_service,
-                                                     &api_review_service,
-                                                     NULL};
+static const struct api_service *const services[] = {
+    &api_kv_service,          &api_lease_service,
+    &api_auth_service,        &api_audit_service,
+    &api_erasure_service,     &api_watch_service,
+    &api_lock_service,        &api_blob_service,
+    &api_cluster_service,     &api_cluster_admin_service,
+    &api_maintenance_service, &api_node_service,
+    &api_health_service,      &api_backup_service,
+    &api_encryption_service,  &api_history_service,
+    &api_index_service,       &api_failover_service,
+    &api_identity_service,    &api_policy_service,
+    &api_subject_service,     &api_review_service,
+    &api_query_service,       NULL};
 
 static bool is_login(const Strongroom__Command *command)
 {
@@ -129,6 +120,7 @@ struct sr_api *sr_api_new(const struct sr_api_env *env, uint64_t origin, struct 
 void sr_api_stop(struct sr_api *api)
 {
     if (api != NULL) {
+        api_queries_stop(api);
         api_join_threads(api);
     }
 }

@@ -19,6 +19,7 @@
 #include "node/admin/admin.h"
 #include "node/admin/port_tls.h"
 #include "node/api/api.h"
+#include "node/api/review/peer_query.h"
 #include "node/backup/manager.h"
 #include "node/backup/takeover/gate.h"
 #include "node/backup/witnesses.h"
@@ -60,8 +61,10 @@ static void on_bulk(void *arg, struct sr_bulk *bulk, Strongroom__Hello__Purpose 
     struct sr_node *node = arg;
     if (purpose == STRONGROOM__HELLO__PURPOSE__JOIN) {
         sr_join_server_serve(node->join_server, bulk);
-    } else {
+    } else if (purpose == STRONGROOM__HELLO__PURPOSE__SNAPSHOT) {
         sr_snapshots_serve(node->snapshots, bulk, member);
+    } else if (atomic_load(&node->are_services_started)) {
+        api_peer_serve(node->services[0], node->store, bulk, member);
     }
 }
 

@@ -57,6 +57,7 @@ struct sr_node {
     atomic_bool is_restart_check_failing;
     struct sr_rotation *rotation;
     struct sr_initial_members initial_members;
+    atomic_bool are_services_started; /* the peer port opens earlier */
     struct sr_probes *probes;
     struct sr_passwords *passwords;
     struct sr_api_env api_env;

@@ -224,4 +224,5 @@ void sr_node_start_services(struct sr_node *node, const uint64_t *loop_origins)
     }
     sr_rpc_start(node->rpc);
     node->rpc_running = true;
+    atomic_store(&node->are_services_started, true);
 }

@@ -88,6 +88,33 @@ int sr_bulk_receive(struct sr_bulk *bulk, struct sr_frame *ret_frame, struct sr_
     return status;
 }
 
+int sr_bulk_send_bytes(struct sr_bulk *bulk, struct sr_bytes bytes, struct sr_err *err)
+{
+    sr_buf_clear(&bulk->out);
+    sr_buf_append_u32(&bulk->out, (uint32_t)bytes.size);
+    sr_buf_append(&bulk->out, bytes.data, bytes.size);
+    return sr_blocking_write(bulk->blocking, bulk->out.data, bulk->out.size,
+                             timeout_for(bulk->out.size), err);
+}
+
+int sr_bulk_receive_bytes(struct sr_bulk *bulk, size_t size_max, unsigned timeout_ms,
+                          struct sr_buf *out, struct sr_err *err)
+{
+    uint8_t length[LENGTH_BYTES];
+    SR_TRY(sr_blocking_read(bulk->blocking, length, sizeof(length), timeout_ms, err));
+    size_t size = sr_get_u32(length);
+    if (size == 0 || size > size_max) {
+        return sr_err_set(err, SR_LIMIT, "message of %zu bytes; expected 1 to %zu", size, size_max);
+    }
+    sr_buf_clear(out);
+    return sr_blocking_read(bulk->blocking, sr_buf_extend(out, size), size, timeout_ms, err);
+}
+
+const atomic_bool *sr_bulk_stop_flag(const struct sr_bulk *bulk)
+{
+    return bulk->stop;
+}
+
 bool sr_bulk_has_dns_name(const struct sr_bulk *bulk, const char *name)
 {
     return sr_blocking_has_dns_name(bulk->blocking, name);

@@ -3,7 +3,7 @@
  * Provides connections between members for bulk data. Like a link, a bulk connection starts with a
  * hello; it then leaves the consensus loop, so that it cannot delay heartbeats. Each side is owned
  * by a thread that may block. The client sends first, and the protocol depends on the purpose
- * (node/snapshot, node/cluster/join.h).
+ * (node/snapshot, node/cluster/join.h, node/api/review/peer_query.h).
  */
 #ifndef SR_NODE_PEER_BULK_H
 #define SR_NODE_PEER_BULK_H
@@ -14,6 +14,8 @@
 #include "node/peer/frame.h"
 
 struct sr_bulk;
+
+#define STRONGROOM__HELLO__PURPOSE__QUERY ((Strongroom__Hello__Purpose)4)
 
 /* The target member and the purpose. A joining node has no IDs yet: they are 0, target_name is
  * NULL, and the server's certificate must be valid for the host of the address. */
@@ -50,6 +52,14 @@ int sr_bulk_send(struct sr_bulk *bulk, const Strongroom__Envelope *envelope,
 /* Reads the next frame, which is valid until the next call. Errors as for sr_blocking_read;
  * SR_INVALID or SR_LIMIT if the frame is malformed. */
 int sr_bulk_receive(struct sr_bulk *bulk, struct sr_frame *ret_frame, struct sr_err *err);
+
+/* For a purpose whose messages are no envelopes: these transfer a length (u32) and that many bytes,
+ * with the errors above. Receiving waits @timeout_ms for each of the two, and replaces @out. */
+int sr_bulk_send_bytes(struct sr_bulk *bulk, struct sr_bytes bytes, struct sr_err *err);
+int sr_bulk_receive_bytes(struct sr_bulk *bulk, size_t size_max, unsigned timeout_ms,
+                          struct sr_buf *out, struct sr_err *err);
+/* Returns the flag that sr_bulk_is_stopped reads. */
+const atomic_bool *sr_bulk_stop_flag(const struct sr_bulk *bulk);
 
 bool sr_bulk_has_dns_name(const struct sr_bulk *bulk, const char *name);
 const char *sr_bulk_address(const struct sr_bulk *bulk);

@@ -115,7 +115,8 @@ static bool check_bulk(const struct incoming *incoming, const Strongroom__Hello 
         return is_known;
     }
     if (peers->events.on_bulk == NULL ||
-        (!is_join && hello->purpose != STRONGROOM__HELLO__PURPOSE__SNAPSHOT)) {
+        (!is_join && hello->purpose != STRONGROOM__HELLO__PURPOSE__SNAPSHOT &&
+         hello->purpose != STRONGROOM__HELLO__PURPOSE__QUERY)) {
         link_reject(rejection, STRONGROOM__HELLO__REJECTION__FORMAT,
                     "unknown connection purpose %d", (int)hello->purpose);
         return false;

@@ -32,7 +32,8 @@ struct report_source_operations {
      * before @source. */
     struct report_source *(*open_member)(struct report_source *source, uint64_t id,
                                          char *const *urls, size_t url_count);
-    /* Returns a new source for the node that has just responded. It may outlive @source. */
+    /* Returns a new source for the node that has just responded. It may outlive a member's @source.
+     */
     struct report_source *(*open_responder)(struct report_source *source);
     /* Returns the name or the address of that node, borrowed from @source. */
     const char *(*name)(const struct report_source *source);

@@ -149,6 +149,8 @@ METHODS = [
     ("strongroom.v1.Policy/AddDictionary", b"", ROOT),
     ("strongroom.v1.Review/ListPending", b"", ROOT),
     ("strongroom.v1.Policy/RemoveDictionary", b"", ROOT),
+    ("strongroom.v1.Review/ListAccess", b"", ROOT),
+    ("strongroom.v1.Review/Report", b"", ROOT),
     ("strongroom.v1.Node/TlsStatus", b"", ROOT),
     ("strongroom.v1.Node/Reload", b"", ROOT),
     ("strongroom.v1.Node/Seal", b"", ALL),  # users are ignored, and this certificate is denied

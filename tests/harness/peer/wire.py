@@ -29,10 +29,10 @@ def ids(shared):
     return status.header.cluster_id, {member["name"]: member["ID"] for member in members}
 
 
-def hello(cluster, member, target, form=FORMAT, session=1):
+def hello(cluster, member, target, form=FORMAT, session=1, purpose=0):
     """A frame: total, length of the envelope, envelope with a Hello in field 1."""
     message = b""
-    for field, value in ((1, cluster), (2, member), (3, target), (4, form), (5, 1), (7, session)):
+    for field, value in ((1, cluster), (2, member), (3, target), (4, form), (5, 1), (7, session), (8, purpose)):
         message += varint(field << 3) + varint(value)
     envelope = b"\x0a" + varint(len(message)) + message
     return struct.pack(">II", 4 + len(envelope), len(envelope)) + envelope
