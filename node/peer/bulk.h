@@ -15,8 +15,6 @@
 
 struct sr_bulk;
 
-#define STRONGROOM__HELLO__PURPOSE__QUERY ((Strongroom__Hello__Purpose)4)
-
 /* The target member and the purpose. A joining node has no IDs yet: they are 0, target_name is
  * NULL, and the server's certificate must be valid for the host of the address. */
 struct sr_bulk_options {
