@@ -51,7 +51,7 @@ def visit_person(browser):
     check(browser, "value")
     browser.press("Close")
     browser.back()
-    browser.press("Answer an access request")
+    browser.press("Respond to an access request")
     check(browser, "person/")
     browser.submit("Prepare the export", {"Your reference for the request": "<b>"})
     check(browser, "scan")

@@ -47,19 +47,19 @@ def test_a_person_is_found_by_an_index_and_values_are_read_only_on_request(offic
     assert dana.rows("Accesses") == [] and office.entries("ada", "history.list") == []
 
     dana.press("View records")
-    dana.submit("List the records", {"Purpose": "complaint-4"})
+    dana.submit("List the records", {"Purpose": "inquiry-4"})
     assert len(dana.rows("Versions")) == 4 and "penicillin" not in dana.page_source
     dana.press("Show", "dose")
     dana.see(r'"mg": 1\.50,\s+"batch": 12345678901234567890')
     last = office.entries("ada", "history.list")[-1]
-    assert (last["user"], last["purpose"], last["keys"]) == (DANA, "complaint-4", [{"use": "read", "key": "person/ada/dose"}])
+    assert (last["user"], last["purpose"], last["keys"]) == (DANA, "inquiry-4", [{"use": "read", "key": "person/ada/dose"}])
 
 
 def test_each_role_is_offered_only_what_it_may_do(office):
     office.admit("bea", "111")
     noor = office.sign_in("noor")
     assert "You may not read these records" in noor.open_person("bea")
-    assert noor.offers("Request erasure") and not noor.offers("View records") and not noor.offers("Answer an access request")
+    assert noor.offers("Request erasure") and not noor.offers("View records") and not noor.offers("Respond to an access request")
     assert "no records under this ID" in noor.open_person("Bea") and not noor.offers("Request erasure")
     inspector = office.sign_in("inspector")
     assert "ward-round" in inspector.open_person("person/bea/") and not inspector.offers("Place a hold")
@@ -73,7 +73,7 @@ def test_an_access_request_has_the_data_of_the_command_and_a_readable_summary(of
     office.cluster.run("app", f"blob put person/cai/scan --file {scan} --media-type application/pdf")
     dana = office.sign_in("dana")
     dana.open_person("cai")
-    dana.press("Answer an access request")
+    dana.press("Respond to an access request")
     dana.submit("Prepare the export", {"Your reference for the request": "SAR 17"})
     dana.see(r"The export is complete.*3 current records, and 4 versions")
     lines = [json.loads(line) for line in dana.download("Download the data file", "access-request-SAR-17.jsonl").read_text().splitlines()]
@@ -101,10 +101,10 @@ def test_a_hold_is_released_by_case_and_by_two_people(office):
     assert not dana.offers("Request erasure")
     dana.press("Legal holds")
     dana.press("Release", "inquest-17")
-    dana.submit("Request the release", {"Reason": "verdict given"})
+    dana.submit("Request the release", {"Reason": "inquest closed"})
     dana.see("The release now waits")
     assert cases() == ["claim-3", "inquest-17"]
-    approve(office.sign_in("officer"), "verdict given")
+    approve(office.sign_in("officer"), "inquest closed")
     assert cases() == ["claim-3"]
     assert [(entry["operation"], entry["user"] or entry["certificate"]) for entry in office.entries("dev", "policy.hold,policy.release_hold,pending")
             if "dev" in entry["keys"][0]["key"]] == [("policy.hold", DANA)] * 2 + [("policy.release_hold", DANA), ("pending.confirm", "officer")]
@@ -131,7 +131,7 @@ def test_an_erasure_is_followed_to_its_certificate(office):
     noor.press("person/eve/")
     noor.see(rf"Certificate of erasure.*2 current records.*by {DANA}.*request 17.*by officer.*checked.*Completed\s+\d.*Limitations")
     places = noor.rows("Copies of the key")
-    assert sorted(row[1] for row in places) == ["n1", "n2", "n3", "offsite"] and all(row[2] == "Destroyed" and "UTC" in row[3] for row in places)
+    assert sorted(row[1] for row in places) == ["n1", "n2", "n3", "remote"] and all(row[2] == "Destroyed" and "UTC" in row[3] for row in places)
     confirmation, = office.entries("eve", "erasure.confirm")
     assert f"Entry {confirmation['entry']} of the audit log" in noor.text() and office.erasure_state("eve") == "COMPLETE"
     assert "kvs" not in office.cluster.call(None, "kv/range", client="app", key=b"person/eve/allergy")

@@ -223,7 +223,7 @@ static int describe_item(struct item *item, struct sr_buf *body, struct sr_err *
     review->effects = (void *)item->effects.list.data;
     review->n_effects = item->effects.list.size / sizeof(void *);
     if (item->effects.only_waits) {
-        review->verdict = API_ELIGIBILITY(ONLY_WAITS);
+        review->eligibility = API_ELIGIBILITY(ONLY_WAITS);
         review->n_approvers = 0;
     }
     Strongroom__V1__ListPendingResponse response = STRONGROOM__V1__LIST_PENDING_RESPONSE__INIT;

@@ -38,7 +38,7 @@ static bool is_same_person(const struct sr_confirmation *confirmation)
            owns_account(confirmation->policy, confirmation->approver, requester);
 }
 
-static Strongroom__V1__PendingReview__Verdict
+static Strongroom__V1__PendingReview__Eligibility
 eligibility_of(const struct sr_confirmation *confirmation, bool is_authorized)
 {
     enum sr_api_error error =
@@ -113,7 +113,7 @@ void api_eligibility_fill(struct sr_api *api, const struct sr_call *call,
         .author = author,
         /* The command for an erasure names its entire author as the approver. */
         .approver = is_erasure ? author : call->actor};
-    review->verdict = eligibility_of(&confirmation, may_confirm);
+    review->eligibility = eligibility_of(&confirmation, may_confirm);
     review->may_cancel = may_cancel && (confirmation.is_for_privacy_officers ||
                                         !cancels_only_as_officer(api, call, &caller));
     list_approvers(api, confirmation, review);

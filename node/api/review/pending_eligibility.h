@@ -8,9 +8,9 @@
 #include "node/api/core/core.h"
 #include "proto/review.pb-c.h"
 
-#define API_ELIGIBILITY(NAME) STRONGROOM__V1__PENDING_REVIEW__VERDICT__##NAME
+#define API_ELIGIBILITY(NAME) STRONGROOM__V1__PENDING_REVIEW__ELIGIBILITY__##NAME
 
-/* Sets `verdict`, `may_cancel`, and `approvers` of @review, which describes @action, or an erasure
+/* Sets `eligibility`, `may_cancel`, and `approvers` of @review, which describes @action, or an erasure
  * if that is NULL. Its requester must not be escaped yet, and `approvers` must have space for
  * SR_ADMINISTRATORS_MAX names, which are borrowed from the loop's policy. Only identities are
  * considered, and not obstacles such as a legal hold. */

@@ -59,7 +59,7 @@ function showSignIn(message) {
   display("Sign in", () => el("div.card.stack.narrow",
     el("h1", "Sign in"),
     message,
-    el("p", "Use this console to answer access requests, place legal holds, erase people, and review who has seen their records."),
+    el("p", "Use this console to respond to access requests, place legal holds, erase people, and review who has seen their records."),
     el("div.buttons",
       issuers.map(issuer => button(`Sign in with ${issuer.name}`, () => beginSignIn(issuer), "primary")),
       hasCertificate && button("Sign in with my certificate", () => enter(null), "primary")),

@@ -82,9 +82,9 @@ def test_predictions_agree_with_confirm_and_cancel(office):
         case = kind, requester, caller
         service, request = office.request(requester, kind, next(numbers))
         [action] = office.pending(caller)
-        predictions[case] = action["verdict"]
+        predictions[case] = action["eligibility"]
         is_confirmed = office.succeeds(caller, service + "/confirm", **request)
-        assert is_confirmed == (action["verdict"] == "ALLOWED"), case
+        assert is_confirmed == (action["eligibility"] == "ALLOWED"), case
         assert (caller in action.get("approvers", [])) == (is_confirmed and caller in administrators), case
         if is_confirmed:
             service, request = office.request(requester, kind, next(numbers))
@@ -144,11 +144,11 @@ def test_a_long_chain_and_stale_declarations_are_reported(office):
     users = [{"name": f"user{i}", "roles": ["wide", "audit"]} for i in range(60)]
     office.declare("root", access={"users": users, "roles": [{"name": "wide", "read": [f"person/{i:0100}/" for i in range(30)]}]})
     [action] = office.pending("officer")
-    assert action["verdict"] == "ALLOWED" and len(action["effects"]) == len(office.run("root", "pending list")[0]["changes"])
+    assert action["eligibility"] == "ALLOWED" and len(action["effects"]) == len(office.run("root", "pending list")[0]["changes"])
     assert "INCOMPLETE: `strongroom pending list` shows 31 more" in text_of(action) and "permits reading the audit log" in text_of(action)
     office.run("root", "role add wide")
     [action] = office.pending("officer")
-    assert action["verdict"] == "ONLY_WAITS" and "have changed since the request" in text_of(action)
+    assert action["eligibility"] == "ONLY_WAITS" and "have changed since the request" in text_of(action)
     with pytest.raises(Denied, match="DECLARATIONS_STALE"):
         office.do("officer", "policy/confirm", id=action["id"])
 

@@ -51,7 +51,7 @@ class Office(contextlib.ExitStack):
         subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", self.dir / "recovery.pub"], check=True, capture_output=True)
         for node in cluster.nodes:
             node.backup = {"recovery_keys": [self.dir / "recovery.pub"], "claim_timeout": "5s",
-                           "targets": [{"name": "offsite", "url": f"file://{self.dir / 'target'}"}]}
+                           "targets": [{"name": "remote", "url": f"file://{self.dir / 'target'}"}]}
             node.audit["max_subjects_per_hour"] = 20
         if self.prepare:
             self.prepare(cluster)

@@ -60,5 +60,5 @@ export function accessRequestPage(subject) {
       "Verify the identity of the person first."),
     field("Your reference for the request", "reference", { required: true, hint: PERMANENT_HINT }),
     submitButton("Prepare the export")));
-  return [el("h1", "Answer an access request"), el("p", "For ", personLink(subject)), body];
+  return [el("h1", "Respond to an access request"), el("p", "For ", personLink(subject)), body];
 }

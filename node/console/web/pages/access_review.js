@@ -20,6 +20,7 @@ function permissions(access) {
   const tables = JSON.parse(access.tables);
   const names = holders => holders.length > 0 ? holders.map(holder => el("p", name(holder))) : "None";
   return [
+    access.more_rows && notice("warn", "These tables are too large, and are incomplete. Your operations team can list all permissions."),
     table("Protected records", ["Protected records", "Can read some or all", "Can change some or all"],
       tables.protected.map(row => [row.prefix ? name(row.prefix) : "All", names(row.readers), names(row.writers)]), "No records are protected."),
     el("p.soft", "Only your identity provider knows who is in a group. The holders of the CA's key or of a recovery key, " +

@@ -24,12 +24,12 @@ const TITLES = new Map(Object.entries({
   retention: "Shorten a retention",
 }));
 
-const VERDICTS = {
+const OBSTACLES = {
   SAME_PERSON: "You have requested this, so a different person must approve it.",
   NEEDS_ADMINISTRATOR: "Your roles do not permit you to approve this.",
   NEEDS_CERTIFICATE: "You cannot approve this. If one side uses single sign-on, the other needs an administrator's certificate and key, " +
     "because the identity provider could create both accounts.",
-  ONLY_WAITS: "This cannot be approved early.",
+  ONLY_WAITS: "This cannot be approved now, for the reason under Effect.",
 };
 
 /** Explains, in the dialog of a request, when `effect` happens. Returns { element, isShown }, because that takes a call. */
@@ -57,7 +57,8 @@ const summaryOf = (action, showSubject) => facts([
   ["Requested by", [name(action.requester), " on ", timestamp(action.time_ms)]],
   ["Reason given", action.reason ? name(action.reason) : el("span.soft", "None")],
   ["Effect", effectsOf(action)],
-  ["Due", action.due_ms ? ["About ", timestamp(action.due_ms), ". Unless it is rejected, it then takes effect without an approval."] : "Not known yet"],
+  ["Due", action.due_ms ? ["About ", timestamp(action.due_ms),
+    action.eligibility !== "ONLY_WAITS" && ". Unless it is rejected, it then takes effect without an approval."] : "Not known yet"],
 ]);
 
 /** `step` is "confirm" or "cancel". The revision keeps a confirmation from applying to a later request for the same person. */
@@ -95,13 +96,13 @@ function reject(action, verb) {
 }
 
 function actionCard(action) {
-  const mayApprove = action.verdict === "ALLOWED";
-  const verb = action.verdict === "SAME_PERSON" ? "Withdraw" : "Reject";
+  const mayApprove = action.eligibility === "ALLOWED";
+  const verb = action.eligibility === "SAME_PERSON" ? "Withdraw" : "Reject";
   return card(titleOf(action),
     summaryOf(action, action.kind === "release" ? plainSubject : personLink), // a hold can be on a prefix, which has no page
-    !mayApprove && notice("plain", VERDICTS[action.verdict], " ", action.approvers ?
+    !mayApprove && notice("plain", OBSTACLES[action.eligibility], " ", action.approvers ?
       ["These administrators can approve it with their certificates: ", action.approvers.map((who, i) => [i > 0 && ", ", name(who)]), "."] :
-      action.verdict !== "ONLY_WAITS" && "No administrator is set up to approve it."),
+      action.eligibility !== "ONLY_WAITS" && "No administrator is set up to approve it."),
     el("div.buttons", mayApprove && button("Approve", () => approve(action), "primary"), action.may_cancel && button(verb, () => reject(action, verb))));
 }
 

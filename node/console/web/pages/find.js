@@ -84,6 +84,6 @@ async function searchForm() {
 
 export const findPage = () => [
   el("h1", "Find a person"),
-  el("div", el("p", "Start here to:"), list(["answer an access request", "see who has accessed a person's records", "place a legal hold", "request an erasure"])),
+  el("div", el("p", "Start here to:"), list(["respond to an access request", "see who has accessed a person's records", "place a legal hold", "request an erasure"])),
   loaded(searchForm),
 ];

@@ -39,7 +39,7 @@ function erasureTile(subject, { erasure, versions }) {
 function actions(subject, person) {
   const isReadable = Boolean(person.versions && person.may_read);
   return [
-    isReadable && button("Answer an access request", () => go("accessRequest", subject), "primary"),
+    isReadable && button("Respond to an access request", () => go("accessRequest", subject), "primary"),
     isReadable && button("View records", () => go("records", subject)),
     mayChange() && (person.versions || person.erasure?.state === "HIDDEN") && button("Place a hold", () => placeHold(subject, person)),
     mayChange() && person.versions && !person.holds && button("Request erasure", () => requestErasure(subject, person)),
@@ -51,8 +51,8 @@ function obstacles(person) {
   return [
     !person.versions && !person.erasure?.state && notice("warn", "The cluster has no records under this ID. Check the ID, including its capitals."),
     person.erasure?.state === "HIDDEN" && notice("warn", "An erasure has been requested, so these records are hidden. " +
-      "To answer an access request, reject the erasure under Approvals, and request it again afterward."),
-    person.versions && !person.may_read && notice("plain", "You may not read these records, so you cannot view them or answer an access request. " +
+      "To respond to an access request, reject the erasure under Approvals, and request it again afterward."),
+    person.versions && !person.may_read && notice("plain", "You may not read these records, so you cannot view them or respond to an access request. " +
       "An administrator can give you a role that reads them."),
   ];
 }

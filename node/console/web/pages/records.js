@@ -17,7 +17,7 @@ function showValue({ key, mod_revision: revision }, purpose) {
     const { items: [version] } = await nextItems("history/list", request, "versions", { purpose });
     if (!version) return el("p", "This version has been removed or hidden since the list was loaded.");
     const text = decode(version.kv.value);
-    return [el("pre", indent(text)), BLOB_DESCRIPTOR.test(text) && el("p", "This is a document. To download it, answer an access request.")];
+    return [el("pre", indent(text)), BLOB_DESCRIPTOR.test(text) && el("p", "This is a document. To download it, respond to an access request.")];
   });
   const dialog = openDialog("Contents", el("p", name(decode(key))), content, button("Close", () => dialog.close()));
 }

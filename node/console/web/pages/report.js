@@ -38,7 +38,8 @@ async function buildReport(period, { signal, progress }) {
   const report = JSON.parse(response.json);
   return [
     card(report.results,
-      facts([["From", time(Date.parse(report.since))], ["To", time(Date.parse(report.until ?? report.time))], ["Made", time(Date.parse(report.time))]]),
+      facts([["From", time(Date.parse(report.since))], ["To", time(Date.parse(report.until ?? report.time))],
+        ["Made", `${time(Date.parse(report.time))}, by the server ${report.built_by}`]]),
       el("p.soft", "Proved: the cluster has given evidence. Not met: it has given evidence to the contrary. Not verifiable: it has given neither. " +
         "The period selects events; settings and health are the current ones. This report is not signed. Your operations team can make a signed one."),
       button("Download for printing", () => download(`compliance-report-${report.time.slice(0, 10)}.html`, [response.html]), "primary")),
@@ -54,7 +55,7 @@ export function reportPage() {
   };
   return [
     el("h1", "Compliance report"),
-    el("p", "This answers an inspector's questions with evidence from the cluster. Leave the dates empty to cover the whole audit log."),
+    el("p", "This addresses an inspector's questions with evidence from the cluster. Leave the dates empty to cover the whole audit log."),
     form("filters", submit, periodFields(), submitButton("Open the report")),
     results,
   ];
