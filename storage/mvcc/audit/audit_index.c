@@ -18,6 +18,8 @@
  * The second limit bounds the work of a search that matches nothing. */
 #define SEARCH_BYTES ((size_t)256 * 1024)
 #define SEARCH_ROWS  384
+/* Where there is no page, one step of a backward search scans at most this many entries. */
+#define SCAN_ENTRIES 1024
 
 static MDB_val key_of(uint64_t last, size_t part, uint8_t out[KEY_BYTES])
 {
@@ -127,7 +129,8 @@ struct search {
     uint64_t done; /* the entries up to this one have been searched */
     uint64_t until;
     struct sr_buf *out;
-    size_t rows; /* of the index that were read */
+    size_t rows;   /* of the index that were read */
+    bool has_read; /* a backward search has read a window, which ends its step */
     struct sr_audit_page page;
     struct sr_buf header, chunk;
     size_t chunk_number; /* SIZE_MAX: none */
@@ -175,7 +178,7 @@ static int read_chunk(void *arg, size_t number, struct sr_bytes *ret, struct sr_
 {
     struct search *search = arg;
     /* Consecutive reads of one chunk decrypt it only once. Chunk numbers are relative to a page, so
-     * select_blocks resets this one for each page. */
+     * open_page resets this one for each page. */
     if (number != search->chunk_number) {
         SR_TRY(read_row(search, search->page.last, number + 1, &search->chunk, err));
         search->chunk_number = number;
@@ -212,6 +215,13 @@ static int emit_all(struct search *search, uint64_t last, struct sr_err *err)
     return SR_OK;
 }
 
+static int open_page(struct search *search, uint64_t last, struct sr_err *err)
+{
+    search->chunk_number = SIZE_MAX;
+    SR_TRY(read_row(search, last, 0, &search->header, err));
+    return sr_audit_page_open(&search->page, sr_buf_bytes(&search->header), err);
+}
+
 static int select_blocks(struct search *search, uint64_t last, struct sr_err *err)
 {
     struct sr_audit_page *page = &search->page;
@@ -220,9 +230,7 @@ static int select_blocks(struct search *search, uint64_t last, struct sr_err *er
         /* A reader that filters by time must learn where the times of the log are out of order. */
         with_times |= (search->filters.list[i]->since_ms | search->filters.list[i]->until_ms) != 0;
     }
-    search->chunk_number = SIZE_MAX;
-    SR_TRY(read_row(search, last, 0, &search->header, err));
-    SR_TRY(sr_audit_page_open(page, sr_buf_bytes(&search->header), err));
+    SR_TRY(open_page(search, last, err));
     /* Whatever the filters, the reader must learn what the log has not recorded, or an empty
      * result would be misleading. */
     SR_TRY(sr_audit_page_select_coverage(page, with_times, err));
@@ -286,5 +294,90 @@ int sr_audit_search(struct sr_view *view, struct sr_audit_filters filters, uint6
     }
     SR_TRY(emit(&search, search.done, err));
     *after = search.done;
+    return SR_OK;
+}
+
+/* ---- Searching backward ---- */
+
+/* Replaces the result with the blocks from the cursor to `until`, or with @is_indexed, with those
+ * that the page has selected. SR_AGAIN: they are too large. */
+static int read_window(struct search *search, bool is_indexed, struct sr_err *err)
+{
+    struct sr_audit_cursor *cursor = &search->cursor;
+    sr_buf_clear(search->out);
+    for (;;) {
+        uint64_t at = cursor->at.number;
+        uint64_t next = is_indexed ? sr_audit_page_next(&search->page, at) : at + 1;
+        if (next > search->until) {
+            return SR_OK;
+        }
+        if (search->out->size >= SEARCH_BYTES) {
+            return SR_AGAIN;
+        }
+        if (next > at + 1) {
+            SR_TRY(sr_audit_seek(cursor, next - 1, err));
+        }
+        struct sr_audit_block block;
+        SR_TRY(sr_audit_next(cursor, &block, err));
+        sr_audit_block_pack(&block, search->out);
+    }
+}
+
+/* Searches up to @count entries that end at `until`, and lowers that. Unflushed blocks are in a
+ * list that can only be walked forward, so this reads a window of them, and not each on its own.
+ * The size of a window is unknown in advance, so it shrinks until it fits, which one block always
+ * does. */
+static int search_window(struct search *search, uint64_t count, bool is_indexed, struct sr_err *err)
+{
+    search->has_read = true;
+    for (;; count = (count + 3) / 4) {
+        SR_TRY(sr_audit_seek(&search->cursor, search->until - count, err));
+        uint64_t start = search->cursor.at.number;
+        int status = read_window(search, is_indexed, err);
+        if (status != SR_AGAIN) {
+            search->until = start;
+            return status;
+        }
+    }
+}
+
+static int search_previous_page(struct search *search, struct sr_err *err)
+{
+    struct sr_audit_page *page = &search->page;
+    uint64_t base = search->cursor.span.base.number;
+    uint64_t last = 0;
+    if (search->cursor.has_table) {
+        SR_TRY(find_page(&search->cursor, MDB_SET_RANGE, search->until, &last, err));
+    }
+    struct sr_err ignored = {0};
+    if (last < search->until || open_page(search, last, &ignored) != SR_OK ||
+        page->first > search->until ||
+        sr_audit_page_select(page, search->filters, &ignored) != SR_OK) {
+        uint64_t left = search->until - base;
+        return search_window(search, left < SCAN_ENTRIES ? left : SCAN_ENTRIES, false, err);
+    }
+    uint64_t start = page->first > base ? page->first - 1 : base;
+    uint64_t next = sr_audit_page_next(page, start);
+    if (next > search->until) {
+        search->until = start;
+        return SR_OK;
+    }
+    return search_window(search, search->until - next + 1, true, err);
+}
+
+int sr_audit_search_backward(struct sr_view *view, struct sr_audit_filters filters, uint64_t *until,
+                             struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO(search_close)
+    struct search search = {.cursor = sr_audit_cursor_of(view, NULL),
+                            .filters = filters,
+                            .until = *until,
+                            .out = out,
+                            .page = {.read = read_chunk, .arg = &search}};
+    while (search.until > search.cursor.span.base.number && !search.has_read &&
+           search.rows < SEARCH_ROWS) {
+        SR_TRY(search_previous_page(&search, err));
+    }
+    *until = search.until;
     return SR_OK;
 }
