@@ -3,7 +3,7 @@ add_executable(strongroom
     commands.c completion.c help.c main.c manual.c parse.c profile.c
     access/emergency.c access/identity.c access/merge_changes.c access/merge_signers.c access/row_text.c
     access/witness.c
-    audit/audit.c audit/audit_follow.c audit/audit_inputs.c audit/audit_search.c audit/operations.c
+    audit/audit.c audit/audit_follow.c audit/audit_inputs.c audit/audit_search.c
     audit/report.c audit/report_print.c audit/report_signature.c
     auth/auth.c auth/role.c auth/user.c
     backup/backup.c backup/discard_losses.c backup/print.c backup/rehearsal.c backup/restore_print.c backup/restore_test.c
@@ -15,7 +15,7 @@ add_executable(strongroom
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
     encryption/issued.c encryption/public_key.c encryption/renew.c
-    erasure/erase.c erasure/erase_list.c erasure/erase_print.c erasure/hold.c erasure/retention.c
+    erasure/certificate.c erasure/erase.c erasure/erase_list.c erasure/erase_print.c erasure/hold.c erasure/retention.c
     history/changes.c history/history.c history/revert.c history/revert_plan.c history/revert_writer.c
     index/find.c index/index.c
     kv/blob.c kv/export.c kv/export_file.c kv/export_lines.c kv/export_passes.c kv/export_subject.c

@@ -24,11 +24,6 @@ int audit_log_parse(struct audit_log *log, const struct command_context *ctx);
  * none. */
 int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *err);
 
-/* ---- operations.c: @wanted is a comma-separated list of operations and their groups ---- */
-
-/* Whether each name can match an entry. Some can only match denials, and need @only_denied. */
-bool audit_operations_exist(const char *wanted, bool only_denied);
-
 /* ---- audit_search.c ---- */
 
 /* Fills @query from the options. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE. */

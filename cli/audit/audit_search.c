@@ -16,6 +16,7 @@
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/audit/key_list.h"
+#include "storage/audit/operations.h"
 
 /* Parses a time, a date, or a duration before now. Only a NULL @text leaves the bound 0. */
 static bool parse_bound(const char *text, bool is_end, uint64_t *ret_ms)
@@ -54,11 +55,12 @@ static int check_query(const struct command_context *ctx, const struct sr_audit_
     if (query->key != NULL && *query->key == 0 && !query->is_prefix) {
         return command_usage(ctx, "the key is empty");
     }
-    if (query->operation == NULL || audit_operations_exist(query->operation, query->only_denied)) {
+    if (query->operation == NULL ||
+        sr_audit_operations_exist(query->operation, query->only_denied)) {
         return EXIT_DONE;
     }
     return command_usage(ctx, "--operation %s: %s", query->operation,
-                         audit_operations_exist(query->operation, true)
+                         sr_audit_operations_exist(query->operation, true)
                              ? "only denials have this name: add --denied, or search by key"
                              : "unknown operation: use --reads, --writes, or a name such as put, "
                                "txn, or auth.login (see docs/operations/audit.md)");

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "cli/access/witness.h"
 #include "cli/core/command.h"
+#include "cli/erasure/certificate.h"
 #include "cli/erasure/erase_list.h"
 #include "cli/erasure/erase_print.h"
 #include "cli/rpc/remote.h"
@@ -500,7 +501,7 @@ static int run_erase(struct command_context *ctx)
     struct erase erase = erase_of(ctx);
     if (!is_complete_request(ctx, &erase)) {
         return command_usage(ctx, "specify SUBJECT or --from FILE with --reason TEXT, or one of "
-                                  "the commands status, due, and wiped");
+                                  "the commands status, certificate, due, and wiped");
     }
     return change_subjects(ctx, &erase);
 }
@@ -567,6 +568,13 @@ const struct command erase_commands[] = {
         "may "
         "still have a destroyed key, the former key holders, and the backups with readable copies.",
         REMOTE_OPTIONS),
+    COMMAND("erase certificate", "SUBJECT", erase_certificate,
+            "print the evidence of a subject's erasure",
+            "Prints who has requested and confirmed the last erasure of SUBJECT, when each member "
+            "and backup target destroyed its key, and what the erasure does not cover. It needs "
+            "the permission to read the audit log.\n"
+            "Exits with 3 if no erasure is in effect, and with 5 if it is not complete yet.",
+            REMOTE_OPTIONS),
     COMMAND(
         "erase due", "", run_due, "list or erase the subjects whose retention has expired",
         "Lists the subjects whose retain-until date has passed, and those without one whose last "

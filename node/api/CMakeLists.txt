@@ -23,7 +23,7 @@ strongroom_library(sr_api
         maintenance/etcd_snapshot.c maintenance/hash.c maintenance/health.c maintenance/maintenance.c
         maintenance/node.c
         policy/describe_access.c policy/policy.c policy/retention.c
-        review/builder.c review/peer_query.c review/source.c
+        review/batches.c review/builder.c review/peer_query.c review/source.c
         review/count_audit.c review/describe_erasure.c review/describe_subject.c review/list_access.c
         review/list_pending.c review/pending_effects.c review/pending_eligibility.c
         review/report.c review/review.c review/search_audit.c

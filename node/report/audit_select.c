@@ -7,26 +7,13 @@
 #include "node/report/audit_log.h"
 #include "proto/message.h"
 
-static ProtobufCBinaryData condition_of(const char *text)
-{
-    return sr_binary_from(sr_bytes_of(text != NULL ? text : ""));
-}
-
 static void add_filter(struct audit_log *log, const struct sr_audit_query *query,
                        const char *operations, uint64_t since_ms)
 {
     sr_check(log->filter_count < SR_AUDIT_FILTERS_MAX);
     Strongroom__V1__AuditFilter *filter = &log->filters[log->filter_count];
     log->filter_list[log->filter_count++] = filter;
-    strongroom__v1__audit_filter__init(filter);
-    filter->record = condition_of(query->key);
-    filter->is_prefix = query->is_prefix;
-    filter->user = condition_of(query->user);
-    filter->on_behalf_of = condition_of(query->on_behalf_of);
-    filter->operations = condition_of(operations);
-    filter->only_denied = query->only_denied;
-    filter->since_ms = since_ms;
-    filter->until_ms = query->until_ms;
+    *filter = sr_audit_query_filter(query, operations, since_ms);
 }
 
 void audit_log_select(struct audit_log *log, const struct sr_audit_query *query)

@@ -16,11 +16,7 @@ static void add_ends(struct sr_audit_coverage *coverage, const struct sr_audit_c
     const struct sr_audit_checkpoint *checkpoint = &copy->checkpoint;
     uint64_t end_ms = checkpoint->message->time_ms;
     if (sr_audit_checkpoint_omits_moved(checkpoint)) {
-        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_MOVED, 0, coverage->first_ms);
-        if (query->since_ms > coverage->first_ms && sr_audit_query_includes_watchers(query)) {
-            coverage->gaps[SR_AUDIT_GAP_WATCHERS] =
-                (struct sr_audit_period){1, 0, coverage->first_ms};
-        }
+        sr_audit_coverage_add_moved(coverage, 0);
     } else if (checkpoint->expiry.base.number > 0 &&
                (query->since_ms != 0 ||
                 (query->until_ms != 0 && query->until_ms < coverage->first_ms))) {
@@ -66,11 +62,7 @@ static void add_misdated(struct search *search, const struct sr_audit_entry *ent
         sr_audit_query_matches(&any_time, entry)) {
         search->excluded_ms = time_ms;
     }
-    if (time_ms + SR_AUDIT_DISORDER_MS_MAX < search->highest_ms) {
-        search->is_disordered |=
-            (time_ms < query->since_ms && query->since_ms <= search->highest_ms) ||
-            (time_ms <= query->until_ms && query->until_ms < search->highest_ms);
-    }
+    search->is_disordered |= sr_audit_query_is_disordered(query, time_ms, search->highest_ms);
     search->highest_ms = time_ms > search->highest_ms ? time_ms : search->highest_ms;
     if (time_ms > search->latest_ms && time_ms <= search->now_ms + SR_AUDIT_DISORDER_MS_MAX) {
         search->latest_ms = time_ms;

@@ -72,6 +72,16 @@ void sr_audit_coverage_add_gap(struct sr_audit_coverage *coverage, enum sr_audit
     }
 }
 
+void sr_audit_coverage_add_moved(struct sr_audit_coverage *coverage, uint64_t from_ms)
+{
+    const struct sr_audit_query *query = coverage->query;
+    sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_MOVED, from_ms, coverage->first_ms);
+    if (query->since_ms > coverage->first_ms && sr_audit_query_includes_watchers(query)) {
+        coverage->gaps[SR_AUDIT_GAP_WATCHERS] =
+            (struct sr_audit_period){1, from_ms, coverage->first_ms};
+    }
+}
+
 static const char *key_of(const struct sr_audit_coverage *coverage)
 {
     return coverage->query->key != NULL ? coverage->query->key : "";

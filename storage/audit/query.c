@@ -6,7 +6,9 @@
 
 #include <string.h>
 
+#include "proto/message.h"
 #include "proto/methods.h"
+#include "storage/audit/index.h"
 #include "storage/audit/key_list.h"
 
 /* ---- Operations ---- */
@@ -118,4 +120,34 @@ bool sr_audit_query_matches(const struct sr_audit_query *query, const struct sr_
            (query->operation == NULL ||
             sr_audit_operations_match(query->operation, entry->fields[SR_AUDIT_OPERATION])) &&
            (!query->only_denied || sr_audit_entry_is_denial(entry)) && keys_match(query, entry);
+}
+
+bool sr_audit_query_is_disordered(const struct sr_audit_query *query, uint64_t time_ms,
+                                  uint64_t highest_ms)
+{
+    return time_ms + SR_AUDIT_DISORDER_MS_MAX < highest_ms &&
+           ((time_ms < query->since_ms && query->since_ms <= highest_ms) ||
+            (time_ms <= query->until_ms && query->until_ms < highest_ms));
+}
+
+/* ---- The index ---- */
+
+static ProtobufCBinaryData condition_of(const char *text)
+{
+    return sr_binary_from(sr_bytes_of(text != NULL ? text : ""));
+}
+
+Strongroom__V1__AuditFilter sr_audit_query_filter(const struct sr_audit_query *query,
+                                                  const char *operations, uint64_t since_ms)
+{
+    Strongroom__V1__AuditFilter filter = STRONGROOM__V1__AUDIT_FILTER__INIT;
+    filter.record = condition_of(query->key);
+    filter.is_prefix = query->is_prefix;
+    filter.user = condition_of(query->user);
+    filter.on_behalf_of = condition_of(query->on_behalf_of);
+    filter.operations = condition_of(operations);
+    filter.only_denied = query->only_denied;
+    filter.since_ms = since_ms;
+    filter.until_ms = query->until_ms;
+    return filter;
 }

@@ -6,6 +6,7 @@
 #ifndef SR_STORAGE_AUDIT_QUERY_H
 #define SR_STORAGE_AUDIT_QUERY_H
 
+#include "proto/audit.pb-c.h"
 #include "storage/audit/block.h"
 
 /* Fields that are NULL or 0 match everything. */
@@ -26,6 +27,14 @@ struct sr_audit_query {
 bool sr_audit_query_matches(const struct sr_audit_query *query, const struct sr_audit_entry *entry);
 /* Whether watchers from before the period match. The log does not show when a watcher ended. */
 bool sr_audit_query_includes_watchers(const struct sr_audit_query *query);
+/* Whether an entry at @time_ms that follows one at @highest_ms is out of order across a bound of
+ * the period, which shows that a clock was wrong. */
+bool sr_audit_query_is_disordered(const struct sr_audit_query *query, uint64_t time_ms,
+                                  uint64_t highest_ms);
+/* Returns the index filter for @query, with @operations and @since_ms in place of its own. It
+ * borrows their strings. */
+Strongroom__V1__AuditFilter sr_audit_query_filter(const struct sr_audit_query *query,
+                                                  const char *operations, uint64_t since_ms);
 
 /* ---- Comma-separated lists of operations and their groups ---- */
 

@@ -16,7 +16,7 @@ strongroom_library(sr_state
         cluster/cluster_command.c cluster/cluster_response.c cluster/membership.c cluster/membership_check.c
         backup/backup_command.c backup/backup_secret.c backup/backup_window.c backup/catalog.c backup/catalog_query.c
         backup/remainder.c backup/successor.c backup/summary.c backup/used_targets.c
-        audit/audit_apply.c audit/audit_offline.c audit/audit_sign.c audit/audit_state.c
+        audit/audit_apply.c audit/audit_erasure.c audit/audit_offline.c audit/audit_sign.c audit/audit_state.c
         index/build.c index/conflicts.c index/extract.c index/find.c index/spans.c index/tuples.c
         index/update.c index/value.c index/derive.c index/rebuild.c
         kv/blob_command.c kv/compare.c kv/revision.c kv/txn.c kv/txn_path.c kv/txn_read.c
@@ -28,6 +28,8 @@ strongroom_library(sr_state
         erasure/due.c erasure/erasure_command.c erasure/grace_period.c erasure/key_copies.c erasure/legacy.c
         erasure/retain_until.c policy_change/retention_command.c
         erasure/builder.c erasure/configure.c erasure/resolve.c erasure/shortenings.c erasure/step.c erasure/sweep.c
+        review/audit_count.c review/audit_query.c review/audit_search.c review/certificate.c
+        review/evidence.c review/evidence_search.c review/page.c review/subject.c
         policy_change/access_command.c policy_change/declared.c policy_change/dictionary_command.c
         policy_change/discard.c policy_change/emergency.c policy_change/hold_command.c policy_change/identity_command.c
         policy_change/index_command.c policy_change/merge_action.c policy_change/pending_command.c

@@ -178,6 +178,8 @@ VALID = {
     "strongroom/erasure/erase": lambda n: {"subject": b64(n.subject()), **REASON},
     **dict.fromkeys(("strongroom/erasure/cancel", "strongroom/erasure/confirm"), lambda n: n.sent("strongroom/erasure/erase")),
     "strongroom/erasure/query": lambda n: {"subject": n.sent("strongroom/erasure/erase")["subject"]},
+    "strongroom/review/describe-subject": lambda n: {"subject": b64(n.subject())},
+    "strongroom/review/describe-erasure": lambda n: {"subject": n.sent("strongroom/erasure/erase")["subject"]},
     "strongroom/erasure/resolve": lambda n: {"ids": [b64(16 * "a")]},
     "strongroom/policy/hold": lambda n: {"subject": b64(n.subject()), "case_name": "inquest", "is_prefix": False, **REASON},
     "strongroom/policy/release-hold": lambda n: n.sent("strongroom/policy/hold"),

@@ -9,7 +9,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FILES = ["rpc", "lease", "watch", "auth", "lock", "election", "authpb", "node", "erasure", "promotion", "backup_service",
          "strongroom", "audit", "history", "index", "blob", "policy", "encryption", "health", "subject_export",
-         "error_info"]
+         "error_info", "review"]
 BY_C_NAME = {}  # by the names that protobuf-c gives them, without underscores; two packages can use one short name
 SERVICES = []  # the package and the ServiceDescriptorProto of each
 

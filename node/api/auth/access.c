@@ -29,6 +29,7 @@
 #include "proto/index.pb-c.h"
 #include "proto/message.h"
 #include "proto/methods.h"
+#include "proto/review.pb-c.h"
 #include "proto/subject_export.pb-c.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/cluster/cluster_command.h"
@@ -440,6 +441,9 @@ static ProtobufCBinaryData subject_of(const ProtobufCMessage *message)
     }
     if (message->descriptor == &strongroom__v1__get_retention_request__descriptor) {
         return ((const Strongroom__V1__GetRetentionRequest *)message)->subject;
+    }
+    if (message->descriptor == &strongroom__v1__describe_subject_request__descriptor) {
+        return ((const Strongroom__V1__DescribeSubjectRequest *)message)->subject;
     }
     return (ProtobufCBinaryData){0};
 }

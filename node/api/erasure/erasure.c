@@ -14,6 +14,7 @@
 #include "base/secret.h"
 #include "node/api/auth/auth.h"
 #include "node/api/backup/backup.h"
+#include "node/api/erasure/query.h"
 #include "node/api/policy/retention.h"
 #include "node/backup/erasure/readable.h"
 #include "node/config/config.h"
@@ -310,44 +311,51 @@ static void query(struct sr_store *store, const Strongroom__ErasureState *state,
                               : STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
 }
 
+enum sr_api_error api_erasure_query(struct sr_api *api, const struct sr_call *call,
+                                    struct sr_bytes name, struct api_erasure_query *ret)
+{
+    strongroom__v1__erasure_query_response__init(&ret->response);
+    SR_SHARED const Strongroom__ErasureState *state =
+        sr_store_erasure_with(api->env->store, &ret->hidden);
+
+    const Strongroom__SubjectPattern *pattern = pattern_of(state, name);
+    if (pattern == NULL) {
+        return SR_API_NOT_A_SUBJECT;
+    }
+    query(api->env->store, state, name, &ret->response);
+    const struct sr_hidden_subject *found = sr_hidden_set_find(ret->hidden, name);
+    if (found != NULL) {
+        ret->request = sr_grace_period_describe(state, policy_of(api), found);
+        enum sr_api_error error = api_retention_review_erasures(api, &ret->request, 1);
+        if (error != SR_API_NONE) {
+            return error;
+        }
+        /* The date can reveal a birthday, and the permission to erase includes none to read. */
+        if (ret->request.own_date != STRONGROOM__RETAIN_UNTIL__NO_DATE &&
+            !api_may_read_audit(api, call)) {
+            ret->request.retained_until_ms = 0;
+        }
+        ret->response.state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
+        ret->response.due_ms = ret->request.due_ms;
+        ret->response.request = &ret->request;
+    }
+    ret->response.legacy_revision = pattern->is_late ? pattern->revision : 0;
+    /* A client could try Status instead, but each denial is logged and audited. */
+    ret->response.may_read_status = api_may_read_audit(api, call);
+    return SR_API_NONE;
+}
+
 static void handle_erasure_query(struct sr_api *api, struct sr_call *call,
                                  ProtobufCMessage *message)
 {
     ProtobufCBinaryData subject = ((const Strongroom__V1__ErasureQueryRequest *)message)->subject;
-    struct sr_bytes name = {subject.data, subject.len};
-    Strongroom__V1__ErasureQueryResponse response = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__INIT;
-    SR_AUTO_PTR(sr_hidden_set_unref) struct sr_hidden_set *hidden = NULL;
-    SR_SHARED const Strongroom__ErasureState *state =
-        sr_store_erasure_with(api->env->store, &hidden);
-
-    const Strongroom__SubjectPattern *pattern = pattern_of(state, name);
-    if (pattern == NULL) {
-        sr_call_fail_api(call, SR_API_NOT_A_SUBJECT);
+    SR_AUTO(api_erasure_query_close) struct api_erasure_query found = {0};
+    enum sr_api_error error = api_erasure_query(api, call, sr_bytes_from(subject), &found);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
         return;
     }
-    query(api->env->store, state, name, &response);
-    Strongroom__HiddenSubject request;
-    const struct sr_hidden_subject *found = sr_hidden_set_find(hidden, name);
-    if (found != NULL) {
-        request = sr_grace_period_describe(state, policy_of(api), found);
-        enum sr_api_error error = api_retention_review_erasures(api, &request, 1);
-        if (error != SR_API_NONE) {
-            sr_call_fail_api(call, error);
-            return;
-        }
-        /* The date can reveal a birthday, and the permission to erase includes none to read. */
-        if (request.own_date != STRONGROOM__RETAIN_UNTIL__NO_DATE &&
-            !api_may_read_audit(api, call)) {
-            request.retained_until_ms = 0;
-        }
-        response.state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
-        response.due_ms = request.due_ms;
-        response.request = &request;
-    }
-    response.legacy_revision = pattern->is_late ? pattern->revision : 0;
-    /* A client could try Status instead, but each denial is logged and audited. */
-    response.may_read_status = api_may_read_audit(api, call);
-    api_reply(api, call, sr_store_revision(api->env->store), &response.base);
+    api_reply(api, call, sr_store_revision(api->env->store), &found.response.base);
 }
 
 /* The checked clock ignores a jump of the wall clock (decision 0078). */

@@ -2,12 +2,53 @@
  *
  * Serves Review.DescribeErasure.
  */
+#include "base/clock.h"
+#include "node/api/erasure/query.h"
+#include "node/api/review/batches.h"
 #include "node/api/review/review.h"
+#include "node/backup/erasure/readable.h"
+#include "node/config/config.h"
+#include "proto/message.h"
+#include "proto/rejection.h"
+#include "storage/state/backup/backups.h"
+#include "storage/state/review/subject.h"
+#include "storage/state/subject/erasure.h"
+
+static bool has_readable_backups(const struct sr_api_env *env, uint64_t now_ms)
+{
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(env->store);
+    if (state->legacy == NULL) {
+        return false;
+    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(env->store);
+    SR_AUTO_PTR(sr_free)
+    struct sr_readable_backups *readable =
+        sr_readable_backups(env->config != NULL ? env->config->backup : NULL, catalog,
+                            state->legacy, sr_checked_clock(now_ms).earliest_ms);
+    return readable->count > 0;
+}
+
+static int read_batch(const struct api_review_batch *batch, struct sr_err *err)
+{
+    const Strongroom__V1__DescribeErasureRequest *request = batch->request;
+    const struct sr_api_env *env = batch->api->env;
+    struct sr_bytes name = sr_bytes_from(request->subject);
+    SR_AUTO(api_erasure_query_close) struct api_erasure_query query = {0};
+    SR_TRY(sr_reject(err, api_erasure_query(batch->api, batch->call, name, &query)));
+    uint64_t now_ms = sr_clock_wall_ms();
+    const struct sr_review_subject subject = {
+        .name = name,
+        .page_token = request->page_token,
+        .erasure = &query.response,
+        .cluster = env->config != NULL ? env->config->cluster.name : "",
+        .now_ms = now_ms,
+        .has_readable_backups = has_readable_backups(env, now_ms)};
+    return sr_review_describe_erasure(&subject, batch->view, batch->page, err);
+}
 
 void api_review_describe_erasure(struct sr_api *api, struct sr_call *call,
                                  ProtobufCMessage *message)
 {
-    (void)api;
     (void)message;
-    sr_call_fail_api(call, SR_API_METHOD_NOT_FOUND);
+    api_review_read_page(api, call, read_batch);
 }

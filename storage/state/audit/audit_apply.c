@@ -26,6 +26,7 @@
 #include "storage/erasure/subject_table.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/state_hash.h"
+#include "storage/state/audit/audit_erasure.h"
 #include "storage/state/core/context.h"
 
 /* Limits the keys in the entry of a command that was rejected before it ran. Such a command has
@@ -371,6 +372,9 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
      * previous cluster. Those have entries of their own, and audit->erasure has only the last. */
     if (audit->has_erasure && command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE) {
         describe_command(&audit->description, command, error);
+        if (error == SR_API_NONE) {
+            sr_audit_describe_evidence(store, command, &audit->description);
+        }
         if (is_erasure_deferred(store, command->erasure)) {
             sr_audit_detail(&audit->description, "deferred", "1");
         }

@@ -122,6 +122,11 @@ uint64_t sr_record_period(const struct sr_policy *policy, struct sr_bytes key)
     return period_ms;
 }
 
+uint64_t sr_due_period(const struct sr_policy *policy, struct sr_bytes subject)
+{
+    return sr_record_period(policy, subject) > 0 ? sr_subject_period(policy, subject) : 0;
+}
+
 struct sr_period_end sr_period_end_of(uint64_t period_ms, uint64_t last_write_ms,
                                       uint64_t request_ms)
 {
@@ -156,11 +161,11 @@ static uint64_t deadline_of(const struct page *page, struct sr_bytes subject, ui
                    ? UINT64_MAX
                    : 0;
     }
-    uint64_t period_ms = sr_subject_period(page->policy, subject);
-    bool is_covered = sr_record_period(page->policy, subject) > 0;
+    uint64_t period_ms = sr_due_period(page->policy, subject);
     /* A period that reaches back before 1970 would make the subtraction wrap, and every subject
      * due. */
-    return is_covered && period_ms < page->now_ms && !sr_hold_set_protects(retention.holds, subject)
+    return period_ms > 0 && period_ms < page->now_ms &&
+                   !sr_hold_set_protects(retention.holds, subject)
                ? page->now_ms - period_ms
                : 0;
 }

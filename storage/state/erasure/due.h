@@ -65,6 +65,8 @@ uint64_t sr_subject_period(const struct sr_policy *policy, struct sr_bytes subje
 /* Returns the longest period of the patterns that match @key, or 0. @policy may be NULL. Pure. A
  * purge affects one record, so only these rules count for it. */
 uint64_t sr_record_period(const struct sr_policy *policy, struct sr_bytes key);
+/* Returns the period after which @subject is due, or 0 if no rule covers all of its keys. Pure. */
+uint64_t sr_due_period(const struct sr_policy *policy, struct sr_bytes subject);
 /* Returns the end of @period_ms after @last_write_ms. If that is SR_LAST_WRITE_UNKNOWN, the write
  * was no later than @request_ms, the time of the request that needed it. Pure. */
 struct sr_period_end sr_period_end_of(uint64_t period_ms, uint64_t last_write_ms,

@@ -76,7 +76,7 @@ def test_credentials_are_not_mistaken_for_filters(audited):
 
 
 def test_every_operation_of_the_node_is_accepted(audited):
-    """If this fails for an event, add its name to cli/audit/operations.c."""
+    """If this fails for an event, add its name to storage/audit/operations.c."""
     for method in DECLARED:
         denied = ["--denied"] if method.audit == "IF_REJECTED" else []
         expect(audited, 1, "no-such-file", "no-such-file", "--operation", method.audit_name, *denied)

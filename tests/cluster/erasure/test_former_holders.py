@@ -118,6 +118,8 @@ def test_the_cluster_destroys_the_keys_at_a_location_that_returns(deployment):  
     cluster.start()
     erase(cluster, SUBJECT, "--wait", "0")
     wait_for(lambda: any("mount it" in holder.error for holder in status(node).holders), "the error of the target")
+    certificate = cluster.strongroom("erase", "certificate", SUBJECT, check=False).stdout
+    assert "target far: NOT destroyed" in certificate and "mount it" in certificate
     assert status(node).state.completed == 0 and node.stop() == 0
     shutil.rmtree(deployment.target)
     unmounted.rename(deployment.target)

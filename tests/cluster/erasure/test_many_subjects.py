@@ -5,6 +5,8 @@ import contextlib
 import json
 
 from harness import messages
+from harness.audit.cluster import configure
+from harness.audit.review import pages as review_pages
 from harness.backup.takeover import KEYLESS, LOST_KEYS, accept_losses
 from harness.cluster import Cluster, wait_for
 from harness.erasure.cluster import deployment  # noqa: F401
@@ -126,6 +128,7 @@ def test_one_command_erases_a_list_of_subjects(tmp_path):
 def test_a_subject_is_removed_when_its_last_backup_has_expired(deployment):  # noqa: F811
     cluster = deployment.cluster
     cluster.storage["sweep_min_subjects"] = 1
+    configure(cluster.nodes)
     node = start_alone(deployment, **SHORT_RETENTION)
     add(node, range(3))
     deployment.wait_backed_up()
@@ -143,6 +146,8 @@ def test_a_subject_is_removed_when_its_last_backup_has_expired(deployment):  # n
         deployment.wait_backed_up()
         cluster.strongroom("backup", "create")
     wait_for(lambda: (status(node).subjects, query(node, 0).state) == (1, messages.ErasureQueryResponse.NONE), "the removal")
+    evidence = review_pages([node], "DescribeErasure", subject=subject(0).encode())[-1]  # the audit log still has it
+    assert (evidence.state, evidence.records) == (messages.ErasureQueryResponse.COMPLETE, 1)
     put(node, subject(1).encode(), b"back")
     deployment.wait_backed_up()
     state = records(node)

@@ -6,11 +6,13 @@
  * An entry is named after a method (proto/methods.h), after a command (proto/command.proto), or
  * after one of the events below.
  */
+#include "storage/audit/operations.h"
+
 #include <string.h>
 
-#include "cli/audit/audit_log.h"
 #include "proto/command.h"
 #include "proto/methods.h"
+#include "storage/audit/query.h"
 
 /* Operations that are named after neither a method nor a command. */
 static const char events[] =
@@ -65,7 +67,7 @@ static bool is_choice(const ProtobufCMessageDescriptor *message, struct sr_bytes
     return false;
 }
 
-bool audit_operations_exist(const char *wanted, bool only_denied)
+bool sr_audit_operations_exist(const char *wanted, bool only_denied)
 {
     bool exist = true;
     while (exist && wanted != NULL) {

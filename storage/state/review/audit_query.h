@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Searches and counts the entries of the audit log for the Review service. page.h describes the
+ * threads and the results of the functions that read a batch.
+ */
+#ifndef SR_STORAGE_STATE_REVIEW_AUDIT_QUERY_H
+#define SR_STORAGE_STATE_REVIEW_AUDIT_QUERY_H
+
+#include "storage/audit/index.h"
+#include "storage/audit/key_list.h"
+#include "storage/audit/query.h"
+#include "storage/state/review/page.h"
+
+/* These read a batch. They reject with AUDIT_QUERY_INVALID or PAGE_TOKEN. */
+int sr_review_search_audit(const Strongroom__V1__SearchAuditRequest *request, struct sr_view *view,
+                           struct sr_review_page *page, struct sr_err *err);
+int sr_review_count_audit(const Strongroom__V1__CountAuditRequest *request, struct sr_view *view,
+                          struct sr_review_page *page, struct sr_err *err);
+
+/* ---- What the searches share ---- */
+
+/* It points into itself, and must not be copied. */
+struct sr_review_query {
+    struct sr_audit_query conditions; /* for entries */
+    struct sr_audit_filters filters;  /* for the index */
+    struct sr_buf scope;              /* for page tokens */
+    struct sr_buf subject;
+    Strongroom__V1__AuditFilter items[2], *pointers[2];
+};
+
+/* Fills the zeroed @ret, which borrows from @message. NULL matches all entries. Close @ret even
+ * after the rejection AUDIT_QUERY_INVALID. */
+int sr_review_query_open(const Strongroom__V1__AuditQuery *message, struct sr_review_query *ret,
+                         struct sr_err *err);
+void sr_review_query_close(struct sr_review_query *query);
+
+/* Returns the entries that @view has. */
+struct sr_audit_span sr_review_span(struct sr_view *view);
+/* Calls @each for all entries of the packed @blocks, which a search has returned. SR_CORRUPT. */
+int sr_review_each(struct sr_review_page *page, struct sr_bytes blocks, sr_audit_each *each,
+                   void *arg, struct sr_err *err);
+/* Takes one step of sr_audit_search, and calls @each as above. The first entries may be at or
+ * before @after. The last one is where the next step continues. */
+int sr_review_search_forward(struct sr_review_page *page, struct sr_view *view,
+                             struct sr_audit_filters filters, uint64_t after, sr_audit_each *each,
+                             void *arg, struct sr_err *err);
+/* Whether all keys that @key covers begin with @prefix. */
+bool sr_review_key_is_within(const struct sr_audit_key *key, struct sr_bytes prefix);
+
+#endif

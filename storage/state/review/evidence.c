@@ -1,0 +1,300 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reconstructs a subject's last erasure from the audit log (decision 0350). The state keeps nothing
+ * about a complete erasure but its key epoch, and later not even that.
+ *
+ *    erasure.erase                    a request; without a grace period, also the only step
+ *    erasure.cancel                   withdraws the request, also on behalf of a legal hold
+ *    erasure.confirm, destroy         a step that deletes records; all but the first are
+ * `continued` erasure.member, target, wiped    a key holder no longer has the keys up to a number
+ *    erasure.complete                 none has them; it names the subject unless the list was full
+ *
+ * From feature level 2 on, the last step has the erasure's number and its key holders. For an older
+ * erasure, the number comes from its completion, and the key holders from their reports.
+ */
+#include "storage/state/review/evidence.h"
+
+#include <stdlib.h>
+
+#include "storage/audit/detail.h"
+#include "storage/state/review/audit_query.h"
+
+#define ID_DIGITS 16
+
+static void decision_clear(struct sr_evidence_decision *decision)
+{
+    sr_buf_wipe(&decision->author);
+    sr_buf_wipe(&decision->reason);
+    *decision = (struct sr_evidence_decision){0};
+}
+
+void sr_evidence_erasure_clear(struct sr_evidence_erasure *erasure)
+{
+    decision_clear(&erasure->request);
+    decision_clear(&erasure->destruction);
+    for (size_t i = 0; i < erasure->location_count; i++) {
+        sr_buf_close(&erasure->locations[i].name);
+        sr_buf_close(&erasure->locations[i].note);
+    }
+    memset(erasure, 0, sizeof(*erasure));
+}
+
+void sr_evidence_close(struct sr_evidence *evidence)
+{
+    decision_clear(&evidence->request);
+    sr_evidence_erasure_clear(&evidence->last);
+}
+
+struct sr_evidence_location *sr_evidence_location(struct sr_evidence_erasure *erasure, uint64_t id,
+                                                  struct sr_bytes name, bool is_former)
+{
+    for (size_t i = 0; i < erasure->location_count; i++) {
+        struct sr_evidence_location *known = &erasure->locations[i];
+        if (known->id == id && (id != 0 || sr_bytes_equal(sr_buf_bytes(&known->name), name))) {
+            return known;
+        }
+    }
+    if (erasure->location_count == SR_EVIDENCE_LOCATIONS_MAX) {
+        erasure->has_all_locations = false;
+        return NULL;
+    }
+    struct sr_evidence_location *added = &erasure->locations[erasure->location_count++];
+    *added = (struct sr_evidence_location){.id = id, .is_former = is_former};
+    sr_buf_append(&added->name, name.data, name.size);
+    return added;
+}
+
+/* ---- Fields of an entry ---- */
+
+static bool is(const struct sr_audit_entry *entry, const char *operation)
+{
+    return sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of(operation));
+}
+
+/* Appends the detail @name to @out, unless that is NULL. Returns whether @entry has it. */
+static bool get(const struct sr_audit_entry *entry, const char *name, struct sr_buf *out)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
+    bool is_found = sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], name, &value);
+    if (is_found && out != NULL) {
+        sr_buf_append(out, value.data, value.size);
+    }
+    return is_found;
+}
+
+static uint64_t parse_number(struct sr_bytes digits, int base)
+{
+    char text[24] = {0};
+    if (digits.size > 0 && digits.size < sizeof(text)) {
+        memcpy(text, digits.data, digits.size);
+    }
+    return strtoull(text, NULL, base);
+}
+
+/* An entry omits the numbers that are 0. */
+static uint64_t number_of(const struct sr_audit_entry *entry, const char *name)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
+    (void)get(entry, name, &value);
+    return parse_number(sr_buf_bytes(&value), strcmp(name, "id") == 0 ? 16 : 10);
+}
+
+static bool is_takeover(const struct sr_audit_entry *entry)
+{
+    return is(entry, "restore") || is(entry, "cluster.promotion");
+}
+
+static bool borders_gap(const struct sr_audit_entry *entry)
+{
+    return is_takeover(entry) || (is(entry, "audit.replace") &&
+                                  number_of(entry, "enabled") != number_of(entry, "was_enabled"));
+}
+
+static bool uses_subject(const struct sr_audit_entry *entry, enum sr_audit_use use,
+                         struct sr_bytes subject)
+{
+    struct sr_bytes keys = entry->fields[SR_AUDIT_KEYS];
+    struct sr_reader reader = sr_reader_of(keys.data, keys.size);
+    struct sr_audit_key key;
+    while (sr_audit_keys_next(&reader, &key)) {
+        if (key.use == use && sr_review_key_is_within(&key, subject)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- Decisions ---- */
+
+static void set_decision(struct sr_evidence_decision *decision, const struct sr_audit_entry *entry)
+{
+    decision_clear(decision);
+    decision->entry = entry->number;
+    decision->time_ms = entry->time_ms;
+    (void)get(entry, "requester", &decision->author);
+    (void)get(entry, "reason", &decision->reason);
+}
+
+static void begin_erasure(struct sr_evidence_erasure *erasure)
+{
+    bool has_earlier = erasure->time_ms != 0;
+    sr_evidence_erasure_clear(erasure);
+    erasure->has_earlier = has_earlier;
+}
+
+/* Reads what storage/state/audit/audit_erasure.c has written. */
+static void add_key_holders(struct sr_evidence_erasure *erasure, struct sr_bytes rest)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
+    struct sr_bytes name;
+    erasure->has_all_locations = true;
+    while (sr_audit_detail_next(&rest, &name, &value)) {
+        bool is_former = sr_bytes_equal(name, sr_bytes_of("former_holder"));
+        if (sr_bytes_equal(name, sr_bytes_of("target"))) {
+            (void)sr_evidence_location(erasure, 0, sr_buf_bytes(&value), false);
+        } else if (is_former || sr_bytes_equal(name, sr_bytes_of("member"))) {
+            struct sr_reader reader = sr_reader_of(value.data, value.size);
+            uint64_t id = parse_number(sr_read_bytes(&reader, ID_DIGITS + 1), 16);
+            (void)sr_evidence_location(erasure, id, sr_read_bytes(&reader, sr_reader_left(&reader)),
+                                       is_former);
+        }
+    }
+}
+
+static void add_first_step(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+{
+    struct sr_evidence_erasure *last = &evidence->last;
+    begin_erasure(last);
+    last->request = SR_TAKE(evidence->request);
+    last->entry = last->request.entry;
+    set_decision(&last->destruction, entry);
+    /* The other entries name the requester, who must not pass for a second approver. */
+    if (!is(entry, "erasure.confirm")) {
+        sr_buf_clear(&last->destruction.author);
+    }
+    if (is(entry, "erasure.erase")) {
+        sr_buf_clear(&last->destruction.reason);
+        sr_buf_append_text(&last->destruction.reason, "the policy had no grace period");
+    }
+}
+
+static void add_step(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+{
+    struct sr_evidence_erasure *last = &evidence->last;
+    if (!get(entry, "continued", NULL)) {
+        add_first_step(evidence, entry);
+    } else if (last->number != 0) { /* that one has ended, so this one's first step is missing */
+        begin_erasure(last);
+    }
+    decision_clear(&evidence->request);
+    last->has_gap |= last->entry != 0 && evidence->gap_entry >= last->entry;
+    last->entry = entry->number;
+    last->time_ms = entry->time_ms;
+    last->revision = entry->revision;
+    last->records += number_of(entry, "records");
+    last->was_retained |= get(entry, "retained_until", NULL);
+    last->was_retention_unknown |= get(entry, "retention_unknown", NULL);
+    last->number = number_of(entry, "erasure");
+    last->key_epoch = number_of(entry, "key_epoch");
+    if (last->number != 0) {
+        add_key_holders(last, entry->fields[SR_AUDIT_DETAIL]);
+    }
+}
+
+static void add_request(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+{
+    bool hides = get(entry, "grace_period_ms", NULL) || get(entry, "deferred", NULL);
+    /* A request for a hidden subject changes nothing. Below feature level 2, only the first
+     * request shows that. */
+    if (hides && (get(entry, "repeated", NULL) || evidence->request.entry > evidence->gap_entry)) {
+        return;
+    }
+    set_decision(&evidence->request, entry);
+    if (!hides) {
+        add_step(evidence, entry);
+    }
+}
+
+/* The details are the ErasureEntry. An earlier erasure can complete after the last has begun. */
+static void add_completion(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+{
+    struct sr_evidence_erasure *last = &evidence->last;
+    uint64_t revision = number_of(entry, "revision");
+    if (revision > last->revision) { /* the log does not have its last step */
+        begin_erasure(last);
+        last->entry = evidence->gap_entry;
+        last->revision = revision;
+        last->time_ms = number_of(entry, "time_ms");
+    }
+    if (revision == last->revision) {
+        last->number = number_of(entry, "number");
+        last->key_epoch = number_of(entry, "key_epoch");
+    }
+}
+
+void sr_evidence_add_decision(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+{
+    if (sr_audit_entry_is_denial(entry)) {
+        return;
+    }
+    if (is_takeover(entry)) {
+        evidence->takeover_entry = entry->number;
+        evidence->takeover_ms = entry->time_ms;
+    }
+    if (borders_gap(entry)) {
+        evidence->gap_entry = entry->number;
+    } else if (!uses_subject(entry, SR_AUDIT_ABOUT, evidence->subject)) {
+        evidence->last.is_rewritten |= uses_subject(entry, SR_AUDIT_PUT, evidence->subject);
+    } else if (is(entry, "erasure.erase")) {
+        add_request(evidence, entry);
+    } else if (is(entry, "erasure.cancel")) {
+        decision_clear(&evidence->request);
+    } else if (is(entry, "erasure.confirm") || is(entry, "erasure.destroy")) {
+        add_step(evidence, entry);
+    } else if (is(entry, "erasure.complete")) {
+        add_completion(evidence, entry);
+    }
+}
+
+/* ---- Reports ---- */
+
+static void describe_wipe(const struct sr_audit_entry *entry, struct sr_buf *note)
+{
+    struct sr_bytes user = entry->fields[SR_AUDIT_USER];
+    struct sr_bytes author = user.size > 0 ? user : entry->fields[SR_AUDIT_ACTOR];
+    sr_buf_append(note, author.data, author.size);
+    sr_buf_append_text(note, " has stated that it was wiped: ");
+    (void)get(entry, "reason", note);
+}
+
+void sr_evidence_add_report(struct sr_evidence_erasure *erasure, const struct sr_audit_entry *entry)
+{
+    if (erasure->completed_ms != 0 || sr_audit_entry_is_denial(entry)) {
+        return;
+    }
+    erasure->has_gap |= borders_gap(entry); /* the first reports may be in it */
+    if (is(entry, "erasure.complete") && number_of(entry, "number") >= erasure->number) {
+        erasure->completed_ms = entry->time_ms;
+    }
+    bool is_wipe = is(entry, "erasure.wiped");
+    bool is_member =
+        is(entry, "erasure.member") && number_of(entry, "destroyed") >= erasure->number;
+    /* Until a target has confirmed the destruction, a member could upload the key again. */
+    bool is_target =
+        is(entry, "erasure.target") && number_of(entry, "confirmed") >= erasure->number;
+    if (!is_wipe && !is_member && !is_target) {
+        return;
+    }
+    SR_AUTO(sr_buf_close) struct sr_buf name = {0};
+    (void)get(entry, "name", &name);
+    struct sr_evidence_location *location = sr_evidence_location(
+        erasure, number_of(entry, "id"),
+        is_member ? entry->fields[SR_AUDIT_ACTOR] : sr_buf_bytes(&name), is_wipe);
+    if (location != NULL && !location->is_destroyed) {
+        location->is_destroyed = true;
+        location->destroyed_ms = entry->time_ms;
+        if (is_wipe) {
+            describe_wipe(entry, &location->note);
+        }
+    }
+}

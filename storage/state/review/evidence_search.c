@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Searches the audit log for the evidence of an erasure, for Review.DescribeErasure.
+ *
+ * 1. Note the state of the subject, and then the head of the log, which thus has its entries.
+ * 2. Find the decisions about the subject, with the index.
+ * 3. Discard them unless they belong to the erasure that the state has.
+ * 4. Find the reports of the key holders. They name no subject, and a cluster can have millions,
+ *    so this reads only those between the erasure and its completion.
+ *
+ * If the state of the subject changes meanwhile, the search starts over.
+ */
+#include "proto/message.h"
+#include "proto/rejection.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/state/review/audit_query.h"
+#include "storage/state/review/evidence.h"
+
+/* The index always adds the entries that show gaps. */
+#define DECISIONS "erasure"
+#define PUTS      "put,txn,blob"
+#define REPORTS   "erasure.member,erasure.target,erasure.wiped,erasure.complete"
+
+struct search {
+    bool has_started;
+    uint64_t state, erased_epoch, head; /* from step 1 */
+    bool has_decisions;
+    uint64_t after; /* the entries up to this one have been searched */
+    struct sr_evidence evidence;
+};
+
+static void search_close(struct search *search)
+{
+    sr_evidence_close(&search->evidence);
+}
+
+/* ---- The position ---- */
+
+static void code_decision(struct sr_review_codec *codec, struct sr_evidence_decision *decision)
+{
+    sr_review_code_number(codec, &decision->entry);
+    sr_review_code_number(codec, &decision->time_ms);
+    sr_review_code_bytes(codec, &decision->author);
+    sr_review_code_bytes(codec, &decision->reason);
+}
+
+static void code_locations(struct sr_review_codec *codec, struct sr_evidence_erasure *erasure)
+{
+    sr_review_code_number(codec, &erasure->location_count);
+    if (erasure->location_count > SR_EVIDENCE_LOCATIONS_MAX) {
+        erasure->location_count = 0;
+        codec->in.failed = true;
+    }
+    for (size_t i = 0; i < erasure->location_count; i++) {
+        struct sr_evidence_location *location = &erasure->locations[i];
+        sr_review_code_number(codec, &location->id);
+        sr_review_code_flag(codec, &location->is_former);
+        sr_review_code_flag(codec, &location->is_destroyed);
+        sr_review_code_number(codec, &location->destroyed_ms);
+        sr_review_code_bytes(codec, &location->name);
+        sr_review_code_bytes(codec, &location->note);
+    }
+}
+
+static void code_position(struct sr_review_codec *codec, void *fields)
+{
+    struct search *search = fields;
+    struct sr_evidence *evidence = &search->evidence;
+    struct sr_evidence_erasure *last = &evidence->last;
+    uint64_t *const numbers[] = {
+        &search->state,         &search->erased_epoch, &search->head,
+        &search->after,         &evidence->gap_entry,  &evidence->takeover_entry,
+        &evidence->takeover_ms, &last->records,        &last->entry,
+        &last->time_ms,         &last->revision,       &last->number,
+        &last->key_epoch,       &last->completed_ms};
+    bool *const flags[] = {&search->has_started,     &search->has_decisions,
+                           &last->was_retained,      &last->was_retention_unknown,
+                           &last->has_earlier,       &last->is_rewritten,
+                           &last->has_all_locations, &last->has_gap};
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        sr_review_code_number(codec, numbers[i]);
+    }
+    for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++) {
+        sr_review_code_flag(codec, flags[i]);
+    }
+    code_decision(codec, &evidence->request);
+    code_decision(codec, &last->request);
+    code_decision(codec, &last->destruction);
+    code_locations(codec, last);
+}
+
+/* ---- Searching ---- */
+
+static void add_entry(void *arg, const struct sr_audit_entry *entry)
+{
+    struct search *search = arg;
+    if (entry->number <= search->after) {
+        return;
+    }
+    search->after = entry->number;
+    if (search->has_decisions) {
+        sr_evidence_add_report(&search->evidence.last, entry);
+    } else {
+        sr_evidence_add_decision(&search->evidence, entry);
+    }
+}
+
+static int advance(struct search *search, struct sr_view *view, struct sr_review_page *page,
+                   struct sr_err *err)
+{
+    uint64_t base = sr_review_span(view).base.number;
+    if (search->after < base) {
+        search->after = base;
+        search->evidence.last.has_gap |= search->has_decisions;
+        if (search->evidence.gap_entry < base) {
+            search->evidence.gap_entry = base;
+        }
+    }
+    Strongroom__V1__AuditFilter filter = STRONGROOM__V1__AUDIT_FILTER__INIT;
+    const char *operations = REPORTS;
+    if (!search->has_decisions) {
+        filter.record = sr_binary_from(search->evidence.subject);
+        filter.is_prefix = true;
+        /* If the state has forgotten the erasure, only the log shows that the person returned. */
+        operations = search->erased_epoch != 0 ? DECISIONS : DECISIONS "," PUTS;
+    }
+    filter.operations = sr_binary_from(sr_bytes_of(operations));
+    const struct sr_audit_filters filters = {(Strongroom__V1__AuditFilter *[]){&filter}, 1};
+    return sr_review_search_forward(page, view, filters, search->after, add_entry, search, err);
+}
+
+/* Step 3. If the last erasure is in a gap of the log, the decisions are those of an earlier one. */
+static void match_state(struct search *search, const Strongroom__ErasureState *state)
+{
+    struct sr_evidence_erasure *last = &search->evidence.last;
+    if (search->state < STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING) {
+        return;
+    }
+    if (last->key_epoch != 0 ? last->key_epoch != search->erased_epoch
+                             : search->evidence.gap_entry >= last->entry) {
+        sr_evidence_erasure_clear(last);
+        last->entry = search->evidence.gap_entry;
+    }
+    for (size_t i = 0; i < state->n_pending; i++) {
+        if (state->pending[i]->key_epoch == search->erased_epoch) {
+            last->number = state->pending[i]->number;
+        }
+    }
+}
+
+static bool is_done(const struct search *search)
+{
+    const struct sr_evidence_erasure *last = &search->evidence.last;
+    return search->has_decisions &&
+           (last->number == 0 || last->completed_ms != 0 || search->after >= search->head);
+}
+
+int sr_review_describe_erasure(const struct sr_review_subject *subject, struct sr_view *view,
+                               struct sr_review_page *page, struct sr_err *err)
+{
+    SR_AUTO(search_close) struct search search = {.evidence = {.subject = subject->name}};
+    struct sr_review_position position = {code_position, &search, subject->name};
+    SR_TRY(sr_review_load(page, subject->page_token, position, err));
+    uint32_t erased_epoch =
+        sr_subject_info_of(sr_store_subjects(page->store), subject->name).erased;
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(page->store);
+    uint64_t head = sr_store_audit_span(page->store).head.number;
+    if (search.head > head || search.after > head) {
+        return sr_reject(err, SR_API_PAGE_TOKEN);
+    }
+    if (erased_epoch > state->key_epoch) { /* the log does not have its entry yet */
+        return sr_err_set(err, SR_LIMIT, "an erasure of the subject is being applied");
+    }
+    if (!search.has_started || search.state != subject->erasure->state ||
+        search.erased_epoch != erased_epoch) {
+        search_close(&search);
+        search = (struct search){.has_started = true,
+                                 .state = subject->erasure->state,
+                                 .erased_epoch = erased_epoch,
+                                 .head = head,
+                                 .evidence = {.subject = subject->name}};
+    }
+    if (is_done(&search)) {
+        sr_evidence_certify(&search.evidence, subject, page);
+        return SR_OK;
+    }
+    SR_TRY(advance(&search, view, page, err));
+    if (!search.has_decisions && search.after >= search.head) {
+        match_state(&search, state);
+        search.has_decisions = true;
+        search.after = search.evidence.last.entry;
+    }
+    Strongroom__V1__DescribeErasureResponse response =
+        STRONGROOM__V1__DESCRIBE_ERASURE_RESPONSE__INIT;
+    response.next_page_token = sr_review_save(page, position);
+    if (!page->must_end) {
+        return SR_AGAIN;
+    }
+    sr_message_append(&page->body, &response.base);
+    return SR_OK;
+}
