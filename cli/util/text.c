@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/escape.h"
 #include "base/json/object.h"
+#include "base/text/escape.h"
 
 struct strongroom_bytes text_of(const struct sr_buf *buf)
 {

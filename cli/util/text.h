@@ -11,7 +11,7 @@
 
 /* Returns the contents of @buf, valid until it changes. */
 struct strongroom_bytes text_of(const struct sr_buf *buf);
-/* Like sr_escape (base/escape.h), for bytes from the client library. */
+/* Like sr_escape (base/text/escape.h), for bytes from the client library. */
 size_t text_escape(struct strongroom_bytes bytes, bool keeps_lines, struct sr_buf *out);
 /* Prints @bytes on standard output, escaped in the same way. */
 void text_print(struct strongroom_bytes bytes, bool keeps_lines);

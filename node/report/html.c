@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "base/escape.h"
+#include "base/text/escape.h"
 #include "node/report/render.h"
 #include "storage/audit/detail.h"
 

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/escape.h"
 #include "base/rfc3339.h"
+#include "base/text/escape.h"
 #include "node/report/report.h"
 
 static const char *const result_names[REPORT_RESULT_COUNT] = {"note", "proved", "not verifiable",

@@ -16,8 +16,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/escape.h"
 #include "base/rfc3339.h"
+#include "base/text/escape.h"
 #include "proto/access_change.h"
 #include "proto/identity.h"
 #include "proto/pending_action.h"

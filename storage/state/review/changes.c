@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/escape.h"
 #include "base/json/object.h"
+#include "base/text/escape.h"
 #include "proto/access_change.h"
 #include "proto/message.h"
 #include "storage/policy/declarations.h"

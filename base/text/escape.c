@@ -3,7 +3,7 @@
  * Escapes text. Printability and width come from the C library, always in the locale C.UTF-8, so
  * that the output is the same everywhere.
  */
-#include "base/escape.h"
+#include "base/text/escape.h"
 
 #include <locale.h>
 #include <pthread.h>

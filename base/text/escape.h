@@ -3,8 +3,8 @@
  * Makes the bytes of a client safe to show to a person. Any thread, but not apply, because the
  * result depends on the version of the C library.
  */
-#ifndef SR_BASE_ESCAPE_H
-#define SR_BASE_ESCAPE_H
+#ifndef SR_BASE_TEXT_ESCAPE_H
+#define SR_BASE_TEXT_ESCAPE_H
 
 #include "base/buf.h"
 
