@@ -37,7 +37,7 @@ def test_a_person_is_found_by_an_index_and_values_are_read_only_on_request(offic
     dana.press("person/ada/")
     dana.see(r"Records\s+3\s+4 versions.*Retained until.*Counted from the last change.*Legal holds\s+None.*None in effect")
     rows = [row[1:] for row in dana.rows("Accesses")]
-    assert rows[-1] == ["app", "nurse-amin claimed", "Write patient", "treatment"]
+    assert rows[-1][2].startswith("Build an index") and rows[-2] == ["app", "nurse-amin claimed", "Write patient", "treatment"]
     assert ["app", "oidc:corp:dr-shah verified", "Read patient", "referral"] in rows
     dana.submit("Filter", {"On behalf of": "dr-jones"})
     assert [row[3:] for row in dana.rows("Accesses")] == [["Read allergy", "ward-round"]]
@@ -191,7 +191,7 @@ def test_the_access_review_shows_readers_emergencies_and_mass_reads(office):
     readers = {row[0]: row[1] for row in inspector.rows("Protected records")}
     assert "app" in readers["person/"] and "reader" in readers["person/"] and "rota" not in readers["person/"]
     assert [row[1:] for row in inspector.rows("Emergency accesses")] == [["deputy", "person/ward-1/", "unconscious"]]
-    reads = len(search(cluster, "--actor", "app", "--reads", client="root"))
+    reads = len(search(cluster, "--user", "app", "--reads", client="root"))
     first = inspector.rows("Reads by account")[0]
     assert (first[0].split()[0], first[1], first[3]) == ("app", str(reads), "100")
     assert ("Unusual" in first[0]) == (int(first[2]) >= 100)  # midnight can divide the reads

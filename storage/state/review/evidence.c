@@ -5,8 +5,8 @@
  *
  *    erasure.erase                    a request; without a grace period, also the only step
  *    erasure.cancel                   withdraws the request, also on behalf of a legal hold
- *    erasure.confirm, destroy         a step that deletes records; all but the first are
- * `continued` erasure.member, target, wiped    a key holder no longer has the keys up to a number
+ *    erasure.confirm, destroy         a step that deletes records; later ones are `continued`
+ *    erasure.member, target, wiped    a key holder no longer has the keys up to a number
  *    erasure.complete                 none has them; it names the subject unless the list was full
  *
  * From feature level 2 on, the last step has the erasure's number and its key holders. For an older

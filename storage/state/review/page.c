@@ -2,8 +2,7 @@
  *
  * Converts the position of a page to and from its token.
  *
- *    page token: the fields of the position; CRC-32 u32 of the cluster ID, the scope, and the
- * fields
+ *    page token: the position's fields; CRC-32 u32 of the cluster ID, the scope, and the fields
  *
  * The checksum rejects a token of another request, and one from before a takeover, after which the
  * numbers of audit entries can have other meanings. The token needs no signature. Each page is

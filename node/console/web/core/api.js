@@ -47,19 +47,21 @@ async function send(url, request, headers, { signal, timeoutMs = ATTEMPT_MS }) {
   }
 }
 
-/** Like send, but repeats the attempt with what the cluster has found missing from the credential. */
+/** Like send, with the user's credential. If its token has expired, this renews it once, or else ends the session. */
 async function sendAsUser(url, request, options) {
   const { credential } = session;
   const headers = { ...options.headers, "purpose-bin": encode(options.purpose ?? "console") };
+  // A role can require an end user. Finding that out by trying would put a denied attempt into the person's list of accesses.
+  if (session.caller) headers["on-behalf-of-bin"] = encode(callerName());
+  // Likewise, each use of an expired token is audited as a failed sign-in.
+  if (credential?.isDue) await credential.renew(credential.accessToken);
   let isRenewed = false;
   for (;;) {
     const token = credential?.accessToken;
     const result = await send(url, request, { ...headers, ...(token && { authorization: `Bearer ${token}` }) }, options);
     options.signal.throwIfAborted();
     options.mayHaveApplied ||= result.error && result.error.outcome !== "not_applied";
-    if (result.error?.reason === "ATTRIBUTION_REQUIRED" && !headers["on-behalf-of-bin"]) {
-      headers["on-behalf-of-bin"] = encode(callerName()); // a person is their own end user
-    } else if (!token || !EXPIRED.includes(result.error?.reason)) {
+    if (!token || !EXPIRED.includes(result.error?.reason)) {
       return result;
     } else if (!isRenewed && await credential.renew(token)) {
       isRenewed = true;

@@ -42,7 +42,10 @@ export function callerOf({ user, certificate }) {
 }
 
 /** Only the mark distinguishes a verified end user, because an application can claim any name. */
-export const endUserOf = entry => entry.on_behalf_of ?
-  [name(entry.on_behalf_of), " ", entry.end_user_verified ? badge("good", "verified") : badge("plain", "claimed")] : el("span.soft", "Not stated");
+export function endUserOf({ on_behalf_of: endUser, end_user_verified: isVerified, user, certificate }) {
+  if (!endUser) return el("span.soft", "Not stated");
+  if (endUser === (user || certificate)) return el("span.soft", "The same account");
+  return [name(endUser), " ", isVerified ? badge("good", "verified") : badge("plain", "claimed")];
+}
 
 export const denialOf = entry => entry.is_denial && el("p", badge("bad", "Denied or failed"), " ", el("span.soft", entry.outcome));

@@ -11,6 +11,7 @@ import { UserError } from "./errors.js";
 
 const ATTEMPT_KEY = "sign-in";
 const TIMEOUT_MS = 10000;
+const RETRY_MS = 60000;
 const REDIRECT_URI = `${location.origin}/`;
 
 const base64url = bytes => btoa(String.fromCharCode(...new Uint8Array(bytes))).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
@@ -49,7 +50,7 @@ async function requestTokens(issuer, grant) {
   });
   const tokens = await response.json();
   if (!response.ok || !tokens.access_token) throw new Error(tokens.error_description ?? tokens.error ?? `status ${response.status}`);
-  return tokens;
+  return { ...tokens, renewAtMs: Date.now() + tokens.expires_in * 1000 * 2 / 3 };
 }
 
 /** The tokens of one sign-in. */
@@ -67,12 +68,18 @@ class Credential {
     return this.#tokens.access_token;
   }
 
+  /** Whether two thirds of the token's lifetime have passed. False if the provider has not stated one. */
+  get isDue() {
+    return Date.now() > this.#tokens.renewAtMs;
+  }
+
   /** Replaces the access token `rejected`, and returns whether there is another. Calls share a renewal, because a provider may
    * treat the second use of a refresh token as a theft. */
   async renew(rejected) {
     if (rejected === this.accessToken && this.#tokens.refresh_token) {
       this.#renewal ??= requestTokens(this.#issuer, { grant_type: "refresh_token", refresh_token: this.#tokens.refresh_token })
-        .then(tokens => Object.assign(this.#tokens, tokens), () => null)
+        .catch(() => ({ renewAtMs: Date.now() + RETRY_MS })) // otherwise an outage of the provider would delay every call
+        .then(tokens => Object.assign(this.#tokens, tokens))
         .finally(() => { this.#renewal = null; });
       await this.#renewal;
     }

@@ -18,12 +18,16 @@ const KINDS = {
 
 const USES = { read: "Read", compare: "Check", put: "Write", delete: "Delete" };
 
+// Their keys describe these fully.
+const PLAIN_OPERATIONS = ["range", "range_stream", "put", "delete_range", "txn"];
+
 const OPERATIONS = new Map(Object.entries({
   "erasure.cancel": "Cancel the erasure",
   "erasure.confirm": "Approve the erasure",
   "erasure.destroy": "Carry out the erasure",
   "erasure.erase": "Request erasure",
   "history.list": "View the history",
+  "index.create": "Build an index",
   "index.find": "Search by an index",
   "pending.cancel": "Cancel a request",
   "pending.confirm": "Approve a request",
@@ -48,7 +52,7 @@ function describeKey(subject, key) {
 
 function describeAction(subject, entry) {
   const keys = (entry.keys ?? []).filter(key => key.use !== "about");
-  const operation = OPERATIONS.get(entry.operation) ?? (keys.length === 0 && entry.operation);
+  const operation = OPERATIONS.get(entry.operation) ?? (!PLAIN_OPERATIONS.includes(entry.operation) && entry.operation);
   return [
     denialOf(entry),
     operation && el("p", el("strong", operation)),
