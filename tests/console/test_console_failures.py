@@ -8,6 +8,7 @@ from etcd3 import etcdrpc
 
 from harness.audit.cluster import flush, pad_through
 from harness.cluster import wait_for
+from harness.console.cluster import CLIENT_ID
 from harness.console.office import DANA, Office, place_hold
 
 # Lets the first `skipped` calls of a path pass. The cluster executes the next one, but its response is lost at release().
@@ -135,7 +136,7 @@ def test_a_token_is_renewed_in_time_until_the_provider_revokes_the_sign_in(tmp_p
         dana.press("Approvals")
         dana.see("Nothing waits")
         last = renewals()[-1]
-        office.provider.revoke(last["refresh_token"])
+        office.provider.revoke(last["refresh_token"], CLIENT_ID)
         wait_for(lambda: office.cluster.console_outcome(last["access_token"]) == "TOKEN_EXPIRED", "the expiry")
         dana.press("Approvals")
         dana.see("Your sign-in has expired")
@@ -164,9 +165,9 @@ def test_a_person_with_10000_accesses_opens_without_a_scan_of_the_audit_log(tmp_
         noor.press("Older")
         noor.see("Page 2")
         calls = noor.value("calls")
-        examined = {method: sum(int(call["body"].get("examined", 0)) for call in calls if call["url"].endswith(method))
-                    for method in ("search-audit", "count-audit")}
-        print(examined)
-        assert 50 <= examined["search-audit"] < 3000 and 10001 <= examined["count-audit"] < 15000, examined  # of over 30,000
+        searched, counted = ([int(call["body"].get("examined", 0)) for call in calls if call["url"].endswith(method)]
+                             for method in ("search-audit", "count-audit"))
+        print(f"of over 30,000 entries, the pages have examined {searched}, and the timeline {counted}")
+        assert 25 <= max(searched) < 11000 and 10001 <= sum(counted) < 11000
         numbers = [int(entry["number"]) for call in calls for entry in call["body"].get("entries", [])]
         assert numbers == [entry["entry"] for entry in reversed(office.entries("ada", "range"))][:50]

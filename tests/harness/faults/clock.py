@@ -17,6 +17,6 @@ def wait_rounds(node):
     wait_for(lambda: checks(node.cluster) >= goal, "rounds of the controller")
 
 
-def confirm(node, shift_s):
-    reload(node, {"cluster.clock_confirmed_at": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + shift_s))})
+def confirm(node, shift_s, **options):
+    reload(node, {"cluster.clock_confirmed_at": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + shift_s))}, **options)
     wait_for(lambda: metric(node, "clock_jumped") == 0, "the clock to be trusted")

@@ -59,8 +59,8 @@ class OidcProvider(Provider):
         """Returns new tokens, as sign_in does. Each refresh token works once, and a second use revokes its successors."""
         return self.request("/token", form={"grant_type": "refresh_token", "client_id": CLIENT_ID, "refresh_token": refresh_token})
 
-    def revoke(self, refresh_token):
-        self.request("/token/revocation", form={"client_id": CLIENT_ID, "token": refresh_token})
+    def revoke(self, refresh_token, client=CLIENT_ID):
+        self.request("/token/revocation", form={"client_id": client, "token": refresh_token})
 
     def end_user_token(self, account="dr-jones"):
         return self.sign_in(account, client=END_USER_AUDIENCE)["access_token"]
