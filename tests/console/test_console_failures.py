@@ -10,30 +10,7 @@ from harness.audit.cluster import flush, pad_through
 from harness.cluster import wait_for
 from harness.console.cluster import CLIENT_ID
 from harness.console.office import DANA, Office, place_hold
-
-# Lets the first `skipped` calls of a path pass. The cluster executes the next one, but its response is lost at release().
-LOSE_RESPONSE = """
-let [path, skipped] = arguments;
-const original = window.fetch;
-window.release = null;
-window.fetch = async (url, options) => {
-  const response = await original(url, options);
-  if (!url.endsWith(path) || !response.ok || skipped-- > 0) return response;
-  window.fetch = original;
-  window.servedBy = new URL(url).origin;
-  await new Promise(resolve => { window.release = resolve; });
-  throw new TypeError("Failed to fetch");
-};"""
-# Keeps the bearer token and the response of each call.
-RECORD_CALLS = """
-const original = window.fetch;
-window.calls = [];
-window.fetch = async (url, options) => {
-  const response = await original(url, options);
-  calls.push({url, token: options.headers?.authorization?.slice(7), body: await response.clone().json()});
-  return response;
-};"""
-ADVANCE_CLOCK = "const now = Date.now; Date.now = () => now() + arguments[0] * 1000"
+from harness.console.scripts import ADVANCE_CLOCK, LOSE_RESPONSE, RECORD_CALLS
 
 
 def kill_serving_node(office, browser):
@@ -59,7 +36,7 @@ def test_tasks_survive_the_serving_node_and_fail_clearly_without_a_quorum(tmp_pa
         dana.see(r"Exported \d of 4 versions")
         killed = kill_serving_node(office, dana)
         dana.see("The export is complete")
-        assert dana.download("document-1.bin", "document-1.bin").read_bytes() == scan.read_bytes()
+        assert dana.download("access-request-17-document-1.bin").read_bytes() == scan.read_bytes()
         killed.start()
         office.cluster.wait_ready()
 

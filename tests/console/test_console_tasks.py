@@ -12,6 +12,7 @@ from etcd3 import etcdrpc
 from harness.audit.cluster import search
 from harness.audit.report import Report
 from harness.console.office import DANA, Office, approve, place_hold, request_erasure
+from harness.console.scripts import ADVANCE_CLOCK, LOSE_RESPONSE
 
 
 @pytest.fixture(scope="module")
@@ -77,7 +78,7 @@ def test_an_access_request_has_the_data_of_the_command_and_a_readable_summary(of
     dana.submit("Prepare the export", {"Your reference for the request": "SAR 17"})
     dana.see(r"The export is complete.*3 current records, and 4 versions")
     lines = [json.loads(line) for line in dana.download("Download the data file", "access-request-SAR-17.jsonl").read_text().splitlines()]
-    assert dana.download("document-1.pdf", "document-1.pdf").read_bytes() == scan.read_bytes()
+    assert dana.download("access-request-SAR-17-document-1.pdf").read_bytes() == scan.read_bytes()
     summary = dana.download("Download the summary", "access-request-SAR-17.html")
     assert {(entry["user"], entry["purpose"], entry["outcome"]) for entry in office.entries("cai", "subject.export")} == {(DANA, "SAR 17", "admitted")}
 
@@ -85,7 +86,7 @@ def test_an_access_request_has_the_data_of_the_command_and_a_readable_summary(of
     expected = [json.loads(line) for line in (tmp_path / "command.jsonl").read_text().splitlines()]
     assert lines[:len(expected) - 1] == expected[:-1] and lines[-1]["audit"] == "complete"
     dana.get(summary.as_uri())
-    dana.see(r"Current version.*penicillin.*none.*document-1\.pdf.*dr-jones\s+no\s+ward-round\s+read\s+1")
+    dana.see(r"retained until.*Current version.*penicillin.*none.*document-1\.pdf.*dr-jones \(claimed\)\s+ward-round\s+Read\s+1")
 
 
 def test_a_hold_is_released_by_case_and_by_two_people(office):
@@ -102,7 +103,7 @@ def test_a_hold_is_released_by_case_and_by_two_people(office):
     dana.press("Legal holds")
     dana.press("Release", "inquest-17")
     dana.submit("Request the release", {"Reason": "inquest closed"})
-    dana.see("The release now waits")
+    dana.see("The release now waits.*Release requested")
     assert cases() == ["claim-3", "inquest-17"]
     approve(office.sign_in("officer"), "inquest closed")
     assert cases() == ["claim-3"]
@@ -139,6 +140,11 @@ def test_an_erasure_is_followed_to_its_certificate(office):
     printed = noor.text()
     noor.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": ""})
     assert printed.startswith("Certificate of erasure") and "person/eve/" in printed and "Print the" not in printed
+
+    office.put("person/eve/letter", "arrived late")
+    noor.open_person("eve")
+    noor.press("Open the earlier certificate")
+    noor.see(r"does not cover records that were written afterward.*approved by officer.*Issued by the Strongroom cluster test on \d")
 
 
 def test_an_erasure_needs_a_current_page_and_can_be_rejected(office):
@@ -190,12 +196,12 @@ def test_the_access_review_shows_readers_emergencies_and_mass_reads(office):
     inspector.see(r"Open now: deputy can read person/ward-1/")
     readers = {row[0]: row[1] for row in inspector.rows("Protected records")}
     assert "app" in readers["person/"] and "reader" in readers["person/"] and "rota" not in readers["person/"]
-    assert [row[1:] for row in inspector.rows("Emergency accesses")] == [["deputy", "person/ward-1/", "unconscious"]]
+    assert [row[1:] for row in inspector.rows("Emergency accesses")[:1]] == [["deputy", "person/ward-1/", "unconscious"]]
     reads = len(search(cluster, "--user", "app", "--reads", client="root"))
     first = inspector.rows("Reads by account")[0]
     assert (first[0].split()[0], first[1], first[3]) == ("app", str(reads), "100")
     assert ("Unusual" in first[0]) == (int(first[2]) >= 100)  # midnight can divide the reads
-    assert re.fullmatch(r"app n3 \d+ Above the limit ", " ".join(inspector.rows("People read in an hour")[0]))
+    assert re.fullmatch(r"app n3 \d+ Above the limit ", " ".join(inspector.rows("People read or looked up in an hour")[0]))
 
 
 def test_the_report_has_the_results_of_the_command_for_any_period(office):
@@ -210,3 +216,70 @@ def test_the_report_has_the_results_of_the_command_for_any_period(office):
     inspector.submit("Open the report", {"To": "2020-12-31"})
     inspector.see("The period ends before the members' audit log begins")
     assert {entry["user"] for entry in search(office.cluster, "--operation", "review.report", client="root")} == {"oidc:corp:inspector"}
+
+
+def test_a_decision_applies_only_to_what_its_dialog_has_shown(office):
+    run = office.cluster.run
+    office.admit("ivy")
+    for case in "ab":
+        run("root", f"hold place person/ivy/ --case {case} --reason order")
+    first, second = (run("root", f"hold release person/ivy/ --case {case} --reason closed-{case}")[0]["pending_id"] for case in "ab")
+    officer = office.sign_in("officer")
+    officer.press("Approvals")
+    officer.press("Approve", "closed-a")
+    run("deputy", f"pending confirm {second}")
+    officer.submit("Approve and carry out", {"Reason": "another hold remains"})
+    officer.see("The effect of this request has changed")
+    officer.press("Cancel")
+    run("deputy", f"pending confirm {first}")
+
+    run("root", "erase person/ivy/ --reason mistaken --yes")
+    officer.press("Approvals")
+    officer.press("Reject", "mistaken")
+    run("root", "pending cancel person/ivy/ --reason withdrawn")
+    run("deputy", "erase person/ivy/ --reason court-order --yes")
+    officer.submit("Reject the request", {"Reason": "it was a mistake"})
+    officer.see("have changed since you opened the page")
+    assert office.erasure_state("ivy") == "HIDDEN"
+
+
+def test_an_erasure_is_not_forgotten_after_leaving_its_page_or_placing_a_hold(office):
+    office.admit("jo")
+    dana = office.sign_in("dana")
+    dana.open_person("jo")
+    dana.execute_script(LOSE_RESPONSE, "erasure/erase", 0)
+    request_erasure(dana)
+    dana.until(lambda: dana.value("window.release !== null"), "the call")
+    dana.back()
+    dana.see("Start here")
+    dana.value("release()")
+    dana.see("The erasure is requested")
+    dana.open_person("jo")
+    place_hold(dana, "appeal")
+    dana.see("A legal hold has canceled a request for erasure.*request 17")
+    place_hold(dana, "appeal")
+    dana.see("This case already holds this person")
+
+
+def test_a_client_cannot_disguise_its_reads_and_a_slow_export_finishes(office):
+    office.admit("kim")
+    decoys = [{"request_range": {"key": f"person/kim/{name}".encode()}} for name in (*range(20), "patient")]
+    office.cluster.call(None, "kv/txn", client="app", success=decoys)
+    for target in ("KEY", "VALUE"):
+        office.cluster.call(None, "kv/range", client="app", key=b"person/kim/", range_end=b"person/kim0", keys_only=True, sort_target=target)
+    office.cluster.run("deputy", "emergency open person/kim/ --reason fall")
+    dana = office.sign_in("dana")
+    dana.open_person("kim")
+    assert ["without the contents" in row[3] for row in dana.rows("Accesses")[:2]] == [False, True]
+    dana.press("Show all of its records")
+    dana.see(", patient")
+
+    dana.press("Respond to an access request")
+    dana.execute_script(LOSE_RESPONSE, "subject/export", 0)
+    dana.submit("Prepare the export", {"Your reference for the request": "18"})
+    dana.until(lambda: dana.value("window.release !== null"), "the call")
+    dana.execute_script(ADVANCE_CLOCK + "; release()", 600)
+    dana.see("The export is complete")
+    dana.execute_script(ADVANCE_CLOCK, 600)
+    summary = dana.download("Download the summary", "access-request-18.html").read_text()
+    assert summary.count("without the contents") == 1 and "Open emergency access" in summary

@@ -15,7 +15,7 @@ import { beginSession, callerName, endSession, session } from "./core/session.js
 import { accessRequestPage } from "./pages/access_request.js";
 import { accessReviewPage } from "./pages/access_review.js";
 import { approvalsPage } from "./pages/approvals.js";
-import { certificatePage } from "./pages/certificate.js";
+import { certificatePage, earlierCertificatePage } from "./pages/certificate.js";
 import { erasuresPage } from "./pages/erasures.js";
 import { findPage } from "./pages/find.js";
 import { holdsPage } from "./pages/holds.js";
@@ -32,6 +32,7 @@ setRoutes({
   holds: { title: "Legal holds", render: holdsPage },
   erasures: { title: "Erasures", render: erasuresPage },
   certificate: { title: "Erasure", render: certificatePage, parent: "erasures" },
+  earlierCertificate: { title: "Erasure", render: earlierCertificatePage, parent: "erasures" },
   accessReview: { title: "Access review", render: accessReviewPage },
   report: { title: "Compliance report", render: reportPage },
 });

@@ -110,7 +110,9 @@ class ConsoleBrowser(webdriver.Chrome):
         self.settle()
         return self.value(f"""[...document.querySelectorAll('[aria-label="{label}"] tbody tr')].map(row => [...row.cells].map(c => c.innerText))""")
 
-    def download(self, button, name):
+    def download(self, button, name=None):
+        """Returns the path of the file, which by default has the name of its button."""
+        name = name or button
         self.press(button)
         path = self.downloads / name
         self.until(lambda: path.exists() and path.stat().st_size > 0, f"the download {name}")
@@ -127,7 +129,7 @@ class ConsoleBrowser(webdriver.Chrome):
 
     def open_person(self, person_id):
         self.press("Find a person")
-        self.submit("Find", {"ID": person_id})
+        self.submit("Find", {"Search by": "ID", "ID": person_id})
         self.see("Who has accessed")
         return self.settle()
 

@@ -16,8 +16,14 @@ const EXPIRED = ["TOKEN_EXPIRED", "INVALID_TOKEN", "LOG_IN_AGAIN"];
 
 let preferredOrigin = location.origin;
 let calls = new AbortController();
+// A change outlives its page, because aborting the call would not undo it, and the user must learn its outcome.
+let changes = new AbortController();
+session.addEventListener("end", () => {
+  changes.abort();
+  changes = new AbortController();
+});
 
-/** Aborts all calls, so that no late response shows one person's data on the page of another, or after a sign-out. */
+/** Aborts all reads, so that no late response shows one person's data on the page of another, or after a sign-out. */
 export function abortCalls() {
   calls.abort();
   calls = new AbortController();
@@ -67,7 +73,7 @@ async function sendAsUser(url, request, options) {
       isRenewed = true;
     } else {
       options.signal.throwIfAborted();
-      endSession(`Your sign-in has expired.${options.isChange ? " After you sign in, check whether your last change was made." : ""}`);
+      endSession("Your sign-in has expired.");
       options.signal.throwIfAborted();
     }
   }
@@ -78,7 +84,8 @@ async function sendAsUser(url, request, options) {
  * Options: `purpose` for the audit log, a `signal`, `timeoutMs` for each attempt, and `origin` to try only that address, once.
  */
 export async function call(path, request = {}, options = {}) {
-  const state = { ...options, signal: AbortSignal.any([calls.signal, options.signal ?? calls.signal]), mayHaveApplied: false };
+  const { signal } = options.isChange ? changes : calls;
+  const state = { ...options, signal: AbortSignal.any([signal, options.signal ?? signal]), mayHaveApplied: false };
   const deadline = Date.now() + RETRY_FOR_MS;
   let origin = options.origin ?? preferredOrigin;
   let failure = null;
@@ -124,10 +131,10 @@ export async function nextItems(path, request, field, options) {
 
 /** Whether all witnesses get the changes so far within a few seconds. Until they do, a takeover could undo one (decision 0204). */
 async function awaitWitnesses() {
-  const signal = AbortSignal.any([calls.signal, AbortSignal.timeout(WITNESS_WAIT_MS)]);
+  const signal = AbortSignal.any([changes.signal, AbortSignal.timeout(WITNESS_WAIT_MS)]);
   try {
     for (let index; ; await sleep(200)) {
-      const response = await call("backup/witnesses", {}, { signal });
+      const response = await call("backup/witnesses", {}, { signal, isChange: true });
       index ??= Number(response.index ?? 0);
       if ((response.witnesses ?? []).every(witness => Number(witness.index ?? 0) >= index)) return true;
     }
@@ -139,6 +146,11 @@ async function awaitWitnesses() {
 
 /** Like call, for a method that changes something. The response also has `isWitnessed`. */
 export async function change(path, request) {
-  const response = await call(path, request, { isChange: true, headers: { "strongroom-request-id": crypto.randomUUID() } });
-  return { ...response, isWitnessed: await awaitWitnesses() };
+  session.openChanges++;
+  try {
+    const response = await call(path, request, { isChange: true, headers: { "strongroom-request-id": crypto.randomUUID() } });
+    return { ...response, isWitnessed: await awaitWitnesses() };
+  } finally {
+    session.openChanges--;
+  }
 }

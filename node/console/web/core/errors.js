@@ -42,7 +42,7 @@ const EXPLANATIONS = new Map(Object.entries({
   SECOND_APPROVER: "A different person must approve this. Open Approvals again to see who can.",
   SECOND_PERSON_UNKNOWN: "This approval needs an administrator's certificate on one side. Open Approvals again to see who can give it.",
   SHARE_EXCEEDED: BUSY,
-  SUBJECT_CHANGED: "This person's records or their erasure request have changed since you opened the page. Open it again, and review it.",
+  SUBJECT_CHANGED: "This person's records or their erasure request have changed since you opened the page. Find the person again, and review their page.",
   SUBJECT_HELD: "This person is under a legal hold. Every hold must be released before an erasure.",
   SUBJECT_HIDDEN: "An erasure of this person has been requested, so their records are hidden. To read them, reject that under Approvals.",
   SUBJECT_NOT_HELD: "This hold has already been released.",

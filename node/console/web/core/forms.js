@@ -67,8 +67,8 @@ export function confirmChange({ title, content, action, style, perform }) {
       await perform(values);
       dialog.close();
     } catch (error) {
-      // A second Escape closes the dialog in any case, and the failure must still be seen.
-      if (error.name !== "AbortError") fill(dialog.open ? status : document.getElementById("announcement"), explain(error));
+      // Back or a second Escape closes the dialog in any case, and the failure must still be seen.
+      if (error.name !== "AbortError") fill(dialog.isConnected ? status : document.getElementById("announcement"), explain(error));
     }
     isBusy = false;
   };

@@ -11,6 +11,7 @@ export const session = Object.assign(new EventTarget(), {
   config: null, // config.json
   credential: null, // from oidc.js; null with a certificate
   caller: null, // the response of Auth.DescribeCaller; null if signed out
+  openChanges: 0, // that were sent, and whose outcome has not been shown
 });
 
 let activeAt = 0;
@@ -24,6 +25,11 @@ export function mayChange() {
   return Boolean(administrator) || roles.includes("privacy-officer") || !roles.includes("audit");
 }
 
+export function noteActivity() {
+  checkInactivity(); // the key that wakes a device must not continue an expired session
+  activeAt = Date.now();
+}
+
 export function beginSession(caller) {
   session.caller = caller;
   activeAt = Date.now();
@@ -31,7 +37,8 @@ export function beginSession(caller) {
 
 export function endSession(reason) {
   session.caller = session.credential = null;
-  session.dispatchEvent(new CustomEvent("end", { detail: reason }));
+  const detail = session.openChanges > 0 ? `${reason} After you sign in, check whether your last change was made.` : reason;
+  session.dispatchEvent(new CustomEvent("end", { detail }));
 }
 
 function warn() {
@@ -56,10 +63,7 @@ function checkInactivity() {
 setInterval(checkInactivity, 500);
 document.addEventListener("visibilitychange", checkInactivity);
 for (const type of ["click", "keydown", "pointerdown", "wheel"]) {
-  addEventListener(type, () => {
-    checkInactivity(); // the key that wakes a device must not continue an expired session
-    activeAt = Date.now();
-  }, { capture: true, passive: true });
+  addEventListener(type, noteActivity, { capture: true, passive: true });
 }
 // The browser may keep the page in memory, and show it again for the Back button.
 addEventListener("pagehide", () => session.caller && endSession("You were signed out when you left the console."));

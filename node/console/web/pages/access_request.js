@@ -8,14 +8,17 @@ import { count, number } from "../core/format.js";
 import { PERMANENT_HINT, field, form, submitButton } from "../core/forms.js";
 import { load } from "../core/loading.js";
 import { personLink } from "../core/router.js";
+import { noteActivity } from "../core/session.js";
 import { ExportSummary } from "./export_summary.js";
 
 async function runExport(subject, reference, progress) {
-  const expected = Number((await lastPage("review/describe-subject", { subject }, { purpose: reference })).versions ?? 0);
-  const summary = new ExportSummary();
+  const person = await lastPage("review/describe-subject", { subject }, { purpose: reference });
+  const expected = Number(person.versions ?? 0);
+  const summary = new ExportSummary(person, reference);
   const parts = [];
   // A page can have several megabytes, and the link may be slow.
   for await (const { lines = "" } of pages("subject/export", { subject }, { purpose: reference, timeoutMs: 60000 })) {
+    noteActivity(); // or an export that outlasts the timeout could never finish
     parts.push(new Blob([lines]));
     for (const line of lines.split("\n").filter(Boolean)) summary.add(JSON.parse(line));
     const done = summary.versions.length;
@@ -29,8 +32,8 @@ async function runExport(subject, reference, progress) {
   return { summary, parts };
 }
 
-function result({ summary, parts }, reference) {
-  const stem = `access-request-${reference.replace(/[^\w-]+/g, "-").slice(0, 60)}`;
+function result({ summary, parts }) {
+  const stem = summary.fileStem;
   const warnings = summary.warnings();
   return [
     card("1. Check the export",
@@ -40,13 +43,13 @@ function result({ summary, parts }, reference) {
     card("2. Download it",
       el("p", "The summary is for the person to read or print. The data file has every detail, in a form that other systems can use."),
       el("div.buttons",
-        button("Download the summary", () => download(`${stem}.html`, [summary.toHtml(reference)]), "primary"),
+        button("Download the summary", () => download(`${stem}.html`, [summary.toHtml()]), "primary"),
         button("Download the data file", () => download(`${stem}.jsonl`, parts))),
       summary.documents.length > 0 && table("Documents", ["Document", "Written", "Download"], summary.documents.map(file =>
         [name(file.key), timestamp(file.timeMs), file.parts ? button(file.fileName, () => download(file.fileName, file.parts), "link") : "Removed"]))),
     card("3. Review it, and hand it over", list([
       "The files name members of staff, and may mention other people. The data file also has network addresses, and the cases and " +
-        "reasons of legal holds. Remove what you must not disclose.",
+        "reasons of legal holds. Remove what you must not disclose, for example by copying the summary into a word processor.",
       "Add any data that your organization keeps elsewhere.",
       "Send the result by a secure channel. Then delete your copies: they are not encrypted, and no erasure reaches them.",
     ])),
@@ -54,7 +57,7 @@ function result({ summary, parts }, reference) {
 }
 
 export function accessRequestPage(subject) {
-  const submit = ({ reference }) => load(body, async ({ progress }) => result(await runExport(subject, reference, progress), reference));
+  const submit = ({ reference }) => load(body, async ({ progress }) => result(await runExport(subject, reference, progress)));
   const body = el("div.stack", form("card.stack.narrow", submit,
     el("p", "This prepares a copy of every version of the person's records, and a list of who has accessed them. It changes nothing. " +
       "Verify the identity of the person first."),

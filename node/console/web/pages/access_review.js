@@ -5,7 +5,7 @@ import { call, origins } from "../core/api.js";
 import { callerOf, countAudit, coverage, denialOf, detailOf, entriesWithCoverage } from "../core/audit.js";
 import { barChart, barsOf, startOfDay } from "../core/chart.js";
 import { badge, card, disclosure, el, name, notice, table, timestamp } from "../core/dom.js";
-import { DAY_MS, count, groupBy, number, sum } from "../core/format.js";
+import { DAY_MS, count, encode, groupBy, number, sum } from "../core/format.js";
 import { field, form, submitButton } from "../core/forms.js";
 import { load, loaded } from "../core/loading.js";
 import { personLink } from "../core/router.js";
@@ -47,9 +47,9 @@ function describeReader(user, rows, sinceMs) {
   return { user, bars, peak, reads: sum(rows, "reads"), wideReads: sum(rows, "wide_reads"), isUnusual: peak >= UNUSUAL_READS_MIN && peak > UNUSUAL_FACTOR * median };
 }
 
-async function readsByAccount(days, task) {
+async function readsByAccount(prefix, days, task) {
   const sinceMs = startOfDay(Date.now()) - (days - 1) * DAY_MS;
-  const result = await countAudit({ reads: true, since_ms: sinceMs }, task);
+  const result = await countAudit({ subject: encode(prefix), reads: true, since_ms: sinceMs }, task);
   const readers = [...groupBy(result.counts.filter(row => row.reads), row => row.user)].map(([user, rows]) => describeReader(user, rows, sinceMs))
     .sort((a, b) => b.isUnusual - a.isUnusual || b.reads - a.reads);
   const label = reader => [name(reader.user), " ", reader.isUnusual && badge("bad", "Unusual")];
@@ -61,13 +61,17 @@ async function readsByAccount(days, task) {
   ];
 }
 
-function readsCard() {
+/** `patterns` are those of the subjects. Only the part before the first star can be searched for. */
+function readsCard(patterns = []) {
+  const prefixes = [...new Set([...patterns.map(pattern => pattern.text.split("*")[0]), ""])];
   const results = el("div.stack");
-  const show = ({ days }) => load(results, task => readsByAccount(Number(days), task));
-  show({ days: 7 });
+  const show = ({ prefix, days }) => load(results, task => readsByAccount(prefix, Number(days), task));
+  show({ prefix: prefixes[0], days: 7 });
   return card("Reads by account",
     el("p", `An account is marked as unusual if its busiest day has at least ${UNUSUAL_READS_MIN} reads, and over ${UNUSUAL_FACTOR} times as many as its median day.`),
-    form("filters", show, field("Period", "days", { choices: [7, 30, 60].map(days => [days, `Last ${days} days`]) }), submitButton("Show", "secondary")),
+    form("filters", show,
+      field("Records", "prefix", { choices: prefixes.map(prefix => [prefix, prefix || "All"]) }),
+      field("Period", "days", { choices: [7, 30, 60].map(days => [days, `Last ${days} days`]) }), submitButton("Show", "secondary")),
     results);
 }
 
@@ -80,8 +84,9 @@ async function peopleRead(access) {
   const volumes = [...nodes].flatMap(([node, list]) => list.map(volume => ({ node, ...volume }))).sort((a, b) => b.subjects - a.subjects);
   return [
     el("p", `An alert fires if one account reads more than ${count(limit, "person", "people")} in an hour on one server. ` +
+      "Opening a person's page counts too. " +
       `These estimates cover the last one to two hours, and only these servers: ${[...nodes.keys()].sort().join(", ")}.`),
-    table("People read in an hour", ["Account", "Server", "People", "Share of the limit"], volumes.map(volume => [
+    table("People read or looked up in an hour", ["Account", "Server", "People", "Share of the limit"], volumes.map(volume => [
       name(volume.identity), volume.node, [number(volume.subjects), " ", volume.subjects > limit && badge("bad", "Above the limit")],
       el("progress", { value: volume.subjects, max: limit, "aria-label": "Share of the limit" }),
     ])),
@@ -91,12 +96,12 @@ async function peopleRead(access) {
 export const accessReviewPage = () => [
   el("h1", "Access review"),
   loaded(async () => {
-    const access = await call("review/list-access");
+    const [access, erasure] = await Promise.all([call("review/list-access"), call("erasure/status")]);
     return [
       card("Who can read what", permissions(access)),
       card("Emergency access", emergencies(access)),
-      readsCard(),
-      card("People read in an hour", loaded(() => peopleRead(access))),
+      readsCard(erasure.state?.patterns),
+      card("People read or looked up in an hour", loaded(() => peopleRead(access))),
     ];
   }),
 ];

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Shows who has accessed a person's records: a timeline of all matching audit entries, and one page of them.
+import { nextItems } from "../core/api.js";
 import { callerOf, countAudit, coverage, denialOf, detailOf, endUserOf, entryPages } from "../core/audit.js";
 import { barChart, barsOf } from "../core/chart.js";
-import { card, el, name, table, timestamp } from "../core/dom.js";
+import { card, disclosure, el, name, table, timestamp } from "../core/dom.js";
 import { DAY_MS, count, decode, groupBy, number, sum } from "../core/format.js";
 import { field, form, periodFields, periodOf, submitButton } from "../core/forms.js";
 import { load, loaded } from "../core/loading.js";
+import { REQUESTS_NOTE, USES, omitsContents, operationLabel } from "../core/requests.js";
 
 const KINDS = {
   "All accesses": { reads: true, writes: true },
@@ -15,32 +17,6 @@ const KINDS = {
   "Denied or failed": { only_denied: true },
   "Also holds and reviews": {},
 };
-
-const USES = { read: "Read", compare: "Check", put: "Write", delete: "Delete" };
-
-// Their keys describe these fully.
-const PLAIN_OPERATIONS = ["range", "range_stream", "put", "delete_range", "txn"];
-
-const OPERATIONS = new Map(Object.entries({
-  "erasure.cancel": "Cancel the erasure",
-  "erasure.confirm": "Approve the erasure",
-  "erasure.destroy": "Carry out the erasure",
-  "erasure.erase": "Request erasure",
-  "history.list": "View the history",
-  "index.create": "Build an index",
-  "index.find": "Search by an index",
-  "pending.cancel": "Cancel a request",
-  "pending.confirm": "Approve a request",
-  "policy.hold": "Place a hold",
-  "policy.open_emergency": "Open emergency access",
-  "policy.release_hold": "Request the release of a hold",
-  "review.count_audit": "Count the accesses",
-  "review.describe_erasure": "View the erasure",
-  "review.describe_subject": "View this page",
-  "review.search_audit": "List the accesses",
-  "subject.export": "Export",
-  "watch": "Watch for changes, from then on",
-}));
 
 /** The log has the range that was requested, and not the records that were returned. */
 function describeKey(subject, key) {
@@ -52,19 +28,23 @@ function describeKey(subject, key) {
 
 function describeAction(subject, entry) {
   const keys = (entry.keys ?? []).filter(key => key.use !== "about");
-  const operation = OPERATIONS.get(entry.operation) ?? (!PLAIN_OPERATIONS.includes(entry.operation) && entry.operation);
+  const operation = operationLabel(entry.operation);
   return [
     denialOf(entry),
     operation && el("p", el("strong", operation)),
     [...groupBy(keys, key => key.use)].map(([use, used]) =>
       el("p", el("strong", USES[use]), " ", used.map((key, i) => [i > 0 && ", ", describeKey(subject, key)]))),
-    entry.more_keys && el("p.soft", "and further records"),
-    (detailOf(entry, "keys_only") || detailOf(entry, "count_only")) && el("p.soft", "without the contents"),
+    entry.more_keys && disclosure("Show all of its records", () => loaded(async () => {
+      const request = { query: { subject }, until_entry: entry.number, limit: 1, all_keys: true };
+      const { items: [whole] } = await nextItems("review/search-audit", request, "entries");
+      return whole ? describeAction(subject, whole) : "This entry has just left the servers.";
+    })),
+    omitsContents((entry.details ?? []).map(detail => detail.name)) && el("p.soft", "without the contents"),
     detailOf(entry, "reason") && el("p.soft", "Reason: ", name(detailOf(entry, "reason"))),
   ];
 }
 
-const entriesTable = (subject, entries) => table("Accesses", ["When", "Account", "On behalf of", "Action", "Purpose"],
+const entriesTable = (subject, entries) => table("Accesses", ["When", "Account", "On behalf of", "Request", "Purpose"],
   entries.map(entry => [timestamp(entry.time_ms), callerOf(entry), endUserOf(entry), describeAction(subject, entry),
     entry.purpose ? name(entry.purpose) : el("span.soft", "Not stated")]),
   "No recorded access matches. A filter must match the whole name.");
@@ -96,6 +76,5 @@ export function accessesCard(subject) {
       field("Account", "user", { maxBytes: 1024 }), field("On behalf of", "on_behalf_of"), field("Purpose", "purpose"),
       periodFields(), submitButton("Filter", "secondary")),
     results,
-    el("p.soft", "An account is usually an application. It states the purpose, and the person on whose behalf it acts. " +
-      "That name is verified if the application has proved the person's sign-in, and is otherwise only claimed."));
+    el("p.soft", REQUESTS_NOTE));
 }

@@ -4,6 +4,7 @@
 // page calls those steps "approve" and "reject", because "cancel" is also what closes a dialog.
 import { call, change, nextItems } from "../core/api.js";
 import { badge, button, card, el, facts, list, name, notice, timestamp } from "../core/dom.js";
+import { UserError } from "../core/errors.js";
 import { decode, duration } from "../core/format.js";
 import { confirmChange, reasonField } from "../core/forms.js";
 import { loaded, paged } from "../core/loading.js";
@@ -61,11 +62,22 @@ const summaryOf = (action, showSubject) => facts([
     action.eligibility !== "ONLY_WAITS" && ". Unless it is rejected, it then takes effect without an approval."] : "Not known yet"],
 ]);
 
-/** `step` is "confirm" or "cancel". The revision keeps a confirmation from applying to a later request for the same person. */
+/** `step` is "confirm" or "cancel". The revision keeps a decision from applying to a later request for the same person. */
 const decide = (action, step, reason) => action.id ? change(`policy/${step}`, { id: action.id, reason }) :
   change(`erasure/${step}`, { subject: action.subject, reason, unchanged_since: action.revision });
 
 const plainSubject = subject => name(decode(subject));
+
+/** Returns the pending actions other than erasures, all of which are in the first page. */
+export const fetchActions = async () => ((await call("review/list-pending")).actions ?? []).filter(action => action.id);
+
+/** An action is fixed, but its effect is not. For example, the other holds on a person can be released while the dialog is open. */
+async function checkEffects(action) {
+  const current = (await fetchActions()).find(other => other.id === action.id);
+  if (current && JSON.stringify(current.effects) !== JSON.stringify(action.effects)) {
+    throw new UserError("The effect of this request has changed, so it was not approved. Open Approvals again, and review it.");
+  }
+}
 
 function approve(action) {
   confirmChange({
@@ -74,6 +86,7 @@ function approve(action) {
     action: "Approve and carry out",
     style: "danger",
     async perform({ reason }) {
+      if (action.id) await checkEffects(action);
       const response = await decide(action, "confirm", reason);
       if (action.id) refresh();
       else go("certificate", action.subject);

@@ -5,7 +5,7 @@
 import { lastPage, sleep } from "../core/api.js";
 import { badge, button, card, el, facts, fill, list, name, notice, table, timestamp } from "../core/dom.js";
 import { count, time } from "../core/format.js";
-import { load } from "../core/loading.js";
+import { load, loaded } from "../core/loading.js";
 import { go, personLink } from "../core/router.js";
 import { callerName } from "../core/session.js";
 
@@ -29,13 +29,21 @@ function stateNotice(erasure) {
   }
 }
 
-const decisionOf = decision => !decision ? "Not recorded" : [
-  el("p", timestamp(decision.time_ms), decision.author ? [", by ", name(decision.author)] : ", by the cluster, without a second person's approval"),
+/** Points out the requests and erasures in a response of Review.DescribeErasure that are no longer in effect. */
+export const earlierErasures = (subject, { canceled_by_hold: canceled, earlier }) => [
+  canceled && notice("warn", el("strong", "A legal hold has canceled a request for erasure. "), name(canceled.author), ` made it on ${time(canceled.time_ms)}, with the reason `,
+    name(canceled.reason), ". If it still applies, request the erasure again once no hold is left."),
+  earlier && notice("warn", "This person was erased before. That erasure does not cover what was written afterward. ",
+    button("Open the earlier certificate", () => go("earlierCertificate", subject), "link")),
+];
+
+const decisionOf = (decision, by = "by") => !decision ? "Not recorded" : [
+  el("p", timestamp(decision.time_ms), decision.author ? [`, ${by} `, name(decision.author)] : ", by the cluster, without a second person's approval"),
   decision.reason && el("p", "Reason: ", name(decision.reason)),
   decision.entry && el("p.soft", `Entry ${decision.entry} of the audit log`),
 ];
 
-const locationsTable = locations => table("Copies of the key", ["Place", "Name", "Key", "Destroyed by"], locations.map(location => [
+const locationsTable = locations => table("Copies of the key", ["Place", "Name", "Key", "No later than"], locations.map(location => [
   KINDS[location.kind], name(location.name),
   [location.is_destroyed ? badge("good", "Destroyed") : badge("warn", "May still exist"), location.note && el("p.soft", name(location.note))],
   location.is_destroyed && timestamp(location.destroyed_ms),
@@ -49,15 +57,26 @@ function evidence(subject, erasure) {
       ["Person", personLink(subject)],
       state && (isDeleted ? destruction : request) && ["Records", `${count(erasure.records, "current record")}, and all earlier versions`],
       state && ["Requested", decisionOf(request)],
-      isDeleted && ["Carried out", decisionOf(destruction)],
+      isDeleted && ["Carried out", decisionOf(destruction, "approved by")],
       state === "COMPLETE" && ["Completed", timestamp(erasure.completed_ms)],
     ])),
     erasure.locations && card("Where", locationsTable(erasure.locations)),
     erasure.limitations && card("Limitations", list(erasure.limitations)),
     el("p.soft", "Issued by the Strongroom cluster ", name(erasure.cluster), ` on ${time(erasure.time_ms)}, to `, name(callerName()),
-      ". This page is not signed. An auditor can check it against the audit log."),
+      ". This page is not signed.", destruction && " An auditor can check it against the audit log."),
   ];
 }
+
+const printButton = () => button("Print the certificate", () => print(), "primary");
+
+export const earlierCertificatePage = subject => [
+  el("h1", "Certificate of an earlier erasure"),
+  loaded(async () => {
+    const { earlier } = await lastPage("review/describe-erasure", { subject });
+    if (!earlier) return notice("plain", "The state of this erasure has changed. Find the person again.");
+    return [notice("warn", "This erasure was completed, but does not cover records that were written afterward."), printButton(), evidence(subject, earlier)];
+  }),
+];
 
 export function certificatePage(subject) {
   const heading = el("h1", "Erasure");
@@ -72,10 +91,10 @@ export function certificatePage(subject) {
       const erasure = await lastPage("review/describe-erasure", { subject }, { signal });
       if (erasure.state !== shownState) fill(status, stateNotice(erasure)); // a screen reader would repeat it
       shownState = erasure.state;
-      fill(details, evidence(subject, erasure));
+      fill(details, earlierErasures(subject, erasure), evidence(subject, erasure));
       if (erasure.state === "COMPLETE") {
         fill(heading, "Certificate of erasure");
-        fill(action, button("Print the certificate", () => print(), "primary"));
+        fill(action, printButton());
         return null;
       }
       if (erasure.state !== "DESTROYING") break;

@@ -3,9 +3,15 @@
 // Turns the lines of a subject's export (docs/command.md, "Export a subject") into a document that the person can read.
 import { el, list, name, table } from "../core/dom.js";
 import { bytesOf, count, date, decode, groupBy, indent, number, time } from "../core/format.js";
+import { REQUESTS_NOTE, USES, omitsContents, operationLabel } from "../core/requests.js";
 
 const TEXT_CHARACTERS_MAX = 20e6; // of the values in the summary; a browser could not open much more
-const EXTENSIONS = new Map([["application/pdf", "pdf"], ["image/jpeg", "jpg"], ["image/png", "png"], ["image/tiff", "tif"], ["text/plain", "txt"]]);
+const EXTENSIONS = new Map(Object.entries({
+  "application/dicom": "dcm", "application/pdf": "pdf", "application/vnd.oasis.opendocument.text": "odt",
+  "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet": "xlsx",
+  "application/vnd.openxmlformats-officedocument.wordprocessingml.document": "docx",
+  "audio/mpeg": "mp3", "image/jpeg": "jpg", "image/png": "png", "image/tiff": "tif", "text/plain": "txt", "video/mp4": "mp4",
+}));
 const STYLE = "body{font:15px/1.45 sans-serif;max-width:60em;margin:auto;padding:1em;overflow-wrap:anywhere}" +
   "pre{white-space:pre-wrap;background:#f3f5f8;padding:.6em}table{width:100%;border-collapse:collapse}" +
   "th,td{padding:.3em .6em .3em 0;border-bottom:1px solid #bbb;text-align:left;vertical-align:top}";
@@ -15,11 +21,13 @@ const textOf = (line, field) => line[field] ?? decode(line[`${field}_base64`]);
 
 /** Returns "" for an entry that only mentions the person, such as a grant or a legal hold. */
 function actionOf(access) {
-  const verbs = { read: "read", compare: "read", put: "changed", delete: "deleted" };
-  const actions = new Set(access.keys.filter(key => key.use !== "about").map(key => `${key.range ? "may have " : ""}${verbs[key.use]}`));
-  if (actions.size === 0) return "";
-  if (!["ok", "admitted"].includes(access.outcome)) return "attempt denied or failed";
-  return access.operation === "subject.export" ? "exported" : [...actions].join(", ");
+  const keys = access.keys.filter(key => key.use !== "about");
+  if (keys.length === 0 && access.operation !== "policy.open_emergency") return "";
+  const uses = new Set(keys.map(key => key.range ? `${USES[key.use]} a range that includes some or all of the records` : USES[key.use]));
+  // A client chooses the quoted values, so they must not pass for names.
+  const details = textOf(access, "detail").replace(/"[^"]*"/g, "").split(" ").map(detail => detail.split("=")[0]);
+  return (["ok", "admitted"].includes(access.outcome) ? "" : "Denied or failed: ") +
+    (operationLabel(access.operation) || [...uses].join(", ")) + (omitsContents(details) ? ", without the contents" : "");
 }
 
 export class ExportSummary {
@@ -32,6 +40,13 @@ export class ExportSummary {
   /** The last line of the export. */
   totals = null;
   #characters = 0;
+
+  /** `person` is the response of Review.DescribeSubject. All files have the `reference` in their names, so that those of two people are not mixed up. */
+  constructor(person, reference) {
+    this.person = person;
+    this.reference = reference;
+    this.fileStem = `access-request-${reference.replace(/[^\w-]+/g, "-").slice(0, 60)}`;
+  }
 
   add(line) {
     switch (line.type) {
@@ -49,7 +64,7 @@ export class ExportSummary {
     this.#characters += line.value?.length ?? 0;
     if (line.type === "blob") {
       // The writer has chosen the key and the type, so neither may choose an extension that runs a program.
-      const fileName = `document-${this.documents.length + 1}.${EXTENSIONS.get(line.media_type) ?? "bin"}`;
+      const fileName = `${this.fileStem}-document-${this.documents.length + 1}.${EXTENSIONS.get(line.media_type?.split(";")[0]) ?? "bin"}`;
       this.documents.push({ ...version, fileName, revision: line.mod_revision, parts: [] });
       version.note = `This is the separate file ${fileName}.`;
     } else if (line.deleted) {
@@ -71,9 +86,10 @@ export class ExportSummary {
 
   #addAccess(line) {
     if (!actionOf(line)) return;
+    const account = textOf(line, "user") || textOf(line, "certificate");
     const endUser = textOf(line, "on_behalf_of");
-    const row = JSON.stringify([date(Date.parse(line.time)), textOf(line, "user") || textOf(line, "certificate"),
-      endUser, endUser && (line.end_user_verified ? "yes" : "no"), textOf(line, "purpose"), actionOf(line)]);
+    const onBehalfOf = endUser && endUser !== account ? `${endUser} (${line.end_user_verified ? "verified" : "claimed"})` : "";
+    const row = JSON.stringify([date(Date.parse(line.time)), account, onBehalfOf, textOf(line, "purpose"), actionOf(line)]);
     this.accesses.set(row, (this.accesses.get(row) ?? 0) + 1);
     this.accessCount++;
   }
@@ -98,12 +114,13 @@ export class ExportSummary {
     return [
       `${count(this.versions.filter(version => version.isCurrent).length, "current record")}, and ${count(totals.versions, "version")} in all.`,
       totals.audit_since && `${count(this.accessCount, "access", "accesses")} recorded since ${date(Date.parse(totals.audit_since))}.`,
-      totals.retain_until && `The records are retained until ${date(Date.parse(totals.retain_until))}.`,
+      this.person.retained_until_ms && `The records are retained until ${date(this.person.retained_until_ms)}` +
+        (this.person.retention === "PERIOD" ? ", or longer if they are changed again." : "."),
     ];
   }
 
   /** Returns the document as HTML. It is built from text nodes, so the browser escapes all that came from clients. */
-  toHtml(reference) {
+  toHtml() {
     const records = [...groupBy(this.versions, version => version.key)].map(([key, versions]) => [
       el("h3", name(key)),
       versions.map(version => [
@@ -114,13 +131,12 @@ export class ExportSummary {
     ]);
     const body = el("main",
       el("h1", "Your records, and who has accessed them"),
-      el("p", "For ", name(textOf(this.totals, "subject")), ", with the reference ", name(reference), `. Prepared on ${time(Date.now())}.`),
+      el("p", "For ", name(textOf(this.totals, "subject")), ", with the reference ", name(this.reference), `. Prepared on ${time(Date.now())}.`),
       list([...this.overview(), ...this.warnings().map(warning => el("strong", warning))]),
       el("h2", "Records"), records,
       el("h2", "Accesses"),
-      el("p", "An account is usually an application, which states the purpose, and the person on whose behalf it acts. " +
-        "“May have” marks a request for a range of records, which could include yours. The data file has the time of each access."),
-      table("Accesses", ["Day (UTC)", "Account", "On behalf of", "Name verified", "Purpose", "Action", "Times"],
+      el("p", REQUESTS_NOTE, " The data file has the time of each request."),
+      table("Accesses", ["Day (UTC)", "Account", "On behalf of", "Purpose", "Request", "Times"],
         [...this.accesses].map(([row, times]) => [...JSON.parse(row).map(cell => name(cell)), number(times)]), "None are recorded."));
     return `<!DOCTYPE html><html lang="en"><meta charset="utf-8"><title>Your records</title>
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">

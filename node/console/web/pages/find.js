@@ -51,10 +51,13 @@ function searchesOf(patterns, indexes) {
   });
   const byId = pattern => ({
     label: patterns.length > 1 ? `ID (${pattern})` : "ID",
-    fields: () => field("ID", "id", { required: true, maxBytes: 4096, hint: `As in your application. It replaces the star in ${pattern}` }),
+    fields: () => field("ID", "id", { required: true, maxBytes: 4096, hint: `The ID that your application has assigned, such as the 4711 in ${pattern.replaceAll("*", "4711")}. ` +
+      "The audit log keeps what you enter here, so never enter a name or a national number." }),
     run: ([id]) => go("person", subjectOfId(pattern, id)),
   });
-  return [...patterns.map(byId), ...indexes.filter(index => index.state === "READY").map(byIndex)];
+  // The first is the default. People usually know an indexed value, which the audit log omits, and would enter it as an ID.
+  const ready = indexes.filter(index => index.state === "READY");
+  return [...ready.filter(index => !index.is_redacted).map(byIndex), ...patterns.map(byId), ...ready.filter(index => index.is_redacted).map(byIndex)];
 }
 
 async function searchForm() {
@@ -62,7 +65,7 @@ async function searchForm() {
   const patterns = (status.state?.patterns ?? []).map(pattern => pattern.text);
   if (patterns.length === 0) {
     return notice("warn", "This cluster does not know which records belong to a person. An administrator can set erasure.subjects in its policy, " +
-      "or start a development node with --subjects 'person/*/'.");
+      "or start a development node with --subjects 'person/*/' --audit-reads person/.");
   }
   const searches = searchesOf(patterns, indexes);
   const fields = el("div.stack", searches[0].fields());

@@ -2,13 +2,14 @@
 //
 // Places, lists, and releases legal holds. A hold belongs to one case, and applies at once. Its release needs a second person.
 import { call, change } from "../core/api.js";
-import { button, card, el, name, notice, table, timestamp } from "../core/dom.js";
+import { badge, button, card, el, name, notice, table, timestamp } from "../core/dom.js";
+import { UserError } from "../core/errors.js";
 import { count, decode, groupBy } from "../core/format.js";
 import { confirmChange, field, form, reasonField, submitButton } from "../core/forms.js";
 import { load, loaded, paged } from "../core/loading.js";
 import { announce, personLink, refresh } from "../core/router.js";
 import { mayChange } from "../core/session.js";
-import { gracePeriodNotice } from "./approvals.js";
+import { fetchActions, gracePeriodNotice } from "./approvals.js";
 
 const PAGE_ROWS = 25;
 
@@ -26,6 +27,10 @@ export function placeHold(subject, person) {
     ],
     action: "Place the hold",
     async perform(values) {
+      // The cluster would keep the earlier reason, and cancel a pending release.
+      if (person.holds?.some(hold => hold.subject === subject && hold.case_name === values.case_name)) {
+        throw new UserError("This case already holds this person. Nothing was changed. To stop a release, reject it under Approvals.");
+      }
       const response = await change("policy/hold", { subject, ...values });
       refresh();
       announce("The hold is in place.", response);
@@ -39,6 +44,7 @@ function releaseHold(hold) {
     content: [
       el("p", coveredBy(hold, subject => name(decode(subject))), " will no longer be held for the case ", name(hold.case_name), ". The holds of other cases stay."),
       gracePeriodNotice("The hold ends").element,
+      el("p", "If the hold has canceled an erasure, request that again afterward. The person's page shows whether it has."),
       reasonField(),
     ],
     action: "Request the release",
@@ -54,9 +60,12 @@ function releaseHold(hold) {
 const pagedArray = (items, render) => paged(
   (start = 0) => ({ items: items.slice(start, start + PAGE_ROWS), next: start + PAGE_ROWS < items.length && start + PAGE_ROWS }), render);
 
-export const holdsTable = holds => pagedArray(holds, page => table("Legal holds", ["Case", "Covers", "Reason", "Placed", "Action"], page.map(hold => [
+const isBeingReleased = (hold, actions) => actions.some(action => action.subject === hold.subject && action.case_name === hold.case_name);
+
+/** `actions` is the result of fetchActions. */
+export const holdsTable = (holds, actions) => pagedArray(holds, page => table("Legal holds", ["Case", "Covers", "Reason", "Placed", "Action"], page.map(hold => [
   name(hold.case_name), coveredBy(hold, personLink), name(hold.reason), [timestamp(hold.time_ms), el("p.soft", "by ", name(hold.requester))],
-  mayChange() && button("Release", () => releaseHold(hold), "link"),
+  isBeingReleased(hold, actions) ? badge("warn", "Release requested") : mayChange() && button("Release", () => releaseHold(hold), "link"),
 ])));
 
 /** The cluster lists holds by person, so a case is complete only after the last page. */
@@ -74,10 +83,11 @@ async function fetchHolds(progress) {
 async function casesList({ progress }) {
   const cases = [...groupBy(await fetchHolds(progress), hold => hold.case_name)].sort(([a], [b]) => a.localeCompare(b));
   if (cases.length === 0) return el("p.card", "There is no legal hold.");
+  const actions = await fetchActions();
   const results = el("div");
   const filter = ({ text }) => load(results, () => pagedArray(cases.filter(([caseName]) => caseName.toLowerCase().includes(text.toLowerCase())),
     page => page.length === 0 ? el("p.card", "No case matches.") :
-      page.map(([caseName, holds]) => card([name(caseName), ` (${count(holds.length, "hold")})`], holdsTable(holds)))));
+      page.map(([caseName, holds]) => card([name(caseName), ` (${count(holds.length, "hold")})`], holdsTable(holds, actions)))));
   filter({ text: "" });
   return [form("filters", filter, field("Name of the case", "text"), submitButton("Filter", "secondary")), results];
 }

@@ -2,12 +2,14 @@
 //
 // Shows what the cluster has about one person, and offers what can be done next. Opening it reads no record.
 import { lastPage } from "../core/api.js";
-import { button, card, el, fill, name, notice } from "../core/dom.js";
+import { button, card, disclosure, el, fill, name, notice } from "../core/dom.js";
 import { count, date, decode, number } from "../core/format.js";
 import { loaded } from "../core/loading.js";
 import { go } from "../core/router.js";
 import { mayChange } from "../core/session.js";
 import { accessesCard } from "./accesses.js";
+import { fetchActions } from "./approvals.js";
+import { earlierErasures } from "./certificate.js";
 import { requestErasure } from "./erasures.js";
 import { holdsTable, placeHold } from "./holds.js";
 
@@ -18,9 +20,9 @@ function recordsTile(person) {
   return tile("Records", number(person.records), [count(person.versions, "version"), person.last_write_ms && `, the last on ${date(person.last_write_ms)}`]);
 }
 
-function retentionTile({ retention, retained_until_ms: untilMs }) {
+function retentionTile({ retention, retained_until_ms: untilMs, versions }) {
   if (retention === "UNKNOWN") return tile("Retained until", "Unknown");
-  if (!retention) return tile("Retained until", "No date", "Never becomes due for erasure");
+  if (!retention) return tile("Retained until", "No date", versions && "Never becomes due for erasure");
   return tile("Retained until", date(untilMs),
     untilMs < Date.now() ? "This has passed" : retention === "DATE" ? "Set for this person" : "Counted from the last change");
 }
@@ -31,7 +33,6 @@ function erasureTile(subject, { erasure, versions }) {
     case "HIDDEN": return tile("Erasure", "Requested", link("Follow the erasure"));
     case "DESTROYING": return tile("Erasure", "In progress", link("Follow the erasure"));
     case "COMPLETE": return tile("Erasure", "Complete", link("Open the certificate"));
-    // The cluster forgets an erased subject once no backup has it, but the audit log may still show the erasure.
     default: return tile("Erasure", "None in effect", !versions && link("Look for an earlier one"));
   }
 }
@@ -63,16 +64,20 @@ export function personPage(subject) {
   return [
     el("div.row", el("h1", name(decode(subject))), buttons),
     loaded(async () => {
-      const person = await lastPage("review/describe-subject", { subject });
+      const [person, erasure] = await Promise.all([lastPage("review/describe-subject", { subject }), lastPage("review/describe-erasure", { subject })]);
+      // The state forgets an erased subject once no backup has it, but the audit log may still show the erasure.
+      person.erasure = { state: erasure.state };
       const { holds } = person;
       fill(buttons, actions(subject, person));
       return [
         obstacles(person),
+        earlierErasures(subject, erasure),
         el("div.grid", recordsTile(person), retentionTile(person),
           tile("Legal holds", holds ? `${number(holds.length)}${person.more_holds ? " or more" : ""}` : "None", holds && "No erasure until all are released"),
           erasureTile(subject, person)),
-        holds && card("Legal holds", holdsTable(holds)),
-        accessesCard(subject),
+        holds && card("Legal holds", holdsTable(holds, await fetchActions())),
+        // Requests for wide ranges match any ID, and would make a mistyped one look like a person.
+        person.versions || erasure.state ? accessesCard(subject) : disclosure("Who has accessed this ID", () => accessesCard(subject)),
       ];
     }),
   ];
