@@ -43,7 +43,7 @@ int sr_port_tls_load(const struct sr_config *config, struct sr_tls_bundle *ret[S
 {
     ret[SR_PORT_CLIENT] = ret[SR_PORT_PEER] = ret[SR_PORT_ADMIN] = ret[SR_PORT_CONSOLE] = NULL;
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
-        if (!sr_port_has_tls_files(config, i)) {
+        if (i == SR_PORT_CONSOLE || !sr_port_has_tls_files(config, i)) {
             continue;
         }
         struct sr_tls_files files = sr_port_tls_files(config, i);

@@ -16,7 +16,8 @@ bool sr_port_has_tls_files(const struct sr_config *config, enum sr_port port);
 /* Returns the files of @port, which must have some, and the names that its certificate needs. All
  * strings are borrowed from @config. */
 struct sr_tls_files sr_port_tls_files(const struct sr_config *config, enum sr_port port);
-/* Loads the files of all ports. @ret is NULL for a port without any, and for all ports on error. */
+/* Loads the files of all ports but the console, without which a node can run. @ret is NULL for a
+ * port without any, and for all ports on error. */
 int sr_port_tls_load(const struct sr_config *config, struct sr_tls_bundle *ret[SR_PORT_COUNT],
                      struct sr_err *err);
 /* Frees the bundles that sr_port_tls_load returned. */

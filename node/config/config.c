@@ -264,3 +264,14 @@ struct sr_master_key_source sr_config_master_key(const struct sr_config *config)
     return (struct sr_master_key_source){config->master_key_file, config->master_key_command,
                                          config->master_key_credential};
 }
+
+const char *sr_config_peer_address(const struct sr_config *config, const char *name,
+                                   const char *address)
+{
+    for (unsigned i = 0; i < config->peer.address_overrides_count; i++) {
+        if (strcmp(config->peer.address_overrides[i].name, name) == 0) {
+            address = config->peer.address_overrides[i].peer_address;
+        }
+    }
+    return address;
+}

@@ -174,6 +174,11 @@ unsigned sr_config_client_threads(const struct sr_config *config, unsigned max);
 struct sr_master_key_source sr_config_master_key(const struct sr_config *config);
 /* Returns this node's entry in cluster.members. */
 const struct sr_config_member *sr_config_self(const struct sr_config *config);
+/* Returns where this node reaches the member @name: at its entry in peer.address_overrides, which
+ * @config owns, or else at @address. */
+const char *sr_config_peer_address(const struct sr_config *config, const char *name,
+                                   const char *address);
+
 /* Returns the region of @member as the membership has it: "" if there is none. */
 char *sr_config_region(const struct sr_config_member *member);
 /* Reads and validates the policy file @path, and replaces the paths of public keys with the keys.

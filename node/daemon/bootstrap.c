@@ -247,13 +247,7 @@ static int probe(struct bootstrap *bootstrap, size_t position, char missing[TEXT
                                       .connect_ms = CONNECT_MS,
                                       .tls = &tls,
                                       .stop = bootstrap->stop};
-    for (unsigned i = 0; i < bootstrap->config->peer.address_overrides_count; i++) {
-        const struct sr_config_address_override *override =
-            &bootstrap->config->peer.address_overrides[i];
-        if (strcmp(override->name, member->name) == 0) {
-            options.address = override->peer_address;
-        }
-    }
+    options.address = sr_config_peer_address(bootstrap->config, member->name, options.address);
     struct sr_bulk *bulk = NULL;
     struct sr_err err = {0};
     const char *reason = err.text;

@@ -58,7 +58,7 @@ bool sr_clock_check(const struct sr_config *config)
     for (unsigned i = 0; i < config->cluster.members_count; i++) {
         const struct sr_config_member *member = &config->cluster.members[i];
         if (member != sr_config_self(config) && *member->name != 0) {
-            probe.address = member->peer_address;
+            probe.address = sr_config_peer_address(config, member->name, member->peer_address);
             probe.target_name = member->name;
             compare_with(&probe, &tally);
         }

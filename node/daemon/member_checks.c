@@ -27,11 +27,7 @@ static struct sr_bulk *probe(const struct sr_config *config, const struct sr_dat
                              uint64_t member, const char *name, const char *address)
 {
     static const atomic_bool never;
-    for (unsigned i = 0; i < config->peer.address_overrides_count; i++) {
-        if (strcmp(config->peer.address_overrides[i].name, name) == 0) {
-            address = config->peer.address_overrides[i].peer_address;
-        }
-    }
+    address = sr_config_peer_address(config, name, address);
     struct sr_tls_files tls = sr_tls_files_of(&config->peer.tls);
     struct sr_bulk_options options = {.cluster_id = member != 0 ? dir->current_cluster_id : 0,
                                       .self = member != 0 ? dir->member_id : 0,

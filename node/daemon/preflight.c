@@ -224,13 +224,25 @@ int sr_preflight_master_key(struct sr_config *config, const atomic_bool *cancele
     return check_data(first, config, SR_PREFLIGHT_MASTER_KEY, canceled);
 }
 
-int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct sr_err *first)
+int sr_preflight_reload(struct sr_config *config, enum sr_preflight_depth depth,
+                        struct sr_err *first)
 {
     int found = check_writable(first, config->data_dir);
     found += check_data(first, config, depth, NULL);
     for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
-        found += sr_port_has_tls_files(config, i) ? check_tls(first, config, i, depth) : 0;
+        if (i != SR_PORT_CONSOLE && sr_port_has_tls_files(config, i)) {
+            found += check_tls(first, config, i, depth);
+        }
     }
     found += check_backup(first, config);
     return found + check_listeners(first, config);
+}
+
+int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct sr_err *first)
+{
+    int found = sr_preflight_reload(config, depth, first);
+    if (sr_port_has_tls_files(config, SR_PORT_CONSOLE)) {
+        found += check_tls(first, config, SR_PORT_CONSOLE, depth);
+    }
+    return found;
 }

@@ -25,4 +25,9 @@ int sr_preflight(struct sr_config *config, enum sr_preflight_depth depth, struct
 int sr_preflight_master_key(struct sr_config *config, const atomic_bool *canceled,
                             struct sr_err *first);
 
+/* Like sr_preflight, without the console's certificate, which must not block an urgent change of
+ * other settings. The node loads its renewed files without a reload. */
+int sr_preflight_reload(struct sr_config *config, enum sr_preflight_depth depth,
+                        struct sr_err *first);
+
 #endif

@@ -103,8 +103,9 @@ static int prepare(struct sr_node *node, struct prepared *prepared,
     bool has_new_source = sr_settings_have(&changes->applied, "encryption.master_key.file") ||
                           sr_settings_have(&changes->applied, "encryption.master_key.command") ||
                           sr_settings_have(&changes->applied, "encryption.master_key.credential");
-    if (sr_preflight(generation->file,
-                     has_new_source ? SR_PREFLIGHT_MASTER_KEY : SR_PREFLIGHT_FILES, err) > 0) {
+    if (sr_preflight_reload(generation->file,
+                            has_new_source ? SR_PREFLIGHT_MASTER_KEY : SR_PREFLIGHT_FILES,
+                            err) > 0) {
         return SR_INVALID;
     }
     const struct sr_config *config = &generation->merged.config;

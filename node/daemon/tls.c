@@ -97,10 +97,25 @@ void sr_node_configure_tls(struct sr_node *node)
                              node->config->policy.auth.client_certificate_optional);
 }
 
+/* All nodes often share this certificate, so one faulty renewal must not keep them from starting.
+ * The restart check reports the fault. */
+static void load_console_certificate(const struct sr_config *config)
+{
+    struct sr_tls_files files = sr_port_tls_files(config, SR_PORT_CONSOLE);
+    struct sr_err err = {0};
+    if (sr_port_has_tls_files(config, SR_PORT_CONSOLE) &&
+        sr_tls_bundle_load(&files, &kept[SR_PORT_CONSOLE], &err) != SR_OK) {
+        sr_log(SR_LOG_ERROR, "certificates", "the console presents the client port's certificate",
+               "reason=\"%s\" hint=\"correct console.certificate, and restart the node\"",
+               err.text);
+    }
+}
+
 int sr_node_open_tls(struct sr_node *node, struct sr_err *err)
 {
     if (kept[SR_PORT_CLIENT] == NULL) {
         SR_TRY(sr_port_tls_load(node->config, kept, err));
+        load_console_certificate(node->config);
     }
     node->certificates = sr_certificates_new(kept);
     memset(kept, 0, sizeof(kept));

@@ -3,6 +3,7 @@
 
 import base64
 import os
+import signal
 
 from etcd3 import etcdrpc
 
@@ -62,6 +63,16 @@ def test_tasks_survive_the_serving_node_and_fail_clearly_without_a_quorum(tmp_pa
         office.cluster.wait_ready()
         dana.press("Try again")
         dana.see("Nothing waits for approval")
+
+        dana.execute_script(RECORD_CALLS)
+        dana.press("Legal holds")
+        dana.see("inquest-17")
+        frozen, = (node for node in office.cluster.nodes if dana.value("calls.at(-1).url").startswith(node.console_url + "/"))
+        frozen.process.send_signal(signal.SIGSTOP)
+        dana.press("Compliance report")
+        dana.press("Open the report")
+        assert dana.see(r"by the server (n\d)")[1] != frozen.name
+        frozen.kill()
 
 
 def test_a_session_ends_after_inactivity_and_leaves_nothing_in_the_browser(tmp_path):
@@ -145,6 +156,6 @@ def test_a_person_with_10000_accesses_opens_without_a_scan_of_the_audit_log(tmp_
         searched, counted = ([int(call["body"].get("examined", 0)) for call in calls if call["url"].endswith(method)]
                              for method in ("search-audit", "count-audit"))
         print(f"of over 30,000 entries, the pages have examined {searched}, and the timeline {counted}")
-        assert 25 <= max(searched) < 11000 and 10001 <= sum(counted) < 11000
+        assert 25 <= max(searched) < 3000 and 10001 <= sum(counted) < 15000
         numbers = [int(entry["number"]) for call in calls for entry in call["body"].get("entries", [])]
         assert numbers == [entry["entry"] for entry in reversed(office.entries("ada", "range"))][:50]

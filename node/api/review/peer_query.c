@@ -55,16 +55,17 @@ static int connect_to(struct api_peer *peer, struct sr_err *err)
         return sr_err_set(err, SR_NOT_FOUND, "it is no longer a member");
     }
     struct sr_tls_files tls = {.port = sr_certificates_port(env->certificates, SR_PORT_PEER)};
-    struct sr_bulk_options options = {.cluster_id = env->cluster_id,
-                                      .self = env->member_id,
-                                      .target = member->id,
-                                      .target_name = member->name,
-                                      .address = member->peer_address,
-                                      .purpose = STRONGROOM__HELLO__PURPOSE__QUERY,
-                                      .feature_level = env->config->cluster.max_feature_level,
-                                      .connect_ms = CONNECT_TIMEOUT_MS,
-                                      .tls = &tls,
-                                      .stop = peer->stop};
+    struct sr_bulk_options options = {
+        .cluster_id = env->cluster_id,
+        .self = env->member_id,
+        .target = member->id,
+        .target_name = member->name,
+        .address = sr_config_peer_address(env->config, member->name, member->peer_address),
+        .purpose = STRONGROOM__HELLO__PURPOSE__QUERY,
+        .feature_level = env->config->cluster.max_feature_level,
+        .connect_ms = CONNECT_TIMEOUT_MS,
+        .tls = &tls,
+        .stop = peer->stop};
     return sr_bulk_connect(&options, &peer->bulk, err);
 }
 

@@ -18,8 +18,9 @@
  * The second limit bounds the work of a search that matches nothing. */
 #define SEARCH_BYTES ((size_t)256 * 1024)
 #define SEARCH_ROWS  384
-/* Where there is no page, one step of a backward search scans at most this many entries. */
-#define SCAN_ENTRIES 1024
+/* A step whose blocks the node itself decodes ends after this many entries. An entry can have only
+ * four bytes, so the limit on bytes would let one step block an event loop for 50 ms. */
+#define STEP_ENTRIES 1024
 
 static MDB_val key_of(uint64_t last, size_t part, uint8_t out[KEY_BYTES])
 {
@@ -129,8 +130,9 @@ struct search {
     uint64_t done; /* the entries up to this one have been searched */
     uint64_t until;
     struct sr_buf *out;
-    size_t rows;   /* of the index that were read */
-    bool has_read; /* a backward search has read a window, which ends its step */
+    uint64_t entries, entries_max; /* in @out */
+    size_t rows;                   /* of the index that were read */
+    bool has_read;                 /* a backward search has read a window, which ends its step */
     struct sr_audit_page page;
     struct sr_buf header, chunk;
     size_t chunk_number; /* SIZE_MAX: none */
@@ -187,6 +189,17 @@ static int read_chunk(void *arg, size_t number, struct sr_bytes *ret, struct sr_
     return SR_OK;
 }
 
+static bool has_space(const struct search *search)
+{
+    return search->out->size < SEARCH_BYTES && search->entries < search->entries_max;
+}
+
+static void add_block(struct search *search, const struct sr_audit_block *block)
+{
+    sr_audit_block_pack(block, search->out);
+    search->entries += block->end.number - block->first + 1;
+}
+
 /* Appends to the result the blocks of entry @number and of the entry before it, whose hash verifies
  * it. */
 static int emit(struct search *search, uint64_t number, struct sr_err *err)
@@ -200,7 +213,7 @@ static int emit(struct search *search, uint64_t number, struct sr_err *err)
     while (cursor->at.number < number) {
         struct sr_audit_block block;
         SR_TRY(sr_audit_next(cursor, &block, err));
-        sr_audit_block_pack(&block, search->out);
+        add_block(search, &block);
     }
     search->done = cursor->at.number;
     return SR_OK;
@@ -208,8 +221,7 @@ static int emit(struct search *search, uint64_t number, struct sr_err *err)
 
 static int emit_all(struct search *search, uint64_t last, struct sr_err *err)
 {
-    while (search->done < last && search->done < search->until &&
-           search->out->size < SEARCH_BYTES) {
+    while (search->done < last && search->done < search->until && has_space(search)) {
         SR_TRY(emit(search, search->done + 1, err));
     }
     return SR_OK;
@@ -240,7 +252,7 @@ static int select_blocks(struct search *search, uint64_t last, struct sr_err *er
 static int emit_selected(struct search *search, struct sr_err *err)
 {
     const struct sr_audit_page *page = &search->page;
-    while (search->out->size < SEARCH_BYTES) {
+    while (has_space(search)) {
         uint64_t next = sr_audit_page_next(page, search->done);
         if (next == UINT64_MAX) {
             search->done = page->last;
@@ -274,6 +286,24 @@ static int search_next_page(struct search *search, struct sr_err *err)
                : emit_selected(search, err);
 }
 
+static int search_forward(struct search *search, uint64_t *after, uint64_t until,
+                          struct sr_err *err)
+{
+    uint64_t head = search->cursor.span.head.number;
+    search->until = until != 0 && until < head ? until : head;
+    SR_TRY(sr_audit_seek(&search->cursor, *after, err));
+    search->done = search->cursor.at.number;
+    /* The first and the last block are always returned, so the result shows which part was
+     * searched. */
+    SR_TRY(emit_all(search, search->done + 1, err));
+    while (search->done < search->until && has_space(search) && search->rows < SEARCH_ROWS) {
+        SR_TRY(search_next_page(search, err));
+    }
+    SR_TRY(emit(search, search->done, err));
+    *after = search->done;
+    return SR_OK;
+}
+
 int sr_audit_search(struct sr_view *view, struct sr_audit_filters filters, uint64_t *after,
                     uint64_t until, struct sr_buf *out, struct sr_err *err)
 {
@@ -281,20 +311,21 @@ int sr_audit_search(struct sr_view *view, struct sr_audit_filters filters, uint6
     struct search search = {.cursor = sr_audit_cursor_of(view, NULL),
                             .filters = filters,
                             .out = out,
+                            .entries_max = UINT64_MAX,
                             .page = {.read = read_chunk, .arg = &search}};
-    uint64_t head = search.cursor.span.head.number;
-    search.until = until != 0 && until < head ? until : head;
-    SR_TRY(sr_audit_seek(&search.cursor, *after, err));
-    search.done = search.cursor.at.number;
-    /* The first and the last block are always returned, so the result shows which part was
-     * searched. */
-    SR_TRY(emit_all(&search, search.done + 1, err));
-    while (search.done < search.until && out->size < SEARCH_BYTES && search.rows < SEARCH_ROWS) {
-        SR_TRY(search_next_page(&search, err));
-    }
-    SR_TRY(emit(&search, search.done, err));
-    *after = search.done;
-    return SR_OK;
+    return search_forward(&search, after, until, err);
+}
+
+int sr_audit_search_step(struct sr_view *view, struct sr_audit_filters filters, uint64_t after,
+                         struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO(search_close)
+    struct search search = {.cursor = sr_audit_cursor_of(view, NULL),
+                            .filters = filters,
+                            .out = out,
+                            .entries_max = STEP_ENTRIES,
+                            .page = {.read = read_chunk, .arg = &search}};
+    return search_forward(&search, &after, 0, err);
 }
 
 /* ---- Searching backward ---- */
@@ -305,13 +336,14 @@ static int read_window(struct search *search, bool is_indexed, struct sr_err *er
 {
     struct sr_audit_cursor *cursor = &search->cursor;
     sr_buf_clear(search->out);
+    search->entries = 0;
     for (;;) {
         uint64_t at = cursor->at.number;
         uint64_t next = is_indexed ? sr_audit_page_next(&search->page, at) : at + 1;
         if (next > search->until) {
             return SR_OK;
         }
-        if (search->out->size >= SEARCH_BYTES) {
+        if (!has_space(search)) {
             return SR_AGAIN;
         }
         if (next > at + 1) {
@@ -319,7 +351,7 @@ static int read_window(struct search *search, bool is_indexed, struct sr_err *er
         }
         struct sr_audit_block block;
         SR_TRY(sr_audit_next(cursor, &block, err));
-        sr_audit_block_pack(&block, search->out);
+        add_block(search, &block);
     }
 }
 
@@ -354,7 +386,7 @@ static int search_previous_page(struct search *search, struct sr_err *err)
         page->first > search->until ||
         sr_audit_page_select(page, search->filters, &ignored) != SR_OK) {
         uint64_t left = search->until - base;
-        return search_window(search, left < SCAN_ENTRIES ? left : SCAN_ENTRIES, false, err);
+        return search_window(search, left < STEP_ENTRIES ? left : STEP_ENTRIES, false, err);
     }
     uint64_t start = page->first > base ? page->first - 1 : base;
     uint64_t next = sr_audit_page_next(page, start);
@@ -372,6 +404,7 @@ int sr_audit_search_backward(struct sr_view *view, struct sr_audit_filters filte
     struct search search = {.cursor = sr_audit_cursor_of(view, NULL),
                             .filters = filters,
                             .until = *until,
+                            .entries_max = STEP_ENTRIES,
                             .out = out,
                             .page = {.read = read_chunk, .arg = &search}};
     while (search.until > search.cursor.span.base.number && !search.has_read &&

@@ -43,11 +43,16 @@ int sr_audit_index_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct 
 int sr_audit_search(struct sr_view *view, struct sr_audit_filters filters, uint64_t *after,
                     uint64_t until, struct sr_buf *out, struct sr_err *err);
 
+/* The same toward the newest entry, but with so few entries that an event loop can decode them. The
+ * last block shows where to continue. */
+int sr_audit_search_step(struct sr_view *view, struct sr_audit_filters filters, uint64_t after,
+                         struct sr_buf *out, struct sr_err *err);
+
 /* Packs into the empty @out the newest blocks up to that of entry *@until that may match @filters,
  * of which there must be at least one. Within @out, they are oldest first. *@until must not be
  * after the head, and becomes the newest entry that is left to search. The caller repeats this
- * until that is at or before the base. The work and the errors are those of sr_audit_search, but
- * the result has no additional blocks. */
+ * until that is at or before the base. The work and the errors are those of sr_audit_search_step,
+ * but the result has no additional blocks. */
 int sr_audit_search_backward(struct sr_view *view, struct sr_audit_filters filters, uint64_t *until,
                              struct sr_buf *out, struct sr_err *err);
 

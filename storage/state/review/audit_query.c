@@ -99,7 +99,7 @@ int sr_review_search_forward(struct sr_review_page *page, struct sr_view *view,
                              void *arg, struct sr_err *err)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf blocks = {0};
-    SR_TRY(sr_audit_search(view, filters, &after, 0, &blocks, err));
+    SR_TRY(sr_audit_search_step(view, filters, after, &blocks, err));
     return sr_review_each(page, sr_buf_bytes(&blocks), each, arg, err);
 }
 

@@ -113,6 +113,15 @@ def test_a_certificate_of_another_ca_is_presented_and_renewed(tmp_path):
             shutil.move(public.path(f"renewed.{suffix}"), public.path(f"web.{suffix}"))
         wait_for(lambda: call_as_root(cluster.pki) == public.read("web.crt"), "the renewed certificate")
 
+        # A faulty renewal prevents neither a reload nor a start, but is reported.
+        node = cluster.nodes[0]
+        shutil.move(public.path("root.key"), public.path("web.key"))
+        cluster.run("root", "cluster reload")
+        node.stop()
+        assert "console.certificate" in node.run_once("--check").stderr
+        cluster.start()
+        assert call_as_root(cluster.pki) == cluster.pki.read("n1.crt")
+
 
 def test_invalid_settings_are_reported(tmp_path):
     cluster = Cluster(tmp_path, 1)

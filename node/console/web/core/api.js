@@ -11,6 +11,7 @@ import { callerName, endSession, session } from "./session.js";
 const ATTEMPT_MS = 8000;
 const RETRY_FOR_MS = 10000; // longer than an election
 const RETRY_PAUSE_MS = 300;
+const PROBE_PAUSE_MS = 3000;
 const WITNESS_WAIT_MS = 10000;
 const EXPIRED = ["TOKEN_EXPIRED", "INVALID_TOKEN", "LOG_IN_AGAIN"];
 
@@ -34,8 +35,19 @@ export const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
 /** The other nodes accept calls only from a page at a listed address. The relay of `strongroom console` fails over by itself. */
 export const origins = () => session.config.urls.includes(location.origin) ? session.config.urls : [location.origin];
 
+/** Aborts `attempt` once `origin` stops responding. A frozen node would otherwise hold a long call until its timeout. */
+async function watchOrigin(origin, attempt, stop) {
+  for (await sleep(PROBE_PAUSE_MS); !stop.aborted; await sleep(PROBE_PAUSE_MS)) {
+    await fetch(`${origin}/config.json`, { credentials: "include", cache: "no-store", signal: AbortSignal.timeout(ATTEMPT_MS) })
+      .catch(error => stop.aborted || attempt.abort(error));
+  }
+}
+
 /** Makes one attempt. Returns { response } or { error }. */
 async function send(url, request, headers, { signal, timeoutMs = ATTEMPT_MS }) {
+  const attempt = new AbortController();
+  const probing = new AbortController();
+  if (timeoutMs > ATTEMPT_MS) watchOrigin(new URL(url).origin, attempt, probing.signal);
   try {
     const reply = await fetch(url, {
       method: "POST",
@@ -44,11 +56,13 @@ async function send(url, request, headers, { signal, timeoutMs = ATTEMPT_MS }) {
       credentials: "include", // for a client certificate
       cache: "no-store",
       redirect: "error",
-      signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs + 2000)]),
+      signal: AbortSignal.any([signal, attempt.signal, AbortSignal.timeout(timeoutMs + 2000)]),
     });
+    probing.abort(); // on a slow link, a probe would wait behind the body
     const body = await reply.json();
     return reply.ok ? { response: body } : { error: new CallError(body.message, body.details[0].reason, body.details[0].metadata) };
   } catch (cause) { // including the error page of a load balancer
+    probing.abort();
     return { error: new CallError(cause.message, "UNREACHABLE") };
   }
 }
