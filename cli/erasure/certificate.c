@@ -45,7 +45,8 @@ static json_t *decision_json(const Strongroom__V1__ErasureDecision *decision)
         decision->entry != 0 ? json_integer((json_int_t)decision->entry) : json_null());
 }
 
-static void print_json(const char *subject, const Strongroom__V1__DescribeErasureResponse *erasure)
+static json_t *erasure_json(const char *subject,
+                            const Strongroom__V1__DescribeErasureResponse *erasure)
 {
     json_t *object = text_to_json(json_object(), "subject", strongroom_text(subject));
     sr_json_set_text(object, "cluster", erasure->cluster);
@@ -71,6 +72,16 @@ static void print_json(const char *subject, const Strongroom__V1__DescribeErasur
     for (size_t i = 0; i < erasure->n_limitations; i++) {
         json_array_append_new(limitations, sr_json_string(erasure->limitations[i]));
     }
+    return object;
+}
+
+static void print_json(const char *subject, const Strongroom__V1__DescribeErasureResponse *erasure)
+{
+    json_t *object = erasure_json(subject, erasure);
+    json_object_set_new(object, "canceled_by_hold", decision_json(erasure->canceled_by_hold));
+    json_object_set_new(object, "earlier",
+                        erasure->earlier != NULL ? erasure_json(subject, erasure->earlier)
+                                                 : json_null());
     output_object(object);
 }
 
@@ -116,12 +127,8 @@ static void print_location(const Strongroom__V1__ErasureLocation *location)
     print_between(location->note[0] != 0 ? "; " : "", location->note, "\n");
 }
 
-static void print_text(const char *subject, const Strongroom__V1__DescribeErasureResponse *erasure)
+static void print_evidence(const Strongroom__V1__DescribeErasureResponse *erasure)
 {
-    print_between("subject    ", subject, "\n");
-    print_between("cluster    ", erasure->cluster, "\n");
-    print_time("as of", erasure->time_ms);
-    print_between("erasure    ", state_of(erasure), "\n");
     print_decision("requested", erasure->request);
     print_decision("deleted", erasure->destruction);
     if (has_count(erasure)) {
@@ -136,6 +143,25 @@ static void print_text(const char *subject, const Strongroom__V1__DescribeErasur
     puts("limitations:");
     for (size_t i = 0; i < erasure->n_limitations; i++) {
         print_between("  ", erasure->limitations[i], "\n");
+    }
+}
+
+static void print_text(const char *subject, const Strongroom__V1__DescribeErasureResponse *erasure)
+{
+    print_between("subject    ", subject, "\n");
+    print_between("cluster    ", erasure->cluster, "\n");
+    print_time("as of", erasure->time_ms);
+    print_between("erasure    ", state_of(erasure), "\n");
+    print_evidence(erasure);
+    if (erasure->canceled_by_hold != NULL) {
+        puts("\na legal hold has canceled the last request; make it again after the release");
+        if (erasure->canceled_by_hold->entry != 0) {
+            print_decision("requested", erasure->canceled_by_hold);
+        }
+    }
+    if (erasure->earlier != NULL) {
+        puts("\nan earlier erasure:");
+        print_evidence(erasure->earlier);
     }
 }
 

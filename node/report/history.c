@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "node/report/report.h"
-#include "proto/subject.h"
 #include "storage/audit/detail.h"
 
 static const struct {
@@ -207,6 +206,13 @@ static void follow_action(struct report_history *history, const struct sr_audit_
     }
 }
 
+static void follow_cancellation(struct report_history *history, const struct sr_audit_entry *entry)
+{
+    if (sr_audit_follow_cancellation(&history->cancellation, entry)) {
+        map_set(history->canceled_by_holds, report_entry_subject(entry), json_null());
+    }
+}
+
 static void follow_erasure(struct report *report, const struct sr_audit_entry *entry)
 {
     struct report_history *history = &report->history;
@@ -220,25 +226,10 @@ static void follow_erasure(struct report *report, const struct sr_audit_entry *e
     if (!report_entry_is(entry, "erasure.cancel")) {
         return;
     }
-    history->cancellation_number = entry->number;
-    history->cancellation_ms = entry->time_ms;
     if (is_in_period(report, entry)) {
         report_add_name(history->canceled, subject);
     }
-    SR_AUTO(sr_buf_close) struct sr_buf reason = {0};
-    if (sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "reason", &reason) &&
-        sr_bytes_equal(sr_buf_bytes(&reason), sr_bytes_of(SR_CANCELED_BY_HOLD))) {
-        map_set(history->canceled_by_holds, subject, json_null());
-    }
-}
-
-/* A hold that cancels an erasure is one command, with two consecutive entries of the same time. */
-static void follow_hold(struct report_history *history, const struct sr_audit_entry *entry)
-{
-    if (entry->number == history->cancellation_number + 1 &&
-        entry->time_ms == history->cancellation_ms) {
-        map_set(history->canceled_by_holds, report_entry_subject(entry), json_null());
-    }
+    follow_cancellation(history, entry);
 }
 
 static void add_removal(struct report_history *history, const struct sr_audit_entry *entry)
@@ -278,7 +269,7 @@ void report_follow_entry(struct report *report, const struct sr_audit_entry *ent
     if (report_entry_is(entry, "erasure.erase,erasure.cancel,erasure.confirm,erasure.destroy")) {
         follow_erasure(report, entry);
     } else if (report_entry_is(entry, "policy.hold")) {
-        follow_hold(history, entry);
+        follow_cancellation(history, entry);
     } else {
         follow_action(history, entry);
     }

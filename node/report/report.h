@@ -16,6 +16,7 @@
 #include "node/report/statuses.h"
 #include "proto/encryption.pb-c.h"
 #include "proto/message.h"
+#include "storage/audit/cancellation.h"
 #include "storage/policy/policy.h"
 
 /* A table of audit entries keeps at most this many, the newest. */
@@ -102,9 +103,9 @@ struct report_history {
     json_t *requesters;       /* a set of names for each hidden subject */
     json_t *confirmers;       /* a set of names for the ID of each decided purge */
     json_t *open_emergencies; /* a count for each name */
-    uint64_t cancellation_number, cancellation_ms; /* of the last entry erasure.cancel */
-    bool is_incomplete;                            /* report.unfinished_max was exceeded */
-    bool has_removal;                              /* within the period */
+    struct sr_audit_cancellation cancellation;
+    bool is_incomplete; /* report.unfinished_max was exceeded */
+    bool has_removal;   /* within the period */
 };
 
 /* The caller sets the first group of fields and log.scans_all, and zeros the rest. */

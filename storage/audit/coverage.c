@@ -198,7 +198,8 @@ static const char *const texts[SR_AUDIT_GAP_COUNT][2] = {
                             " were moved to the backup targets and are NOT included." USE_FROM},
     [SR_AUDIT_GAP_EXPIRED] = {"The entries", " have expired."},
     [SR_AUDIT_GAP_RESTORED] = {"A restore or promotion may have dropped entries",
-                               ". Only the previous cluster and its backups have them."},
+                               ", and versions of records from that time. Only the previous "
+                               "cluster and its backups have them."},
     [SR_AUDIT_GAP_EXPORTED] = {"The export does not cover the time", "."},
     [SR_AUDIT_GAP_MISDATED] = {"A node's clock was wrong: entries are out of order",
                                ". Extend the period to include that time."},

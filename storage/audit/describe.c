@@ -161,6 +161,10 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
         add_number(description, "limit", (uint64_t)range->limit);
         add_number(description, "keys_only", range->keys_only != 0);
         add_number(description, "count_only", range->count_only != 0);
+        /* The order reveals a value to a client that writes others to compare it with. */
+        add_number(description, "by_value",
+                   range->keys_only && !range->count_only &&
+                       range->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE);
     }
     if (request->descriptor == &strongroom__v1__blob_read_request__descriptor) {
         const Strongroom__V1__BlobReadRequest *read = (const void *)request;
@@ -182,6 +186,7 @@ void sr_audit_describe(struct sr_audit_description *description, const ProtobufC
         /* Its value and its bounds must not outlive an erasure. */
         const Strongroom__V1__FindRequest *find = (const void *)request;
         add_number(description, "keys_only", find->keys_only != 0);
+        add_number(description, "by_value", find->keys_only != 0); /* a match reveals the value */
         if (find->prefix.len > 0) {
             sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_ABOUT,
                                      sr_bytes_from(find->prefix));

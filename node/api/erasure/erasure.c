@@ -20,6 +20,7 @@
 #include "node/config/config.h"
 #include "proto/author.h"
 #include "proto/command.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "proto/subject.h"
 #include "storage/encryption/aead.h"
@@ -28,6 +29,7 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/shares/shares.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/due.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/resolve.h"
@@ -103,7 +105,9 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     (void)api_fill_caller(api, call, &caller);
     char author[SR_AUTHOR_CHARS];
     erase.requester = sr_author_of(call->actor, &caller, author);
-    if (kind != STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
+    /* A member of release 0.9.0 would apply a cancellation that the others reject. */
+    if (kind != STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL ||
+        sr_store_feature_level(api->env->store) >= SR_LEVEL_IDENTITY_TOKENS) {
         erase.unchanged_since = request->unchanged_since;
     }
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {

@@ -422,6 +422,17 @@ static int check_unchanged(struct step *step, struct sr_err *err)
     return SR_OK;
 }
 
+/* Rejects a decision about the hidden subject if the caller has reviewed an earlier request. Below
+ * feature level 2, no node proposes a cancellation with that revision. */
+static int check_reviewed(const struct step *step, struct sr_err *err)
+{
+    int64_t reviewed = step->command->unchanged_since;
+    if (reviewed > 0 && step->hidden->revision > reviewed) {
+        return sr_reject(err, SR_API_SUBJECT_CHANGED);
+    }
+    return SR_OK;
+}
+
 /* Ends the grace period of the hidden subject early, at the request of a second approver. The
  * argument `true` also admits a privacy officer, besides the administrators. The requester never
  * counts, or one stolen certificate could skip the period. */
@@ -429,11 +440,7 @@ static int confirm(struct step *step, struct sr_err *err)
 {
     SR_TRY(sr_reject(err, sr_confirmation_check(step->change.store, step->hidden->requester,
                                                 step->command->requester, true)));
-    int64_t reviewed = step->command->unchanged_since;
-    if (reviewed > 0 && step->hidden->revision > reviewed) {
-        /* The caller has reviewed an earlier request. */
-        return sr_reject(err, SR_API_SUBJECT_CHANGED);
-    }
+    SR_TRY(check_reviewed(step, err));
     return destroy(step, err);
 }
 
@@ -471,6 +478,7 @@ static int run(struct step *step, Strongroom__ErasureChange__ChangeCase kind, st
         return sr_reject(err, SR_API_SUBJECT_NOT_HIDDEN);
     }
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL) {
+        SR_TRY(check_reviewed(step, err));
         return has_begun ? sr_reject(err, SR_API_ERASURE_BEGUN) : toggle(step, *hidden, err);
     }
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) {

@@ -18,6 +18,8 @@
 #define ENTRIES_DEFAULT 100
 #define ENTRIES_MAX     1000
 #define KEYS_MAX        20 /* of each use */
+/* With all_keys. The log has far less, but each wider range is returned with the whole subject. */
+#define ENTRY_BYTES_MAX ((size_t)1024 * 1024)
 
 /* ---- An entry ---- */
 
@@ -53,18 +55,19 @@ static void append_key(const struct sr_audit_key *key, struct sr_bytes subject, 
 }
 
 /* Returns whether it has omitted keys that concern @subject, which may be empty. */
-static bool append_keys(struct sr_bytes keys, struct sr_bytes subject, struct sr_buf *out)
+static bool append_keys(struct sr_bytes keys, struct sr_bytes subject, bool all_keys,
+                        struct sr_buf *out)
 {
     struct sr_reader reader = sr_reader_of(keys.data, keys.size);
     struct sr_audit_key key;
-    uint8_t counts[UINT8_MAX + 1] = {0}; /* for each use */
+    uint32_t counts[UINT8_MAX + 1] = {0}; /* for each use */
     bool has_more = false;
     for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
         struct sr_bytes one = {keys.data + at, reader.offset - at};
         if (subject.size > 0 && !sr_audit_keys_match(one, subject, true)) {
             continue;
         }
-        if (counts[(uint8_t)key.use] == KEYS_MAX) {
+        if (all_keys ? out->size >= ENTRY_BYTES_MAX : counts[(uint8_t)key.use] == KEYS_MAX) {
             has_more = true;
         } else {
             counts[(uint8_t)key.use]++;
@@ -74,7 +77,7 @@ static bool append_keys(struct sr_bytes keys, struct sr_bytes subject, struct sr
     return has_more;
 }
 
-static void append_entry(const struct sr_audit_entry *entry, struct sr_bytes subject,
+static void append_entry(const struct sr_audit_entry *entry, struct sr_bytes subject, bool all_keys,
                          struct sr_buf *body)
 {
     SR_AUTO(sr_review_texts_close) struct sr_buf texts = {0};
@@ -93,7 +96,7 @@ static void append_entry(const struct sr_audit_entry *entry, struct sr_bytes sub
     item.end_user_verified = fields[SR_AUDIT_END_USER_VERIFIED].size > 0;
     item.purpose = sr_review_text(&texts, fields[SR_AUDIT_PURPOSE]);
     append_details(fields[SR_AUDIT_DETAIL], &packed);
-    item.more_keys = append_keys(fields[SR_AUDIT_KEYS], subject, &packed);
+    item.more_keys = append_keys(fields[SR_AUDIT_KEYS], subject, all_keys, &packed);
     sr_message_append(&packed, &item.base);
 
     SR_AUTO_PTR(sr_message_free)
@@ -112,6 +115,7 @@ struct search {
     struct sr_review_page *page;
     struct sr_review_query query;
     uint64_t limit;
+    bool all_keys;
     uint64_t until; /* the position */
     struct sr_buf blocks;
     struct sr_buf matches; /* entries that borrow from the blocks, oldest first */
@@ -154,7 +158,7 @@ static int advance(struct search *search, struct sr_view *view, struct sr_err *e
     size_t left = search->matches.size / sizeof(*matches);
     for (; left > 0 && !is_full(search); left--) {
         append_entry(&matches[left - 1], sr_bytes_of(subject != NULL ? subject : ""),
-                     &search->page->body);
+                     search->all_keys, &search->page->body);
         search->page->entries++;
     }
     search->until = left > 0 ? matches[left - 1].number : rest;
@@ -169,7 +173,11 @@ int sr_review_search_audit(const Strongroom__V1__SearchAuditRequest *request, st
     SR_AUTO(search_close)
     struct search search = {.page = page,
                             .limit = limit < ENTRIES_MAX ? limit : ENTRIES_MAX,
+                            .all_keys = request->all_keys,
                             .until = span.head.number};
+    if (request->until_entry != 0 && request->until_entry < search.until) {
+        search.until = request->until_entry;
+    }
     SR_TRY(sr_review_query_open(request->query, &search.query, err));
     struct sr_review_position position = {code_position, &search.until,
                                           sr_buf_bytes(&search.query.scope)};

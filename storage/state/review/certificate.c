@@ -28,11 +28,12 @@ struct certificate {
     struct sr_evidence *evidence;
     const Strongroom__ErasureState *state;
     Strongroom__V1__DescribeErasureResponse response;
-    Strongroom__V1__ErasureDecision request, destruction;
+    Strongroom__V1__ErasureDecision request, destruction, canceled;
     Strongroom__V1__ErasureLocation locations[SR_EVIDENCE_LOCATIONS_MAX];
     Strongroom__V1__ErasureLocation *location_list[SR_EVIDENCE_LOCATIONS_MAX];
     char *limitations[LIMITATIONS_MAX];
     struct sr_buf *texts;
+    struct certificate *earlier; /* the memory for response.earlier; NULL in that one */
 };
 
 __attribute__((format(printf, 2, 3))) static void add_limitation(struct certificate *out,
@@ -199,11 +200,24 @@ static void state_missing(struct certificate *out)
     }
 }
 
+/* States the last takeover if it follows the entry @after. */
+static void state_takeover(struct certificate *out, uint64_t after)
+{
+    char date[SR_RFC3339_CHARS];
+    if (out->evidence->takeover_entry > after) {
+        add_limitation(out,
+                       "On %s, this cluster took over from an earlier one, whose last entries "
+                       "may be missing from the audit log.%s",
+                       sr_rfc3339_date(out->evidence->takeover_ms, date),
+                       out->response.state == STATE(NONE)
+                           ? " A request for erasure from that time may have been lost."
+                           : "");
+    }
+}
+
 static void state_circumstances(struct certificate *out)
 {
-    const struct sr_evidence *evidence = out->evidence;
-    const struct sr_evidence_erasure *last = &evidence->last;
-    char date[SR_RFC3339_CHARS];
+    const struct sr_evidence_erasure *last = &out->evidence->last;
     if (last->was_retained) {
         add_limitation(out, "The records were erased before their retention had ended.");
     } else if (last->was_retention_unknown) {
@@ -213,14 +227,11 @@ static void state_circumstances(struct certificate *out)
         add_limitation(out, "The subject had no current records when it was erased.");
     }
     if (last->has_earlier) {
-        add_limitation(out, "The subject was erased before. This describes only its last erasure.");
+        add_limitation(
+            out,
+            "The subject was erased before. This describes only the last erasure that was found.");
     }
-    if (evidence->takeover_entry > last->request.entry) {
-        add_limitation(out,
-                       "On %s, this cluster took over from an earlier one, whose last entries "
-                       "may be missing from the audit log.",
-                       sr_rfc3339_date(evidence->takeover_ms, date));
-    }
+    state_takeover(out, last->request.entry);
 }
 
 /* ---- The states ---- */
@@ -245,6 +256,19 @@ static void describe_erased(struct certificate *out)
     state_circumstances(out);
     state_missing(out);
     state_scope(out);
+}
+
+/* Without this, one write or request would make the evidence of a complete erasure unobtainable.
+ * The sentence @change states why that erasure does not describe the present. */
+static void describe_earlier(struct certificate *out, const char *change)
+{
+    if (out->evidence->last.completed_ms == 0) {
+        return;
+    }
+    out->response.earlier = &out->earlier->response;
+    out->earlier->response.state = STATE(COMPLETE);
+    add_limitation(out->earlier, "%s", change);
+    describe_erased(out->earlier);
 }
 
 /* The state has the request, so the log adds only its entry. */
@@ -273,6 +297,8 @@ static void describe_hidden(struct certificate *out, const Strongroom__HiddenSub
     if (hidden->has_more_records) {
         add_limitation(out, "The subject has more records than the number that is stated here.");
     }
+    describe_earlier(out, "The subject's erasure has been requested again. This earlier erasure "
+                          "does not cover records that were written after it.");
 }
 
 /* The state forgets an erased subject once no backup has it. The log then decides, unless the
@@ -294,12 +320,18 @@ static void describe_absent(struct certificate *out)
             add_limitation(out, "The audit log has a gap, in which the subject may have been "
                                 "written and removed again. It has no records now.");
         }
-    } else if (last->time_ms != 0) {
+        return;
+    }
+    if (last->time_ms != 0) {
         add_limitation(out, "The subject had an earlier erasure on %s, but %s.",
                        sr_rfc3339_date(last->time_ms, date),
                        has_returned
                            ? "it has been written again since"
                            : "the audit log does not prove that it is complete and in effect");
+        describe_earlier(out, has_returned ? "The subject has been written again since this "
+                                             "erasure, which does not cover the later records."
+                                           : "The audit log has a later gap, so it does not prove "
+                                             "that this erasure is still in effect.");
     } else if (info.erased != 0) {
         add_limitation(out,
                        "The subject had an earlier erasure, but it has been written again since.");
@@ -307,6 +339,18 @@ static void describe_absent(struct certificate *out)
         add_limitation(out, "No erasure of this subject was found. An old one is found only if the "
                             "audit log has recorded it, and still has it.");
         explain_missing(out);
+    }
+    state_takeover(out, 0);
+}
+
+static void describe_canceled(struct certificate *out)
+{
+    const struct sr_evidence *evidence = out->evidence;
+    /* A pending or a later erasure shows another request, even if that is in a gap of the log. */
+    if (evidence->is_canceled_by_hold && out->subject->erasure->request == NULL &&
+        evidence->last.entry < evidence->cancellation.number) {
+        (void)decision_of(out, &evidence->canceled, &out->canceled);
+        out->response.canceled_by_hold = &out->canceled;
     }
 }
 
@@ -326,6 +370,10 @@ void sr_evidence_certify(struct sr_evidence *evidence, const struct sr_review_su
     out.response.time_ms = subject->now_ms;
     out.response.locations = out.location_list;
     out.response.limitations = out.limitations;
+    struct certificate earlier = out;
+    earlier.response.locations = earlier.location_list;
+    earlier.response.limitations = earlier.limitations;
+    out.earlier = &earlier;
     if (subject->erasure->request != NULL) {
         describe_hidden(&out, subject->erasure->request);
     } else if (out.response.state == STATE(NONE)) {
@@ -333,5 +381,6 @@ void sr_evidence_certify(struct sr_evidence *evidence, const struct sr_review_su
     } else {
         describe_erased(&out);
     }
+    describe_canceled(&out);
     sr_message_append(&page->body, &out.response.base);
 }

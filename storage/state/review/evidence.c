@@ -42,6 +42,7 @@ void sr_evidence_erasure_clear(struct sr_evidence_erasure *erasure)
 void sr_evidence_close(struct sr_evidence *evidence)
 {
     decision_clear(&evidence->request);
+    decision_clear(&evidence->canceled);
     sr_evidence_erasure_clear(&evidence->last);
 }
 
@@ -209,6 +210,7 @@ static void add_request(struct sr_evidence *evidence, const struct sr_audit_entr
     if (hides && (get(entry, "repeated", NULL) || evidence->request.entry > evidence->gap_entry)) {
         return;
     }
+    evidence->is_canceled_by_hold = false;
     set_decision(&evidence->request, entry);
     if (!hides) {
         add_step(evidence, entry);
@@ -243,17 +245,32 @@ void sr_evidence_add_decision(struct sr_evidence *evidence, const struct sr_audi
     }
     if (borders_gap(entry)) {
         evidence->gap_entry = entry->number;
-    } else if (!uses_subject(entry, SR_AUDIT_ABOUT, evidence->subject)) {
-        evidence->last.is_rewritten |= uses_subject(entry, SR_AUDIT_PUT, evidence->subject);
-    } else if (is(entry, "erasure.erase")) {
+        return;
+    }
+    if (!uses_subject(entry, SR_AUDIT_ABOUT, evidence->subject)) {
+        return;
+    }
+    if (is(entry, "erasure.erase")) {
         add_request(evidence, entry);
     } else if (is(entry, "erasure.cancel")) {
-        decision_clear(&evidence->request);
+        decision_clear(&evidence->canceled);
+        evidence->canceled = SR_TAKE(evidence->request);
+        evidence->is_canceled_by_hold =
+            sr_audit_follow_cancellation(&evidence->cancellation, entry);
+    } else if (is(entry, "policy.hold")) {
+        evidence->is_canceled_by_hold |=
+            sr_audit_follow_cancellation(&evidence->cancellation, entry);
     } else if (is(entry, "erasure.confirm") || is(entry, "erasure.destroy")) {
         add_step(evidence, entry);
     } else if (is(entry, "erasure.complete")) {
         add_completion(evidence, entry);
     }
+}
+
+void sr_evidence_add_put(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+{
+    evidence->last.is_rewritten |= !sr_audit_entry_is_denial(entry) && !borders_gap(entry) &&
+                                   uses_subject(entry, SR_AUDIT_PUT, evidence->subject);
 }
 
 /* ---- Reports ---- */

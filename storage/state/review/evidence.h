@@ -12,6 +12,7 @@
 #define SR_STORAGE_STATE_REVIEW_EVIDENCE_H
 
 #include "storage/audit/block.h"
+#include "storage/audit/cancellation.h"
 #include "storage/state/review/subject.h"
 #include "storage/state/subject/erasure.h"
 
@@ -56,6 +57,9 @@ struct sr_evidence {
     /* A request that is neither canceled nor carried out. It is separate, because its cancellation
      * leaves an earlier erasure in effect. */
     struct sr_evidence_decision request;
+    struct sr_evidence_decision canceled; /* the request that the last cancellation has ended */
+    struct sr_audit_cancellation cancellation;
+    bool is_canceled_by_hold; /* and the log has no later request */
     struct sr_evidence_erasure last;
     uint64_t gap_entry; /* the last entry after which others may be missing; 0: none */
     uint64_t takeover_entry, takeover_ms; /* of the last takeover */
@@ -70,6 +74,8 @@ void sr_evidence_erasure_clear(struct sr_evidence_erasure *erasure);
 void sr_evidence_add_decision(struct sr_evidence *evidence, const struct sr_audit_entry *entry);
 void sr_evidence_add_report(struct sr_evidence_erasure *erasure,
                             const struct sr_audit_entry *entry);
+/* Takes any entry after the last erasure, and notes whether it has written the subject again. */
+void sr_evidence_add_put(struct sr_evidence *evidence, const struct sr_audit_entry *entry);
 
 /* Returns the location with @id, or if that is 0, the target @name. Adds it if it is new. NULL: the
  * list is full. */

@@ -7,6 +7,8 @@
  * 3. Discard them unless they belong to the erasure that the state has.
  * 4. Find the reports of the key holders. They name no subject, and a cluster can have millions,
  *    so this reads only those between the erasure and its completion.
+ * 5. If the state has forgotten the erasure, look for one later put, which shows that the person
+ *    has returned. No other step reads the subject's accesses, of which there can be millions.
  *
  * If the state of the subject changes meanwhile, the search starts over.
  */
@@ -16,16 +18,20 @@
 #include "storage/state/review/audit_query.h"
 #include "storage/state/review/evidence.h"
 
+enum phase { PHASE_DECISIONS, PHASE_REPORTS, PHASE_PUTS, PHASE_DONE };
+
 /* The index always adds the entries that show gaps. */
-#define DECISIONS "erasure"
-#define PUTS      "put,txn,blob"
-#define REPORTS   "erasure.member,erasure.target,erasure.wiped,erasure.complete"
+static const char *const operations[PHASE_DONE] = {
+    [PHASE_DECISIONS] = "erasure,policy.hold",
+    [PHASE_REPORTS] = "erasure.member,erasure.target,erasure.wiped,erasure.complete",
+    [PHASE_PUTS] = "put,txn,blob",
+};
 
 struct search {
     bool has_started;
     uint64_t state, erased_epoch, head; /* from step 1 */
-    bool has_decisions;
-    uint64_t after; /* the entries up to this one have been searched */
+    uint64_t phase;                     /* enum phase */
+    uint64_t after;                     /* the entries up to this one have been searched */
     struct sr_evidence evidence;
 };
 
@@ -72,8 +78,8 @@ static void code_position(struct sr_review_codec *codec, void *fields)
         &search->after,         &evidence->gap_entry,  &evidence->takeover_entry,
         &evidence->takeover_ms, &last->records,        &last->entry,
         &last->time_ms,         &last->revision,       &last->number,
-        &last->key_epoch,       &last->completed_ms};
-    bool *const flags[] = {&search->has_started,     &search->has_decisions,
+        &last->key_epoch,       &last->completed_ms,   &search->phase};
+    bool *const flags[] = {&search->has_started,     &evidence->is_canceled_by_hold,
                            &last->was_retained,      &last->was_retention_unknown,
                            &last->has_earlier,       &last->is_rewritten,
                            &last->has_all_locations, &last->has_gap};
@@ -84,6 +90,9 @@ static void code_position(struct sr_review_codec *codec, void *fields)
         sr_review_code_flag(codec, flags[i]);
     }
     code_decision(codec, &evidence->request);
+    code_decision(codec, &evidence->canceled);
+    sr_review_code_number(codec, &evidence->cancellation.number);
+    sr_review_code_number(codec, &evidence->cancellation.time_ms);
     code_decision(codec, &last->request);
     code_decision(codec, &last->destruction);
     code_locations(codec, last);
@@ -98,10 +107,12 @@ static void add_entry(void *arg, const struct sr_audit_entry *entry)
         return;
     }
     search->after = entry->number;
-    if (search->has_decisions) {
+    if (search->phase == PHASE_DECISIONS) {
+        sr_evidence_add_decision(&search->evidence, entry);
+    } else if (search->phase == PHASE_REPORTS) {
         sr_evidence_add_report(&search->evidence.last, entry);
     } else {
-        sr_evidence_add_decision(&search->evidence, entry);
+        sr_evidence_add_put(&search->evidence, entry);
     }
 }
 
@@ -111,20 +122,17 @@ static int advance(struct search *search, struct sr_view *view, struct sr_review
     uint64_t base = sr_review_span(view).base.number;
     if (search->after < base) {
         search->after = base;
-        search->evidence.last.has_gap |= search->has_decisions;
+        search->evidence.last.has_gap |= search->phase == PHASE_REPORTS;
         if (search->evidence.gap_entry < base) {
             search->evidence.gap_entry = base;
         }
     }
     Strongroom__V1__AuditFilter filter = STRONGROOM__V1__AUDIT_FILTER__INIT;
-    const char *operations = REPORTS;
-    if (!search->has_decisions) {
+    if (search->phase != PHASE_REPORTS) {
         filter.record = sr_binary_from(search->evidence.subject);
         filter.is_prefix = true;
-        /* If the state has forgotten the erasure, only the log shows that the person returned. */
-        operations = search->erased_epoch != 0 ? DECISIONS : DECISIONS "," PUTS;
     }
-    filter.operations = sr_binary_from(sr_bytes_of(operations));
+    filter.operations = sr_binary_from(sr_bytes_of(operations[search->phase]));
     const struct sr_audit_filters filters = {(Strongroom__V1__AuditFilter *[]){&filter}, 1};
     return sr_review_search_forward(page, view, filters, search->after, add_entry, search, err);
 }
@@ -148,11 +156,28 @@ static void match_state(struct search *search, const Strongroom__ErasureState *s
     }
 }
 
-static bool is_done(const struct search *search)
+static bool is_phase_done(const struct search *search)
 {
     const struct sr_evidence_erasure *last = &search->evidence.last;
-    return search->has_decisions &&
-           (last->number == 0 || last->completed_ms != 0 || search->after >= search->head);
+    if (search->after >= search->head) {
+        return true;
+    }
+    if (search->phase == PHASE_REPORTS) {
+        return last->number == 0 || last->completed_ms != 0;
+    }
+    return search->phase == PHASE_PUTS &&
+           (search->erased_epoch != 0 || last->time_ms == 0 || last->is_rewritten);
+}
+
+static void finish_phases(struct search *search, const Strongroom__ErasureState *state)
+{
+    while (search->phase != PHASE_DONE && is_phase_done(search)) {
+        if (search->phase == PHASE_DECISIONS) {
+            match_state(search, state);
+        }
+        search->phase++;
+        search->after = search->evidence.last.entry;
+    }
 }
 
 int sr_review_describe_erasure(const struct sr_review_subject *subject, struct sr_view *view,
@@ -165,7 +190,7 @@ int sr_review_describe_erasure(const struct sr_review_subject *subject, struct s
         sr_subject_info_of(sr_store_subjects(page->store), subject->name).erased;
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(page->store);
     uint64_t head = sr_store_audit_span(page->store).head.number;
-    if (search.head > head || search.after > head) {
+    if (search.head > head || search.after > head || search.phase > PHASE_DONE) {
         return sr_reject(err, SR_API_PAGE_TOKEN);
     }
     if (erased_epoch > state->key_epoch) { /* the log does not have its entry yet */
@@ -180,16 +205,12 @@ int sr_review_describe_erasure(const struct sr_review_subject *subject, struct s
                                  .head = head,
                                  .evidence = {.subject = subject->name}};
     }
-    if (is_done(&search)) {
+    if (search.phase == PHASE_DONE) {
         sr_evidence_certify(&search.evidence, subject, page);
         return SR_OK;
     }
     SR_TRY(advance(&search, view, page, err));
-    if (!search.has_decisions && search.after >= search.head) {
-        match_state(&search, state);
-        search.has_decisions = true;
-        search.after = search.evidence.last.entry;
-    }
+    finish_phases(&search, state);
     Strongroom__V1__DescribeErasureResponse response =
         STRONGROOM__V1__DESCRIBE_ERASURE_RESPONSE__INIT;
     response.next_page_token = sr_review_save(page, position);

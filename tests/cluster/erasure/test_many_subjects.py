@@ -149,6 +149,9 @@ def test_a_subject_is_removed_when_its_last_backup_has_expired(deployment):  # n
     evidence = review_pages([node], "DescribeErasure", subject=subject(0).encode())[-1]  # the audit log still has it
     assert (evidence.state, evidence.records) == (messages.ErasureQueryResponse.COMPLETE, 1)
     put(node, subject(1).encode(), b"back")
+    put(node, subject(0).encode(), b"back")
+    evidence = review_pages([node], "DescribeErasure", subject=subject(0).encode())[-1]
+    assert evidence.state == messages.ErasureQueryResponse.NONE and "written again" in evidence.earlier.limitations[0]
     deployment.wait_backed_up()
     state = records(node)
     assert restore_new_cluster(deployment).returncode == 0 and records(deployment.start()) == state

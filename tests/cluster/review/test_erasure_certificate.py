@@ -3,13 +3,15 @@
 
 import json
 
+import grpc
 import pytest
 
 from harness import messages as m
 from harness.audit.cluster import configure, search
 from harness.audit.review import pages
+from harness.cluster import WAIT_TIMEOUT_S
 from harness.erasure.cluster import deployment  # noqa: F401
-from harness.erasure.cluster import erase, put, record_wipes, restore_new_cluster, send, start_with_subjects, wait_complete
+from harness.erasure.cluster import erase, method, put, record_wipes, restore_new_cluster, send, start_with_subjects, wait_complete
 
 SUBJECT = "person/1/"
 EXIT_CODES = {"complete": 0, "none": 3, "hidden": 5, "destroying": 5}
@@ -69,8 +71,52 @@ def test_only_the_request_that_was_carried_out_counts(one_node, level):
     assert ("erasure=1" in logged, "repeated=1" in logged) == (level == 2, level == 2)
 
     decide(one_node, "erase --yes", "once more")
+    again = certificate(one_node, "hidden")
+    assert again["earlier"]["request"] == found["request"] and "requested again" in again["earlier"]["limitations"][0]
     decide(one_node, "hold place --case inquest", "order")  # it cancels that request
-    assert {**certificate(one_node, "complete"), "time": None} == {**found, "time": None}
+    assert {**certificate(one_node, "complete"), "time": None} == {**found, "time": None, "canceled_by_hold": again["request"]}
+
+
+def test_a_later_write_leaves_the_evidence(one_node):
+    node = start(one_node)
+    erase(one_node, SUBJECT)
+    before = certificate(one_node, "complete")
+    put(node, b"person/1/a", b"again")
+    earlier = certificate(one_node, "none")["earlier"]
+    assert all(earlier[name] == before[name] for name in ("state", "request", "destruction", "records", "locations", "completed"))
+    assert "written again" in earlier["limitations"][0] and before["earlier"] is None
+    assert f"member {node.name}: destroyed" in one_node.strongroom("erase", "certificate", SUBJECT, check=False).stdout
+
+
+def test_a_request_that_a_hold_has_canceled_is_shown_until_the_next(one_node):
+    start(one_node, grace_period_ms=None, administrators=["root", "app"])
+    decide(one_node, "erase --yes", "article 17")
+    request = certificate(one_node, "hidden")["request"]
+    decide(one_node, "hold place --case inquest", "order", client="root")
+    decide(one_node, "hold release --case inquest", "closed")
+    [release] = pages(one_node.nodes, "ListPending")[0].actions
+    one_node.strongroom("pending", "confirm", str(release.id), "--yes", "--reason", "checked", client="root")
+    assert certificate(one_node, "none")["canceled_by_hold"] == request
+    assert "article 17" in one_node.strongroom("erase", "certificate", SUBJECT, check=False).stdout
+    decide(one_node, "erase --yes", "again")
+    assert certificate(one_node, "hidden")["canceled_by_hold"] is None
+    decide(one_node, "pending cancel", "withdrawn")
+    decide(one_node, "hold place --case appeal", "order")
+    assert certificate(one_node, "none")["canceled_by_hold"] is None
+
+
+@pytest.mark.parametrize("level", [1, 2])
+def test_a_cancellation_applies_only_to_the_reviewed_request(one_node, level):
+    node = start(one_node, grace_period_ms=None, max_feature_level=level)
+    request = m.EraseRequest(subject=SUBJECT.encode(), reason="article 17")
+    reviewed = m.EraseRequest(subject=request.subject, reason="mistake", unchanged_since=send(node, request).hidden.revision)
+    with node.channel() as channel:
+        cancel = method(channel, "/strongroom.v1.Erasure/Cancel", reviewed)
+        cancel(reviewed, timeout=WAIT_TIMEOUT_S)
+        send(node, request)
+        code = cancel.future(reviewed, timeout=WAIT_TIMEOUT_S).code()
+    assert code == (grpc.StatusCode.FAILED_PRECONDITION if level == 2 else grpc.StatusCode.OK)
+    certificate(one_node, "hidden" if level == 2 else "none")
 
 
 def test_the_end_of_the_grace_period_has_no_author(one_node):
@@ -144,3 +190,6 @@ def test_the_evidence_survives_a_takeover(deployment):  # noqa: F811
     after = certificate(cluster, "complete")
     assert all(after[name] == before[name] for name in ("request", "destruction", "records", "locations", "completed"))
     assert "took over" in after["limitations"] and "A restore" in pages([node], "CountAudit")[-1].gaps[0]
+    assert "may have been lost" in certificate(cluster, "none", "person/2/")["limitations"]
+    exported = cluster.strongroom("export", "--purpose", "request", "--subject", "person/2/", check=False).stdout
+    assert "versions of records" in str(json.loads(exported.splitlines()[-1])["audit_gaps"])

@@ -104,6 +104,23 @@ def test_an_entry_has_only_valid_text_and_the_keys_of_the_subject(busy):
     assert [(key.use, key.is_range) for key in txn.keys if key.exceeds_subject] == [("read", True)]
 
 
+def test_one_entry_can_be_read_with_all_of_its_keys(busy):
+    [node] = busy.nodes
+    query, keys = {"subject": b"person/8/", "operations": "txn"}, [b"person/8/%d" % i for i in range(100)]
+    for read in [*keys, b"person/9/a"], keys[:1]:
+        send(node, m.TxnRequest(success=[{"request_range": {"key": key}} for key in read]))
+    _, cut = entries([node], query=query, until_entry=1 << 63)
+    [whole] = review(node, "SearchAudit", query=query, until_entry=cut.number, limit=1, all_keys=True).entries
+    assert cut.more_keys and not whole.more_keys and [key.key for key in whole.keys] == keys
+
+
+def test_sorting_keys_by_value_is_recorded(busy):
+    for target in "KEY", "VALUE":
+        send(busy.nodes[0], m.RangeRequest(key=b"person/a/", range_end=b"person/a0", keys_only=True, sort_target=target))
+        details = {one.name for one in entries(busy.nodes, query={"subject": b"person/a/", "reads": True})[0].details}
+        assert "keys_only" in details and ("by_value" in details) == (target == "VALUE")
+
+
 def test_invalid_queries_and_tokens_are_rejected(busy):
     [node] = busy.nodes
     first = review(node, "SearchAudit", limit=1)
