@@ -54,6 +54,9 @@ def test_a_person_is_found_by_an_index_and_values_are_read_only_on_request(offic
     dana.see(r'"mg": 1\.50,\s+"batch": 12345678901234567890')
     last = office.entries("ada", "history.list")[-1]
     assert (last["user"], last["purpose"], last["keys"]) == (DANA, "inquiry-4", [{"use": "read", "key": "person/ada/dose"}])
+    dana.press("Close")
+    dana.open_person("ada")
+    assert ["without the contents" in row[3] for row in dana.rows("Accesses")[:2]] == [False, True]
 
 
 def test_each_role_is_offered_only_what_it_may_do(office):

@@ -38,4 +38,5 @@ const OPERATIONS = new Map(Object.entries({
 export const operationLabel = operation => OPERATIONS.get(operation) ?? (PLAIN_OPERATIONS.includes(operation) ? "" : operation);
 
 /** `details` has the names of an entry's details. The order of keys that are sorted by their values can reveal those. */
-export const omitsContents = details => (details.includes("keys_only") || details.includes("count_only")) && !details.includes("by_value");
+export const omitsContents = (operation, details) => operation === "history.list" ? !details.includes("with_values") :
+  (details.includes("keys_only") || details.includes("count_only")) && !details.includes("by_value");

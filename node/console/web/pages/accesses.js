@@ -39,7 +39,7 @@ function describeAction(subject, entry) {
       const { items: [whole] } = await nextItems("review/search-audit", request, "entries");
       return whole ? describeAction(subject, whole) : "This entry has just left the servers.";
     })),
-    omitsContents((entry.details ?? []).map(detail => detail.name)) && el("p.soft", "without the contents"),
+    omitsContents(entry.operation, (entry.details ?? []).map(detail => detail.name)) && el("p.soft", "without the contents"),
     detailOf(entry, "reason") && el("p.soft", "Reason: ", name(detailOf(entry, "reason"))),
   ];
 }

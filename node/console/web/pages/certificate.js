@@ -31,8 +31,9 @@ function stateNotice(erasure) {
 
 /** Points out the requests and erasures in a response of Review.DescribeErasure that are no longer in effect. */
 export const earlierErasures = (subject, { canceled_by_hold: canceled, earlier }) => [
-  canceled && notice("warn", el("strong", "A legal hold has canceled a request for erasure. "), name(canceled.author), ` made it on ${time(canceled.time_ms)}, with the reason `,
-    name(canceled.reason), ". If it still applies, request the erasure again once no hold is left."),
+  canceled && notice("warn", el("strong", "A legal hold has canceled a request for erasure. "),
+    canceled.time_ms && [name(canceled.author), ` made it on ${time(canceled.time_ms)}, with the reason `, name(canceled.reason), ". "],
+    "If it still applies, request the erasure again once no hold is left."),
   earlier && notice("warn", "This person was erased before. That erasure does not cover what was written afterward. ",
     button("Open the earlier certificate", () => go("earlierCertificate", subject), "link")),
 ];

@@ -20,7 +20,7 @@ export function requestErasure(subject, person) {
     title: "Request an erasure",
     content: [
       el("p", name(decode(subject)), ` has ${count(person.records, "record")} with ${count(person.versions, "version")}. `,
-        el("strong", "They are hidden at once, also from the staff who care for this person."), 
+        el("strong", "They are hidden at once, also from the staff who care for this person."),
         " First check in your application that this is the right person, and respond to any access request."),
       timing.element,
       person.retained_until_ms > Date.now() &&

@@ -27,7 +27,7 @@ function actionOf(access) {
   // A client chooses the quoted values, so they must not pass for names.
   const details = textOf(access, "detail").replace(/"[^"]*"/g, "").split(" ").map(detail => detail.split("=")[0]);
   return (["ok", "admitted"].includes(access.outcome) ? "" : "Denied or failed: ") +
-    (operationLabel(access.operation) || [...uses].join(", ")) + (omitsContents(details) ? ", without the contents" : "");
+    (operationLabel(access.operation) || [...uses].join(", ")) + (omitsContents(access.operation, details) ? ", without the contents" : "");
 }
 
 export class ExportSummary {
