@@ -11,12 +11,13 @@
 #include "cli/proxy/listener.h"
 #include "cli/proxy/server.h"
 #include "cli/rpc/remote.h"
+#include "storage/encryption/aead.h"
 
 #define CONNECTIONS_MAX 10000
 
 _Static_assert(SR_ENDPOINTS_MAX <= PROXY_ENDPOINTS_MAX, "the proxy takes all endpoints");
 
-static int serve(struct command_context *ctx, bool is_console)
+static int serve(struct command_context *ctx, const char *address, bool is_console)
 {
     ctx->remote.skip_login = true;
     const struct sr_remote *remote = command_remote(ctx);
@@ -33,7 +34,7 @@ static int serve(struct command_context *ctx, bool is_console)
     struct proxy_listener listener;
     struct sr_err err = {0};
     if (proxy_server_new(&options, &server, &err) != SR_OK ||
-        proxy_listen(option_text(ctx, "--listen", "127.0.0.1:0"), &listener, &err) != SR_OK) {
+        proxy_listen(address, &listener, &err) != SR_OK) {
         proxy_server_free(server);
         return output_failure(ctx->command, err.status == SR_NETWORK ? EXIT_FAILED : EXIT_USAGE,
                               NULL, "%s", err.text);
@@ -49,7 +50,7 @@ static int serve(struct command_context *ctx, bool is_console)
 
 static int run_proxy(struct command_context *ctx)
 {
-    return serve(ctx, false);
+    return serve(ctx, option_text(ctx, "--listen", ""), false);
 }
 
 /* Without a port, the relay would connect to the default port for clients. */
@@ -57,6 +58,25 @@ static bool has_port(const char *url)
 {
     const char *colon = strrchr(url, ':');
     return colon != NULL && colon[1] >= '0' && colon[1] <= '9' && strchr(colon, ']') == NULL;
+}
+
+/* While no relay runs, another local user can serve its address, and leave a service worker in a
+ * browser that visits it. That would control the next relay with the same origin. There are few
+ * enough ports to do this for all of them, so the host is random too. */
+static int serve_console(struct command_context *ctx)
+{
+    if (option_is_set(ctx, "--listen")) {
+        output_warning(
+            "another user of this machine can serve a known address while the relay is "
+            "stopped, and later act with your certificate: omit --listen on a shared machine");
+        return serve(ctx, option_text(ctx, "--listen", ""), true);
+    }
+    uint8_t host[3];
+    char address[sizeof("127.255.255.255:0")];
+    sr_random_bytes(host, sizeof(host));
+    /* This avoids the well-known addresses in 127.0.0.0/16, and the broadcast address. */
+    (void)snprintf(address, sizeof(address), "127.%d.%d.%d:0", 1 + host[0] % 254, host[1], host[2]);
+    return serve(ctx, address, true);
 }
 
 static int run_console(struct command_context *ctx)
@@ -76,7 +96,7 @@ static int run_console(struct command_context *ctx)
                 ctx, "--url: expected https://HOST:PORT, with the port of console.listen");
         }
     }
-    return serve(ctx, true);
+    return serve_console(ctx);
 }
 
 #define CONNECTIONS_OPTION                                                                         \
@@ -103,8 +123,8 @@ const struct command proxy_commands[] = {
             "next. Runs until SIGINT or SIGTERM.",
             OPTIONS(OPTION("--url URL,...", "the console ports of the nodes, as https://HOST:PORT",
                            .is_required = true),
-                    OPTION("--listen ADDRESS",
-                           "127.0.0.1:PORT or [::1]:PORT (default: 127.0.0.1 and a free port)"),
+                    OPTION("--listen ADDRESS", "127.0.0.1:PORT or [::1]:PORT (default: a random "
+                                               "loopback address and port, which is safer)"),
                     CONNECTIONS_OPTION),
             connection_options),
     {0}};

@@ -15,6 +15,7 @@
  */
 #include "node/rpc/console.h"
 
+#include <arpa/inet.h>
 #include <string.h>
 #include <strings.h>
 
@@ -49,15 +50,17 @@ static bool is_preflight(const struct rpc_call *call)
 /* Any port is accepted, because a relay or a tunnel chooses its own. */
 static bool is_loopback(const char *host)
 {
-    static const char *const names[] = {"127.0.0.1", "localhost", "[::1]"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (strncmp(host, names[i], strlen(names[i])) == 0) {
-            const char *rest = host + strlen(names[i]);
-            return rest[0] == 0 ||
-                   (rest[0] == ':' && rest[1 + strspn(rest + 1, "0123456789")] == 0);
-        }
+    const char *colon = strrchr(host, ':');
+    bool has_port = colon != NULL && colon[1 + strspn(colon + 1, "0123456789")] == 0;
+    size_t size = has_port ? (size_t)(colon - host) : strlen(host);
+    char name[INET_ADDRSTRLEN] = {0};
+    if (size >= sizeof(name)) {
+        return false;
     }
-    return false;
+    memcpy(name, host, size);
+    uint8_t address[4]; /* inet_pton accepts only the canonical form, which is never a DNS name */
+    return strcmp(name, "localhost") == 0 || strcmp(name, "[::1]") == 0 ||
+           (inet_pton(AF_INET, name, address) == 1 && address[0] == IN_LOOPBACKNET);
 }
 
 static bool is_origin_of(const char *origin, const char *scheme, const char *host)

@@ -45,9 +45,18 @@ def is_served(url, user):
 
 def test_each_address_acts_with_its_certificate(dev):
     with relay(dev) as url:
-        assert re.fullmatch(r"http://127\.0\.0\.1:\d+/", url)
+        assert re.fullmatch(r"http://127\.[\d.]+:\d+/", url)
         for address, name in (url, "root"), (dev["console_url"], "root"), (dev["officer_console_url"], "officer"):
             assert name in caller_at(address).values()
+
+
+def test_the_default_address_is_not_predictable(dev, capfd):
+    with relay(dev) as first, relay(dev) as second:
+        assert len({"127.0.0.1", *(urllib.parse.urlparse(url).hostname for url in (first, second))}) == 3
+        assert caller_at(first).keys() == caller_at(second).keys()
+    assert "omit --listen" not in capfd.readouterr().err
+    with relay(dev, "--listen", "127.0.0.1:0") as url:
+        assert "root" in caller_at(url).values() and "omit --listen" in capfd.readouterr().err
 
 
 @needs_root
