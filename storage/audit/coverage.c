@@ -152,6 +152,9 @@ static void add_denial(struct sr_audit_coverage *coverage, const struct sr_audit
     any_key.key = NULL;
     any_key.reads = any_key.writes = false;
     if (sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("audit.left_out"))) {
+        if (coverage->query->key != NULL && detail_number(entry, "unidentified", 0) != 0) {
+            return; /* their entries would have had no keys */
+        }
         sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_COUNTED,
                                   detail_number(entry, "first_ms", 0), entry->time_ms);
     } else if (detail_number(entry, "more_keys", 0) != 0 &&

@@ -8,7 +8,8 @@
  * 4. Name the holder, and check the other claims.
  *
  * Until step 3 has passed, the token only selects among what the policy trusts. The headers that
- * supply a key or its location (jwk, jku, x5c, x5u) are never read.
+ * supply a key or its location (jwk, jku, x5c, x5u) are never read. An error of those steps may
+ * quote the token only within parentheses, which the audit log omits (node/api/audit/denials.c).
  */
 #include "storage/oidc/token.h"
 

@@ -10,6 +10,8 @@ import socket
 import pytest
 
 from harness import http2
+from harness.admin import metric
+from harness.audit.cluster import now, search
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.console.cluster import JSON, ConsoleCluster, connect_console, fetch
 
@@ -34,6 +36,8 @@ def connect(port):
 
 @pytest.mark.parametrize("host, origin, status", [
     ("console.example", LISTED, 200), ("localhost:7", "http://localhost:7", 200), ("[::1]:7", "https://[::1]:7", 200),
+    ("127.9.8.7:7", "http://127.9.8.7:7", 200), ("127.9.8.7:7", "http://127.9.8.6:7", 403), ("128.0.0.1", "http://128.0.0.1", 403),
+    ("127.0.0.1.evil", "http://127.0.0.1.evil", 403), ("127.1", "http://127.1", 403),
     ("console.example", "https://evil.example", 403), ("console.example", "null", 403), ("console.example", LISTED + ".evil", 403),
     ("console.example", "http://console.example", 403), ("localhost:7", "http://localhost:8", 403),
     ("evil.example", "https://evil.example", 403), ("evil.example", LISTED, 403), ("localhost.evil", "http://localhost.evil", 403)])
@@ -90,3 +94,35 @@ def test_unread_responses_are_limited(site):
     with site.tls_context(certificate=False).wrap_socket(connect(site.nodes[0].console_port), server_hostname="localhost") as stream:
         stream.sendall(http2.PREFACE + http2.settings((http2.INITIAL_WINDOW_SIZE, 0)) + b"".join(requests))
         assert next(number for kind, _, number, _ in http2.receive(stream) if kind == http2.RST_STREAM) == 2 * 128 + 1
+        assert metric(site.nodes[0], "client_response_bytes") == 0  # files do not use the budget of the client port
+
+
+def test_only_a_signed_token_gets_an_audit_entry(site):
+    since = now()
+    for token in "x", site.issuer.token(iss="forged"), site.issuer.token("nurse"):
+        assert site.console_outcome(token, "kv/range", key=b"person/1/a") == "NOT_ON_CONSOLE"
+        assert site.console_outcome(token) != "ok"
+
+    def users():
+        return [entry["user"] for entry in search(site, "--denied", "--since", since, client="root")]
+    wait_for(lambda: users() == ["oidc:corp:nurse"] * 2, "entries for only the signed token")
+    assert "console call denied" in site.nodes[0].log()
+
+
+def test_an_unidentified_caller_of_the_client_port_does_not_affect_a_person(site):
+    since = now()
+    with site.connect() as web:
+        options = {"connection": web, "headers": {"on-behalf-of": "planted", "purpose": "planted"}}
+        site.outcome(None, "auth/authenticate", name="app", password="wrong", **options)
+        for token in site.issuer.token(iss=") planted ("), "session.1":
+            site.outcome(token, "strongroom/policy/open-emergency-access", subject=b"person/planted/", reason="planted", **options)
+        for _ in range(220):
+            site.outcome("session.1", "kv/range", key=b"person/planted/a", **options)
+    wait_for(lambda: search(site, "--operation", "audit.left_out", client="root"), "the count of the flood")
+    entries = search(site, "--denied", "--since", since, client="root")
+    assert {"AUTHENTICATION_FAILED", "TOKEN_REJECTED"} < {entry["outcome"] for entry in entries}
+    assert "planted" not in json.dumps(entries)
+    found = site.strongroom("audit", "search", "--prefix", "person/planted/", "--since", since, client="root")
+    assert "only counted" not in found.stdout + found.stderr
+    report = site.strongroom("audit", "report", "--unsigned", "--record", "person/planted/a", "-o", "json", client="root", check=False)
+    assert "unidentified clients were only counted" in report.stdout

@@ -24,8 +24,9 @@ struct api_audit {
         char actor[SR_ACTOR_BYTES_MAX + 1]; /* the last budget is shared on overflow */
         const char *kind;
         unsigned spent;
-        uint64_t suppressed; /* rejections without an entry */
-        uint64_t first_ms;   /* the wall-clock time of the first of them */
+        uint64_t suppressed;  /* rejections without an entry */
+        uint64_t first_ms;    /* the wall-clock time of the first of them */
+        bool is_unidentified; /* it is for callers who have proved no identity */
     } budgets[API_AUDIT_BUDGETS];
     struct api_audit_reader {
         struct sr_buf name;
@@ -81,7 +82,8 @@ enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, cons
 /* The rejected hook. @arg is the struct sr_api. */
 void api_audit_on_fail(void *arg, const struct sr_call *call, const struct sr_failure *failure);
 
-/* Proposes the started event as a rejection of @call. */
+/* Proposes the started event as a rejection of @call. If the caller has proved no identity, the
+ * event loses its keys, details, and attribution. */
 void api_audit_rejected(struct sr_api *api, const struct sr_call *call, const char *user,
                         const char *outcome);
 

@@ -3,10 +3,12 @@
 
 import hmac
 import json
+import re
 import time
 
 import pytest
 
+from harness.audit.cluster import now
 from harness.cluster import wait_for
 from harness.identity.cluster import RULES, TokenCluster
 from harness.identity.issuer import AUDIENCE, END_USER_AUDIENCE, Key, encode
@@ -114,17 +116,18 @@ def invalid_tokens(issuer):
 
 
 def test_an_invalid_token_gets_its_reason_and_an_audit_entry(cluster):
-    cases = invalid_tokens(cluster.issuer)
+    cases, since = invalid_tokens(cluster.issuer), now()
     errors = [cluster.outcome(token, "kv/put", key=b"notes/invalid") for _, token in cases]
     assert [(reason, error) for (reason, _), error in zip(cases, errors) if reason not in error] == []
     assert [error.partition(":")[0] for error in errors] == ["TOKEN_EXPIRED"] + ["TOKEN_REJECTED"] * (len(cases) - 1)
 
     def entries():
-        return [line for line in cluster.run("root", "audit search --key notes/invalid --operation put") if "outcome" in line]
+        return [line for line in cluster.run("root", f"audit search --since {since} --denied --operation put") if "outcome" in line]
     wait_for(lambda: len(entries()) == len(cases), "an entry for each denial")
     users = {}
     for (reason, _), entry in zip(cases, entries()):
-        assert reason in entry["detail"]
+        assert (reason if entry["user"] else re.sub(r" \(.*\)", "", reason)) in entry["detail"]
+        assert ("notes/invalid" in json.dumps(entry)) == bool(entry["user"])
         users[reason] = entry["user"]
     # Only a signed token names an account, or any client could make the log blame a person.
     assert (users["it expired at 20"], users["signature is wrong"]) == ("oidc:corp:billing", "")
