@@ -23,6 +23,7 @@ struct node_copy {
     struct sr_reader page;                 /* borrowed from the source */
     struct sr_audit_segment_reader *moved; /* NULL: the copy does not include moved entries */
     struct audit_log *log;
+    uint64_t member; /* 0 unless audit_log_add_members has added it */
 };
 
 static const void *call_node(struct report_source *source, enum sr_method_id method,
@@ -90,6 +91,7 @@ static int next_in_database(struct node_copy *node, uint64_t after, struct sr_au
         const Strongroom__V1__AuditReadResponse *response =
             call_node(node->source, SR_METHOD_AUDIT_READ, &request.base, err);
         if (response == NULL) {
+            node->log->failure = (struct audit_failure){node->member, *err};
             return err->status;
         }
         node->page = sr_reader_of(response->blocks.data, response->blocks.len);
@@ -261,6 +263,20 @@ int audit_log_add_source(struct audit_log *log, struct report_source *source, st
                                     err);
 }
 
+static int add_member(struct audit_log *log, struct report_source *source, uint64_t id,
+                      struct sr_err *err)
+{
+    const struct audit_failure *excluded = (const void *)log->excluded.data;
+    for (size_t i = 0; i < log->excluded.size / sizeof(*excluded); i++) {
+        if (excluded[i].member == id) {
+            return sr_err_set(err, SR_REJECTED, "%s", excluded[i].err.text);
+        }
+    }
+    SR_TRY(audit_log_add_source(log, source, err));
+    sr_container(log->copies[log->count - 1], struct node_copy, copy)->member = id;
+    return SR_OK;
+}
+
 int audit_log_add_members(struct audit_log *log, struct report_source *source, struct sr_err *err)
 {
     Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
@@ -277,7 +293,7 @@ int audit_log_add_members(struct audit_log *log, struct report_source *source, s
         }
         struct report_source *one = source->operations->open_member(
             source, member->id, member->clienturls, member->n_clienturls);
-        status = audit_log_add_source(log, one, err);
+        status = add_member(log, one, member->id, err);
         if (status != SR_OK) {
             json_array_append_new(log->unreachable,
                                   format_problem("%s: %s", member->name, err->text));
@@ -358,6 +374,7 @@ void audit_log_close(struct audit_log *log)
         sr_recovery_private_free(log->moved.keys[i]);
     }
     sr_audit_segments_close(&log->moved);
+    sr_buf_close(&log->excluded);
     sr_buf_close(&log->anchors);
     sr_buf_close(&log->signers);
     sr_buf_close(&log->checkpoint);

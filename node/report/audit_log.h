@@ -17,6 +17,12 @@
 
 #define AUDIT_COPIES_MAX 32
 
+/* A call for a member's blocks that has failed. */
+struct audit_failure {
+    uint64_t member;
+    struct sr_err err;
+};
+
 /* Initialize with zeros. */
 struct audit_log {
     struct sr_audit_copy *copies[AUDIT_COPIES_MAX]; /* each with its checkpoint */
@@ -40,6 +46,9 @@ struct audit_log {
     size_t query_count;
     bool checks_indexes; /* of the segments; the caller must then check moved.false_indexes */
     bool has_compared_members;
+    /* struct audit_failure: the members that audit_log_add_members treats as unreachable. */
+    struct sr_buf excluded;
+    struct audit_failure failure; /* the last one; its member is 0 if there is none */
     /* That of the nodes' source, or NULL. */
     void (*warn)(const char *format, ...) __attribute__((format(printf, 1, 2)));
     /* The nodes' checks of the moved entries. */

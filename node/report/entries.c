@@ -181,8 +181,9 @@ static void classify_entry(void *arg, const struct sr_audit_entry *entry)
 /* Discards the results of an earlier attempt. SR_AGAIN: a move or a prune has overtaken it. */
 static int read_log(struct report *report)
 {
+    struct sr_buf excluded = SR_TAKE(report->log.excluded);
     audit_log_close(&report->log);
-    report->log = (struct audit_log){.scans_all = report->log.scans_all};
+    report->log = (struct audit_log){.scans_all = report->log.scans_all, .excluded = excluded};
     report->coverage = (struct sr_audit_coverage){.query = &report->query};
     for (unsigned i = 0; i < REPORT_TOPIC_COUNT; i++) {
         json_decref(report->found[i].rows);
@@ -202,11 +203,24 @@ static int read_log(struct report *report)
                             classify_entry, report, &report->log_err);
 }
 
-void report_read_audit(struct report *report)
+static int read_log_with_retries(struct report *report)
 {
     int status = SR_AGAIN;
     for (unsigned i = 0; status == SR_AGAIN && i < READ_ATTEMPTS; i++) {
         status = read_log(report);
+    }
+    return status;
+}
+
+void report_read_audit(struct report *report)
+{
+    struct audit_log *log = &report->log;
+    int status = read_log_with_retries(report);
+    /* One member must not withhold the evidence of the others, so each round excludes one that has
+     * failed. Corruption is evidence itself, and is never excluded. */
+    while (status != SR_OK && status != SR_CORRUPT && log->failure.member != 0 && log->count > 1) {
+        sr_buf_append(&log->excluded, &log->failure, sizeof(log->failure));
+        status = read_log_with_retries(report);
     }
     report->log_err.status = status;
     if (status == SR_OK && report->history.is_incomplete) {

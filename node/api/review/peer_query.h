@@ -15,6 +15,7 @@ struct api_peer {
     const atomic_bool *stop;
     uint64_t member;
     struct sr_bulk *bulk; /* NULL: not connected; the owner closes it */
+    uint64_t waited_ms;   /* for all of its responses; the owner counts it */
     uint64_t used_ms;     /* monotonic */
     struct sr_err
         failure; /* of the connection; it is final, so that a dead member costs one timeout */

@@ -7,6 +7,7 @@
  */
 #include "node/api/review/source.h"
 
+#include "base/clock.h"
 #include "node/api/review/peer_query.h"
 #include "node/encryption/key_list.h"
 #include "proto/audit.pb-c.h"
@@ -20,12 +21,20 @@
 #define LISTED_ITEMS_MAX 2048
 #define IDENTITIES_MAX   100000
 
+/* The time budget of each peer, for all of its responses. A long audit log needs more, so each page
+ * of this node's own copy adds a time for the network, and a multiple of what it has taken here.
+ * The peer's pages add nothing, or it could stall a report with many small ones. */
+#define PEER_BUDGET_MS    10000
+#define PAGE_TRANSFER_MS  1000
+#define PAGE_SLOWDOWN_MAX 4
+
 struct connections {
     const struct sr_api_env *env;
     struct api_queries *queries;
     const atomic_bool *stop;
     struct api_peer peers[SR_PEERS_MAX]; /* a report lists the members more than once */
     size_t peer_count;
+    uint64_t peer_budget_ms;
 };
 
 struct node_source {
@@ -62,15 +71,26 @@ static enum sr_grpc_code send_query(struct node_source *source, enum sr_method_i
         sr_buf_append_text(out, "the call was canceled");
         return SR_GRPC_CANCELLED;
     }
+    uint64_t started_ms = sr_clock_monotonic_ms();
     if (source->member == all->env->member_id) {
-        return api_query(all->queries, method, request, all->stop, out);
+        enum sr_grpc_code code = api_query(all->queries, method, request, all->stop, out);
+        if (method == SR_METHOD_AUDIT_READ) {
+            all->peer_budget_ms +=
+                PAGE_TRANSFER_MS + PAGE_SLOWDOWN_MAX * (sr_clock_monotonic_ms() - started_ms);
+        }
+        return code;
     }
     struct api_peer *peer = peer_of(all, source->member);
     if (peer == NULL) {
         sr_buf_append_text(out, "the members have changed");
         return SR_GRPC_UNAVAILABLE;
     }
-    return api_peer_query(peer, method, request, out);
+    if (peer->failure.status == SR_OK && peer->waited_ms > all->peer_budget_ms) {
+        (void)sr_err_set(&peer->failure, SR_LIMIT, "it responds too slowly");
+    }
+    enum sr_grpc_code code = api_peer_query(peer, method, request, out);
+    peer->waited_ms += sr_clock_monotonic_ms() - started_ms;
+    return code;
 }
 
 static bool has_plausible_ports(const Strongroom__V1__TlsStatusResponse *status)
@@ -202,7 +222,8 @@ struct report_source *api_source_open(const struct sr_api_env *env, struct api_q
                                                                .name = name_of,
                                                                .close = close_source};
     struct connections *all = sr_zalloc(sizeof(*all));
-    *all = (struct connections){.env = env, .queries = queries, .stop = stop};
+    *all = (struct connections){
+        .env = env, .queries = queries, .stop = stop, .peer_budget_ms = PEER_BUDGET_MS};
     struct node_source *source =
         new_source((struct report_source){&operations}, all, env->member_id);
     source->owns_connections = true;

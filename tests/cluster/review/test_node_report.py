@@ -246,6 +246,32 @@ def test_hostile_responses_are_not_verifiable(degraded):
     assert "the response lists too many items" in findings(built, "privileges")
 
 
+@pytest.mark.parametrize("failure, result, text", [
+    (b"\x0ebusy", "not verifiable", "Not verified: n3: busy"), (b"\x0amoved", "not verifiable", "Not verified: n3: moved"),
+    (None, "not verifiable", "Not verified: n3: it responds too slowly"), (b"\0", "not met", "corrupt")],
+    ids=["fails", "aborts", "drips", "truncates"])
+def test_one_member_cannot_withhold_the_audit_log(degraded, failure, result, text):
+    for _ in range(30):
+        degraded.call(None, "kv/put", client="app", key=b"person/1/name")
+    with query_as(degraded, "n3", "n3") as (honest, _), stalled_report(degraded) as (future, stream), contextlib.suppress(OSError):
+        request = b"/strongroom.v1.Audit/Status\0"
+        while True:
+            path, _, body = request.partition(b"\0")
+            is_read = path.endswith(b"Audit/Read")
+            if is_read and not failure:
+                after = m.AuditReadRequest.FromString(body).after
+                body = m.AuditReadRequest(after=after, until=after + 1).SerializeToString()
+                time.sleep(2)
+            send(honest, path + b"\0" + body)
+            response = receive(honest)
+            send(stream, failure if is_read and failure else response)
+            request = receive(stream)
+    built = future.result()
+    assert results(built)["log"] == result and text in findings(built, "log")
+    if result != "not met":
+        assert sorted(row["source"] for row in rows(built, "Copies")) == ["n1", "n2"]
+
+
 def test_one_report_at_a_time_until_it_is_canceled(degraded):
     with impersonate_n3(degraded) as accept, degraded.nodes[0].channel() as channel:
         call = channel.unary_unary("/strongroom.v1.Review/Report").future(b"")
