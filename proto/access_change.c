@@ -126,6 +126,22 @@ static void append_quoted(struct sr_buf *out, const char *label, struct sr_bytes
     sr_buf_append_u8(out, '"');
 }
 
+void sr_name_append_quoted(struct sr_buf *out, const char *name)
+{
+    append_quoted(out, "", sr_bytes_of(name));
+}
+
+void sr_name_append(struct sr_buf *out, const char *name)
+{
+    for (const uint8_t *at = (const uint8_t *)name; *at != 0; at++) {
+        if (*at <= ' ' || *at > '~' || *at == '"' || *at == '\\' || *at == ',') {
+            sr_name_append_quoted(out, name);
+            return;
+        }
+    }
+    sr_buf_append_text(out, name);
+}
+
 static void append_range(struct sr_buf *out, ProtobufCBinaryData key, ProtobufCBinaryData range_end)
 {
     SR_AUTO(sr_buf_close) struct sr_buf prefix_end = {0};

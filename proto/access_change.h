@@ -37,6 +37,11 @@ const char *sr_access_change_role(const Strongroom__AuthChange *change);
  * The phrase identifies a pending action (sr_action_append_object), and so its control row.
  * Changing it changes that format. */
 void sr_access_change_describe(const Strongroom__AuthChange *change, struct sr_buf *out);
+/* Appends @name as that phrase does: quoted, and with \xNN for each byte that is not printable
+ * ASCII, so that a letter of another script cannot pass for a Latin one. */
+void sr_name_append_quoted(struct sr_buf *out, const char *name);
+/* The same, but a single word of plain ASCII is not quoted. */
+void sr_name_append(struct sr_buf *out, const char *name);
 
 /* Appends etcd's range end for the keys that begin with @prefix. One zero byte means no end. */
 void sr_append_prefix_end(struct sr_bytes prefix, struct sr_buf *out);

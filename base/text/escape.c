@@ -18,11 +18,23 @@ static void load_locale(void)
     utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
 }
 
-/* Bidirectional controls make a terminal reorder other characters. */
-static bool changes_direction(wchar_t character)
+/* Unicode's default ignorable code points, and the other format characters without a glyph. They
+ * make different names look the same, or reorder other characters. A width of 0 would not identify
+ * them, because visible combining marks have that too. */
+static bool is_invisible(wchar_t character)
 {
-    return (character >= 0x202a && character <= 0x202e) ||
-           (character >= 0x2066 && character <= 0x2069);
+    static const wchar_t ranges[][2] = {{0xad, 0xad},       {0x34f, 0x34f},     {0x61c, 0x61c},
+                                        {0x115f, 0x1160},   {0x17b4, 0x17b5},   {0x180b, 0x180f},
+                                        {0x200b, 0x200f},   {0x2028, 0x202e},   {0x2060, 0x206f},
+                                        {0x3164, 0x3164},   {0xfe00, 0xfe0f},   {0xfeff, 0xfeff},
+                                        {0xffa0, 0xffa0},   {0xfff0, 0xfffb},   {0x13430, 0x1343f},
+                                        {0x1bca0, 0x1bca3}, {0x1d173, 0x1d17a}, {0xe0000, 0xe0fff}};
+    for (size_t i = 0; i < sizeof(ranges) / sizeof(ranges[0]) && character >= ranges[i][0]; i++) {
+        if (character <= ranges[i][1]) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static size_t escape_byte(uint8_t byte, struct sr_buf *out)
@@ -49,7 +61,7 @@ size_t sr_escape(struct sr_bytes bytes, bool keeps_lines, struct sr_buf *out)
         int columns =
             keeps_lines && (character == '\n' || character == '\t') ? 0 : wcwidth(character);
         if (size > left || columns < 0 || character == 0 || character == '\\' ||
-            changes_direction(character)) {
+            is_invisible(character)) {
             width += escape_byte(bytes.data[at++], out);
         } else {
             sr_buf_append(out, bytes.data + at, size);

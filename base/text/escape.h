@@ -8,7 +8,7 @@
 
 #include "base/buf.h"
 
-/* Appends @bytes so that they cannot control a terminal: anything but printable UTF-8 becomes \n,
+/* Appends @bytes so that they cannot control a terminal: anything but visible UTF-8 becomes \n,
  * \t, or \xNN, and a backslash is doubled. @keeps_lines preserves newlines and tabs. Returns the
  * width in columns. */
 size_t sr_escape(struct sr_bytes bytes, bool keeps_lines, struct sr_buf *out);

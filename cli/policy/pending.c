@@ -27,10 +27,10 @@ static json_t *print_head(json_t *id, const char *kind, const char *requester, u
 {
     char left[SR_DURATION_CHARS];
     json_t *who = json_string(requester);
-    if (!output_is_json()) { /* JSON escapes the control characters in names */
-        json_dumpf(id, stdout, JSON_ENCODE_ANY);
+    if (!output_is_json()) { /* in ASCII, so that no name can pass for another */
+        json_dumpf(id, stdout, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
         printf(": %s, requested by ", kind);
-        json_dumpf(who, stdout, JSON_ENCODE_ANY);
+        json_dumpf(who, stdout, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
         printf(", due in %s\n", sr_duration_text((left_ms + 999) / 1000 * 1000, left));
     }
     return json_pack("{so ss so? sI}", "id", id, "kind", kind, "requester", who, "left_ms",
@@ -44,12 +44,15 @@ static void print_named(json_t *object, const char *field, ProtobufCBinaryData n
 {
     json_t *details = text_to_json(json_object(), field,
                                    (struct strongroom_bytes){(const char *)name.data, name.len});
-    text_to_json(details, "reason", strongroom_text(reason));
+    json_t *why = text_to_json(json_object(), "reason", strongroom_text(reason));
     if (!output_is_json()) {
-        json_dumpf(details, stdout, JSON_EMBED);
+        json_dumpf(details, stdout, JSON_EMBED | JSON_ENSURE_ASCII);
+        printf(", ");
+        json_dumpf(why, stdout, JSON_EMBED);
         printf("\n");
     }
     json_object_update_new(object, details);
+    json_object_update_new(object, why);
 }
 
 static void print_date(json_t *object, const char *field, char sign, uint64_t date_ms)

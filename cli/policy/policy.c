@@ -107,6 +107,19 @@ static void print_setting(const Strongroom__V1__PolicySetting *setting, const ch
     putchar('\n');
 }
 
+/* A setting can name an identity, which must not pass for another one in a review. */
+static void print_changed_value(const char *value)
+{
+    for (const char *at = value; *at != 0; at++) {
+        if ((uint8_t)*at > 127) {
+            json_auto_t *text = sr_review_value(value);
+            json_dumpf(text, stdout, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
+            return;
+        }
+    }
+    print_value(value);
+}
+
 static void print_difference(const json_t *change)
 {
     const char *from = json_string_value(json_object_get(change, "from"));
@@ -117,11 +130,11 @@ static void print_difference(const json_t *change)
                         : '~',
            json_string_value(json_object_get(change, "path")));
     if (from != NULL) {
-        print_value(from);
+        print_changed_value(from);
     }
     if (to != NULL) {
         fputs(from != NULL ? " -> " : "", stdout);
-        print_value(to);
+        print_changed_value(to);
     }
     puts(json_is_true(json_object_get(change, "weakens")) ? " (weakens protection)" : "");
 }

@@ -105,9 +105,9 @@ static struct item *add_item(struct sr_api *api, const struct sr_call *call, str
     review.approvers = item->approvers;
     api_eligibility_fill(api, call, action, &review);
     for (size_t i = 0; i < review.n_approvers; i++) {
-        review.approvers[i] = api_effects_escape(&item->effects, review.approvers[i]);
+        review.approvers[i] = api_effects_name(&item->effects, review.approvers[i]);
     }
-    review.requester = api_effects_escape(&item->effects, review.requester);
+    review.requester = api_effects_name(&item->effects, review.requester);
     review.reason = api_effects_escape(&item->effects, review.reason);
     review.case_name = api_effects_escape(&item->effects, review.case_name);
     item->review = review;

@@ -83,6 +83,21 @@ char *api_effects_escape(struct api_effects *effects, const char *text)
     return keep(effects, &escaped);
 }
 
+char *api_effects_name(struct api_effects *effects, const char *name)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    sr_name_append(&text, name);
+    return keep(effects, &text);
+}
+
+/* For an identity, or a setting that can name one. */
+static char *quote_name(struct api_effects *effects, const char *name)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    sr_name_append_quoted(&text, name);
+    return keep(effects, &text);
+}
+
 /* Quotation marks are escaped too, or a name could continue the sentence. */
 static char *quote_key(struct api_effects *effects, ProtobufCBinaryData key)
 {
@@ -312,7 +327,7 @@ static void add_release(struct api_effects *effects, const Strongroom__V1__HoldR
     }
     char date[SR_RFC3339_CHARS];
     NOTE(effects, "The hold was placed by %s on %s, with the reason %s.",
-         quote(effects, hold->requester), sr_rfc3339_date(hold->time_ms, date),
+         quote_name(effects, hold->requester), sr_rfc3339_date(hold->time_ms, date),
          quote(effects, hold->reason));
     add_other_holds(effects, hold);
     check_remainders(effects);
@@ -331,12 +346,12 @@ static const char *describe_setting(struct api_effects *effects, const json_t *c
     const char *from = text_of(change, "from");
     const char *to = text_of(change, "to");
     if (from == NULL) {
-        return format(effects, "Add %s to the setting %s.", quote(effects, to), path);
+        return format(effects, "Add %s to the setting %s.", quote_name(effects, to), path);
     }
     return to == NULL
-               ? format(effects, "Remove %s from the setting %s.", quote(effects, from), path)
-               : format(effects, "Change the setting %s from %s to %s.", path, quote(effects, from),
-                        quote(effects, to));
+               ? format(effects, "Remove %s from the setting %s.", quote_name(effects, from), path)
+               : format(effects, "Change the setting %s from %s to %s.", path,
+                        quote_name(effects, from), quote_name(effects, to));
 }
 
 /* A built-in role has no permissions that would show this. */
@@ -431,21 +446,21 @@ static void add_drop(struct api_effects *effects, const char *name)
     WARN(effects,
          "Drop the unique index %s. Records can then have the same value in its fields, and can no "
          "longer be found by it. No record is deleted.",
-         quote(effects, name));
+         quote_name(effects, name));
 }
 
 static void add_reinstatement(struct api_effects *effects, const char *name)
 {
     const Strongroom__V1__PolicyState *state = effects->basis->state;
     WARN(effects, "Reinstate the identity %s with all of its rights. The cluster then accepts %s.",
-         quote(effects, name),
+         quote_name(effects, name),
          state->has_had_issuers && sr_token_identity_parse(name, NULL)
              ? "its identity tokens, including earlier ones that are still valid"
              : "its password, and all of its certificates that cluster.public_keys allows");
     const Strongroom__V1__RevokedIdentity *revoked = sr_identities_find_revoked(state, name);
     char date[SR_RFC3339_CHARS];
     if (revoked != NULL) {
-        NOTE(effects, "It was revoked by %s on %s.", quote(effects, revoked->administrator),
+        NOTE(effects, "It was revoked by %s on %s.", quote_name(effects, revoked->administrator),
              sr_rfc3339_date(revoked->time_ms, date));
     }
 }

@@ -33,6 +33,8 @@ void api_effects_open(struct api_effects *ret, const struct api_effects_basis *b
 void api_effects_close(struct api_effects *effects);
 /* Returns @text as printable UTF-8, which @effects owns. */
 char *api_effects_escape(struct api_effects *effects, const char *text);
+/* The same for the name of an identity, as sr_name_append shows it. */
+char *api_effects_name(struct api_effects *effects, const char *name);
 
 /* Whether describing @action can take too long for an event loop. */
 bool api_effects_are_costly(const Strongroom__V1__PendingAction *action);

@@ -36,6 +36,7 @@ struct listing {
 
 /* ---- Effects ---- */
 
+/* @name is already escaped. */
 static void add_effect(struct listing *listing, const char *before, struct sr_bytes name,
                        const char *after)
 {
@@ -45,17 +46,37 @@ static void add_effect(struct listing *listing, const char *before, struct sr_by
     }
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     sr_buf_append_text(&text, before);
-    (void)sr_escape(name, false, &text);
+    sr_buf_append(&text, name.data, name.size);
     sr_buf_append_text(&text, after);
     listing->bytes_left -= text.size < listing->bytes_left ? text.size : listing->bytes_left;
     listing->effects = listing->effects != NULL ? listing->effects : json_array();
     json_array_append_new(listing->effects, json_stringn((const char *)text.data, text.size));
 }
 
+static void add_named(struct listing *listing, const char *before, const char *name,
+                      const char *after)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    if (listing->bytes_left > 0) {
+        sr_name_append(&text, name);
+    }
+    add_effect(listing, before, sr_buf_bytes(&text), after);
+}
+
+/* Appends the name of @holder, which is a rule, with an unambiguous claim and value. */
+static void append_accounts(struct sr_buf *out, const struct sr_holder *holder)
+{
+    sr_buf_append(out, holder->name, strcspn(holder->name, " "));
+    sr_buf_append_text(out, " with ");
+    sr_name_append(out, holder->rule->test.claim);
+    sr_buf_append_u8(out, '=');
+    sr_name_append(out, holder->rule->test.value);
+}
+
 static void add_user(struct listing *listing, const Strongroom__User *user)
 {
-    add_effect(listing, "for the user ", sr_bytes_of(user->name),
-               user->hash[0] != 0 ? ", which has a password" : ", which has no password");
+    add_named(listing, "for the user ", user->name,
+              user->hash[0] != 0 ? ", which has a password" : ", which has no password");
 }
 
 static void add_range(struct listing *listing, const char *access, const Authpb__Permission *range)
@@ -71,7 +92,11 @@ static void add_range(struct listing *listing, const char *access, const Authpb_
     sr_buf_append_text(&after, " (");
     sr_buf_append_text(&after, kind);
     sr_buf_append(&after, ")", sizeof(")"));
-    add_effect(listing, before, sr_bytes_from(range->key), (const char *)after.data);
+    SR_AUTO(sr_buf_close) struct sr_buf key = {0};
+    if (listing->bytes_left > 0) {
+        (void)sr_escape(sr_bytes_from(range->key), false, &key);
+    }
+    add_effect(listing, before, sr_buf_bytes(&key), (const char *)after.data);
 }
 
 static void add_role(struct listing *listing, const Strongroom__AuthState *users, const char *name)
@@ -99,7 +124,9 @@ static void add_accounts(struct listing *listing, const Strongroom__AuthState *u
     SR_AUTO(sr_holders_close) struct sr_holders holders = sr_holders_of(users, policy);
     for (size_t i = 0; i < holders.count; i++) {
         if (holders.list[i].rule != NULL && sr_holder_has_role(&holders.list[i], role)) {
-            add_effect(listing, "for the accounts ", sr_bytes_of(holders.list[i].name), "");
+            SR_AUTO(sr_buf_close) struct sr_buf name = {0};
+            append_accounts(&name, &holders.list[i]);
+            add_effect(listing, "for the accounts ", sr_buf_bytes(&name), "");
         }
     }
 }
@@ -114,7 +141,7 @@ static void add_chain(struct listing *listing, const Strongroom__AuthState *user
         const Strongroom__User *user = users->users[i];
         bool is_named = user_name != NULL && strcmp(user->name, user_name) == 0;
         for (size_t k = 0; is_named && role_name == NULL && k < user->n_roles; k++) {
-            add_effect(listing, "the user has the role ", sr_bytes_of(user->roles[k]), "");
+            add_named(listing, "the user has the role ", user->roles[k], "");
         }
         if (role_name != NULL &&
             (user_name != NULL ? is_named
@@ -200,9 +227,9 @@ static void list_grant(const Strongroom__AuthState *users, const struct sr_holde
 {
     SR_AUTO(sr_buf_close) struct sr_buf text = {0};
     sr_buf_append_text(&text, "give the role ");
-    (void)sr_escape(sr_bytes_of(role), false, &text);
+    sr_name_append(&text, role);
     sr_buf_append_text(&text, " to the accounts ");
-    (void)sr_escape(sr_bytes_of(holder->name), false, &text);
+    append_accounts(&text, holder);
     add_role(listing, users, role);
     list_line("access", &text, true, listing);
 }

@@ -140,6 +140,22 @@ def test_the_effects_on_access(office):
     assert "argon" not in json.dumps(actions)
 
 
+def test_a_name_cannot_pass_for_another(office):
+    names = {"app\u2060": r'"app\xe2\x81\xa0"', "\u0430pp": r'"\xd0\xb0pp"', "app ": '"app "'}
+    office.do("root", "auth/role/add", name="reports")
+    for name in names:
+        office.do("root", "auth/user/add", name=name, options={"no_password": True})
+        office.do("root", "auth/user/grant", user=name, role="reports")
+    office.run("root", "role grant-permission reports read person/ --prefix")
+    office.do("ann", "erasure/erase", subject="person/1\u200b/".encode(), reason="e\u0301\u2060\u3164")
+    grant, erasure = office.pending()
+    listed = office.strongroom("pending", "list", client="officer").stdout
+    for text in text_of(grant), listed:
+        assert all(f"for the user {shown}, which" in text for shown in names.values())
+    assert r"person/1\xe2\x80\x8b/" in text_of(erasure) and "\u200b" not in listed
+    assert erasure["reason"] == "e\u0301" + r"\xe2\x81\xa0\xe3\x85\xa4"
+
+
 def test_a_long_chain_and_stale_declarations_are_reported(office):
     users = [{"name": f"user{i}", "roles": ["wide", "audit"]} for i in range(60)]
     office.declare("root", access={"users": users, "roles": [{"name": "wide", "read": [f"person/{i:0100}/" for i in range(30)]}]})
