@@ -13,7 +13,7 @@ SUBJECT = f"person/{MARKUP}/"
 
 def check(browser, *fields):
     """The page must show the markup after each of these labels as text."""
-    text = browser.settle()
+    text = browser.settle().replace(r"\x22", '"')  # the effects of an action escape a quotation mark in a name
     assert [field for field in fields if field + MARKUP not in text] == [], text
     assert browser.value("document.querySelectorAll('img, b').length") == 0 and "\u202e" not in text
     assert browser.script_errors() == []

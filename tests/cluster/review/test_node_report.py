@@ -13,7 +13,7 @@ import grpc
 import pytest
 
 from harness import messages as m
-from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 from harness.identity.cluster import Denied, TokenCluster
 from harness.peer import wire
 
@@ -296,3 +296,17 @@ def test_a_node_stops_during_a_report(tmp_path):
         assert cluster.nodes[0].stop() == 0
         with pytest.raises(Denied, match="STOPPED"):
             future.result()
+
+
+def test_a_member_is_reached_at_its_overridden_address(tmp_path):
+    with TokenCluster(tmp_path, 3) as cluster:
+        cluster.wait_caught_up()
+        for node in cluster.nodes:
+            node.stop()
+        moved = cluster.nodes[2]
+        moved.peer_port = free_port()
+        for node in cluster.nodes:
+            node.address_overrides = None if node is moved else [{"name": moved.name, "peer_address": moved.peer_address}]
+            node.write_config()
+        cluster.start()
+        assert "3 of 3 members have the same hash chain" in cluster.call(None, REPORT, client="root")["json"]
