@@ -57,7 +57,6 @@ struct sr_node {
     atomic_bool is_restart_check_failing;
     struct sr_rotation *rotation;
     struct sr_initial_members initial_members;
-    atomic_bool are_services_started; /* the peer port opens earlier */
     struct sr_probes *probes;
     struct sr_passwords *passwords;
     struct sr_api_env api_env;
@@ -69,6 +68,7 @@ struct sr_node {
     struct sr_admin *admin;
     struct sr_certificates *certificates;
     bool rpc_running;
+    atomic_bool are_services_started; /* the peer port opens earlier */
 
     sem_t wake; /* posted when the main thread has something to do */
     atomic_bool stop_requested;
