@@ -136,7 +136,9 @@ def survives(backups, reason, harm, cure):
     assert not backups.backed_up()
     cure()
     wait_for(backups.backed_up, "all to be backed up")
-    assert backups.status()["incremental"]["failure"] == ""
+    # At midnight, the daily full backup can take all changes. Only an incremental one clears its own failure.
+    backups.serves()
+    wait_for(lambda: backups.status()["incremental"]["failure"] == "", "an incremental backup")
     assert SECRET_KEY not in backups.node.log()
 
 
