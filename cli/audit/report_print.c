@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Renders the compliance report as text. Cells come from
- * clients, and are escaped here. Conclusions and findings were escaped when they were added.
+ * Renders the compliance report as text. Cells come from clients, and are escaped here. Conclusions
+ * and findings were escaped when they were added.
  */
 #include <string.h>
 

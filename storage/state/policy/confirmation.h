@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides whether a caller is the second person that a pending action or
- * an erasure needs. Review.ListPending predicts the result with the function that apply uses.
+ * Decides whether a caller is the second person that a pending action or an erasure needs.
+ * Review.ListPending predicts the result with the function that apply uses.
  */
 #ifndef SR_STORAGE_STATE_POLICY_CONFIRMATION_H
 #define SR_STORAGE_STATE_POLICY_CONFIRMATION_H
