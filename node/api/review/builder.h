@@ -28,7 +28,7 @@ struct api_builder {
 /* Takes ownership of @builder, and starts it, on the loop. False: @call has failed. */
 bool api_builder_start(struct sr_api *api, struct api_builder *builder, struct sr_call *call,
                        const struct api_worker_kind *kind);
-/* For the thread: returns a new source, whose calls fail once the client's call has ended. */
+/* For the thread: returns a new source, whose calls fail once the client's call finishes. */
 struct report_source *api_builder_source(struct api_builder *builder);
 
 /* Only for API_BUILDER_KIND. */

@@ -141,7 +141,7 @@ static bool is_full(const struct search *search)
 static void collect(void *arg, const struct sr_audit_entry *entry)
 {
     struct search *search = arg;
-    /* A search returns whole blocks, but the previous page can have ended inside one. */
+    /* A search returns whole blocks, but the previous page can stop inside one. */
     if (entry->number <= search->until &&
         sr_audit_query_matches(&search->query.conditions, entry)) {
         sr_buf_append(&search->matches, entry, sizeof(*entry));

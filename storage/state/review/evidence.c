@@ -184,7 +184,7 @@ static void add_step(struct sr_evidence *evidence, const struct sr_audit_entry *
     struct sr_evidence_erasure *last = &evidence->last;
     if (!get(entry, "continued", NULL)) {
         add_first_step(evidence, entry);
-    } else if (last->number != 0) { /* that one has ended, so this one's first step is missing */
+    } else if (last->number != 0) { /* the log lacks the first step of this later erasure */
         begin_erasure(last);
     }
     decision_clear(&evidence->request);

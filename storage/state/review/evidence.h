@@ -57,7 +57,7 @@ struct sr_evidence {
     /* A request that is neither canceled nor carried out. It is separate, because its cancellation
      * leaves an earlier erasure in effect. */
     struct sr_evidence_decision request;
-    struct sr_evidence_decision canceled; /* the request that the last cancellation has ended */
+    struct sr_evidence_decision canceled; /* the last request that was canceled */
     struct sr_audit_cancellation cancellation;
     bool is_canceled_by_hold; /* and the log has no later request */
     struct sr_evidence_erasure last;
