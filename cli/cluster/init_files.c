@@ -23,7 +23,7 @@
 #include "cli/util/newfile.h"
 #include "node/config/config.h"
 #include "storage/encryption/archive_key.h"
-#include "storage/target/credentials.h"
+#include "storage/target/credentials/credentials.h"
 
 #define ETC          "/etc/strongroom/"
 #define DROP_INS     "/etc/systemd/system/strongroom.service.d"

@@ -1,6 +1,7 @@
 strongroom_library(sr_target
-    SOURCES credentials.c credentials_aws.c credentials_parse.c detached.c
-        file_target.c http.c kinds.c stall_detector.c retry.c
-        s3.c s3_list.c s3_object.c s3_put.c s3_request.c
-        s3_xml.c target.c
+    SOURCES detached.c file_target.c kinds.c target.c
+        http/http.c http/retry.c http/stall_detector.c http/xml.c
+        s3/list.c s3/object.c s3/put.c s3/request.c s3/s3.c
+
+        credentials/aws.c credentials/credentials.c credentials/parse.c
     LINK sr_base PkgConfig::libcurl PkgConfig::expat PkgConfig::openssl)

@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "base/secret.h"
-#include "storage/target/credentials.h"
-#include "storage/target/s3_xml.h"
+#include "storage/target/credentials/credentials.h"
+#include "storage/target/http/xml.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -18,17 +18,17 @@ static int see(void *arg, const char *parent, const char *name, const char *text
 {
     size_t *count = arg;
     (void)err;
-    sr_check(name[0] != 0 && strlen(parent) < 64 && strlen(text) < SR_S3_TEXT_MAX);
+    sr_check(name[0] != 0 && strlen(parent) < 64 && strlen(text) < SR_XML_TEXT_MAX);
     return ++*count > 10000 ? SR_LIMIT : SR_OK;
 }
 
 static void read_response(const uint8_t *data, size_t size)
 {
     size_t count = 0;
-    struct sr_s3_error error;
-    int status = sr_s3_xml_read((struct sr_bytes){data, size}, see, &count, NULL);
+    struct sr_service_error error;
+    int status = sr_xml_read((struct sr_bytes){data, size}, see, &count, NULL);
     sr_check(status != SR_OK || count > 0);
-    sr_s3_xml_error((struct sr_bytes){data, size}, &error);
+    sr_xml_error((struct sr_bytes){data, size}, &error);
     sr_check(strpbrk(error.code, " \r\n<>\"") == NULL &&
              strpbrk(error.region, " \r\n<>\"") == NULL);
 }

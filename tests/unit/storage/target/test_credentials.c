@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/secret.h"
-#include "storage/target/credentials.h"
+#include "storage/target/credentials/credentials.h"
 #include "tests/unit/cmocka.h"
 
 static struct sr_credentials *got;

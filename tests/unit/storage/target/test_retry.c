@@ -5,7 +5,7 @@
  */
 #include <stdint.h>
 
-#include "storage/target/retry.h"
+#include "storage/target/http/retry.h"
 #include "tests/unit/cmocka.h"
 
 #define SECOND_NS ((uint64_t)1000 * 1000 * 1000)

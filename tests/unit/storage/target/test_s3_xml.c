@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "storage/target/s3_xml.h"
+#include "storage/target/http/xml.h"
 #include "tests/unit/cmocka.h"
 
 static char trace[1024];
@@ -22,7 +22,7 @@ static int note(void *arg, const char *parent, const char *name, const char *tex
 static int read_text(const char *text)
 {
     trace[0] = 0;
-    return sr_s3_xml_read(sr_bytes_of(text), note, NULL, NULL);
+    return sr_xml_read(sr_bytes_of(text), note, NULL, NULL);
 }
 
 static void test_elements(void **state)
@@ -53,21 +53,21 @@ static void test_invalid_xml_is_rejected(void **state)
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
         assert_int_equal(read_text(texts[i]), SR_FORMAT);
     }
-    char longest[SR_S3_TEXT_MAX + 16];
+    char longest[SR_XML_TEXT_MAX + 16];
     memset(longest, 'x', sizeof(longest));
     memcpy(longest, "<A>", 3);
     memcpy(longest + sizeof(longest) - 5, "</A>", 5);
     assert_int_equal(read_text(longest), SR_FORMAT);
 }
 
-static void read_error(const char *text, struct sr_s3_error *ret)
+static void read_error(const char *text, struct sr_service_error *ret)
 {
-    sr_s3_xml_error(sr_bytes_of(text), ret);
+    sr_xml_error(sr_bytes_of(text), ret);
 }
 
 static void test_error(void **state)
 {
-    struct sr_s3_error error;
+    struct sr_service_error error;
     (void)state;
     read_error("<Error><Code>SlowDown</Code><Message>no</Message><Region>eu-1</Region></Error>",
                &error);
@@ -82,7 +82,7 @@ static void test_error(void **state)
     assert_string_equal(error.code, "");
     assert_string_equal(error.region, "");
     /* S3 echoes the request that it expected to be signed, which includes a token. */
-    char long_one[3 * SR_S3_TEXT_MAX];
+    char long_one[3 * SR_XML_TEXT_MAX];
     memset(long_one, 'x', sizeof(long_one));
     static const char begin[] = "<Error><Code>SignatureDoesNotMatch</Code><CanonicalRequest>";
     static const char end[] = "</CanonicalRequest></Error>";

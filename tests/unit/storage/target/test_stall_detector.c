@@ -2,7 +2,7 @@
  *
  * Tests the detection of stalled transfers, with simulated time and progress.
  */
-#include "storage/target/stall_detector.h"
+#include "storage/target/http/stall_detector.h"
 
 #include "tests/unit/cmocka.h"
 

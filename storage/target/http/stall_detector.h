@@ -4,8 +4,8 @@
  * progress, even the whitespace that S3 sends while it assembles a large upload, but a minimum rate
  * applies so that a transfer cannot last forever. Internal to storage/target.
  */
-#ifndef SR_STORAGE_TARGET_STALL_DETECTOR_H
-#define SR_STORAGE_TARGET_STALL_DETECTOR_H
+#ifndef SR_STORAGE_TARGET_HTTP_STALL_DETECTOR_H
+#define SR_STORAGE_TARGET_HTTP_STALL_DETECTOR_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -3,7 +3,7 @@
  * Opens and probes an S3 target. Opening validates every setting without sending a request, so that
  * mistakes are reported at startup. The probe checks the bucket, its region, and object lock.
  */
-#include "storage/target/s3.h"
+#include "storage/target/s3/s3.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -259,14 +259,14 @@ static int on_lock(void *arg, const char *parent, const char *name, const char *
 }
 
 /* Sends @query to the bucket and parses the response. */
-static int query_bucket(struct sr_s3 *s3, const char *query, sr_s3_element_cb call, void *arg,
+static int query_bucket(struct sr_s3 *s3, const char *query, sr_xml_element_cb call, void *arg,
                         struct sr_err *err)
 {
     SR_AUTO(sr_s3_request_close)
     struct sr_s3_request request = {.method = SR_HTTP_GET,
                                     .address = sr_s3_address(s3, NULL, query)};
     SR_TRY(sr_s3_request_run(s3, &request, err));
-    return sr_s3_xml_read(sr_s3_response_body(&request), call, arg, err);
+    return sr_xml_read(sr_s3_response_body(&request), call, arg, err);
 }
 
 static int query_location(struct sr_s3 *s3, struct location *location, struct sr_err *err)

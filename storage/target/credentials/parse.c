@@ -13,7 +13,7 @@
 #include "base/buf.h"
 #include "base/json/reader.h"
 #include "base/secret.h"
-#include "storage/target/credentials.h"
+#include "storage/target/credentials/credentials.h"
 
 /* ---- Both formats ---- */
 

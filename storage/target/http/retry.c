@@ -3,7 +3,7 @@
  * Classifies failures by the most specific information available: libcurl's result, then S3's error
  * code, then the HTTP status.
  */
-#include "storage/target/retry.h"
+#include "storage/target/http/retry.h"
 
 #include <string.h>
 

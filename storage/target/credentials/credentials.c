@@ -3,7 +3,7 @@
  * Loads the credentials of an S3 target. File and command output stays in secret memory while it is
  * parsed. The caller's credentials are replaced only on success.
  */
-#include "storage/target/credentials.h"
+#include "storage/target/credentials/credentials.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +16,7 @@
 #include "base/file.h"
 #include "base/secret.h"
 #include "base/shell.h"
-#include "storage/target/credentials_aws.h"
+#include "storage/target/credentials/aws.h"
 
 static int read_all(int fd, const char *path, char *text, size_t *ret_size, struct sr_err *err)
 {

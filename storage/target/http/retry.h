@@ -3,8 +3,8 @@
  * Classifies failed S3 requests and computes retry delays. All functions are pure. Internal to
  * storage/target.
  */
-#ifndef SR_STORAGE_TARGET_RETRY_H
-#define SR_STORAGE_TARGET_RETRY_H
+#ifndef SR_STORAGE_TARGET_HTTP_RETRY_H
+#define SR_STORAGE_TARGET_HTTP_RETRY_H
 
 #include <curl/curl.h>
 #include <stdbool.h>

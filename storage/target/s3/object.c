@@ -8,7 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
-#include "storage/target/s3.h"
+#include "storage/target/s3/s3.h"
 
 /* ---- Get ---- */
 
@@ -230,7 +230,7 @@ bool sr_s3_is_unversioned(struct sr_s3 *s3)
     struct sr_err err = {0};
     bool is =
         sr_s3_request_run(s3, &request, &err) == SR_OK
-            ? sr_s3_xml_read(sr_s3_response_body(&request), on_versioning, &found, &err) == SR_OK &&
+            ? sr_xml_read(sr_s3_response_body(&request), on_versioning, &found, &err) == SR_OK &&
                   found.is_configuration && !found.has_status
             : request.exchange.response.status == 501;
     sr_s3_request_close(&request);

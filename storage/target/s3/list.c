@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "storage/target/s3.h"
+#include "storage/target/s3/s3.h"
 
 /* More pages than the largest bucket has. This stops a server that never ends its list. */
 #define PAGES_MAX 100000
@@ -17,7 +17,7 @@
 
 struct entry {
     char *key;
-    char id[SR_S3_TEXT_MAX]; /* of a version or an upload */
+    char id[SR_XML_TEXT_MAX]; /* of a version or an upload */
     uint64_t size;
     uint64_t when_ms;
     bool is_noncurrent; /* a version or a delete marker that a later one has replaced */
@@ -31,8 +31,8 @@ struct page {
     bool truncated;
     bool lists_objects; /* the response is that of ListObjects */
     bool is_no_such_upload;
-    char next_key[SR_S3_TEXT_MAX];
-    char next_id[SR_S3_TEXT_MAX];
+    char next_key[SR_XML_TEXT_MAX];
+    char next_id[SR_XML_TEXT_MAX];
 };
 
 /* ---- A page ---- */
@@ -136,7 +136,7 @@ static int read_page(struct sr_s3 *s3, struct sr_buf *query, struct page *page, 
     int status = sr_s3_request_run(s3, &request, err);
     page->is_no_such_upload = strcmp(request.error.code, "NoSuchUpload") == 0;
     SR_TRY(status);
-    SR_TRY(sr_s3_xml_read(sr_s3_response_body(&request), on_element, page, err));
+    SR_TRY(sr_xml_read(sr_s3_response_body(&request), on_element, page, err));
     if (page->truncated && page->next_key[0] == 0) {
         return sr_err_set(err, SR_FORMAT, "a truncated list has no continuation token");
     }

@@ -20,7 +20,7 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/secret.h"
-#include "storage/target/s3.h"
+#include "storage/target/s3/s3.h"
 
 /* ---- Addresses ---- */
 
@@ -89,7 +89,7 @@ static void compare_clocks(uint64_t date_ms, char out[CLOCK_TEXT_MAX])
 /* Formats the failure in request->err from the retry decision and the response. */
 static void explain(struct sr_s3_request *request)
 {
-    const struct sr_s3_error *error = &request->error;
+    const struct sr_service_error *error = &request->error;
     const struct sr_http_exchange *exchange = &request->exchange;
     const struct sr_retry_decision *decision = &request->decision;
     const char *region = error->region[0] != 0 ? error->region : exchange->response.region;
@@ -383,7 +383,7 @@ void sr_s3_request_start(struct sr_s3 *s3, struct sr_s3_request *request)
 
 static struct sr_retry_decision classify_response(struct sr_s3_request *request)
 {
-    struct sr_s3_error *error = &request->error;
+    struct sr_service_error *error = &request->error;
     const struct sr_http_exchange *exchange = &request->exchange;
     memset(error, 0, sizeof(*error));
     if (exchange->response_too_large) {
@@ -392,7 +392,7 @@ static struct sr_retry_decision classify_response(struct sr_s3_request *request)
     if (exchange->result != CURLE_OK) {
         return sr_retry_transport(exchange->result);
     }
-    sr_s3_xml_error(sr_s3_response_body(request), error);
+    sr_xml_error(sr_s3_response_body(request), error);
     struct sr_retry_decision decision = sr_retry_response(exchange->response.status, error->code);
     /* A HEAD response has no body that would identify a credentials error. */
     if (request->method == SR_HTTP_HEAD &&

@@ -2,7 +2,7 @@
  *
  * Detects stalled and too-slow transfers.
  */
-#include "storage/target/stall_detector.h"
+#include "storage/target/http/stall_detector.h"
 
 #include <stddef.h>
 

@@ -7,7 +7,7 @@
  * - It signs the path and query exactly as given. So the query must be sorted, every parameter
  *   needs a "=", and everything but unreserved characters must be encoded.
  */
-#include "storage/target/http.h"
+#include "storage/target/http/http.h"
 
 #include <errno.h>
 #include <limits.h>

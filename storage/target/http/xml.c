@@ -3,7 +3,7 @@
  * Parses S3's XML as a stream, with fixed limits on depth and text size. Document types are
  * rejected, because entity expansion could make a small response grow without bound.
  */
-#include "storage/target/s3_xml.h"
+#include "storage/target/http/xml.h"
 
 #include <expat.h>
 #include <stdio.h>
@@ -16,13 +16,13 @@
 
 struct state {
     XML_Parser parser;
-    sr_s3_element_cb call;
+    sr_xml_element_cb call;
     void *arg;
     struct sr_err *err;
     int status;
     unsigned depth;
     char names[DEPTH_MAX][ELEMENT_MAX];
-    char text[SR_S3_TEXT_MAX];
+    char text[SR_XML_TEXT_MAX];
     size_t text_size;
 };
 
@@ -88,7 +88,7 @@ static void on_doctype(void *arg, const XML_Char *name, const XML_Char *system,
 
 SR_DEFINE_AUTO_PTR(XML_ParserFree, XML_Parser);
 
-int sr_s3_xml_read(struct sr_bytes document, sr_s3_element_cb call, void *arg, struct sr_err *err)
+int sr_xml_read(struct sr_bytes document, sr_xml_element_cb call, void *arg, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_free) struct state *state = sr_zalloc(sizeof(*state));
     while (document.size > 0 && strchr(" \t\r\n", document.data[0]) != NULL &&
@@ -129,7 +129,7 @@ static void copy_word(char *out, size_t size, const char *text)
 static int on_error_element(void *arg, const char *parent, const char *name, const char *text,
                             struct sr_err *err)
 {
-    struct sr_s3_error *error = arg;
+    struct sr_service_error *error = arg;
     (void)err;
     if (strcmp(parent, "Error") != 0) {
         return SR_OK;
@@ -142,12 +142,12 @@ static int on_error_element(void *arg, const char *parent, const char *name, con
     return SR_OK;
 }
 
-void sr_s3_xml_error(struct sr_bytes document, struct sr_s3_error *ret)
+void sr_xml_error(struct sr_bytes document, struct sr_service_error *ret)
 {
     memset(ret, 0, sizeof(*ret));
     /* Keep what was parsed before an error, because S3 may echo the entire request after the code.
      * A proxy's error page has no such elements. */
     if (document.size > 0) {
-        (void)sr_s3_xml_read(document, on_error_element, ret, NULL);
+        (void)sr_xml_read(document, on_error_element, ret, NULL);
     }
 }

@@ -4,8 +4,8 @@
  * caller's thread. Each is tried once; s3_request.c decides about retries. Inside storage/target
  * only.
  */
-#ifndef SR_STORAGE_TARGET_HTTP_H
-#define SR_STORAGE_TARGET_HTTP_H
+#ifndef SR_STORAGE_TARGET_HTTP_HTTP_H
+#define SR_STORAGE_TARGET_HTTP_HTTP_H
 
 #include <curl/curl.h>
 #include <stdatomic.h>
@@ -15,8 +15,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/rfc3339.h"
-#include "storage/target/credentials.h"
-#include "storage/target/stall_detector.h"
+#include "storage/target/credentials/credentials.h"
+#include "storage/target/http/stall_detector.h"
 #include "storage/target/target.h"
 
 /* The largest response that is buffered in memory: a list of 1,000 objects, or an error. */

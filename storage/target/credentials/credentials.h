@@ -3,8 +3,8 @@
  * Reads the credentials of an S3 target from a file, a command, the environment, or an AWS role.
  * They are kept in secret memory, and read again before they expire. Inside storage/target only.
  */
-#ifndef SR_STORAGE_TARGET_CREDENTIALS_H
-#define SR_STORAGE_TARGET_CREDENTIALS_H
+#ifndef SR_STORAGE_TARGET_CREDENTIALS_CREDENTIALS_H
+#define SR_STORAGE_TARGET_CREDENTIALS_CREDENTIALS_H
 
 #include <stdatomic.h>
 #include <stdbool.h>

@@ -12,7 +12,7 @@
 #ifndef SR_STORAGE_TARGET_CREDENTIALS_AWS_H
 #define SR_STORAGE_TARGET_CREDENTIALS_AWS_H
 
-#include "storage/target/credentials.h"
+#include "storage/target/credentials/credentials.h"
 
 /* Queries the first provider that the environment configures. Blocks for at most 10 s per request,
  * and requires libcurl to be initialized. SR_NOT_FOUND: none is configured, and no instance

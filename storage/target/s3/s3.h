@@ -8,12 +8,12 @@
  *   s3_list.c     lists objects, versions and unfinished uploads
  *   s3_put.c      puts, in one request or in parts
  */
-#ifndef SR_STORAGE_TARGET_S3_H
-#define SR_STORAGE_TARGET_S3_H
+#ifndef SR_STORAGE_TARGET_S3_S3_H
+#define SR_STORAGE_TARGET_S3_S3_H
 
-#include "storage/target/http.h"
-#include "storage/target/retry.h"
-#include "storage/target/s3_xml.h"
+#include "storage/target/http/http.h"
+#include "storage/target/http/retry.h"
+#include "storage/target/http/xml.h"
 #include "storage/target/target_impl.h"
 
 /* The default ACL. Without it the owner of the bucket may be unable to read the object. */
@@ -85,7 +85,7 @@ struct sr_s3_request {
     int status; /* once ENDED */
     struct sr_err err;
     struct sr_retry_decision decision;
-    struct sr_s3_error error; /* in the last response */
+    struct sr_service_error error; /* in the last response */
 
     /* ---- Private ---- */
     struct sr_s3 *s3;

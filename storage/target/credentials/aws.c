@@ -3,7 +3,7 @@
  * Makes the unsigned HTTP requests of each credential provider. Tokens and responses are kept in
  * secret memory, except for the copies that libcurl and libexpat make during a request.
  */
-#include "storage/target/credentials_aws.h"
+#include "storage/target/credentials/aws.h"
 
 #include <ctype.h>
 #include <curl/curl.h>
@@ -17,8 +17,8 @@
 
 #include "base/file.h"
 #include "base/secret.h"
-#include "storage/target/retry.h"
-#include "storage/target/s3_xml.h"
+#include "storage/target/http/retry.h"
+#include "storage/target/http/xml.h"
 
 #define TIMEOUT_MS       10000L
 #define LOCAL_CONNECT_MS 1000L
@@ -125,9 +125,8 @@ static int request(struct exchange *exchange, const char *method, const char *ba
     if (status == 200) {
         return SR_OK;
     }
-    struct sr_s3_error error;
-    sr_s3_xml_error((struct sr_bytes){(uint8_t *)exchange->response, exchange->response_size},
-                    &error);
+    struct sr_service_error error;
+    sr_xml_error((struct sr_bytes){(uint8_t *)exchange->response, exchange->response_size}, &error);
     bool is_transient = status >= 500 || status == 429 || strcmp(error.code, "Throttling") == 0 ||
                         strcmp(error.code, "IDPCommunicationError") == 0;
     return sr_err_set(err, is_transient ? SR_AGAIN : SR_REJECTED, "%s: HTTP %ld %s",
@@ -244,8 +243,8 @@ static int from_web_identity(struct exchange *exchange, const char *token_file,
     }
     SR_TRY(request(exchange, "POST", endpoint != NULL ? endpoint : regional, "/", err));
     int status =
-        sr_s3_xml_read((struct sr_bytes){(uint8_t *)exchange->response, exchange->response_size},
-                       on_element, ret, NULL);
+        sr_xml_read((struct sr_bytes){(uint8_t *)exchange->response, exchange->response_size},
+                    on_element, ret, NULL);
     return status == SR_OK && ret->access_key[0] != 0 && ret->secret_key[0] != 0
                ? SR_OK
                : sr_err_set(err, SR_INVALID, "web identity: the response has no valid credentials");

@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/rfc3339.h"
-#include "storage/target/s3.h"
+#include "storage/target/s3/s3.h"
 
 #define SR_S3_PARTS_MAX    10000 /* S3's limit per upload */
 #define EXPECTED_PARTS_MAX 8000
@@ -33,7 +33,7 @@ struct sr_s3_put {
     struct sr_target_put base;
     struct sr_s3 *s3;
     size_t part_bytes;
-    char upload[SR_S3_TEXT_MAX]; /* "": everything fits into one part so far */
+    char upload[SR_XML_TEXT_MAX]; /* "": everything fits into one part so far */
     struct sr_s3_part parts[SR_TARGET_UPLOAD_CONCURRENCY_MAX + 1];
     unsigned part_count; /* upload_concurrency, plus one being filled */
     struct sr_s3_part *filling;
@@ -329,7 +329,7 @@ static int begin_upload(struct sr_s3_put *put, struct sr_err *err)
                                     .prepare = add_attributes,
                                     .arg = put};
     SR_TRY_PREFIX(run_create_request(put, &request, err), err, "start a multipart upload");
-    SR_TRY_PREFIX(sr_s3_xml_read(sr_s3_response_body(&request), on_initiated, put, err), err,
+    SR_TRY_PREFIX(sr_xml_read(sr_s3_response_body(&request), on_initiated, put, err), err,
                   "start a multipart upload");
     if (put->upload[0] == 0) {
         return sr_err_set(err, SR_FORMAT,
