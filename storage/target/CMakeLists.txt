@@ -1,5 +1,5 @@
 strongroom_library(sr_target
-    SOURCES detached.c file_target.c kinds.c target.c
+    SOURCES deletion_check.c detached.c file_target.c kinds.c target.c
         http/http.c http/retry.c http/stall_detector.c http/xml.c
         s3/list.c s3/object.c s3/put.c s3/request.c s3/s3.c
 

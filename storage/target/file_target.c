@@ -633,7 +633,7 @@ static const struct sr_target_operations file_operations = {
     .clean = file_clean,
 };
 
-static bool has_s3_fields(const struct sr_target_config *config)
+static bool has_bucket_fields(const struct sr_target_config *config)
 {
     return config->endpoint != NULL || config->virtual_host || config->credentials_file != NULL ||
            config->credentials_command != NULL || config->profile != NULL ||
@@ -643,7 +643,7 @@ static bool has_s3_fields(const struct sr_target_config *config)
            config->soft_delete_disabled || config->proxy != NULL || config->ca_file != NULL ||
            config->upload_concurrency != 0 || config->part_bytes != 0 ||
            config->connect_timeout_ms != 0 || config->stall_timeout_ms != 0 ||
-           config->max_attempts != 0;
+           config->max_attempts != 0 || config->resource_group != NULL;
 }
 
 /* The region goes into manifests, logs and metrics. */
@@ -665,8 +665,8 @@ int sr_target_open_file(const struct sr_target_config *config, struct sr_target 
     if (path[0] != '/') {
         return sr_err_set(err, SR_INVALID, "the directory must be absolute: file:///DIR");
     }
-    if (has_s3_fields(config)) {
-        return sr_err_set(err, SR_INVALID, "it has settings that only an s3:// target can have");
+    if (has_bucket_fields(config)) {
+        return sr_err_set(err, SR_INVALID, "it has settings that only a bucket can have");
     }
     if (config->region != NULL && !is_region(config->region)) {
         return sr_err_set(err, SR_INVALID,

@@ -7,24 +7,61 @@
 
 #include <string.h>
 
+#include "base/check.h"
+#include "storage/target/credentials/credentials.h"
 #include "storage/target/target_impl.h"
 
 struct kind {
     const char *scheme; /* with "://" */
     bool is_local;      /* the rest of the URL is an absolute path */
     bool needs_md5;
+    enum sr_cloud cloud;
+    unsigned feature_level;
+    struct sr_target_remedies remedies;
     /* Validates the settings, and creates the target without contacting it. */
     int (*open)(const struct sr_target_config *config, struct sr_target **ret, struct sr_err *err);
-    /* NULL if the kind has no credentials. */
-    int (*check_credentials_file)(const struct sr_target_config *config, struct sr_err *err);
 };
 
 static const struct kind kinds[] = {
     {.scheme = "s3://",
      .needs_md5 = true,
-     .open = sr_target_open_s3,
-     .check_credentials_file = sr_target_check_s3_credentials_file},
-    {.scheme = "file://", .is_local = true, .open = sr_target_open_file},
+     .cloud = SR_CLOUD_AWS,
+     .feature_level = 1,
+     .remedies = {.soft_delete = "turn soft delete off for the bucket",
+                  .retention = "remove the bucket's default retention, and allow s3:DeleteObject "
+                               "and s3:DeleteObjectVersion",
+                  .object_lock = "create the bucket with object lock enabled",
+                  .hidden = "remove the markers"},
+     .open = sr_target_open_s3},
+    {.scheme = "azure://",
+     .needs_md5 = true,
+     .cloud = SR_CLOUD_AZURE,
+     .feature_level = 2,
+     .remedies = {.soft_delete = "turn soft delete for blobs off in the storage account",
+                  .retention = "remove the container's immutability policy or legal hold, and "
+                               "allow deleting blobs and their versions",
+                  .object_lock = "create the container with version-level immutability support",
+                  .hidden = "make the previous versions current"},
+     .open = sr_target_open_s3 /*AZ*/},
+    {.scheme = "gs://",
+     .cloud = SR_CLOUD_GOOGLE,
+     .feature_level = 2,
+     .remedies = {.soft_delete =
+                      "run `gcloud storage buckets update gs://BUCKET --clear-soft-delete`",
+                  .retention = "remove the bucket's retention policy or default hold, and allow "
+                               "storage.objects.delete",
+                  .object_lock = "create the bucket with --enable-per-object-retention",
+                  .hidden = "restore the noncurrent versions"},
+     .open = sr_target_open_s3 /*GS*/},
+    {.scheme = "file://",
+     .is_local = true,
+     .cloud = SR_CLOUD_NONE,
+     .feature_level = 1,
+     .remedies = {.soft_delete = "turn the file system's snapshots off",
+                  .retention = "allow the node's user to delete files there",
+                  .object_lock = "use a bucket",
+                  .hidden = "restore the files"},
+     .open = sr_target_open_file},
 };
 
 #define KIND_COUNT (sizeof(kinds) / sizeof(kinds[0]))
@@ -63,18 +100,30 @@ bool sr_target_needs_md5(const char *url)
     return kind != NULL && kind->needs_md5;
 }
 
+enum sr_cloud sr_target_cloud(const char *url)
+{
+    const struct kind *kind = find_kind(url);
+    return kind != NULL ? kind->cloud : SR_CLOUD_NONE;
+}
+
+unsigned sr_target_feature_level(const char *url)
+{
+    const struct kind *kind = find_kind(url);
+    return kind != NULL ? kind->feature_level : 1;
+}
+
+const struct sr_target_remedies *sr_target_remedies(const char *url)
+{
+    const struct kind *kind = find_kind(url);
+    sr_check(kind != NULL);
+    return &kind->remedies;
+}
+
 int sr_target_check_credentials_file(const struct sr_target_config *config, struct sr_err *err)
 {
-    if (config->credentials_file == NULL) {
-        return SR_OK;
-    }
-    int status = SR_INVALID;
-    for (size_t i = 0; i < KIND_COUNT && status != SR_OK; i++) {
-        if (kinds[i].check_credentials_file != NULL) {
-            status = kinds[i].check_credentials_file(config, err);
-        }
-    }
-    return status;
+    return config->credentials_file == NULL
+               ? SR_OK
+               : sr_credentials_check_file(config->credentials_file, config->profile, err);
 }
 
 int sr_target_open_by_scheme(const struct sr_target_config *config, struct sr_target **ret,

@@ -13,9 +13,34 @@
 #include "base/err.h"
 
 /* The URLs of all kinds, for help texts and errors. */
-#define SR_TARGET_URL_FORMS "s3://BUCKET/PREFIX or file:///DIRECTORY"
+#define SR_TARGET_URL_FORMS                                                                        \
+    "s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX, gs://BUCKET/PREFIX, or "                \
+    "file:///DIRECTORY"
 
 struct sr_target_config;
+
+/* Whose protocol and credentials a target uses. SR_CLOUD_AWS includes all S3 servers. */
+enum sr_cloud { SR_CLOUD_AWS, SR_CLOUD_AZURE, SR_CLOUD_GOOGLE, SR_CLOUD_NONE };
+
+/* Returns SR_CLOUD_NONE for a directory, or for a URL of no known kind. */
+enum sr_cloud sr_target_cloud(const char *url);
+
+/* Returns the feature level that introduced the kind of @url (docs/compatibility.md), or 1 if it is
+ * of no known kind. */
+unsigned sr_target_feature_level(const char *url);
+
+/* What an operator can do about a setting of a bucket. Each is a static phrase in the imperative.
+ */
+struct sr_target_remedies {
+    const char *soft_delete; /* deleted objects can be restored */
+    const char
+        *retention; /* deletion is rejected, because of a lock on all objects or a permission */
+    const char *object_lock; /* single objects cannot be locked */
+    const char *hidden;      /* an object is hidden (sr_target_list_hidden) */
+};
+
+/* @url must be valid. */
+const struct sr_target_remedies *sr_target_remedies(const char *url);
 
 /* Returns whether @url has the form of a known kind; sr_target_open checks the details. The result
  * depends on @url alone, because all members must agree on whether a policy is valid. */

@@ -336,6 +336,29 @@ int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *
     return SR_OK;
 }
 
+int sr_target_remove_unchecked(struct sr_target *target, const char *name, struct sr_err *err)
+{
+    if (target->operations->remove_unchecked == NULL) {
+        return sr_target_remove(target, name, err);
+    }
+    sr_check(target->guard.check == NULL && sr_target_name_is_valid(name));
+    SR_TRY_PREFIX(target->operations->remove_unchecked(target, name, err), err, "%s: remove %s",
+                  target->title, name);
+    return SR_OK;
+}
+
+const char *sr_target_copy_text(enum sr_target_copy copy)
+{
+    static const char *const texts[] = {
+        [SR_TARGET_COPY_CURRENT] = "the current version",
+        [SR_TARGET_COPY_VERSION] = "a noncurrent version",
+        [SR_TARGET_COPY_SNAPSHOT] = "a snapshot",
+        [SR_TARGET_COPY_UNFINISHED] = "an unfinished upload",
+        [SR_TARGET_COPY_SOFT_DELETED] = "a soft-deleted copy",
+    };
+    return texts[copy];
+}
+
 int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                             void *arg, struct sr_err *err)
 {
@@ -365,9 +388,11 @@ int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_m
     uint64_t count = 0;
     uint64_t before_ms = now_ms > age_ms ? now_ms - age_ms : 0;
     SR_TRY_PREFIX(check_guard(target, err), err, "%s: clean", target->title);
-    SR_TRY_PREFIX(target->operations->clean(target, prefix, age_ms == 0 ? UINT64_MAX : before_ms,
-                                            &count, err),
-                  err, "%s: clean", target->title);
+    if (target->operations->clean != NULL) {
+        SR_TRY_PREFIX(target->operations->clean(target, prefix,
+                                                age_ms == 0 ? UINT64_MAX : before_ms, &count, err),
+                      err, "%s: clean", target->title);
+    }
     if (ret_count != NULL) {
         *ret_count = count;
     }

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Defines backup targets: storage outside the cluster, in an S3 bucket or a directory.
+ * Defines backup targets: storage outside the cluster, in a bucket or a directory.
  *
- *    s3://BUCKET/PREFIX   libcurl, TLS, SigV4
- *    file:///DIR          mounted storage
+ *    s3://BUCKET/PREFIX                 Amazon S3 and compatible servers
+ *    azure://ACCOUNT/CONTAINER/PREFIX   Azure Blob Storage, whose container counts as a bucket
+ *    gs://BUCKET/PREFIX                 Google Cloud Storage
+ *    file:///DIR                        mounted storage
  *
  * An object appears under its name only when it is complete. All calls block for up to the
  * configured timeouts, so make them on a worker thread. A target is not thread-safe, except for
@@ -25,7 +27,7 @@
  *    SR_IO         the file system of a file:// target failed; the node's own disk may be fine
  *    SR_INVALID    the configuration or a name is invalid
  *    SR_LIMIT      the object is larger than the target accepts
- *    SR_FORMAT     the server's response is not valid S3
+ *    SR_FORMAT     the server's response does not follow its protocol
  *    SR_CLOSED     sr_target_cancel was called
  */
 #ifndef SR_STORAGE_TARGET_TARGET_H
@@ -58,11 +60,12 @@
 enum sr_target_lock { SR_TARGET_LOCK_NONE, SR_TARGET_LOCK_GOVERNANCE, SR_TARGET_LOCK_COMPLIANCE };
 enum sr_target_sse { SR_TARGET_SSE_NONE, SR_TARGET_SSE_AES256, SR_TARGET_SSE_KMS };
 
-/* sr_target_open copies everything. Zero or NULL selects a field's default; only url is required. A
- * file:// target rejects the S3 fields, and an S3 target rejects invalid combinations. */
+/* sr_target_open copies everything. Zero or NULL selects a field's default; only url is required.
+ * Each kind of target rejects the fields that it does not support, and invalid combinations. */
 struct sr_target_config {
     const char *url;
     /* Where the data is stored. S3: requests are signed for this region; default us-east-1.
+     * Azure and Cloud Storage: the location, such as uksouth or europe-west2.
      * file://: whatever the operator enters. */
     const char *region;
     /* Data residency. If this list is not empty, open rejects a target whose region is not in it,
@@ -71,19 +74,19 @@ struct sr_target_config {
     size_t allowed_regions_count;
     uint64_t bytes_per_second; /* for uploads, and for downloads; 0: no limit */
     /* For root: the user who gets the files that it creates in a directory, which only their owner
-     * can read. 0: they stay root's. S3 ignores it. */
+     * can read. 0: they stay root's. A bucket ignores it. */
     uid_t file_owner;
 
-    /* S3 only, from here on. */
-    const char *endpoint; /* https://HOST[:PORT]; default https://s3.REGION.amazonaws.com. Plain
+    /* Buckets only, from here on. virtual_host, profile, acl, sse, sse_kms_key, checksum_sha256,
+     * and soft_delete_disabled are for S3 alone. */
+    const char *endpoint; /* https://HOST[:PORT]; default: that of the hosted service. Plain
                            * http:// is taken for a loopback address only. */
     bool virtual_host;    /* https://BUCKET.HOST/KEY instead of https://HOST/BUCKET/KEY */
-    /* Set at most one of the two. With neither, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
-     * AWS_SESSION_TOKEN come from the environment, or else an AWS role is used. Credentials are
-     * read again before they expire. */
-    const char *credentials_file;    /* as ~/.aws/credentials; only its owner may read it */
-    const char *credentials_command; /* for /bin/sh; prints what AWS calls credential_process, or
-                                      * what a credentials file holds */
+    /* Set at most one of the two. With neither, the environment or the machine's identity provides
+     * the credentials (credentials/credentials.h). They are read again before they expire. */
+    const char *credentials_file;    /* in the cloud's usual format; only its owner may read it */
+    const char *credentials_command; /* for /bin/sh; prints temporary credentials, or what a
+                                      * credentials file holds */
     const char *profile;             /* section of credentials_file; default "default" */
     const char *storage_class;       /* STANDARD_IA ... */
     /* Who else may read the objects: a canned ACL, "bucket-owner-full-control", "bucket-owner-read"
@@ -103,6 +106,10 @@ struct sr_target_config {
     /* The operator states that no deleted subject key can be restored. See sr_target_list_versions.
      */
     bool soft_delete_disabled;
+    /* Azure only: "/subscriptions/ID/resourceGroups/NAME", which contains the storage account.
+     * allowed_regions requires it, because only Azure Resource Manager reports an account's region.
+     */
+    const char *resource_group;
 };
 
 /* Returns the settings of @config for another location, @url, without object lock or a storage
@@ -173,11 +180,29 @@ int sr_target_probe(struct sr_target *target, bool writing, struct sr_err *err);
  * Names are relative to the target: parts of [A-Za-z0-9._=-] that do not begin with a dot, with
  * "/" between them. */
 
+/* The forms in which a bucket can keep the content of an object. */
+enum sr_target_copy {
+    SR_TARGET_COPY_CURRENT,
+    SR_TARGET_COPY_VERSION, /* a noncurrent version */
+    SR_TARGET_COPY_SNAPSHOT,
+    SR_TARGET_COPY_UNFINISHED, /* the parts of an upload */
+    /* Deleted, but restorable. sr_target_remove has no effect on it: it stays until it expires. */
+    SR_TARGET_COPY_SOFT_DELETED,
+};
+
+/* Returns a static noun phrase for messages, such as "a soft-deleted copy". */
+const char *sr_target_copy_text(enum sr_target_copy copy);
+
 struct sr_target_object {
     char name[SR_TARGET_NAME_MAX];
     uint64_t size;
     uint64_t modified_ms;     /* by the target's clock; 0 if not reported */
     uint64_t retain_until_ms; /* head only: locked until then; 0: not locked */
+    /* The remaining fields are set only by sr_target_list_versions. */
+    enum sr_target_copy copy;
+    /* When the service discards a soft-deleted copy, by its own clock; 0 if not reported. This is a
+     * forecast. Only a listing without the copy proves that it is gone. */
+    uint64_t expires_ms;
 };
 
 struct sr_target_put_options {
@@ -244,27 +269,34 @@ typedef int (*sr_target_each_cb)(void *arg, const struct sr_target_object *objec
 int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
                    struct sr_err *err);
 
-/* As sr_target_list, but list every stored version, including those behind a delete marker. A name
- * may repeat. Fails if the bucket may keep versions and the server does not list them. Google Cloud
- * Storage does not list soft-deleted objects, so it fails with SR_REJECTED unless
- * soft_delete_disabled is set. */
+/* As sr_target_list, but lists every stored copy (enum sr_target_copy), in no particular order. A
+ * name may repeat. Fails if the bucket may keep copies that the server does not list. The status is
+ * SR_REJECTED for Cloud Storage's S3 interface, unless soft_delete_disabled is set, and for a gs://
+ * target whose soft delete was turned off while it still kept objects in SR_TARGET_KEYS_PREFIX. */
 int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                             void *arg, struct sr_err *err);
 
 /* As sr_target_list, but list the names that a delete marker hides, from the first that sorts after
- * @after, which starts with @prefix. Their size is 0. A target without versions has none. Fails if
- * the bucket may keep versions and the server does not list them. */
+ * @after, which starts with @prefix. Their size is 0. On Azure and Cloud Storage, which have no
+ * markers, those are the names that have only noncurrent versions. A target without versions has
+ * none. Fails if the bucket may keep versions and the server does not list them. */
 int sr_target_list_hidden(struct sr_target *target, const char *prefix, const char *after,
                           sr_target_each_cb each, void *arg, struct sr_err *err);
 
-/* Remove @name with all its versions, even if a delete marker hides it. SR_REJECTED: it is locked.
- * SR_NOT_FOUND: it does not exist. */
+/* Removes @name with all its versions and snapshots, even if a delete marker hides it. Soft-deleted
+ * copies may remain. SR_REJECTED: it is locked. SR_NOT_FOUND: there is nothing left to remove. */
 int sr_target_remove(struct sr_target *target, const char *name, struct sr_err *err);
+
+/* As sr_target_remove, but sends the requests even if the object is known to be locked, to test
+ * whether the server enforces the lock. That may hide the object, so use it only on test objects.
+ */
+int sr_target_remove_unchecked(struct sr_target *target, const char *name, struct sr_err *err);
 
 /* Removes leftovers of killed processes. On S3, which may be shared, that is unfinished uploads
  * under @prefix that started more than @age_ms ago. In a directory, it is all unfinished files not
  * modified for @age_ms, because their names do not identify the owner. An @age_ms of 0 removes all,
- * regardless of any clock. @ret_count may be NULL. */
+ * regardless of any clock. @ret_count may be NULL. Azure and Cloud Storage discard unfinished
+ * uploads themselves after a week, so nothing is done there. */
 int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_ms,
                     uint64_t *ret_count, struct sr_err *err);
 

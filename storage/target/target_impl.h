@@ -38,12 +38,14 @@ struct sr_target_operations {
     int (*list)(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
                 struct sr_err *err);
     int (*remove)(struct sr_target *target, const char *name, struct sr_err *err);
+    /* NULL: remove already leaves the decision to the server. */
+    int (*remove_unchecked)(struct sr_target *target, const char *name, struct sr_err *err);
     int (*list_versions)(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                          void *arg, struct sr_err *err); /* NULL: this kind keeps no versions */
     int (*list_hidden)(struct sr_target *target, const char *prefix, const char *after,
                        sr_target_each_cb each, void *arg, struct sr_err *err); /* likewise */
     int (*clean)(struct sr_target *target, const char *prefix, uint64_t before_ms,
-                 uint64_t *ret_count, struct sr_err *err);
+                 uint64_t *ret_count, struct sr_err *err); /* NULL: the service does it */
 };
 
 struct sr_target {
@@ -71,8 +73,5 @@ int sr_target_open_file(const struct sr_target_config *config, struct sr_target 
                         struct sr_err *err);
 int sr_target_open_s3(const struct sr_target_config *config, struct sr_target **ret,
                       struct sr_err *err);
-
-/* Implements sr_target_check_credentials_file for S3. */
-int sr_target_check_s3_credentials_file(const struct sr_target_config *config, struct sr_err *err);
 
 #endif

@@ -111,3 +111,12 @@ int sr_credentials_load(const struct sr_credentials_source *source, struct sr_cr
     sr_secret_free(fresh, sizeof(*fresh));
     return status;
 }
+
+int sr_credentials_check_file(const char *path, const char *profile, struct sr_err *err)
+{
+    const struct sr_credentials_source source = {.file = path, .profile = profile};
+    struct sr_credentials *credentials = sr_secret_alloc(sizeof(*credentials));
+    int status = sr_credentials_load(&source, credentials, err);
+    sr_secret_free(credentials, sizeof(*credentials));
+    return status;
+}

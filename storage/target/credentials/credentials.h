@@ -13,19 +13,33 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "storage/target/kinds.h"
 
 #define SR_CREDENTIALS_TEXT_MAX ((size_t)64 * 1024)
 
 /* Lives in sr_secret_alloc memory only. */
 struct sr_credentials {
+    /* S3. */
     char access_key[160];
     char secret_key[320];
     char session_token[8192]; /* "": none */
-    uint64_t expires_ms;      /* 0: no known expiry */
+    /* Azure has exactly one of these three, and Cloud Storage has the first. They are printable
+     * ASCII. */
+    char bearer_token[16384];
+    char account_key[160]; /* base64, for Shared Key */
+    char sas[2048];        /* a shared access signature: an encoded query, without the "?" */
+
+    uint64_t expires_ms; /* 0: no known expiry */
 };
 
 /* Strings are borrowed. */
 struct sr_credentials_source {
+    enum sr_cloud cloud;
+    const char *account;   /* Azure: the storage account */
+    const char *container; /* Azure */
+    /* Azure: the service that needs a bearer token, such as "https://management.azure.com". NULL:
+     * Blob Storage, which also accepts a key or a signature. */
+    const char *resource;
     const char *file;
     const char *profile; /* of the file; NULL: "default" */
     const char *command;
@@ -40,6 +54,9 @@ struct sr_credentials_source {
  * more than 30 s), SR_NETWORK, SR_AGAIN, SR_CLOSED. */
 int sr_credentials_load(const struct sr_credentials_source *source, struct sr_credentials *ret,
                         struct sr_err *err);
+
+/* Implements sr_target_check_credentials_file. @profile may be NULL. */
+int sr_credentials_check_file(const char *path, const char *profile, struct sr_err *err);
 
 /* Parse @size bytes of @text. It is either a credentials file, of which section @profile counts (or
  * all lines, if there are no sections), or a JSON object with AccessKeyId, SecretAccessKey,

@@ -395,13 +395,3 @@ int sr_target_open_s3(const struct sr_target_config *config, struct sr_target **
     *ret = &s3->base;
     return SR_OK;
 }
-
-int sr_target_check_s3_credentials_file(const struct sr_target_config *config, struct sr_err *err)
-{
-    const struct sr_credentials_source source = {.file = config->credentials_file,
-                                                 .profile = config->profile};
-    struct sr_credentials *credentials = sr_secret_alloc(sizeof(*credentials));
-    int status = sr_credentials_load(&source, credentials, err);
-    sr_secret_free(credentials, sizeof(*credentials));
-    return status;
-}

@@ -467,7 +467,7 @@ static const struct wrong wrong_policies[] = {
     {NULL, BACKUP "      storage_class: very cold\n",
      "4: backup.targets[0]: s3://bucket/prefix: storage_class: invalid name"},
     {NULL, BACKUP "    - {name: near, url: \"file:///tmp\", endpoint: \"https://h\"}\n",
-     "6: backup.targets[1]: file:///tmp: it has settings that only an s3:// target can have"},
+     "6: backup.targets[1]: file:///tmp: it has settings that only a bucket can have"},
     {NULL, BACKUP "    - {name: near, url: \"file:///not/mounted\"}\n", NULL},
     {NULL, BACKUP "  retention: {last: 0}\n",
      "6: backup.retention.last: must be an integer from 1 to 500"},

@@ -362,9 +362,9 @@ static void test_invalid_configurations_are_rejected(void **state)
     (void)state;
     REJECTED(SR_INVALID, "s3://BUCKET/PREFIX", .url = "ftp://x/y");
     REJECTED(SR_INVALID, "absolute", .url = "file://x/y");
-    REJECTED(SR_INVALID, "only an s3://", .url = "file:///tmp",
+    REJECTED(SR_INVALID, "only a bucket", .url = "file:///tmp",
              .object_lock_mode = SR_TARGET_LOCK_COMPLIANCE);
-    REJECTED(SR_INVALID, "only an s3://", .url = "file:///tmp", .endpoint = "https://x");
+    REJECTED(SR_INVALID, "only a bucket", .url = "file:///tmp", .endpoint = "https://x");
     REJECTED(SR_INVALID, "bucket name", .url = "s3:///a");
     REJECTED(SR_INVALID, "bucket name", .url = "s3://../a");
     REJECTED(SR_INVALID, "bucket name", .url = "s3://bucket?acl/a");
