@@ -31,6 +31,14 @@ podAnnotations: {}
 extraVolumes: []
 extraVolumeMounts: []
 
+# How the pods authenticate to backup targets. See docs/operations/kubernetes.md.
+backupAccess:
+  # With either of these, the chart creates the service account RELEASE. If you set serviceAccountName, annotate that one yourself.
+  azureClientId: "" # AKS workload identity: the client ID of a managed identity
+  googleServiceAccount: "" # GKE workload identity: NAME@PROJECT.iam.gserviceaccount.com
+  # A Secret with credentials files. The members and the console have them in /etc/backup-credentials.
+  secretName: ""
+
 # Merged into each member's configuration: deploy/strongroom.yaml has the fields.
 # The files of the member's Secret are in /etc/strongroom.
 config:

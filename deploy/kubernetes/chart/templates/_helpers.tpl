@@ -72,3 +72,32 @@ env:
 - name: operator
   secret: {secretName: {{ .Release.Name }}-operator, defaultMode: 288} # 0440
 {{- end }}
+
+{{- /*
+The parts of a pod that reaches the backup targets: a member or the console. Each is empty, or has the indentation of a pod template.
+The policy hook gets none. It contacts no target, and runs before an upgrade creates the service account.
+*/}}
+{{- define "strongroom.backupAccount" }}
+{{- if and (not .Values.serviceAccountName) (or (.Values.backupAccess).azureClientId (.Values.backupAccess).googleServiceAccount) }}
+      serviceAccountName: {{ .Release.Name | quote }}
+{{- end }}
+{{- end }}
+
+{{- define "strongroom.backupLabels" }}
+{{- if (.Values.backupAccess).azureClientId }}
+        azure.workload.identity/use: "true"
+{{- end }}
+{{- end }}
+
+{{- define "strongroom.backupMount" }}
+{{- if (.Values.backupAccess).secretName }}
+            - {name: backup-credentials, mountPath: /etc/backup-credentials, readOnly: true}
+{{- end }}
+{{- end }}
+
+{{- define "strongroom.backupVolume" }}
+{{- with (.Values.backupAccess).secretName }}
+        - name: backup-credentials
+          secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440
+{{- end }}
+{{- end }}

@@ -13,8 +13,10 @@ spec:
     metadata:
       labels: {{- include "strongroom.labels" . | nindent 8 }}
         app.kubernetes.io/component: console
+        {{- include "strongroom.backupLabels" . }}
     spec:
       {{- include "strongroom.pod" . | nindent 6 }}
+      {{- include "strongroom.backupAccount" . }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       containers:
         - {{ include "strongroom.container" . | indent 10 | trim }}
@@ -25,7 +27,9 @@ spec:
           volumeMounts:
             - {name: operator, mountPath: /etc/operator, readOnly: true}
             - {name: tmp, mountPath: /tmp}
+            {{- include "strongroom.backupMount" . }}
       volumes:
         {{- include "strongroom.operatorVolume" . | nindent 8 }}
         - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 64Mi}}
+        {{- include "strongroom.backupVolume" . }}
 {{- end }}

@@ -24,11 +24,13 @@ spec:
     metadata:
       labels: {{- include "strongroom.memberLabels" $ | nindent 8 }}
         strongroom-member: {{ $name | quote }}
+        {{- include "strongroom.backupLabels" $ }}
       {{- with $.Values.podAnnotations }}
       annotations: {{ toJson . }}
       {{- end }}
     spec:
       {{- include "strongroom.pod" $ | nindent 6 }}
+      {{- include "strongroom.backupAccount" $ }}
       terminationGracePeriodSeconds: 60
       nodeSelector: {{- merge (dict $.Values.zoneLabel $member.zone) $.Values.nodeSelector | toYaml | nindent 8 }}
       affinity:
@@ -75,6 +77,7 @@ spec:
             - {name: data, mountPath: /var/lib/strongroom}
             - {name: config, mountPath: /etc/strongroom, readOnly: true}
             - {name: tmp, mountPath: /tmp}
+            {{- include "strongroom.backupMount" $ }}
             {{- if $.Values.serviceAccountTokens }}
             - {name: kubernetes-api, mountPath: /etc/kubernetes-api, readOnly: true}
             {{- end }}
@@ -100,6 +103,7 @@ spec:
                   items: [{key: tls.crt, path: console.crt}, {key: tls.key, path: console.key}]
               {{- end }}
         - {name: tmp, emptyDir: {medium: Memory, sizeLimit: 64Mi}}
+        {{- include "strongroom.backupVolume" $ }}
         {{- if $.Values.serviceAccountTokens }}
         - name: kubernetes-api
           projected:

@@ -1,0 +1,16 @@
+{{- /* SPDX-License-Identifier: Apache-2.0 */}}
+{{- if include "strongroom.backupAccount" . }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ .Release.Name }}
+  namespace: {{ .Release.Namespace }}
+  annotations:
+    {{- with .Values.backupAccess.azureClientId }}
+    azure.workload.identity/client-id: {{ quote . }}
+    {{- end }}
+    {{- with .Values.backupAccess.googleServiceAccount }}
+    iam.gke.io/gcp-service-account: {{ quote . }}
+    {{- end }}
+automountServiceAccountToken: false
+{{- end }}
