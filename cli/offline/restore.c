@@ -495,6 +495,7 @@ static int plan_takeover(const struct command_context *ctx, struct restore *rest
                          plan->newest->body->n_inherited);
     restore->takeover.has_missed_sources |= plan->newest->body->has_missed_sources != 0;
     restore->takeover.defers_consent = true;
+    restore->takeover.has_unverified_policy = restore->source.signed_by == NULL;
     takeover_add_source(&restore->takeover, restore->source.settings, restore->source.keys_url);
     if (restore->rehearsal_ms != 0) {
         takeover_rehearse(&restore->takeover, restore->config, &parent);

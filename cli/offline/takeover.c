@@ -166,6 +166,32 @@ static void add_targets(struct takeover *takeover, const struct sr_config *confi
     }
 }
 
+static bool has_endpoint(const struct sr_target_config *settings, enum sr_cloud cloud,
+                         const char *endpoint)
+{
+    return sr_target_cloud(settings->url) == cloud && settings->endpoint != NULL &&
+           sr_target_same_url(settings->endpoint, endpoint);
+}
+
+/* Any writer of the source can forge a backup whose policy names its own server. A request for
+ * Azure or Cloud Storage would give that server a reusable token, before the operator has compared
+ * the fingerprint. S3 requests carry only a signature. @url may be NULL. */
+static bool may_contact(const struct takeover *takeover, const struct sr_config *config,
+                        const char *url, const char *endpoint)
+{
+    enum sr_cloud cloud = url != NULL ? sr_target_cloud(url) : SR_CLOUD_NONE;
+    if (!takeover->has_unverified_policy || endpoint == NULL || cloud == SR_CLOUD_NONE ||
+        cloud == SR_CLOUD_AWS) {
+        return true;
+    }
+    const struct sr_config_backup *backup = config->policy.backup;
+    bool is_named = has_endpoint(&takeover->targets[0].settings, cloud, endpoint); /* the source */
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        is_named |= has_endpoint(&backup->targets[i].settings, cloud, endpoint);
+    }
+    return is_named;
+}
+
 /* A restore falls back on these locations if its own archives or subject keys are corrupt. The
  * source's backups are the ones that have failed then. Its key location is included, because the
  * policy may name another than the command line did. */
@@ -465,7 +491,15 @@ static void read_sources(struct takeover *takeover, const struct sr_config *conf
              * directory. */
             target->settings.file_owner = like->settings.file_owner;
             target->is_read_only = like->is_read_only;
-            takeover_target_survey(target, generation, number, &takeover->clusters);
+            const char *endpoint = target->settings.endpoint;
+            if (may_contact(takeover, config, target->settings.url, endpoint) &&
+                may_contact(takeover, config, target->keys_url, endpoint)) {
+                takeover_target_survey(target, generation, number, &takeover->clusters);
+            } else {
+                (void)sr_err_set(&target->err, SR_REJECTED,
+                                 "only an unverified backup names its endpoint: pass --signed-by, "
+                                 "or add the target to cluster.initial_policy");
+            }
         }
         takeover_read_targets(takeover, parent, policy);
         SR_AUTO(sr_policy_close) struct sr_policy excess = {0};

@@ -100,6 +100,9 @@ struct takeover {
      * losses_get_consent before step 6, even if it has found none. Step 6 aborts if a loss has not
      * been accepted. */
     bool defers_consent;
+    /* A restore sets it if nothing has authenticated the backups yet. Tokens are then sent only to
+     * endpoints that the operator has named. */
+    bool has_unverified_policy;
     /* The rest is private, unless noted. This list has what step 2 has read, newest first, for
      * steps 7 and 8. */
     struct takeover_read *reads;
