@@ -548,17 +548,17 @@ const struct command audit_commands[] = {
             "Prints the matching entries of the cluster or of an export, oldest first. Exits with "
             "5 if the log does not cover the search, as for a key whose reads are not audited.\n"
             "    strongroom audit search --prefix person/4711/ --reads --since 7d",
-            search_options, audit_scan_options, trust_options, audit_moved_options, s3_options,
+            search_options, audit_scan_options, trust_options, audit_moved_options, bucket_options,
             REMOTE_OPTIONS),
     COMMAND("audit export", "FILE", run_audit, "write all entries to a file",
             "Writes all entries and their signed checkpoint to FILE, which contains unencrypted "
             "key names.",
-            audit_moved_options, s3_options, REMOTE_OPTIONS),
+            audit_moved_options, bucket_options, REMOTE_OPTIONS),
     COMMAND(
         "audit verify", "[FILE]...", run_audit, "verify the hash chain",
         "Verifies the hash chain in each FILE, or else on every member, and compares the copies.",
         OPTIONS(OPTION("--nodes", "also compare each FILE with the members")), trust_options,
-        audit_moved_options, s3_options, REMOTE_OPTIONS),
+        audit_moved_options, bucket_options, REMOTE_OPTIONS),
     COMMAND("audit status", "", run_audit, "print the audit policy and the head of the chain", "",
             REMOTE_OPTIONS),
     {0}};

@@ -45,6 +45,7 @@ int audit_log_parse(struct audit_log *log, const struct command_context *ctx)
         return EXIT_USAGE;
     }
     source.flags.profile = NULL; /* here, --profile names the cluster */
+    source.first_url = option_at(ctx, "--from", 0);
     while ((path = option_at(ctx, "--recovery-key", moved->key_count)) != NULL) {
         if (sr_recovery_private_read(path, &moved->keys[moved->key_count++], &err) != SR_OK) {
             return output_failure(ctx->command, EXIT_FAILED,

@@ -18,7 +18,7 @@
 int audit_log_add_node(struct audit_log *log, struct sr_remote *remote, struct sr_err *err);
 /* --from and --recovery-key, and --full-scan. */
 extern const struct command_option audit_moved_options[], audit_scan_options[];
-/* Applies those options and s3_options. Returns an exit code, and prints the error. */
+/* Applies those options and bucket_options. Returns an exit code, and prints the error. */
 int audit_log_parse(struct audit_log *log, const struct command_context *ctx);
 /* Adds the anchors of a manifest, or of all manifests under a directory. SR_INVALID: there is
  * none. */

@@ -29,14 +29,14 @@ const struct command_option source_options[] = {
     OPTION("--profile NAME", "profile in the S3 credentials file"),
     {0}};
 
-const struct command_option s3_options[] = {
-    OPTION("--endpoint URL", "S3 endpoint, if it is not AWS"),
-    OPTION("--region NAME", "S3 region"),
-    OPTION("--ca-file FILE", "CA of the S3 endpoint"),
+const struct command_option bucket_options[] = {
+    OPTION("--endpoint URL", "the bucket's server (default: that of AWS, Azure, or Google)"),
+    OPTION("--region NAME", "the bucket's region"),
+    OPTION("--ca-file FILE", "CA of the endpoint"),
     OPTION("--credentials-file FILE",
-           "S3 credentials (default: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and "
-           "AWS_SESSION_TOKEN, or the machine's AWS role)"),
-    OPTION("--proxy URL", "proxy for S3 requests"),
+           "credentials for the bucket (default: the cloud's usual environment variables, or the "
+           "identity of the pod or machine)"),
+    OPTION("--proxy URL", "proxy for requests to the bucket"),
     OPTION("--virtual-host", "use virtual-hosted S3 URLs"),
     {0}};
 
@@ -71,11 +71,15 @@ int source_parse(const struct command_context *ctx, struct source *source)
 
 /* ---- The target ---- */
 
+static const struct sr_config_backup *configured_backup(const struct source *source)
+{
+    return source->config != NULL ? source->config->backup : NULL;
+}
+
 /* Returns the configured target that the options select, or NULL. */
 static const struct sr_config_target *find_target(const struct source *source,
-                                                  const struct sr_config *config)
+                                                  const struct sr_config_backup *backup)
 {
-    const struct sr_config_backup *backup = config != NULL ? config->backup : NULL;
     for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
         const struct sr_config_target *target = &backup->targets[i];
         if (source->target != NULL ? strcmp(target->name, source->target) == 0
@@ -103,32 +107,49 @@ static void apply_overrides(const struct sr_target_config *flags, struct sr_targ
     config->profile = flags->profile != NULL ? flags->profile : config->profile;
 }
 
-/* Combines the options and the configuration into the target's settings. There is no default
- * target, because cluster.initial_policy may name one that the cluster has left. */
-static int resolve_target(const struct source *source, const struct sr_config *config,
-                          struct sr_target_config *ret, struct sr_err *err)
+/* Whether a further --from names a bucket in another cloud than the first. With the endpoint of the
+ * first, one provider would receive the token for another. */
+static bool is_in_other_cloud(const struct source *source)
+{
+    const char *first = source->first_url, *url = source->flags.url;
+    return first != NULL && !sr_target_is_local(first) && !sr_target_is_local(url) &&
+           sr_target_cloud(first) != sr_target_cloud(url);
+}
+
+/* There is no default target, because cluster.initial_policy may name one that the cluster has
+ * left. */
+int source_select(const struct source *source, const struct sr_config_backup *backup,
+                  struct sr_config_target *ret, struct sr_err *err)
 {
     if ((source->target == NULL) == (source->flags.url == NULL)) {
         return sr_err_set(err, SR_INVALID, "specify either --from URL or --target NAME");
     }
-    const struct sr_config_target *found = find_target(source, config);
+    const struct sr_config_target *found = find_target(source, backup);
     if (found == NULL && source->target != NULL) {
         return sr_err_set(err, SR_INVALID, "the configuration has no backup target %s",
                           source->target);
     }
-    if (found != NULL) {
-        *ret = found->settings;
-        /* This setting limits where archives are written, not where they are read. */
-        ret->allowed_regions = NULL;
-        ret->allowed_regions_count = 0;
-        ret->bytes_per_second = source->ignore_rate_limit ? 0 : ret->bytes_per_second;
-    }
-    apply_overrides(&source->flags, ret);
+    const struct sr_target_config common = {.url = source->flags.url, .proxy = source->flags.proxy};
+    *ret = found != NULL ? *found : (struct sr_config_target){0};
+    apply_overrides(is_in_other_cloud(source) ? &common : &source->flags, &ret->settings);
     return SR_OK;
 }
 
-/* Returns the owner of the directory that @url names, or 0 if there is none. */
-static uid_t owner_of(const char *url)
+/* Returns the settings with which the selected target is read. */
+static int resolve_target(const struct source *source, struct sr_target_config *ret,
+                          struct sr_err *err)
+{
+    struct sr_config_target target = {0};
+    SR_TRY(source_select(source, configured_backup(source), &target, err));
+    *ret = target.settings;
+    /* This setting limits where archives are written, not where they are read. */
+    ret->allowed_regions = NULL;
+    ret->allowed_regions_count = 0;
+    ret->bytes_per_second = source->ignore_rate_limit ? 0 : ret->bytes_per_second;
+    return SR_OK;
+}
+
+uid_t source_directory_owner(const char *url)
 {
     struct stat info;
     const char *path = sr_target_directory(url);
@@ -138,26 +159,29 @@ static uid_t owner_of(const char *url)
 int source_open_target(struct source *source, struct sr_target **ret, struct sr_err *err)
 {
     sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL);
-    SR_TRY(resolve_target(source, source->config, &source->settings, err));
+    SR_TRY(resolve_target(source, &source->settings, err));
     /* `backup test` may run as root, but the nodes must be able to read its result, and to store
      * theirs in a directory that it creates. */
-    source->settings.file_owner = owner_of(source->settings.url);
+    source->settings.file_owner = source_directory_owner(source->settings.url);
     return sr_target_open(&source->settings, ret, err);
 }
 
 /* Opens the location of the subject keys that a further --from names. Unless the configuration has
- * that target, it is accessed like the first. */
+ * that target, or it is in another cloud, it is accessed like the first. */
 static int open_peer(const struct source *source, const char *url, struct sr_target **ret,
                      struct sr_err *err)
 {
-    struct source peer = {.flags = source->flags, .ignore_rate_limit = source->ignore_rate_limit};
+    struct source peer = {.flags = source->flags,
+                          .first_url = source->settings.url,
+                          .config = source->config,
+                          .ignore_rate_limit = source->ignore_rate_limit};
     struct sr_target_config settings = source->settings;
     peer.flags.url = url;
-    const struct sr_config_target *found = find_target(&peer, source->config);
-    if (found != NULL) {
-        SR_TRY(resolve_target(&peer, source->config, &settings, err));
-        url = found->subject_keys_url != NULL ? found->subject_keys_url : url;
+    const struct sr_config_target *found = find_target(&peer, configured_backup(source));
+    if (found != NULL || is_in_other_cloud(&peer)) {
+        SR_TRY(resolve_target(&peer, &settings, err));
     }
+    url = found != NULL && found->subject_keys_url != NULL ? found->subject_keys_url : url;
     settings = sr_target_config_for_url(settings, url);
     return sr_target_open(&settings, ret, err);
 }
@@ -166,7 +190,7 @@ static int open_subjects(const struct command_context *ctx, struct source *sourc
                          struct sr_err *err)
 {
     struct sr_subject_source *subjects = &source->subjects;
-    const struct sr_config_target *found = find_target(source, source->config);
+    const struct sr_config_target *found = find_target(source, configured_backup(source));
     const char *url = NULL;
     source->keys_url = found != NULL ? found->subject_keys_url : NULL;
     if (source->keys_url != NULL) {
@@ -234,7 +258,7 @@ int source_open(struct command_context *ctx, struct source *source, size_t count
         source->keys[source->key_count++] = key;
     }
     source->key = source->keys[0];
-    SR_TRY(resolve_target(source, source->config, &source->settings, err));
+    SR_TRY(resolve_target(source, &source->settings, err));
     while (source->count < count) {
         SR_TRY(source_open_target(source, &source->targets[source->count], err));
         source->count++;

@@ -15,15 +15,17 @@
 
 #define SOURCE_PARALLEL_MAX 32
 #define SOURCE_PEERS_MAX    SR_BACKUP_TARGETS_MAX /* the values of --from after the first */
-#define SOURCE_OPTIONS      source_options, s3_options
+#define SOURCE_OPTIONS      source_options, bucket_options
 
-extern const struct command_option source_options[], s3_options[];
+extern const struct command_option source_options[], bucket_options[];
 
 /* Strings are borrowed from the command line. */
 struct source {
     struct sr_target_config flags;
     const char *target;     /* its name in the configuration */
     bool ignore_rate_limit; /* ignore the configured bytes_per_second */
+    const char
+        *first_url; /* if set, the flags apply only to buckets in the same cloud as this one */
     uint64_t cluster_id;
     const char *signed_by;
 
@@ -45,6 +47,12 @@ struct source {
 
 /* Reads the options into @source. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE. */
 int source_parse(const struct command_context *ctx, struct source *source);
+/* Returns the target that the options select from @backup, which may be NULL, with their overrides.
+ * Its strings are borrowed. SR_INVALID: not exactly one target is named, or the name is unknown. */
+int source_select(const struct source *source, const struct sr_config_backup *backup,
+                  struct sr_config_target *ret, struct sr_err *err);
+/* Returns the owner of the directory that @url names, or 0 if there is none. */
+uid_t source_directory_owner(const char *url);
 /* Loads the files that the options name, and opens the target @count times. Each handle loads its
  * credentials on first use. Call source_close even after a failure. Errors as below. */
 int source_open(struct command_context *ctx, struct source *source, size_t count,

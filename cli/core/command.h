@@ -72,7 +72,7 @@ extern const struct command kv_commands[], blob_commands[], history_commands[], 
     manual_commands[], dictionary_commands[], find_commands[], index_commands[], hold_commands[],
     default_policy_commands[], access_commands[], access_merge_commands[], emergency_commands[],
     identity_commands[], revert_commands[], retention_commands[], changes_commands[],
-    login_commands[];
+    login_commands[], check_target_commands[];
 
 /* ---- Running a command ---- */
 

@@ -159,5 +159,5 @@ const struct command export_commands[] = {
             OPTION("--no-audit", "with --subject: omit the accesses in the audit log"),
             OPTION("--revision N", "export this revision", .min = 1, .max = INT64_MAX),
             OPTION("--stale", "read from one node, even without a quorum")),
-        audit_scan_options, audit_moved_options, s3_options, REMOTE_OPTIONS),
+        audit_scan_options, audit_moved_options, bucket_options, REMOTE_OPTIONS),
     {0}};

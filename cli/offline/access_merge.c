@@ -638,5 +638,5 @@ const struct command access_merge_commands[] = {
         "needs your consent even without changes.\n"
         "The merge ends with a pending action. Until that or `strongroom backup discard` is "
         "carried out, erasures and the merged revocations wait. The command is safe to repeat.",
-        merge_options, s3_options, REMOTE_OPTIONS),
+        merge_options, bucket_options, REMOTE_OPTIONS),
     {0}};

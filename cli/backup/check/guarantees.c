@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Each guarantee depends on some tests, and the worst of their results determines its verdict and
+ * its text. A test that did not run makes the verdict unknown, so that a gap never reads as a yes.
+ */
+#include "cli/backup/check/guarantees.h"
+
+static void require(struct guarantee *guarantee, const struct check_location *location,
+                    enum check_test test)
+{
+    static const enum guarantee_verdict verdicts[] = {[CHECK_NOT_TESTED] = GUARANTEE_UNKNOWN,
+                                                      [CHECK_NOT_OBSERVED] = GUARANTEE_UNKNOWN,
+                                                      [CHECK_OK] = GUARANTEE_YES,
+                                                      [CHECK_DELAYED] = GUARANTEE_LIMITED,
+                                                      [CHECK_FAILED] = GUARANTEE_NO};
+    const struct check_result *result = &location->results[test];
+    if (result->name != NULL && verdicts[result->outcome] > guarantee->verdict) {
+        guarantee->verdict = verdicts[result->outcome];
+        guarantee->text = result->text;
+    }
+}
+
+static bool has_failed(const struct check_location *location, enum check_test test)
+{
+    return location->results[test].outcome == CHECK_FAILED;
+}
+
+static void require_storage(struct guarantee *guarantee, const struct check_location *location)
+{
+    static const enum check_test tests[] = {CHECK_ACCESS,       CHECK_WRITE,   CHECK_RANGES,
+                                            CHECK_NO_OVERWRITE, CHECK_LISTING, CHECK_MULTIPART,
+                                            CHECK_ABORT};
+    for (size_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++) {
+        require(guarantee, location, tests[i]);
+    }
+    /* These settings are optional, but a node makes no backup where one of them fails. */
+    if (has_failed(location, CHECK_REGION)) {
+        require(guarantee, location, CHECK_REGION);
+    }
+    if (has_failed(location, CHECK_LOCK_STORED)) {
+        require(guarantee, location, CHECK_LOCK_STORED);
+    }
+}
+
+static void require_deletion(struct guarantee *guarantee, const struct check_location *location)
+{
+    require(guarantee, location, CHECK_DELETION);
+    /* A bucket that keeps no versions has none to delete. */
+    if (location->results[CHECK_REPLACEMENT].outcome != CHECK_NOT_OBSERVED) {
+        require(guarantee, location, CHECK_REPLACEMENT);
+    }
+}
+
+static struct guarantee conclude_backups(const struct check_location *backups,
+                                         const struct check_location *keys)
+{
+    struct guarantee result = {.name = "backups", .text = "backups can be stored and read"};
+    require_storage(&result, backups);
+    require_storage(&result, keys);
+    if (result.verdict == GUARANTEE_UNKNOWN && has_failed(backups, CHECK_DELETION)) {
+        result.text = "no large object was tested, because it could not have been deleted";
+    }
+    result.needs_attention = result.verdict != GUARANTEE_YES;
+    return result;
+}
+
+static struct guarantee conclude_pruning(const struct check_location *backups)
+{
+    struct guarantee result = {.name = "pruning", .text = "old backups can be deleted"};
+    require_deletion(&result, backups);
+    if (result.verdict == GUARANTEE_LIMITED) {
+        result.text = "deleted backups use space until soft delete discards them";
+    }
+    result.needs_attention = result.verdict > GUARANTEE_LIMITED;
+    return result;
+}
+
+static struct guarantee conclude_erasure(const struct check_location *keys)
+{
+    struct guarantee result = {
+        .name = "erasure", .text = "a deleted subject key leaves no copy that the server lists"};
+    require_deletion(&result, keys);
+    if (result.verdict == GUARANTEE_LIMITED || result.verdict == GUARANTEE_NO) {
+        result.remedy = "to keep that setting, set subject_keys_url to a location without it";
+    }
+    require(&result, keys, CHECK_STORED_KEYS);
+    require(&result, keys, CHECK_UNFINISHED);
+    result.needs_attention = result.verdict != GUARANTEE_YES;
+    return result;
+}
+
+static struct guarantee conclude_immutability(const struct check_location *backups)
+{
+    struct guarantee result = {.name = "immutability",
+                               .text = "the server protects locked backups from deletion"};
+    enum sr_target_lock mode = backups->settings.object_lock_mode;
+    require(&result, backups, CHECK_LOCK_STORED);
+    require(&result, backups, CHECK_LOCK_ENFORCED);
+    result.needs_attention = mode != SR_TARGET_LOCK_NONE && result.verdict != GUARANTEE_YES;
+    if (sr_target_is_local(backups->settings.url)) {
+        result.verdict = GUARANTEE_NO;
+        result.text = "a directory has no object lock";
+    } else if (has_failed(backups, CHECK_LOCK_STORED)) {
+        result.remedy = sr_target_remedies(backups->settings.url)->object_lock;
+    } else if (has_failed(backups, CHECK_LOCK_ENFORCED)) {
+        result.remedy = "use a server that enforces locks";
+    } else if (result.verdict == GUARANTEE_YES && mode == SR_TARGET_LOCK_GOVERNANCE) {
+        result.verdict = GUARANTEE_LIMITED;
+        result.text = "privileged credentials, possibly these, can remove a governance lock";
+        result.remedy = "use the mode compliance";
+    }
+    return result;
+}
+
+/* The region of a directory is the operator's statement, which no test could confirm. */
+static bool lacks_region(const struct check_location *location)
+{
+    return sr_target_is_local(location->settings.url)
+               ? has_failed(location, CHECK_REGION)
+               : location->results[CHECK_REGION].outcome != CHECK_OK;
+}
+
+static struct guarantee conclude_residency(const struct check_location *backups,
+                                           const struct check_location *keys)
+{
+    struct guarantee result = {.name = "residency", .text = "the server reports an allowed region"};
+    require(&result, backups, CHECK_REGION);
+    require(&result, keys, CHECK_REGION);
+    if (result.verdict == GUARANTEE_NO) {
+        result.remedy = "use a bucket in an allowed region, set region to it, and allow reading "
+                        "the bucket's location";
+    }
+    result.needs_attention = backups->settings.allowed_regions_count > 0 &&
+                             (lacks_region(backups) || lacks_region(keys));
+    return result;
+}
+
+void guarantees_conclude(const struct check_location *backups, const struct check_location *keys,
+                         struct guarantee ret[GUARANTEE_COUNT])
+{
+    ret[0] = conclude_backups(backups, keys);
+    ret[1] = conclude_pruning(backups);
+    ret[2] = conclude_erasure(keys);
+    ret[3] = conclude_immutability(backups);
+    ret[4] = conclude_residency(backups, keys);
+}
