@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Builds Go programs into the build directory: the latest etcd, its client, and the storage tests of Kubernetes."""
+"""Builds Go programs into the build directory: the latest etcd, its client, the storage tests of Kubernetes, and servers."""
 
 import fcntl
 import functools
@@ -47,3 +47,18 @@ def program(name):
         subprocess.run(["go", *command, "-buildvcs=false", "-o", path, package], cwd=SOURCE / module,
                        check=True, env=USER)
     return path
+
+
+def install(package, version):
+    """Builds a published program, once, and returns its path. Skips the test if Go is not installed."""
+    name = package.rpartition("/")[2]
+    directory = BUILD / "tests" / "servers" / f"{name}-{version}"
+    directory.mkdir(parents=True, exist_ok=True)
+    with open(directory / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not (directory / name).exists():
+            if user_program("go") is None:
+                pytest.skip(f"Go is not installed, and {name} is built from source")
+            subprocess.run(["go", "install", *QUICKLY, f"{package}@{version}"], cwd=directory, check=True,
+                           env={**USER, "GOBIN": str(directory)})
+    return directory / name
