@@ -262,9 +262,10 @@ erasure:
 #   # after a rename, a new series starts beside the existing backups. Credentials are in each node's file.
 #   targets:
 #     - name: paris # identifies the target in the catalog and in metrics
-#       url: s3://records-backups/strongroom # s3://BUCKET/PREFIX, or file:///DIRECTORY
-#       region: eu-west-3 # the target's region, also used to sign requests; default us-east-1
-#       # The server. Default: https://s3.REGION.amazonaws.com. Only a loopback address may use http://.
+#       # s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX, gs://BUCKET/PREFIX, or file:///DIRECTORY
+#       url: s3://records-backups/strongroom
+#       region: eu-west-3 # the target's region; S3 also signs requests with it, by default us-east-1
+#       # The server. Default: that of AWS, Azure, or Google. Only a loopback address may use http://.
 #       endpoint: https://s3.eu-west-3.example
 #       virtual_host: false # true: https://BUCKET.HOST/KEY instead of https://HOST/BUCKET/KEY
 #       storage_class: STANDARD_IA # the storage class of uploaded objects; default: the bucket's
@@ -277,13 +278,16 @@ erasure:
 #       # is none, governance, or compliance. The bucket must have been created with object lock.
 #       object_lock_mode: governance
 #       object_lock_days: 30 # how long a backup is locked, 1 to 36500; only with a mode
-#       # Subject keys must never be locked. If the bucket locks objects by default, they need another
-#       # location. The other settings of this target apply to it too.
+#       # Subject keys must never be locked. If the bucket locks objects by default, or has soft delete, they need
+#       # another location: a directory, or a bucket of the same kind. The other settings of this target apply to it too.
 #       # subject_keys_url: s3://records-keys/strongroom
 #       checksum_sha256: true # make the server store a checksum too
-#       # Only for Google Cloud Storage, where no erasure is complete without it: states that soft delete is off
+#       # Only for s3:// on Cloud Storage, where no erasure is complete without it: states that soft delete is off
 #       # where subject keys are or were stored, and that no soft-deleted subject key is left.
 #       soft_delete_disabled: false
+#       # Only for azure://, where allowed_regions requires it: the resource group of the storage account, and of
+#       # that in subject_keys_url. Only Azure Resource Manager reports the region of an account.
+#       # resource_group: /subscriptions/ID/resourceGroups/NAME
 #     - name: vault # mounted storage
 #       url: file:///mnt/vault/strongroom # the directory must exist
 #       region: eu-central-1 # not verified

@@ -92,6 +92,13 @@ int sr_config_open_subject_keys(const struct sr_config_target *from, struct sr_t
     if (from->subject_keys_url == NULL) {
         return SR_OK;
     }
+    enum sr_cloud cloud = sr_target_cloud(from->settings.url);
+    enum sr_cloud keys_cloud = sr_target_cloud(from->subject_keys_url);
+    if (cloud != SR_CLOUD_NONE && keys_cloud != SR_CLOUD_NONE && cloud != keys_cloud) {
+        return sr_err_set(err, SR_INVALID,
+                          "subject_keys_url: must be a directory, or have the same scheme as url, "
+                          "because both use the same endpoint and credentials");
+    }
     struct sr_target_config config =
         sr_target_config_for_url(from->settings, from->subject_keys_url);
     return sr_target_open(&config, ret, err) == SR_OK ? SR_OK

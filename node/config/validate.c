@@ -169,12 +169,13 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
         return SR_INVALID;
     }
     /* Apply would reject that policy forever, and the cluster would never serve. */
-    unsigned level = sr_policy_feature_level(&config->policy);
+    unsigned level = sr_policy_level_to_propose(&config->policy);
     if (level > config->cluster.max_feature_level) {
-        return sr_config_reject(source, err, "cluster.max_feature_level",
-                                "cluster.initial_policy needs feature level %u, because it has "
-                                "auth.issuers or require_verified_end_user",
-                                level);
+        return sr_config_reject(
+            source, err, "cluster.max_feature_level",
+            "cluster.initial_policy needs feature level %u, because it has "
+            "auth.issuers, require_verified_end_user, or a target on Azure or Cloud Storage",
+            level);
     }
     if (config->unstable.tick_interval_ms * 3 > config->raft.election_timeout_ms) {
         return sr_config_reject(source, err, "unstable.tick_interval",

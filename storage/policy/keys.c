@@ -82,6 +82,7 @@ static const struct sr_config_key target_keys[] = {
     TEXT("subject_keys_url", subject_keys_url),
     BOOLEAN("checksum_sha256", settings.checksum_sha256),
     BOOLEAN("soft_delete_disabled", settings.soft_delete_disabled, HIGHER),
+    TEXT("resource_group", settings.resource_group),
     {0}};
 #undef OWNER
 

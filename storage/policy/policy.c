@@ -166,7 +166,7 @@ static bool follows_gap(const struct sr_config_source *source, const char *path)
  * @policy must not pass for one of level 1. */
 static bool hides_level(const struct sr_policy *policy, const char *path)
 {
-    return (strstr(path, "auth.issuers") != NULL ||
+    return (strstr(path, "auth.issuers") != NULL || strstr(path, "resource_group") != NULL ||
             strstr(path, "require_verified_end_user") != NULL) &&
            sr_policy_feature_level(policy) < SR_LEVEL_IDENTITY_TOKENS;
 }
@@ -236,13 +236,34 @@ struct sr_policy sr_policy_without_declarations(const struct sr_policy *policy)
     return stored;
 }
 
+static unsigned max_level(unsigned a, unsigned b)
+{
+    return a > b ? a : b;
+}
+
 unsigned sr_policy_feature_level(const struct sr_policy *policy)
 {
     bool uses_tokens = policy->auth.issuers_count > 0;
     for (unsigned i = 0; policy->access != NULL && i < policy->access->roles_count; i++) {
         uses_tokens |= policy->access->roles[i].require_verified_end_user_count > 0;
     }
-    return uses_tokens ? SR_LEVEL_IDENTITY_TOKENS : 1;
+    unsigned level = uses_tokens ? SR_LEVEL_IDENTITY_TOKENS : 1;
+    for (unsigned i = 0; policy->backup != NULL && i < policy->backup->targets_count; i++) {
+        const struct sr_target_config *settings = &policy->backup->targets[i].settings;
+        level = max_level(level, sr_target_feature_level(settings->url));
+        level = max_level(level, settings->resource_group != NULL ? SR_LEVEL_CLOUD_TARGETS : 1);
+    }
+    return level;
+}
+
+unsigned sr_policy_level_to_propose(const struct sr_policy *policy)
+{
+    unsigned level = sr_policy_feature_level(policy);
+    for (unsigned i = 0; policy->backup != NULL && i < policy->backup->targets_count; i++) {
+        const char *keys_url = policy->backup->targets[i].subject_keys_url;
+        level = max_level(level, keys_url != NULL ? sr_target_feature_level(keys_url) : 1);
+    }
+    return level;
 }
 
 bool sr_policy_lists(char *const *names, size_t count, const char *name)

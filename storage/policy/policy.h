@@ -174,6 +174,10 @@ struct sr_policy sr_policy_without_declarations(const struct sr_policy *policy);
 
 /* Returns the lowest feature level (proto/level.h) at which a cluster can have @policy. */
 unsigned sr_policy_feature_level(const struct sr_policy *policy);
+/* Returns the lowest level at which a node may propose @policy. It also covers the kind of each
+ * subject_keys_url. Apply must not check that, because a member of 0.9.0 accepts any text there,
+ * and the members would diverge. */
+unsigned sr_policy_level_to_propose(const struct sr_policy *policy);
 
 /* Whether @name is one of the @count @names. */
 bool sr_policy_lists(char *const *names, size_t count, const char *name);

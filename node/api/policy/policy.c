@@ -172,7 +172,7 @@ static void handle_apply(struct sr_api *api, struct sr_call *call, ProtobufCMess
         fail_invalid(call, &err);
         return;
     }
-    unsigned level = sr_policy_feature_level(&policy);
+    unsigned level = sr_policy_level_to_propose(&policy);
     if (level > 1 && level > sr_store_feature_level(api->env->store)) {
         api_reject_after_catch_up(api, call, SR_API_UPGRADE_INCOMPLETE);
     } else if (check_issuer_roles(api, &policy, &err) == SR_OK) {
