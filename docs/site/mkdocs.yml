@@ -58,6 +58,8 @@ nav:
       - Protect data:
           - Backups: docs/operations/backups.md
           - Backup targets: docs/operations/targets.md
+          - Azure Blob Storage: docs/operations/azure.md
+          - Google Cloud Storage: docs/operations/cloud-storage.md
           - What protects against what: docs/operations/resilience.md
           - Standbys: docs/operations/standby.md
           - Users and roles: docs/operations/users.md

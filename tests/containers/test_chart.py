@@ -98,3 +98,25 @@ def test_the_example_application_matches_the_issuer_and_the_network_policy(tools
     sources = {rule["ports"][0]["port"]: rule["from"] for rule in rendered(sandbox, "network-policy", TOKEN_VALUES)["spec"]["ingress"]}
     assert {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": metadata["namespace"]}},
             "podSelector": {"matchLabels": metadata["labels"]}} in sources[2379]
+
+
+def test_the_members_and_the_console_get_access_to_backup_targets(tools, sandbox):
+    access = {"azureClientId": "00000000-0000-0000-0000-000000000002", "secretName": "keys",
+              "googleServiceAccount": "records@project.iam.gserviceaccount.com"}
+    account = rendered(sandbox, "service-account", {"backupAccess": access, "members": {"n1": {"state": "maintenance"}}})["metadata"]
+    assert account["annotations"] == {"azure.workload.identity/client-id": access["azureClientId"],
+                                      "iam.gke.io/gcp-service-account": access["googleServiceAccount"]}
+    template = "helm template records $SOURCE/deploy/kubernetes/chart --is-upgrade -f values.yaml"
+    objects = list(yaml.safe_load_all(sandbox.run(template)))
+    pods = [made["spec"]["template"] for made in objects if made["kind"] in ("StatefulSet", "Deployment")]
+    assert len(pods) == 4
+    for pod in pods:
+        assert pod["metadata"]["labels"]["azure.workload.identity/use"] == "true"
+        assert pod["spec"]["serviceAccountName"] == account["name"]
+        assert {"name": "backup-credentials", "secret": {"secretName": "keys", "defaultMode": 0o440}} in pod["spec"]["volumes"]
+        assert "/etc/backup-credentials" in [mount["mountPath"] for mount in pod["spec"]["containers"][0]["volumeMounts"]]
+    by_kind = {made["kind"]: made for made in objects}
+    assert "serviceAccountName" not in by_kind["Job"]["spec"]["template"]["spec"]  # it runs before the account exists
+    assert by_kind["NetworkPolicy"]["spec"]["policyTypes"] == ["Ingress"]  # the metadata services stay reachable
+    own = sandbox.run(f"{template} --set serviceAccountName=own")
+    assert "kind: ServiceAccount" not in own and own.count("serviceAccountName") == own.count('serviceAccountName: "own"') == 5

@@ -1,0 +1,196 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`strongroom backup check-target` reports what a server really does, and harms nothing that is stored there."""
+import datetime
+import json
+import queue
+import signal
+import subprocess
+
+import pytest
+import yaml
+
+from harness.backup.fleet import Fleet
+from harness.cloud.azure import AzureModel
+from harness.cloud.emulators import Azurite, FakeGcs
+from harness.cloud.gcs import GcsModel
+from harness.cloud.model import LOSE_REQUEST
+from harness.cluster import LONG_TIMEOUT_S, ROOT, STRONGROOM
+from harness.runbook import blocks_of
+
+COMMAND = [STRONGROOM, "backup", "check-target"]
+LOCK = ["--object-lock-mode=compliance", "--no-wait"]
+INCOMPLETE, USAGE, UNMET = 1, 2, 8
+PLAIN = {"backups": "yes", "pruning": "yes", "erasure": "yes", "immutability": "unknown", "residency": "unknown"}
+
+
+@pytest.fixture(params=[AzureModel, GcsModel])
+def service(request, tmp_path):
+    with request.param(tmp_path / "server") as server:
+        yield server
+
+
+def options_of(bucket):
+    settings = {"from": bucket.url, **bucket.policy_settings, **bucket.node_settings}
+    return [f"--{name.replace('_', '-')}={value}" for name, value in settings.items()]
+
+
+def run(*options, code=0, env=None):
+    done = subprocess.run([*COMMAND, *options], capture_output=True, text=True, timeout=LONG_TIMEOUT_S, env=env)
+    assert done.returncode == code, done.stdout + done.stderr
+    return done
+
+
+class Check:
+    """Runs the command. tests, texts, and left describe the location of the backups."""
+
+    def __init__(self, *options, **more):
+        self.report = json.loads(run(*options, "--json", **more).stdout)
+        location = self.report["locations"][0]
+        self.tests = {row["name"]: row["result"] for row in location["tests"]}
+        self.texts = {row["name"]: row["text"] for row in location["tests"]}
+        self.verdicts = {row["name"]: row["result"] for row in self.report["guarantees"]}
+        self.left, self.folder = location["left"], location["folder"]
+
+
+def seconds_left(copy, server):
+    return datetime.datetime.fromisoformat(copy["until"]).timestamp() - server.now()
+
+
+def test_a_directory_is_left_as_it_was(tmp_path):
+    (tmp_path / "subjects").mkdir()
+    (tmp_path / "subjects/keys").write_text("keys")
+    check = Check(f"--from=file://{tmp_path}", "--region=here", "--allowed-region=here")
+    assert check.verdicts == {**PLAIN, "immutability": "no"}
+    assert check.tests["region"] == "not observed" and "snapshots" in check.report["not_visible"]
+    assert sorted(path.name for path in tmp_path.rglob("*")) == ["keys", "subjects"]
+    assert "yes" not in Check(f"--from=file://{tmp_path}/unmounted", code=INCOMPLETE).verdicts.values()
+
+
+@pytest.mark.parametrize("options, message", [
+    ([], "either --from"), (["--target=far"], "no backup target far"), (["--from=ftp://a"], "azure://"),
+    (["--from=gs://bucket", "--object-lock-mode=on"], "governance or compliance")])
+def test_invalid_options(options, message):
+    assert message in run(*options, code=USAGE).stderr
+
+
+def test_ceph_enforces_a_lock_whose_object_is_deleted_afterward(locked, tmp_path):
+    fleet = Fleet(locked, tmp_path)
+    node = fleet.cluster.nodes[0]
+    node.backup["targets"][0].update(object_lock_mode="compliance", object_lock_days=30)
+    node.write_config()
+    check = Check("--config", node.config_path, "--target=far")
+    fleet.cluster.close()
+    assert check.verdicts == {**PLAIN, "immutability": "yes"} and check.tests["versions"] == "ok"
+    assert check.left == []
+    for listing in "versions", "uploads":
+        assert locked.client.call("GET", f"/{locked.bucket}", {listing: ""}).values("Key") == []
+
+
+def test_ceph_without_locks_or_a_named_region(s3):
+    check = Check("--from", s3.url, "--endpoint", s3.ceph.endpoint, "--ca-file", s3.ceph.ca, "--region=mars",
+                  "--allowed-region=mars", *LOCK, env=s3.environment, code=UNMET)
+    assert check.verdicts == {**PLAIN, "backups": "no", "immutability": "no"}
+    assert check.tests["region"] == "not observed"
+
+
+@pytest.mark.parametrize("versioning", [False, True])
+def test_a_bucket_is_left_as_it_was(service, versioning):
+    bucket = service.make_bucket(versioning=versioning)
+    others = [bucket.write(name, b"other") for name in ("subjects/keys", "check-0000000000000000/small")]
+    aws = {"AWS_REGION": "mars", "AWS_ENDPOINT_URL": "http://127.0.0.1:1", "AWS_PROFILE": "other"}
+    check = Check(*options_of(bucket), env=aws)
+    assert check.verdicts == PLAIN and check.tests["versions"] == ("ok" if versioning else "not observed")
+    assert check.left == [] and bucket.copies() == others
+
+
+def test_soft_delete_delays_erasure(service):
+    bucket = service.make_bucket(soft_delete_days=7)
+    check = Check(*options_of(bucket), code=UNMET)
+    assert check.verdicts == {**PLAIN, "pruning": "limited", "erasure": "limited"}
+    assert "for 7 days" in check.texts["deletion"]
+    assert sorted(bucket.key(copy["object"]) for copy in check.left) == sorted(copy.key for copy in bucket.copies())
+    assert all(6 < seconds_left(copy, service) / 86400 < 8.1 for copy in check.left)
+
+
+@pytest.mark.parametrize("settings", [{"retention_days": 365}, {"denied": {"delete"}}], ids=["retention", "denied"])
+def test_a_bucket_that_deletes_nothing_gets_no_large_object_and_proves_no_lock(service, settings):
+    bucket = service.make_bucket(object_lock=True, **settings)
+    check = Check(*options_of(bucket), *LOCK, code=UNMET)
+    assert check.verdicts == {**PLAIN, "backups": "unknown", "pruning": "no", "erasure": "no"}
+    assert check.tests["lock enforced"] == check.tests["large upload"] == "not tested"
+    assert f"remove {check.folder}" in check.texts["deletion"]
+    assert len(check.left) == len(bucket.copies()) and sum(len(copy.content) for copy in bucket.copies()) < 2000
+
+
+def test_a_lock_is_short_by_the_clock_of_the_server(service):
+    bucket = service.make_bucket(object_lock=True)
+    service.advance(days=-400)
+    check = Check(*options_of(bucket), "--object-lock-mode=governance", "--no-wait")
+    assert check.tests["lock enforced"] == "ok" and check.verdicts["immutability"] == "limited"
+    [left], [copy] = check.left, bucket.copies()
+    assert len(copy.content) == 1 and copy.retain_until - service.now() <= 15 and seconds_left(left, service) <= 15
+
+
+def test_a_bucket_in_another_region(service):
+    bucket = service.make_bucket()
+    options = [*options_of(bucket), "--allowed-region", bucket.location]
+    if isinstance(service, AzureModel):
+        options += ["--resource-group", bucket.resource_group]
+    bucket.configure(location="far-away")
+    assert Check(*options, code=UNMET).verdicts == {**PLAIN, "backups": "no", "residency": "no"}
+
+
+def test_an_interrupted_check_cleans_up(service):
+    bucket, started = service.make_bucket(versioning=True), queue.Queue()
+
+    def interrupt(request):
+        if len(request.body) > 1 << 20:
+            service.hook = None
+            started.get().send_signal(signal.SIGINT)
+    service.hook = interrupt
+    with subprocess.Popen([*COMMAND, *options_of(bucket)], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
+        started.put(process)
+        _, errors = process.communicate(timeout=LONG_TIMEOUT_S)
+    assert process.returncode == INCOMPLETE and "interrupted" in errors and bucket.copies() == []
+
+
+def test_an_outage_is_no_verdict(service, s3, tmp_path):
+    bucket, fleet = service.make_bucket(), Fleet(s3, tmp_path)
+    node = fleet.cluster.nodes[0]
+    node.backup["targets"] = [{"name": "far", "url": bucket.url, **bucket.policy_settings, **bucket.node_settings, "max_attempts": 1}]
+    node.write_config()
+    service.hook = lambda request: LOSE_REQUEST if request.method == "DELETE" else None
+    check = Check("--config", node.config_path, "--target=far", code=INCOMPLETE)
+    fleet.cluster.close()
+    assert set(check.verdicts.values()) == {"unknown"} and len(check.left) == len(bucket.copies()) > 0
+
+
+def test_the_policy_and_the_output_in_the_guide(service, tmp_path):
+    page = ROOT / "docs/operations" / ("azure.md" if isinstance(service, AzureModel) else "cloud-storage.md")
+    policy = yaml.safe_load(blocks_of(page, "yaml")[0])
+    [target] = policy["backup"]["targets"]
+    bucket, keys = service.make_bucket(object_lock=True, soft_delete_days=7), service.make_bucket()
+    target.update(url=bucket.url, subject_keys_url=keys.url, endpoint=service.endpoint)
+    subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", tmp_path / "key"], check=True, capture_output=True)
+    policy["backup"]["recovery_keys"] = [str(tmp_path / "key")]
+    (tmp_path / "policy.yaml").write_text(yaml.safe_dump(policy))
+    output = run("--policy", tmp_path / "policy.yaml", "--target", target["name"], "--no-wait",
+                 "--credentials-file", bucket.node_settings["credentials_file"]).stdout
+    assert blocks_of(page, "console")[0].split("...\n")[1] in output
+    assert f"{keys.url} (subject keys)" in output and keys.copies() == []
+
+
+def test_azurite_has_neither_versions_nor_locks(tmp_path):
+    with Azurite(tmp_path) as server:
+        check = Check(*options_of(server.make_bucket()), *LOCK, code=UNMET)
+    assert check.verdicts == {**PLAIN, "backups": "no", "immutability": "no"}
+    assert {name: result for name, result in check.tests.items() if result != "ok"} == {
+        "region": "not tested", "versions": "not observed", "lock stored": "failed", "lock enforced": "not tested"}
+
+
+def test_fake_gcs_server_does_not_enforce_locks(tmp_path):
+    with FakeGcs(tmp_path) as server:
+        check = Check(*options_of(server.make_bucket(versioning=True)), *LOCK, code=UNMET)
+    assert check.verdicts["immutability"] == "no"
+    assert {name: result for name, result in check.tests.items() if result != "ok"} == {
+        "region": "not tested", "lock enforced": "failed"}
