@@ -1,7 +1,8 @@
 strongroom_library(sr_target
     SOURCES deletion_check.c detached.c file_target.c kinds.c target.c
-        http/http.c http/retry.c http/stall_detector.c http/xml.c
-        s3/list.c s3/object.c s3/put.c s3/request.c s3/s3.c
+        http/http.c http/retry.c http/stall_detector.c http/url.c http/xml.c
+        bucket/bucket.c bucket/download.c bucket/parts.c bucket/request.c
+        s3/list.c s3/object.c s3/protocol.c s3/put.c s3/s3.c
 
         credentials/aws.c credentials/credentials.c credentials/parse.c
     LINK sr_base PkgConfig::libcurl PkgConfig::expat PkgConfig::openssl)

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs HTTPS exchanges with libcurl 7.88 (Debian 12) or later. Two of its behaviors matter here:
- *
- * - It signs the value of the x-amz-content-sha256 header, but never adds that header, which S3
- *   requires.
- * - It signs the path and query exactly as given. So the query must be sorted, every parameter
- *   needs a "=", and everything but unreserved characters must be encoded.
+ * Runs HTTPS exchanges with libcurl 7.88 (Debian 12) or later. It knows no storage service:
+ * the caller supplies all request headers, and interprets the response.
  */
 #include "storage/target/http/http.h"
 
@@ -34,11 +30,12 @@
 /* The server or a proxy may still be writing a body after its last byte is sent, so the stall
  * timeout grows by one millisecond per this many bytes. */
 #define BYTES_PER_MS 1024
+/* The limit for all headers of a response. */
+#define HEADERS_BYTES_MAX ((size_t)256 * 1024)
 
 struct sr_http {
     struct sr_http_options options;
     CURLM *multi;
-    char signature[96]; /* "aws:amz:REGION:s3" */
     unsigned running;
 };
 
@@ -59,7 +56,6 @@ int sr_http_new(const struct sr_http_options *options, struct sr_http **ret, str
     }
     struct sr_http *http = sr_zalloc(sizeof(*http));
     http->options = *options;
-    snprintf(http->signature, sizeof(http->signature), "aws:amz:%s:s3", options->region);
     http->multi = curl_multi_init();
     if (http->multi == NULL) {
         sr_free(http);
@@ -108,26 +104,6 @@ static int on_seek(void *arg, curl_off_t offset, int origin)
 
 /* ---- Response ---- */
 
-/* Copy the value of @line, trimmed and cut to @size. False: it is not header @name. */
-static bool match_header(const char *line, size_t line_size, const char *name, char *out,
-                         size_t size)
-{
-    size_t at = strlen(name);
-    if (line_size <= at || strncasecmp(line, name, at) != 0 || line[at] != ':') {
-        return false;
-    }
-    for (at++; at < line_size && (line[at] == ' ' || line[at] == '\t');) {
-        at++;
-    }
-    while (line_size > at && strchr("\r\n \t", line[line_size - 1]) != NULL) {
-        line_size--;
-    }
-    size_t used = line_size - at < size - 1 ? line_size - at : size - 1;
-    memcpy(out, line + at, used);
-    out[used] = 0;
-    return true;
-}
-
 /* Parses the number at *text and advances past it. Returns false if there is none. */
 static bool parse_number(const char **text, uint64_t *ret)
 {
@@ -165,65 +141,70 @@ uint64_t sr_http_time(const char *text)
     return (uint64_t)timegm(&when) * 1000;
 }
 
-/* The region goes into logs, so a server must not put arbitrary text there. */
-static void clean_region(char *region)
+static void parse_header(struct sr_http_response *response, const char *name, const char *value)
 {
-    if (region[strspn(region,
-                      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-")] != 0) {
-        region[0] = 0;
-    }
-}
-
-static void parse_header(struct sr_http_response *response, const char *line, size_t size)
-{
-    char value[SR_HTTP_VALUE_MAX];
-    const char *text = value;
     uint64_t begin = 0, number = 0;
-    if (match_header(line, size, "etag", response->etag, sizeof(response->etag)) ||
-        match_header(line, size, "x-amz-version-id", response->version,
-                     sizeof(response->version))) {
-        return;
-    }
-    if (match_header(line, size, "x-amz-bucket-region", response->region,
-                     sizeof(response->region))) {
-        clean_region(response->region);
-        return;
-    }
-    if (match_header(line, size, "x-guploader-uploadid", value, sizeof(value)) ||
-        match_header(line, size, "x-goog-metageneration", value, sizeof(value))) {
-        response->is_cloud_storage = true;
-        return;
-    }
-    if (match_header(line, size, "content-length", value, sizeof(value))) {
-        response->has_length = parse_number(&text, &response->length);
-    } else if (match_header(line, size, "content-range", value, sizeof(value))) {
+    if (strcasecmp(name, "content-length") == 0) {
+        response->has_length = parse_number(&value, &response->length);
+    } else if (strcasecmp(name, "content-range") == 0) {
         if (parse_range(value, &begin, &number)) {
             response->range_begin = begin;
             response->range_total = number;
         }
-    } else if (match_header(line, size, "retry-after", value, sizeof(value))) {
+    } else if (strcasecmp(name, "retry-after") == 0) {
         /* If it is a date, use the normal backoff. */
-        bool is_number = parse_number(&text, &number) && number <= UINT_MAX;
+        bool is_number = parse_number(&value, &number) && number <= UINT_MAX;
         response->retry_after_s = is_number ? (unsigned)number : 0;
-    } else if (match_header(line, size, "date", value, sizeof(value))) {
+    } else if (strcasecmp(name, "date") == 0) {
         response->date_ms = sr_http_time(value);
-    } else if (match_header(line, size, "last-modified", value, sizeof(value))) {
+    } else if (strcasecmp(name, "last-modified") == 0) {
         response->modified_ms = sr_http_time(value);
-    } else if (match_header(line, size, "x-amz-object-lock-retain-until-date", value,
-                            sizeof(value))) {
-        response->retain_until_ms = sr_http_time(value);
-    } else if (match_header(line, size, "x-amz-object-lock-legal-hold", value, sizeof(value))) {
-        response->object_lock_held = strcasecmp(value, "ON") == 0;
     }
+}
+
+/* Stores the name and the trimmed value of @line, which is not NUL-terminated. */
+static void store_header(struct sr_http_response *response, const char *line, size_t size)
+{
+    const char *colon = memchr(line, ':', size);
+    if (colon == NULL || memchr(line, 0, size) != NULL) {
+        return;
+    }
+    const char *value = colon + 1;
+    const char *end = line + size;
+    while (value < end && (*value == ' ' || *value == '\t')) {
+        value++;
+    }
+    while (end > value && strchr("\r\n \t", end[-1]) != NULL) {
+        end--;
+    }
+    size_t offset = response->headers.size;
+    sr_buf_append(&response->headers, line, (size_t)(colon - line));
+    sr_buf_append_u8(&response->headers, 0);
+    sr_buf_append(&response->headers, value, (size_t)(end - value));
+    sr_buf_append_u8(&response->headers, 0);
+    const char *name = (const char *)response->headers.data + offset;
+    parse_header(response, name, name + strlen(name) + 1);
+}
+
+const char *sr_http_header(const struct sr_http_response *response, const char *name)
+{
+    for (size_t offset = 0; offset < response->headers.size;) {
+        const char *stored = (const char *)response->headers.data + offset;
+        const char *value = stored + strlen(stored) + 1;
+        if (strcasecmp(stored, name) == 0) {
+            return value;
+        }
+        offset += strlen(stored) + strlen(value) + 2;
+    }
+    return "";
 }
 
 /* Also called for each new status line, because the previous response was 100 Continue. */
 static void clear_response(struct sr_http_response *response)
 {
-    struct sr_buf body = response->body;
-    sr_buf_clear(&body);
-    memset(response, 0, sizeof(*response));
-    response->body = body;
+    sr_buf_clear(&response->headers);
+    sr_buf_clear(&response->body);
+    *response = (struct sr_http_response){.headers = response->headers, .body = response->body};
 }
 
 /* Parses the status from "HTTP/1.1 200 OK", which is not NUL-terminated. Returns 0 if invalid. */
@@ -251,8 +232,11 @@ static size_t on_header(char *line, size_t one, size_t size, void *arg)
         if (exchange->response.status == 0) {
             return 0;
         }
+    } else if (exchange->response.headers.size + size > HEADERS_BYTES_MAX) {
+        exchange->response_too_large = true;
+        return 0;
     } else {
-        parse_header(&exchange->response, line, size);
+        store_header(&exchange->response, line, size);
     }
     return size;
 }
@@ -309,6 +293,16 @@ static int on_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_o
 
 #define SET(option, value) (curl_easy_setopt(curl, option, value) == CURLE_OK)
 
+static bool set_body(CURL *curl, struct sr_http_exchange *exchange)
+{
+    return (exchange->body_size >= EXPECT_BYTES ||
+            SET(CURLOPT_EXPECT_100_TIMEOUT_MS, (long)EXPECT_SMALL_MS)) &&
+           SET(CURLOPT_READFUNCTION, on_read) && SET(CURLOPT_READDATA, exchange) &&
+           SET(CURLOPT_SEEKFUNCTION, on_seek) && SET(CURLOPT_SEEKDATA, exchange) &&
+           SET(CURLOPT_UPLOAD_BUFFERSIZE, 256L * 1024) &&
+           SET(CURLOPT_MAX_SEND_SPEED_LARGE, (curl_off_t)exchange->bytes_per_second);
+}
+
 static bool set_method(CURL *curl, struct sr_http_exchange *exchange)
 {
     switch (exchange->method) {
@@ -320,17 +314,12 @@ static bool set_method(CURL *curl, struct sr_http_exchange *exchange)
     case SR_HTTP_DELETE:
         return SET(CURLOPT_CUSTOMREQUEST, "DELETE");
     case SR_HTTP_POST:
-        return SET(CURLOPT_POST, 1L) && SET(CURLOPT_POSTFIELDS, exchange->body) &&
+        return SET(CURLOPT_POST, 1L) && set_body(curl, exchange) &&
                SET(CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)exchange->body_size);
     case SR_HTTP_PUT:
         return SET(CURLOPT_UPLOAD, 1L) &&
                SET(CURLOPT_INFILESIZE_LARGE, (curl_off_t)exchange->body_size) &&
-               (exchange->body_size >= EXPECT_BYTES ||
-                SET(CURLOPT_EXPECT_100_TIMEOUT_MS, (long)EXPECT_SMALL_MS)) &&
-               SET(CURLOPT_READFUNCTION, on_read) && SET(CURLOPT_READDATA, exchange) &&
-               SET(CURLOPT_SEEKFUNCTION, on_seek) && SET(CURLOPT_SEEKDATA, exchange) &&
-               SET(CURLOPT_UPLOAD_BUFFERSIZE, 256L * 1024) &&
-               SET(CURLOPT_MAX_SEND_SPEED_LARGE, (curl_off_t)exchange->bytes_per_second);
+               set_body(curl, exchange);
     }
     return false;
 }
@@ -359,12 +348,10 @@ static bool set_callbacks(CURL *curl, struct sr_http_exchange *exchange)
            SET(CURLOPT_NOPROGRESS, 0L);
 }
 
-static bool set_signature(CURL *curl, struct sr_http *http, struct sr_http_exchange *exchange)
+static bool set_headers(CURL *curl, struct sr_http_exchange *exchange)
 {
-    return SET(CURLOPT_AWS_SIGV4, http->signature) &&
-           SET(CURLOPT_USERNAME, exchange->credentials->access_key) &&
-           SET(CURLOPT_PASSWORD, exchange->credentials->secret_key) &&
-           SET(CURLOPT_HTTPHEADER, (struct curl_slist *)(uintptr_t)exchange->headers);
+    return SET(CURLOPT_HTTPHEADER, (struct curl_slist *)sr_unconst(exchange->headers)) &&
+           (exchange->configure == NULL || exchange->configure(curl, exchange->configure_arg));
 }
 
 #undef SET
@@ -396,7 +383,7 @@ int sr_http_start(struct sr_http *http, struct sr_http_exchange *exchange, struc
     CURL *curl = curl_easy_init();
     sr_check(curl != NULL);
     if (!set_method(curl, exchange) || !set_connection(curl, &http->options) ||
-        !set_callbacks(curl, exchange) || !set_signature(curl, http, exchange) ||
+        !set_callbacks(curl, exchange) || !set_headers(curl, exchange) ||
         curl_easy_setopt(curl, CURLOPT_URL, exchange->url) != CURLE_OK ||
         curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)exchange->timeout_ms) != CURLE_OK) {
         curl_easy_cleanup(curl);
@@ -458,6 +445,7 @@ void sr_http_close(struct sr_http *http, struct sr_http_exchange *exchange)
     if (exchange->curl != NULL) {
         detach(http, exchange);
     }
+    sr_buf_close(&exchange->response.headers);
     sr_buf_close(&exchange->response.body);
 }
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * HTTPS requests by libcurl, signed with AWS Signature Version 4. Several run at a time on the
- * caller's thread. Each is tried once; s3_request.c decides about retries. Inside storage/target
- * only.
+ * Makes HTTPS requests with libcurl. Several run at a time on the
+ * caller's thread. Each is tried once; bucket/request.c decides about retries. Inside
+ * storage/target only.
  */
 #ifndef SR_STORAGE_TARGET_HTTP_HTTP_H
 #define SR_STORAGE_TARGET_HTTP_HTTP_H
@@ -15,7 +15,6 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/rfc3339.h"
-#include "storage/target/credentials/credentials.h"
 #include "storage/target/http/stall_detector.h"
 #include "storage/target/target.h"
 
@@ -27,7 +26,6 @@ enum sr_http_method { SR_HTTP_GET, SR_HTTP_HEAD, SR_HTTP_PUT, SR_HTTP_POST, SR_H
 
 /* Strings are borrowed for as long as the object lives. */
 struct sr_http_options {
-    const char *region;
     const char *ca_file;
     const char *proxy;
     bool plain; /* http:// is allowed */
@@ -44,22 +42,19 @@ struct sr_http_response {
     uint64_t range_begin, range_total;
     uint64_t date_ms; /* the server's clock */
     uint64_t modified_ms;
-    uint64_t retain_until_ms;
     unsigned retry_after_s;
-    bool object_lock_held; /* a legal hold */
-    bool is_cloud_storage; /* it has a header of Google Cloud Storage */
-    char etag[SR_HTTP_VALUE_MAX];
-    char version[SR_HTTP_VALUE_MAX];
-    char region[64];
-    struct sr_buf body; /* of an error, or if there is no on_data callback */
+    struct sr_buf headers; /* for sr_http_header: NUL-terminated names and values */
+    struct sr_buf body;    /* of an error, or if there is no on_data callback */
 };
 
 struct sr_http_exchange {
     /* ---- Set by the caller, and kept until done ---- */
     enum sr_http_method method;
-    const char *url;                  /* path and query as they are to be signed */
-    const struct curl_slist *headers; /* x-amz-content-sha256 among them */
-    const struct sr_credentials *credentials;
+    const char *url; /* path and query as they are to be signed */
+    const struct curl_slist *headers;
+    /* Sets further options of libcurl, and returns whether it accepted them. May be NULL. */
+    bool (*configure)(CURL *curl, void *arg);
+    void *configure_arg;
     const void *body;
     size_t body_size;
     uint64_t bytes_per_second; /* of a body, either way; 0: no limit */
@@ -93,8 +88,7 @@ struct sr_http_exchange {
 
 struct sr_http;
 
-/* Creates an HTTP client. Errors: SR_NETWORK if libcurl fails to initialize, SR_INVALID if it
- * cannot sign. */
+/* Creates an HTTP client. Errors: SR_NETWORK if libcurl fails to initialize. */
 int sr_http_new(const struct sr_http_options *options, struct sr_http **ret, struct sr_err *err);
 void sr_http_free(struct sr_http *http); /* nothing may be running; NULL is fine */
 /* Starts @exchange. Zero-initialize it before its first use; later starts clear the old results.
@@ -106,6 +100,10 @@ void sr_http_step(struct sr_http *http, unsigned wait_ms);
 void sr_http_close(struct sr_http *http, struct sr_http_exchange *exchange);
 /* Any thread: make a waiting sr_http_step return. */
 void sr_http_wake(struct sr_http *http);
+
+/* Returns the value of the response header @name, or "". It belongs to @response, and can contain
+ * any text. */
+const char *sr_http_header(const struct sr_http_response *response, const char *name);
 
 /* Parses a server's time in UTC, in the format of HTTP or ISO 8601. Unlike sr_rfc3339_parse, it
  * ignores what follows the seconds. Returns ms since 1970, or 0 if @text is invalid. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Classifies failures by the most specific information available: libcurl's result, then S3's error
- * code, then the HTTP status.
+ * Classifies failures by the most specific information available: libcurl's result, then the
+ * service's error code, then the HTTP status. No code has different meanings in two services, so
+ * one table serves all.
  */
 #include "storage/target/http/retry.h"
 
@@ -42,6 +43,7 @@ struct known_errors {
 };
 
 static const struct known_errors known_errors[] = {
+    /* Amazon S3 API Reference, "Error responses". */
     {"ExpiredToken", {SR_REJECTED, true, true, "the session token has expired"}},
     {"ExpiredTokenException", {SR_REJECTED, true, true, "the session token has expired"}},
     {"TokenRefreshRequired", {SR_REJECTED, true, true, "the session token has expired"}},
@@ -64,6 +66,28 @@ static const struct known_errors known_errors[] = {
     {"PermanentRedirect", {SR_REJECTED, false, false, "the bucket is in another region"}},
     {"AuthorizationHeaderMalformed",
      {SR_REJECTED, false, false, "check that region matches the bucket's region"}},
+    /* Azure Storage REST API Reference, "Status and error codes". */
+    {"AuthenticationFailed",
+     {SR_REJECTED, true, true, "the key or the signature is wrong, or has expired"}},
+    {"AuthorizationFailure",
+     {SR_REJECTED, true, true, "check the account's firewall, and the scope of the credentials"}},
+    {"AuthorizationPermissionMismatch",
+     {SR_REJECTED, true, true, "the role or the signature lacks a permission"}},
+    {"BlobAlreadyExists", {SR_EXISTS, false, false, NULL}},
+    {"BlobArchived", {SR_REJECTED, false, false, "rehydrate the blob from the archive tier"}},
+    {"BlobBeingRehydrated",
+     {SR_REJECTED, false, false, "wait until the blob has left the archive tier"}},
+    {"BlobImmutableDueToLegalHold", {SR_REJECTED, false, false, "the object is locked"}},
+    {"BlobImmutableDueToPolicy", {SR_REJECTED, false, false, "the object is locked"}},
+    {"InvalidBlockList",
+     {SR_AGAIN, false, false, "another writer has discarded the uploaded blocks"}},
+    {"LeaseIdMissing", {SR_REJECTED, false, false, "another program holds a lease on the blob"}},
+    {"Md5Mismatch", {SR_CORRUPT, true, false, NULL}},
+    /* Cloud Storage, "HTTP status and error codes for JSON". */
+    {"objectUnderActiveHold", {SR_REJECTED, false, false, "the object is locked"}},
+    {"orgPolicyConstraintFailed", {SR_REJECTED, false, false, NULL}},
+    {"rateLimitExceeded", {SR_AGAIN, true, false, NULL}},
+    {"retentionPolicyNotMet", {SR_REJECTED, false, false, "the object is locked"}},
 };
 
 static struct sr_retry_decision classify_status(long http_status)

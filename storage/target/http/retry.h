@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Classifies failed S3 requests and computes retry delays. All functions are pure. Internal to
+ * Classifies failed requests and computes retry delays. All functions are pure. Internal to
  * storage/target.
  */
 #ifndef SR_STORAGE_TARGET_HTTP_RETRY_H
@@ -21,7 +21,7 @@ struct sr_retry_decision {
 
 /* Classifies an exchange with no response or an incomplete one. */
 struct sr_retry_decision sr_retry_transport(CURLcode result);
-/* Classifies a response. @code is S3's error code, such as "SlowDown", or "". */
+/* Classifies a response. @code is the service's error code, such as "SlowDown", or "". */
 struct sr_retry_decision sr_retry_response(long http_status, const char *code);
 
 /* Returns the delay before attempt @attempt (from 2). With @retry_after_s from the server, that is

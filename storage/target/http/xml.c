@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Parses S3's XML as a stream, with fixed limits on depth and text size. Document types are
+ * Parses XML as a stream, with fixed limits on depth and text size. Document types are
  * rejected, because entity expansion could make a small response grow without bound.
  */
 #include "storage/target/http/xml.h"
@@ -74,7 +74,7 @@ static void on_text(void *arg, const XML_Char *text, int size)
     state->text_size += (size_t)size;
 }
 
-/* S3 never sends a document type. */
+/* No storage service sends a document type. */
 static void on_doctype(void *arg, const XML_Char *name, const XML_Char *system,
                        const XML_Char *public, int has_internal_subset)
 {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Parses S3's XML responses with libexpat. Internal to storage/target.
+ * Parses the XML responses of S3 and Azure with libexpat. Internal to storage/target.
  */
 #ifndef SR_STORAGE_TARGET_HTTP_XML_H
 #define SR_STORAGE_TARGET_HTTP_XML_H

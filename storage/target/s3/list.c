@@ -114,29 +114,21 @@ static int on_element(void *arg, const char *parent, const char *name, const cha
     return SR_OK;
 }
 
-static void add_parameter(struct sr_buf *query, const char *name, const char *value)
-{
-    if (query->size > 0) {
-        sr_buf_append_u8(query, '&');
-    }
-    sr_buf_append(query, name, strlen(name));
-    sr_buf_append_u8(query, '=');
-    sr_s3_encode(query, value, false);
-}
-
 /* Read one page; @query is closed. */
-static int read_page(struct sr_s3 *s3, struct sr_buf *query, struct page *page, struct sr_err *err)
+static int read_page(struct sr_bucket *bucket, struct sr_buf *query, struct page *page,
+                     struct sr_err *err)
 {
     sr_buf_append_u8(query, 0);
-    SR_AUTO(sr_s3_request_close)
-    struct sr_s3_request request = {.method = SR_HTTP_GET,
-                                    .address = sr_s3_address(s3, NULL, (const char *)query->data)};
+    SR_AUTO(sr_bucket_request_close)
+    struct sr_bucket_request request = {
+        .method = SR_HTTP_GET,
+        .address = sr_bucket_address(bucket, NULL, (const char *)query->data)};
     sr_buf_close(query);
     page_clear(page);
-    int status = sr_s3_request_run(s3, &request, err);
+    int status = sr_bucket_request_run(bucket, &request, err);
     page->is_no_such_upload = strcmp(request.error.code, "NoSuchUpload") == 0;
     SR_TRY(status);
-    SR_TRY(sr_xml_read(sr_s3_response_body(&request), on_element, page, err));
+    SR_TRY(sr_xml_read(sr_bucket_response_body(&request), on_element, page, err));
     if (page->truncated && page->next_key[0] == 0) {
         return sr_err_set(err, SR_FORMAT, "a truncated list has no continuation token");
     }
@@ -157,7 +149,7 @@ static const struct operation list_versions = {"key-marker", "version-id-marker"
 static const struct operation list_uploads = {"key-marker", "upload-id-marker", "uploads"};
 
 struct listing {
-    struct sr_s3 *s3;
+    struct sr_bucket *bucket;
     const struct operation *operation;
     const char *prefix; /* within the target; NULL: the entire bucket */
     const char *after;  /* the name after which the list starts; NULL: it starts with the first */
@@ -181,25 +173,25 @@ static bool next_page(struct listing *listing, int *status, struct sr_err *err)
     }
     struct sr_buf query = {0};
     if (page->truncated) {
-        add_parameter(&query, operation->key_marker, page->next_key);
+        sr_query_add(&query, operation->key_marker, page->next_key);
     } else if (listing->after != NULL) {
-        add_parameter(&query, operation->key_marker, listing->s3->prefix);
-        sr_s3_encode(&query, listing->after, false);
+        sr_query_add(&query, operation->key_marker, listing->bucket->prefix);
+        sr_url_encode(&query, listing->after, false);
     }
     if (operation == &list_objects) {
-        add_parameter(&query, "list-type", "2");
+        sr_query_add(&query, "list-type", "2");
     }
     if (listing->prefix != NULL) {
-        add_parameter(&query, "prefix", listing->s3->prefix);
-        sr_s3_encode(&query, listing->prefix, false);
+        sr_query_add(&query, "prefix", listing->bucket->prefix);
+        sr_url_encode(&query, listing->prefix, false);
     }
     if (page->truncated && operation->id_marker != NULL) {
-        add_parameter(&query, operation->id_marker, page->next_id);
+        sr_query_add(&query, operation->id_marker, page->next_id);
     }
     if (operation->selector != NULL) {
-        add_parameter(&query, operation->selector, "");
+        sr_query_add(&query, operation->selector, "");
     }
-    *status = read_page(listing->s3, &query, page, err);
+    *status = read_page(listing->bucket, &query, page, err);
     if (operation == &list_uploads && page->is_no_such_upload) {
         *status = SR_OK; /* rclone: the bucket has never had an upload */
     } else if (*status == SR_OK && operation == &list_versions && page->lists_objects) {
@@ -212,14 +204,6 @@ static bool next_page(struct listing *listing, int *status, struct sr_err *err)
 }
 
 /* ---- Objects ---- */
-
-/* The name of @key within the target; NULL: it is not one of ours. */
-static const char *name_of(const struct sr_s3 *s3, const char *key)
-{
-    size_t size = strlen(s3->prefix);
-    return strncmp(key, s3->prefix, size) == 0 && sr_target_name_is_valid(key + size) ? key + size
-                                                                                      : NULL;
-}
 
 /* Filters the entries again, in case the server ignores the prefix or the start. */
 static bool is_selected(const struct listing *listing, const struct entry *entry, const char *name)
@@ -236,7 +220,7 @@ static int list(struct listing *listing, sr_target_each_cb each, void *arg, stru
     while (next_page(listing, &status, err)) {
         for (size_t i = 0; i < listing->page.count && status == SR_OK; i++) {
             const struct entry *entry = &listing->page.entries[i];
-            const char *name = name_of(listing->s3, entry->key);
+            const char *name = sr_bucket_name_of(listing->bucket, entry->key);
             if (is_selected(listing, entry, name)) {
                 struct sr_target_object object = {.size = entry->size,
                                                   .modified_ms = entry->when_ms};
@@ -251,45 +235,48 @@ static int list(struct listing *listing, sr_target_each_cb each, void *arg, stru
 int sr_s3_list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
                struct sr_err *err)
 {
-    struct listing listing = {sr_s3_of(target), &list_objects, prefix,
+    struct listing listing = {sr_bucket_of(target), &list_objects, prefix,
                               .page.containers = {"Contents"}};
     return list(&listing, each, arg, err);
 }
 
 /* ---- Versions ---- */
 
-static int remove_version(struct sr_s3 *s3, const char *name, const char *version,
+static int remove_version(struct sr_bucket *bucket, const char *name, const char *version,
                           struct sr_err *err)
 {
     struct sr_buf query = {0};
-    add_parameter(&query, "versionId", version);
+    sr_query_add(&query, "versionId", version);
     sr_buf_append_u8(&query, 0);
-    struct sr_s3_request request = {.method = SR_HTTP_DELETE,
-                                    .address = sr_s3_address(s3, name, (const char *)query.data)};
+    struct sr_bucket_request request = {
+        .method = SR_HTTP_DELETE,
+        .address = sr_bucket_address(bucket, name, (const char *)query.data)};
     sr_buf_close(&query);
-    int status = sr_s3_request_run(s3, &request, err);
+    int status = sr_bucket_request_run(bucket, &request, err);
     if (status == SR_FORMAT && request.exchange.response.status == 400) {
         status = sr_err_set(err, SR_REJECTED, "%s", request.err.text); /* MinIO: it is locked */
     }
-    sr_s3_request_close(&request);
+    sr_bucket_request_close(&request);
     return status;
 }
 
 /* Whether the bucket may keep deleted objects that no listing shows (decision 0227). The headers
  * also identify Cloud Storage behind another name, such as that of a private endpoint. */
-static bool may_soft_delete(const struct sr_s3 *s3)
+static bool may_soft_delete(struct sr_bucket *bucket)
 {
-    return !s3->soft_delete_disabled &&
-           (s3->is_cloud_storage || strcasestr(s3->origin, ".googleapis.com") != NULL);
+    return !bucket->config.soft_delete_disabled &&
+           (sr_s3_of(bucket)->is_cloud_storage ||
+            strcasestr(bucket->origin, ".googleapis.com") != NULL);
 }
 
 int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                         void *arg, struct sr_err *err)
 {
-    struct listing listing = {sr_s3_of(target), &list_versions, prefix,
+    struct listing listing = {sr_bucket_of(target), &list_versions, prefix,
                               .page.containers = {"Version"}};
-    bool is_unversioned = sr_s3_is_unversioned(listing.s3); /* its response identifies the server */
-    if (may_soft_delete(listing.s3)) {
+    bool is_unversioned =
+        sr_s3_is_unversioned(listing.bucket); /* its response identifies the server */
+    if (may_soft_delete(listing.bucket)) {
         return sr_err_set(err, SR_REJECTED,
                           "Cloud Storage may keep deleted objects: turn soft delete off, then set "
                           "soft_delete_disabled");
@@ -301,25 +288,26 @@ int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_
 int sr_s3_list_hidden(struct sr_target *target, const char *prefix, const char *after,
                       sr_target_each_cb each, void *arg, struct sr_err *err)
 {
-    struct listing listing = {sr_s3_of(target),
+    struct listing listing = {sr_bucket_of(target),
                               &list_versions,
                               prefix,
                               .after = strcmp(after, prefix) != 0 ? after : NULL,
                               .skips_noncurrent = true,
                               .page.containers = {"DeleteMarker"}};
-    return sr_s3_is_unversioned(listing.s3) ? SR_OK : list(&listing, each, arg, err);
+    return sr_s3_is_unversioned(listing.bucket) ? SR_OK : list(&listing, each, arg, err);
 }
 
-int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count, struct sr_err *err)
+int sr_s3_remove_versions(struct sr_bucket *bucket, const char *name, size_t *ret_count,
+                          struct sr_err *err)
 {
-    struct listing listing = {s3, &list_versions, name,
+    struct listing listing = {bucket, &list_versions, name,
                               .page.containers = {"Version", "DeleteMarker"}};
     int status = SR_OK;
     while (next_page(&listing, &status, err)) {
         for (size_t i = 0; i < listing.page.count && status == SR_OK; i++) {
-            const char *listed = name_of(s3, listing.page.entries[i].key);
+            const char *listed = sr_bucket_name_of(bucket, listing.page.entries[i].key);
             if (listed != NULL && strcmp(listed, name) == 0) {
-                status = remove_version(s3, name, listing.page.entries[i].id, err);
+                status = remove_version(bucket, name, listing.page.entries[i].id, err);
                 (*ret_count)++;
             }
         }
@@ -329,28 +317,30 @@ int sr_s3_remove_versions(struct sr_s3 *s3, const char *name, size_t *ret_count,
 
 /* ---- Unfinished uploads ---- */
 
-static int abort_upload(struct sr_s3 *s3, const char *name, const char *upload, struct sr_err *err)
+static int abort_upload(struct sr_bucket *bucket, const char *name, const char *upload,
+                        struct sr_err *err)
 {
     struct sr_buf query = {0};
-    add_parameter(&query, "uploadId", upload);
+    sr_query_add(&query, "uploadId", upload);
     sr_buf_append_u8(&query, 0);
-    struct sr_s3_request request = {.method = SR_HTTP_DELETE,
-                                    .address = sr_s3_address(s3, name, (const char *)query.data)};
+    struct sr_bucket_request request = {
+        .method = SR_HTTP_DELETE,
+        .address = sr_bucket_address(bucket, name, (const char *)query.data)};
     sr_buf_close(&query);
-    int status = sr_s3_request_run(s3, &request, err);
-    sr_s3_request_close(&request);
+    int status = sr_bucket_request_run(bucket, &request, err);
+    sr_bucket_request_close(&request);
     return status == SR_NOT_FOUND ? SR_OK : status; /* already completed or aborted */
 }
 
-static int clean_page(struct sr_s3 *s3, const struct page *page, const char *prefix,
+static int clean_page(struct sr_bucket *bucket, const struct page *page, const char *prefix,
                       uint64_t before_ms, uint64_t *count, struct sr_err *err)
 {
     for (size_t i = 0; i < page->count; i++) {
         const struct entry *entry = &page->entries[i];
-        const char *name = name_of(s3, entry->key);
+        const char *name = sr_bucket_name_of(bucket, entry->key);
         if (name != NULL && strncmp(name, prefix, strlen(prefix)) == 0 &&
             (before_ms == UINT64_MAX || (entry->when_ms != 0 && entry->when_ms < before_ms))) {
-            SR_TRY(abort_upload(s3, name, entry->id, err));
+            SR_TRY(abort_upload(bucket, name, entry->id, err));
             (*count)++;
         }
     }
@@ -360,11 +350,11 @@ static int clean_page(struct sr_s3 *s3, const struct page *page, const char *pre
 int sr_s3_clean(struct sr_target *target, const char *prefix, uint64_t before_ms,
                 uint64_t *ret_count, struct sr_err *err)
 {
-    struct listing listing = {sr_s3_of(target), &list_uploads, prefix,
+    struct listing listing = {sr_bucket_of(target), &list_uploads, prefix,
                               .page.containers = {"Upload"}};
     int status = SR_OK;
     while (next_page(&listing, &status, err)) {
-        status = clean_page(listing.s3, &listing.page, prefix, before_ms, ret_count, err);
+        status = clean_page(listing.bucket, &listing.page, prefix, before_ms, ret_count, err);
     }
     if (status != SR_OK || before_ms != UINT64_MAX) {
         return status;
@@ -375,7 +365,7 @@ int sr_s3_clean(struct sr_target *target, const char *prefix, uint64_t before_ms
     listing.pages = 0;
     while (next_page(&listing, &status, err)) {
         is_listed = true;
-        status = clean_page(listing.s3, &listing.page, prefix, before_ms, ret_count, err);
+        status = clean_page(listing.bucket, &listing.page, prefix, before_ms, ret_count, err);
     }
     return status == SR_REJECTED && !is_listed ? SR_OK : status;
 }

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs one S3 request with retries, and explains its failure.
+ * Runs one request with retries, and explains its failure.
  *
  *    IDLE ──start──► RUNNING ──response──► ENDED
  *                       ▲ └──retryable failure──► WAITING
  *                       └──────────backoff───────────┘
  *
- * The body is hashed once. The hash is signed, so the server rejects a body that was altered in
- * transit. Content-MD5 is also sent, because some servers require it for locked objects.
+ * The body is hashed once, but each attempt is signed again, because the credentials may have
+ * changed.
  */
+#include "storage/target/bucket/request.h"
+
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -20,58 +22,12 @@
 #include "base/clock.h"
 #include "base/hex.h"
 #include "base/secret.h"
-#include "storage/target/s3/s3.h"
-
-/* ---- Addresses ---- */
-
-static bool is_unreserved(char c)
-{
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-           c == '.' || c == '_' || c == '~';
-}
-
-void sr_s3_encode(struct sr_buf *out, const char *text, bool keep_slash)
-{
-    static const char digits[] = "0123456789ABCDEF";
-    for (; *text != 0; text++) {
-        unsigned char c = (unsigned char)*text;
-        if (is_unreserved(*text) || (c == '/' && keep_slash)) {
-            sr_buf_append_u8(out, c);
-        } else {
-            sr_buf_append_u8(out, '%');
-            sr_buf_append_u8(out, (uint8_t)digits[c >> 4]);
-            sr_buf_append_u8(out, (uint8_t)digits[c & 15]);
-        }
-    }
-}
-
-char *sr_s3_address(const struct sr_s3 *s3, const char *name, const char *query)
-{
-    struct sr_buf out = {0};
-    sr_buf_append(&out, s3->origin, strlen(s3->origin));
-    sr_buf_append_u8(&out, '/');
-    if (!s3->virtual_host) {
-        sr_s3_encode(&out, s3->bucket, true);
-        if (name != NULL) {
-            sr_buf_append_u8(&out, '/');
-        }
-    }
-    if (name != NULL) {
-        sr_s3_encode(&out, s3->prefix, true);
-        sr_s3_encode(&out, name, true);
-    }
-    if (query[0] != 0) {
-        sr_buf_append_u8(&out, '?');
-        sr_buf_append(&out, query, strlen(query));
-    }
-    sr_buf_append_u8(&out, 0);
-    return (char *)out.data;
-}
 
 /* ---- Errors ---- */
 
 #define CLOCK_TEXT_MAX 96
-/* S3 accepts up to 15 minutes of clock skew. Skew below this threshold is never the cause. */
+/* S3 and Azure accept up to 15 minutes of clock skew. Skew below this threshold is never the cause.
+ */
 #define SKEW_MS_MIN UINT64_C(240000)
 
 /* Reports clock skew, which causes many rejections that servers do not explain. @date_ms is the
@@ -87,12 +43,12 @@ static void compare_clocks(uint64_t date_ms, char out[CLOCK_TEXT_MAX])
 }
 
 /* Formats the failure in request->err from the retry decision and the response. */
-static void explain(struct sr_s3_request *request)
+static void explain(struct sr_bucket_request *request)
 {
     const struct sr_service_error *error = &request->error;
     const struct sr_http_exchange *exchange = &request->exchange;
     const struct sr_retry_decision *decision = &request->decision;
-    const char *region = error->region[0] != 0 ? error->region : exchange->response.region;
+    const char *region = error->region;
     char tries[32] = "";
     char clock[CLOCK_TEXT_MAX] = "";
     if (request->attempt > 1) {
@@ -118,9 +74,9 @@ static void explain(struct sr_s3_request *request)
 
 /* ---- Rejected HEAD requests ---- */
 
-static void add_range(struct sr_s3_request *request)
+static void add_range(struct sr_bucket_request *request)
 {
-    sr_s3_header(request, "range", "bytes=0-0");
+    sr_bucket_header(request, "range", "bytes=0-0");
 }
 
 static int discard_body(void *arg, const struct sr_http_response *response, const void *data,
@@ -134,17 +90,17 @@ static int discard_body(void *arg, const struct sr_http_response *response, cons
 }
 
 /* Gets the reason for a rejected HEAD, whose response has no body, by sending an equivalent GET. */
-static void fetch_error_details(struct sr_s3_request *head)
+static void fetch_error_details(struct sr_bucket_request *head)
 {
-    struct sr_s3_request get = {.method = SR_HTTP_GET,
-                                .address = sr_strdup(head->address),
-                                .best_effort = true,
-                                .prepare = add_range,
-                                .on_data = discard_body};
-    if (sr_s3_request_run(head->s3, &get, NULL) == SR_REJECTED) {
+    struct sr_bucket_request get = {.method = SR_HTTP_GET,
+                                    .address = sr_strdup(head->address),
+                                    .best_effort = true,
+                                    .prepare = add_range,
+                                    .on_data = discard_body};
+    if (sr_bucket_request_run(head->bucket, &get, NULL) == SR_REJECTED) {
         head->err = get.err;
     }
-    sr_s3_request_close(&get);
+    sr_bucket_request_close(&get);
 }
 
 /* ---- Requests ---- */
@@ -160,48 +116,48 @@ static void fetch_error_details(struct sr_s3_request *head)
 
 /* ---- Headers ---- */
 
-static void append(struct sr_s3_request *request, const char *line)
+static void add_header(struct sr_bucket_request *request, const char *name, const char *scheme,
+                       const char *value)
 {
-    struct curl_slist *longer = curl_slist_append(request->headers, line);
-    sr_check(longer != NULL);
-    request->headers = longer;
+    size_t size = strlen(name) + strlen(scheme) + strlen(value) + sizeof(": ");
+    SR_AUTO_PTR(sr_free) char *line = sr_alloc(size);
+    (void)snprintf(line, size, "%s: %s%s", name, scheme, value);
+    request->headers = curl_slist_append(request->headers, line);
+    sr_check(request->headers != NULL);
+    sr_secret_wipe(line, size); /* it may contain a token */
 }
 
-void sr_s3_header(struct sr_s3_request *request, const char *name, const char *value)
+void sr_bucket_header(struct sr_bucket_request *request, const char *name, const char *value)
 {
-    SR_AUTO_PTR(sr_free) char *line = sr_alloc(strlen(name) + strlen(value) + 3);
-    sprintf(line, "%s: %s", name, value);
-    append(request, line);
+    add_header(request, name, "", value);
 }
 
-static void add_token(struct sr_s3_request *request)
+void sr_bucket_add_bearer_token(struct sr_bucket_request *request)
 {
-    static const char name[] = "x-amz-security-token: ";
-    const char *token = request->s3->credentials->session_token;
-    size_t size = sizeof(name) + strlen(token);
-    char *line = sr_secret_alloc(size);
-    snprintf(line, size, "%s%s", name, token);
-    append(request, line);
-    sr_secret_free(line, size);
+    add_header(request, "authorization", "Bearer ", request->bucket->credentials->bearer_token);
 }
 
 /* libcurl keeps its list on the heap. Wipe it, because it contains the token. */
-static void drop_headers(struct sr_s3_request *request)
+static void drop_headers(struct sr_bucket_request *request)
 {
     for (struct curl_slist *at = request->headers; at != NULL; at = at->next) {
         sr_secret_wipe(at->data, strlen(at->data));
     }
     curl_slist_free_all(request->headers);
     request->headers = NULL;
+    sr_buf_wipe(&request->signed_address);
 }
 
-static bool digest_body(struct sr_s3_request *request)
+static bool digest_body(struct sr_bucket_request *request)
 {
-    uint8_t sha256[EVP_MAX_MD_SIZE], md5[EVP_MAX_MD_SIZE];
+    uint8_t sha256[EVP_MAX_MD_SIZE] = {0}, md5[EVP_MAX_MD_SIZE] = {0};
     unsigned sha256_size = 0, md5_size = 0;
     const void *body = request->body_size == 0 ? "" : request->body;
-    if (EVP_Digest(body, request->body_size, sha256, &sha256_size, EVP_sha256(), NULL) != 1 ||
-        EVP_Digest(body, request->body_size, md5, &md5_size, EVP_md5(), NULL) != 1) {
+    const struct sr_bucket_protocol *protocol = request->bucket->protocol;
+    if ((protocol->needs_sha256 &&
+         EVP_Digest(body, request->body_size, sha256, &sha256_size, EVP_sha256(), NULL) != 1) ||
+        (protocol->needs_md5 &&
+         EVP_Digest(body, request->body_size, md5, &md5_size, EVP_md5(), NULL) != 1)) {
         return false;
     }
     sr_hex(sha256, sha256_size, request->body_hash);
@@ -211,70 +167,60 @@ static bool digest_body(struct sr_s3_request *request)
     return true;
 }
 
-static void make_headers(struct sr_s3_request *request)
+static int make_headers(struct sr_bucket_request *request)
 {
+    if (!request->has_digest && !digest_body(request)) {
+        return sr_err_set(&request->err, SR_CRYPTO, "failed to hash the request body");
+    }
     drop_headers(request);
-    sr_s3_header(request, "x-amz-content-sha256", request->body_hash);
-    if (request->s3->credentials->session_token[0] != 0) {
-        add_token(request);
-    }
-    if (request->method == SR_HTTP_PUT || request->method == SR_HTTP_POST) {
-        sr_s3_header(request, "content-type", "application/octet-stream");
-        if (request->method == SR_HTTP_PUT || request->body_size > 0) {
-            sr_s3_header(request, "content-md5", request->body_md5);
-        }
-    }
     if (request->prepare != NULL) {
         request->prepare(request);
     }
+    return request->bucket->protocol->sign(request);
 }
 
 /* ---- Attempts ---- */
 
-static void end_request(struct sr_s3_request *request, int status)
+static void end_request(struct sr_bucket_request *request, int status)
 {
     request->status = status;
-    request->state = SR_S3_ENDED;
+    request->state = SR_BUCKET_ENDED;
 }
 
 /* Read the credentials, and count when they have changed. Never SR_NOT_FOUND, which callers would
  * take for a deleted object. */
-static int load_credentials(struct sr_s3 *s3)
+static int load_credentials(struct sr_bucket *bucket)
 {
     struct sr_credentials *fresh = sr_secret_alloc(sizeof(*fresh));
-    struct sr_credentials_source source = {.file = s3->credentials_file,
-                                           .profile = s3->profile,
-                                           .command = s3->credentials_command,
-                                           .region = s3->region,
-                                           .proxy = s3->proxy,
-                                           .ca_file = s3->ca_file,
-                                           .canceled = &s3->base.canceled};
-    int status = sr_credentials_load(&source, fresh, &s3->credentials_err);
-    s3->credentials_err.status = status == SR_NOT_FOUND ? SR_REJECTED : status;
-    s3->credentials_ns = sr_clock_monotonic_ns();
+    int status = sr_credentials_load(&bucket->source, fresh, &bucket->credentials_err);
+    bucket->credentials_err.status = status == SR_NOT_FOUND ? SR_REJECTED : status;
+    bucket->credentials_ns = sr_clock_monotonic_ns();
     if (status == SR_OK) {
-        const struct sr_credentials *now = s3->credentials;
+        const struct sr_credentials *now = bucket->credentials;
         if (strcmp(fresh->access_key, now->access_key) != 0 ||
             strcmp(fresh->secret_key, now->secret_key) != 0 ||
-            strcmp(fresh->session_token, now->session_token) != 0) {
-            s3->credentials_count++;
+            strcmp(fresh->session_token, now->session_token) != 0 ||
+            strcmp(fresh->bearer_token, now->bearer_token) != 0 ||
+            strcmp(fresh->account_key, now->account_key) != 0 ||
+            strcmp(fresh->sas, now->sas) != 0) {
+            bucket->credentials_count++;
         }
-        memcpy(s3->credentials, fresh, sizeof(*fresh));
+        memcpy(bucket->credentials, fresh, sizeof(*fresh));
     }
     sr_secret_free(fresh, sizeof(*fresh));
-    return s3->credentials_err.status;
+    return bucket->credentials_err.status;
 }
 
 /* If there are no new credentials, keep the old ones for as long as the server accepts them. */
-static int ensure_credentials(struct sr_s3 *s3)
+static int ensure_credentials(struct sr_bucket *bucket)
 {
-    const struct sr_credentials *now = s3->credentials;
-    if (now->access_key[0] == 0) {
-        return load_credentials(s3);
+    const struct sr_credentials *now = bucket->credentials;
+    if (bucket->credentials_count == 0) {
+        return load_credentials(bucket);
     }
     if (now->expires_ms != 0 && now->expires_ms < sr_clock_wall_ms() + EXPIRY_MARGIN_MS &&
-        sr_clock_monotonic_ns() - s3->credentials_ns >= RELOAD_INTERVAL_NS) {
-        (void)load_credentials(s3);
+        sr_clock_monotonic_ns() - bucket->credentials_ns >= RELOAD_INTERVAL_NS) {
+        (void)load_credentials(bucket);
     }
     return SR_OK;
 }
@@ -288,27 +234,28 @@ static struct sr_retry_decision without_credentials(int status)
 
 /* Reads the credentials again after the server has rejected this attempt's: once for each request,
  * not counting reads while their provider is unavailable. */
-static void renew_credentials(struct sr_s3_request *request)
+static void renew_credentials(struct sr_bucket_request *request)
 {
-    if (request->credentials_count != request->s3->credentials_count ||
+    if (request->credentials_count != request->bucket->credentials_count ||
         request->credentials_renewed || request->best_effort) {
         return;
     }
-    struct sr_retry_decision outage = without_credentials(load_credentials(request->s3));
+    struct sr_retry_decision outage = without_credentials(load_credentials(request->bucket));
     request->credentials_renewed = !outage.retry;
     request->decision = outage.retry ? outage : request->decision;
 }
 
 /* Decide whether to try again, and when. */
-static bool schedule_retry(struct sr_s3_request *request)
+static bool schedule_retry(struct sr_bucket_request *request)
 {
     uint64_t random = 0;
     if (!request->decision.retry || request->best_effort) {
         return false;
     }
     /* With new credentials it is a new request, so it is tried even after the last attempt. */
-    if (request->decision.credentials ? request->credentials_count == request->s3->credentials_count
-                                      : request->attempt >= request->s3->max_attempts) {
+    if (request->decision.credentials
+            ? request->credentials_count == request->bucket->credentials_count
+            : request->attempt >= request->bucket->config.max_attempts) {
         return false;
     }
     if (getrandom(&random, sizeof(random), 0) != sizeof(random)) {
@@ -318,39 +265,38 @@ static bool schedule_retry(struct sr_s3_request *request)
         sr_retry_wait_ms(request->attempt + 1, request->exchange.response.retry_after_s, random);
     request->retry_at_ns =
         sr_clock_monotonic_ns() + (request->decision.credentials ? 0 : wait_ms * MS_NS);
-    request->state = SR_S3_WAITING;
-    request->s3->base.stats.retries++;
+    request->state = SR_BUCKET_WAITING;
+    request->bucket->base.stats.retries++;
     return true;
 }
 
-static void attempt(struct sr_s3_request *request)
+static void attempt(struct sr_bucket_request *request)
 {
-    struct sr_s3 *s3 = request->s3;
+    struct sr_bucket *bucket = request->bucket;
     struct sr_http_exchange *exchange = &request->exchange;
-    if (atomic_load(&s3->base.canceled) && !request->best_effort) {
+    if (atomic_load(&bucket->base.canceled) && !request->best_effort) {
         end_request(request, sr_err_set(&request->err, SR_CLOSED, "the node is shutting down"));
         return;
     }
     request->attempt++;
-    int status = ensure_credentials(s3);
+    int status = ensure_credentials(bucket);
     if (status != SR_OK) {
         request->decision = without_credentials(status);
         if (!schedule_retry(request)) {
-            request->err = s3->credentials_err;
+            request->err = bucket->credentials_err;
             end_request(request, status);
         }
         return;
     }
-    if (!request->has_digest && !digest_body(request)) {
-        end_request(request,
-                    sr_err_set(&request->err, SR_CRYPTO, "failed to hash the request body"));
+    status = make_headers(request);
+    if (status != SR_OK) {
+        end_request(request, status);
         return;
     }
-    make_headers(request);
     exchange->method = request->method;
-    exchange->url = request->address;
+    exchange->url = request->signed_address.size > 0 ? (const char *)request->signed_address.data
+                                                     : request->address;
     exchange->headers = request->headers;
-    exchange->credentials = s3->credentials;
     exchange->body = request->body;
     exchange->body_size = request->body_size;
     exchange->bytes_per_second = request->bytes_per_second;
@@ -359,21 +305,21 @@ static void attempt(struct sr_s3_request *request)
     exchange->is_long_running = request->is_long_running;
     exchange->on_data = request->on_data;
     exchange->data_arg = request->arg;
-    exchange->moved_bytes = &s3->base.moved_bytes;
-    request->credentials_count = s3->credentials_count;
-    s3->base.stats.requests++;
-    status = sr_http_start(s3->http, exchange, &request->err);
+    exchange->moved_bytes = &bucket->base.moved_bytes;
+    request->credentials_count = bucket->credentials_count;
+    bucket->base.stats.requests++;
+    status = sr_http_start(bucket->http, exchange, &request->err);
     if (status != SR_OK) {
         end_request(request, status);
         return;
     }
-    request->state = SR_S3_RUNNING;
+    request->state = SR_BUCKET_RUNNING;
 }
 
-void sr_s3_request_start(struct sr_s3 *s3, struct sr_s3_request *request)
+void sr_bucket_request_start(struct sr_bucket *bucket, struct sr_bucket_request *request)
 {
-    sr_check(request->state == SR_S3_IDLE || request->state == SR_S3_ENDED);
-    request->s3 = s3;
+    sr_check(request->state == SR_BUCKET_IDLE || request->state == SR_BUCKET_ENDED);
+    request->bucket = bucket;
     request->attempt = 0;
     request->decision = (struct sr_retry_decision){0};
     attempt(request);
@@ -381,7 +327,7 @@ void sr_s3_request_start(struct sr_s3 *s3, struct sr_s3_request *request)
 
 /* ---- Results ---- */
 
-static struct sr_retry_decision classify_response(struct sr_s3_request *request)
+static struct sr_retry_decision classify_response(struct sr_bucket_request *request)
 {
     struct sr_service_error *error = &request->error;
     const struct sr_http_exchange *exchange = &request->exchange;
@@ -392,23 +338,14 @@ static struct sr_retry_decision classify_response(struct sr_s3_request *request)
     if (exchange->result != CURLE_OK) {
         return sr_retry_transport(exchange->result);
     }
-    sr_xml_error(sr_s3_response_body(request), error);
-    struct sr_retry_decision decision = sr_retry_response(exchange->response.status, error->code);
-    /* A HEAD response has no body that would identify a credentials error. */
-    if (request->method == SR_HTTP_HEAD &&
-        (exchange->response.status == 400 || exchange->response.status == 403)) {
-        decision =
-            (struct sr_retry_decision){.status = SR_REJECTED, .retry = true, .credentials = true};
-    }
-    return decision;
+    return request->bucket->protocol->classify(request);
 }
 
-static void finish_attempt(struct sr_s3_request *request)
+static void finish_attempt(struct sr_bucket_request *request)
 {
     struct sr_http_exchange *exchange = &request->exchange;
-    request->s3->base.stats.sent_bytes += exchange->sent_bytes;
-    request->s3->base.stats.received_bytes += exchange->received_bytes;
-    request->s3->is_cloud_storage |= exchange->response.is_cloud_storage;
+    request->bucket->base.stats.sent_bytes += exchange->sent_bytes;
+    request->bucket->base.stats.received_bytes += exchange->received_bytes;
     if (exchange->data_status != SR_OK) { /* on_data has set the error */
         end_request(request, exchange->data_status);
         return;
@@ -426,39 +363,40 @@ static void finish_attempt(struct sr_s3_request *request)
         end_request(request, SR_OK);
     } else if (!schedule_retry(request)) {
         explain(request);
-        if (needs_credentials && request->s3->credentials_err.status != SR_OK) {
+        if (needs_credentials && request->bucket->credentials_err.status != SR_OK) {
             (void)sr_err_prefix(&request->err, "failed to renew the credentials (%s)",
-                                request->s3->credentials_err.text);
+                                request->bucket->credentials_err.text);
         }
         end_request(request, request->decision.status);
     }
 }
 
-unsigned sr_s3_request_step(struct sr_s3_request *request)
+unsigned sr_bucket_request_step(struct sr_bucket_request *request)
 {
-    if (request->state == SR_S3_RUNNING && request->exchange.done) {
+    if (request->state == SR_BUCKET_RUNNING && request->exchange.done) {
         finish_attempt(request);
     }
-    if (request->state == SR_S3_WAITING) {
+    if (request->state == SR_BUCKET_WAITING) {
         uint64_t now_ns = sr_clock_monotonic_ns();
-        if (now_ns < request->retry_at_ns && !atomic_load(&request->s3->base.canceled)) {
+        if (now_ns < request->retry_at_ns && !atomic_load(&request->bucket->base.canceled)) {
             uint64_t left_ms = (request->retry_at_ns - now_ns) / MS_NS + 1;
             return left_ms < STEP_MS ? (unsigned)left_ms : STEP_MS;
         }
         attempt(request);
     }
-    return request->state == SR_S3_ENDED ? 0 : STEP_MS;
+    return request->state == SR_BUCKET_ENDED ? 0 : STEP_MS;
 }
 
-int sr_s3_request_run(struct sr_s3 *s3, struct sr_s3_request *request, struct sr_err *err)
+int sr_bucket_request_run(struct sr_bucket *bucket, struct sr_bucket_request *request,
+                          struct sr_err *err)
 {
-    sr_s3_request_start(s3, request);
-    for (unsigned wait_ms = 0; request->state != SR_S3_ENDED;) {
-        sr_http_step(s3->http, wait_ms);
-        wait_ms = sr_s3_request_step(request);
+    sr_bucket_request_start(bucket, request);
+    for (unsigned wait_ms = 0; request->state != SR_BUCKET_ENDED;) {
+        sr_http_step(bucket->http, wait_ms);
+        wait_ms = sr_bucket_request_step(request);
     }
     if (request->method == SR_HTTP_HEAD && request->status == SR_REJECTED &&
-        request->exchange.response.status >= 400) {
+        request->exchange.response.status >= 400 && request->error.code[0] == 0) {
         fetch_error_details(request);
     }
     if (request->status != SR_OK && err != NULL) {
@@ -467,12 +405,20 @@ int sr_s3_request_run(struct sr_s3 *s3, struct sr_s3_request *request, struct sr
     return request->status;
 }
 
-void sr_s3_request_close(struct sr_s3_request *request)
+void sr_bucket_request_close(struct sr_bucket_request *request)
 {
-    if (request->s3 != NULL) {
-        sr_http_close(request->s3->http, &request->exchange);
+    if (request->bucket != NULL) {
+        sr_http_close(request->bucket->http, &request->exchange);
     }
     drop_headers(request);
     sr_free(request->address);
     memset(request, 0, sizeof(*request));
+}
+
+int sr_bucket_call(struct sr_bucket *bucket, enum sr_http_method method, char *address,
+                   struct sr_err *err)
+{
+    SR_AUTO(sr_bucket_request_close) struct sr_bucket_request request = {.method = method};
+    request.address = address;
+    return sr_bucket_request_run(bucket, &request, err);
 }
