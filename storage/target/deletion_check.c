@@ -81,15 +81,13 @@ int sr_target_check_deletion(struct sr_target *target, const char *prefix,
     SR_TRY(sr_target_put_bytes(target, name, content, strlen(content), &options, err));
     int listed = sr_target_list_versions(target, name, count_copy, &before, &ret->cause);
     int removed = sr_target_remove(target, name, &ret->cause);
-    if (listed == SR_OK && removed == SR_OK) {
-        listed = sr_target_list_versions(target, name, count_copy, &after, &ret->cause);
-    }
-    if (!is_conclusive(listed) || !is_conclusive(removed)) {
+    int relisted = sr_target_list_versions(target, name, count_copy, &after, &ret->cause);
+    if (!is_conclusive(listed) || !is_conclusive(removed) || !is_conclusive(relisted)) {
         return sr_err_set(err, ret->cause.status, "%s", ret->cause.text);
     }
     if (removed != SR_OK || after.others > 0) {
         ret->outcome = SR_DELETION_REJECTED;
-    } else if (listed != SR_OK || before.others == 0) {
+    } else if (listed != SR_OK || relisted != SR_OK || before.others == 0) {
         ret->outcome = SR_DELETION_UNVERIFIED;
     } else if (after.soft_deleted > 0) {
         ret->outcome = SR_DELETION_DELAYED;

@@ -71,6 +71,10 @@ int sr_target_open_by_scheme(const struct sr_target_config *config, struct sr_ta
  * The caller sets title and region. *@ret is an object whose first member is a struct sr_target. */
 int sr_target_open_file(const struct sr_target_config *config, struct sr_target **ret,
                         struct sr_err *err);
+int sr_target_open_azure(const struct sr_target_config *config, struct sr_target **ret,
+                         struct sr_err *err);
+int sr_target_open_gcs(const struct sr_target_config *config, struct sr_target **ret,
+                       struct sr_err *err);
 int sr_target_open_s3(const struct sr_target_config *config, struct sr_target **ret,
                       struct sr_err *err);
 
