@@ -4,5 +4,7 @@ strongroom_library(sr_target
         bucket/bucket.c bucket/download.c bucket/parts.c bucket/request.c
         s3/list.c s3/object.c s3/protocol.c s3/put.c s3/s3.c
 
-        credentials/aws.c credentials/credentials.c credentials/parse.c
+        credentials/aws.c credentials/azure.c credentials/azure_parse.c credentials/credentials.c
+        credentials/exchange.c credentials/google.c credentials/jwt.c credentials/parse.c
+        credentials/token.c
     LINK sr_base PkgConfig::libcurl PkgConfig::expat PkgConfig::openssl)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads the credentials of an S3 target from a file, a command, the environment, or an AWS role.
+ * Reads the credentials of a target from a file, a command, the environment, or a cloud identity.
  * They are kept in secret memory, and read again before they expire. Inside storage/target only.
  */
 #ifndef SR_STORAGE_TARGET_CREDENTIALS_CREDENTIALS_H
@@ -43,9 +43,10 @@ struct sr_credentials_source {
     const char *file;
     const char *profile; /* of the file; NULL: "default" */
     const char *command;
-    const char *region;  /* of STS */
-    const char *proxy;   /* for STS; NULL: none */
-    const char *ca_file; /* for STS, besides the system's directory of CAs; may be NULL */
+    const char *region; /* of STS */
+    const char *proxy;  /* for token services; NULL: none */
+    const char
+        *ca_file; /* for token services, besides the system's directory of CAs; may be NULL */
     const atomic_bool *canceled;
 };
 

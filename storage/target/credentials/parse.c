@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Parses credentials in two formats: lines of "name = value" in sections, and a JSON object.
- * Lines are parsed in place, in secret memory. The tree of the JSON is wiped.
+ * Parses S3 credentials in two formats: lines of "name = value" in sections, and a JSON object.
+ * Lines are parsed in place, in secret memory. The tree of the JSON is wiped. The functions at the
+ * end serve the other clouds too.
  */
+#include "storage/target/credentials/parse.h"
+
 #include <ctype.h>
 #include <stdbool.h>
 #include <stdlib.h>
@@ -13,7 +16,6 @@
 #include "base/buf.h"
 #include "base/json/reader.h"
 #include "base/secret.h"
-#include "storage/target/credentials/credentials.h"
 
 /* ---- Both formats ---- */
 
@@ -45,7 +47,7 @@ static bool is_profile(struct sr_bytes section, const char *profile)
     return section.size == strlen(profile) && memcmp(section.data, profile, section.size) == 0;
 }
 
-static bool copy_value(char *out, size_t size_max, struct sr_bytes value)
+bool sr_credentials_copy(char *out, size_t size_max, struct sr_bytes value)
 {
     if (value.size >= size_max) {
         return false;
@@ -67,8 +69,9 @@ static void parse_time(uint64_t *out_ms, struct sr_bytes value)
     char text[40];
     struct tm when = {0};
     struct tm zone = {0};
-    const char *rest =
-        copy_value(text, sizeof(text), value) ? strptime(text, "%Y-%m-%dT%H:%M:%S", &when) : NULL;
+    const char *rest = sr_credentials_copy(text, sizeof(text), value)
+                           ? strptime(text, "%Y-%m-%dT%H:%M:%S", &when)
+                           : NULL;
     if (rest != NULL && *rest == '.') {
         rest += 1 + strspn(rest + 1, "0123456789");
     }
@@ -82,14 +85,14 @@ bool sr_credentials_set(struct sr_credentials *ret, struct sr_bytes name, struct
 {
     value = trim(value);
     if (is_name(name, "aws_access_key_id") || is_name(name, "AccessKeyId")) {
-        return copy_value(ret->access_key, sizeof(ret->access_key), value);
+        return sr_credentials_copy(ret->access_key, sizeof(ret->access_key), value);
     }
     if (is_name(name, "aws_secret_access_key") || is_name(name, "SecretAccessKey")) {
-        return copy_value(ret->secret_key, sizeof(ret->secret_key), value);
+        return sr_credentials_copy(ret->secret_key, sizeof(ret->secret_key), value);
     }
     if (is_name(name, "aws_session_token") || is_name(name, "aws_security_token") ||
         is_name(name, "SessionToken") || is_name(name, "Token")) {
-        return copy_value(ret->session_token, sizeof(ret->session_token), value);
+        return sr_credentials_copy(ret->session_token, sizeof(ret->session_token), value);
     }
     if (is_name(name, "Expiration")) {
         parse_time(&ret->expires_ms, value);
@@ -192,4 +195,37 @@ int sr_credentials_parse(const char *text, size_t size, const char *profile,
         sr_secret_wipe(ret, sizeof(*ret));
     }
     return status;
+}
+
+/* ---- All clouds ---- */
+
+const char *sr_credentials_variable(const char *name)
+{
+    const char *value = getenv(name);
+    return value != NULL && *value != 0 ? value : NULL;
+}
+
+char *sr_credentials_trim(char *text)
+{
+    struct sr_bytes trimmed = trim(sr_bytes_of(text));
+    char *start = sr_unconst(trimmed.data);
+    start[trimmed.size] = 0;
+    return start;
+}
+
+int sr_credentials_parse_object(struct sr_bytes text, json_t **ret, struct sr_err *err)
+{
+    struct sr_json_tree tree;
+    text = trim(text);
+    SR_TRY(sr_json_parse(text, &tree, err));
+    *ret = tree.root;
+    return json_is_object(tree.root) && tree.size >= text.size
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID, "the JSON is not a single object");
+}
+
+const char *sr_credentials_string(const json_t *object, const char *name)
+{
+    const char *value = json_string_value(json_object_get(object, name));
+    return value != NULL ? value : "";
 }

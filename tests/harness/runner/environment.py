@@ -31,6 +31,9 @@ FIXED = {
     "PYTHONDONTWRITEBYTECODE": "1",
     "ETCDCTL_API": "3",
     "AWS_EC2_METADATA_DISABLED": "true",  # no test may use the role of the machine that runs it
+    # Azure and Google Cloud have no such switch, so their metadata services are at a closed port.
+    "AZURE_POD_IDENTITY_AUTHORITY_HOST": "http://127.0.0.1:9",
+    "GCE_METADATA_HOST": "127.0.0.1:9",
     # gRPC for Python polls its sockets during a call, and otherwise at this interval. By default, a channel whose calls
     # all fail immediately needs 5 s for each step of reconnecting. The variable is read at import.
     "GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS": "20",
