@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 import itertools
+import shutil
 
 import pytest
 
+from harness.backup import servers
 from harness.backup.ceph import Ceph
+from harness.backup.swift import Swift
 from harness.backup.target import S3Target
 
 pytest.register_assert_rewrite("backup.s3_cases")
@@ -20,6 +23,41 @@ def ceph(tmp_path_factory):
         yield ceph
     finally:
         ceph.close()
+
+
+@pytest.fixture(scope="session")
+def swift(tmp_path_factory):
+    if shutil.which("swift-proxy-server") is None:
+        pytest.skip("no Swift: deploy/dependencies --s3 installs it")
+    server = Swift(tmp_path_factory.mktemp("swift"))
+    try:
+        server.start()
+        yield server
+    finally:
+        server.close()
+
+
+@pytest.fixture(scope="session")
+def server_of(tmp_path_factory):
+    """server_of(name): one of servers.py. All start at once, because SeaweedFS takes long to become ready."""
+    started, skipped = {}, {}
+
+    def get(name):
+        if name in skipped:
+            raise skipped[name]
+        started[name].wait_ready()
+        return started[name]
+    try:
+        for name in "SeaweedFS", "Minio", "Rclone":
+            started[name] = getattr(servers, name)(tmp_path_factory.mktemp(name))
+            try:
+                started[name].start()
+            except pytest.skip.Exception as reason:
+                skipped[name] = reason
+        yield get
+    finally:
+        for server in started.values():
+            server.close()
 
 
 @pytest.fixture(scope="session")

@@ -1,80 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
 """Test cases for an S3 target on a real server over TLS, verified with independent clients. test_s3.py runs them on
-Ceph and test_swift.py on OpenStack Swift."""
+Ceph and test_swift.py on OpenStack Swift. The cases for all kinds of targets are in cloud/test_conformance.py."""
 import concurrent.futures
-import random
 import time
 
 import pytest
 
 from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY
 from harness.backup.proxy import Faults, error
-
-MIB = 1 << 20
-DAY_MS = 24 * 3600 * 1000
-
-
-def noise(size, seed=1):
-    return random.Random(seed).randbytes(size)
+from harness.backup.target import MIB, noise
 
 
 # ---- Uploads and downloads ----
-
-@pytest.mark.parametrize("size", [0, 1, 100_000, 5 * MIB])
-def test_one_request(s3, size):
-    content = noise(size)
-    outcome = s3.put("full/0000000001-9.sra", content, part_bytes=5 * MIB)
-    assert outcome.status == "OK" and outcome.objects[0].size == size
-    assert s3.stored("full/0000000001-9.sra") == content
-    got, data = s3.get("full/0000000001-9.sra")
-    assert got.status == "OK" and data == content
-
-
-@pytest.mark.parametrize("piece", [1000, 4 * MIB, 64 * MIB])
-def test_parts(s3, piece):
-    content = noise(5 * MIB * 2 + 12345)
-    outcome = s3.put("big", content, piece, part_bytes=5 * MIB, upload_concurrency=2)
-    assert outcome.status == "OK" and outcome.sent >= len(content)
-    assert s3.stored("big") == content
-    assert s3.client.uploads(s3.bucket) == []
-
 
 def test_independent_client(s3):
     """s3cmd lists and fetches what was put, and what s3cmd puts is read."""
     content = noise(11 * MIB)
     assert s3.put("a/b.sra", content, part_bytes=5 * MIB).status == "OK"
+    assert s3.client.uploads(s3.bucket) == []
     listed = s3.s3cmd("ls", "--recursive", f"s3://{s3.bucket}/")
     assert f"s3://{s3.bucket}/{s3.key('a/b.sra')}" in listed and str(len(content)) in listed
     s3.s3cmd("get", f"s3://{s3.bucket}/{s3.key('a/b.sra')}", s3.dir / "fetched")
     assert (s3.dir / "fetched").read_bytes() == content
     s3.s3cmd("put", s3.file("other", b"from elsewhere"), f"s3://{s3.bucket}/{s3.key('c')}")
     assert s3.get("c")[1] == b"from elsewhere"
-
-
-def test_names_that_need_encoding(s3):
-    name = "a=b/c_d-e.f=/0"
-    assert s3.put(name, b"x").status == "OK"
-    assert s3.client.keys(s3.bucket) == [s3.key(name)]
-    assert s3.get(name)[1] == b"x" and s3.run("list").names == [name]
-
-
-def test_a_name_that_is_taken(s3):
-    assert s3.put("a", b"one").status == "OK"
-    outcome = s3.put("a", b"two")
-    assert outcome.status == "EXISTS" and s3.stored("a") == b"one"
-    assert s3.put("a", b"two", replace=1).status == "OK" and s3.stored("a") == b"two"
-
-
-def test_ranges(s3):
-    content = noise(300_000)
-    s3.put("a", content)
-    assert s3.get("a", 1000)[1] == content[1000:]
-    assert s3.get("a", 1000, 500)[1] == content[1000:1500]
-    assert s3.get("a", 0, 1)[1] == content[:1]
-    assert s3.get("a", 299_999, 1)[1] == content[-1:]
-    for arguments in ((300_000,), (299_999, 2), (400_000, 1)):
-        assert s3.get("a", *arguments)[0].status == "INVALID"
-    assert s3.get("b")[0].status == "NOT_FOUND"
 
 
 def test_lists_in_pages(s3):
@@ -95,17 +44,6 @@ def test_lists_in_pages(s3):
     assert outcome.requests == 2
     assert s3.run("list", "x/0000").names == [f"x/{number:05}" for number in range(10)]
     assert s3.run("list", "y").names == []
-
-
-def test_head_and_remove(s3):
-    before_ms = time.time() * 1000
-    s3.put("a", b"12345")
-    head = s3.run("head", "a")
-    assert head.objects[0].size == 5
-    assert abs(head.objects[0].modified_ms - before_ms) < 60_000
-    assert s3.run("remove", "a").status == "OK" and s3.client.keys(s3.bucket) == []
-    assert s3.run("head", "a").status == "NOT_FOUND"
-    assert s3.run("remove", "a").status == "NOT_FOUND"
 
 
 def test_settings_of_objects(s3):
@@ -129,40 +67,6 @@ def test_settings_that_this_server_lacks(s3):
     for request in faults.seen:
         for name, value in wanted.items():
             assert request.headers[name] == value and name in request.headers["authorization"]
-
-
-# ---- Locks and versions ----
-
-@pytest.mark.parametrize("mode", [1, 2])
-def test_lock(locked, mode):
-    until_ms = int(time.time() * 1000) // 1000 * 1000 + DAY_MS
-    for name, size in (("small", 1000), ("large", 6 * MIB)):
-        outcome = locked.put(name, noise(size), object_lock_mode=mode, retain_until_ms=until_ms,
-                             part_bytes=5 * MIB)
-        assert outcome.status == "OK"
-        response = locked.client.call("HEAD", f"/{locked.bucket}/{locked.key(name)}")
-        assert response.headers["x-amz-object-lock-mode"] == (None, "GOVERNANCE", "COMPLIANCE")[mode]
-        assert locked.run("head", name).objects[0].retain_until_ms == until_ms
-        outcome = locked.run("remove", name)
-        assert outcome.status == "REJECTED" and "the object is locked" in outcome.message
-        assert locked.stored(name) == noise(size)
-
-
-def test_all_versions_are_removed(locked):
-    for content in (b"1", b"2", b"3"):
-        assert locked.put("a", content, replace=1).status == "OK"
-    locked.put("a-neighbour", b"x")
-    assert locked.run("remove", "a").status == "OK"
-    response = locked.client.call("GET", f"/{locked.bucket}", {"versions": ""})
-    assert response.values("Key") == [locked.key("a-neighbour")]
-
-
-def test_lock_without_a_bucket_for_it(s3, locked):
-    outcome = s3.run("probe", object_lock_mode=2)
-    assert outcome.status == "REJECTED" and "without object lock" in outcome.message
-    assert locked.run("probe", object_lock_mode=2).status == "OK"
-    outcome = s3.put("a", b"x", retain_until_ms=1)
-    assert outcome.status == "INVALID" and s3.client.keys(s3.bucket) == []
 
 
 # ---- Credentials ----
@@ -255,13 +159,6 @@ def test_residency(s3):
 
 
 # ---- Misconfiguration and cleanup ----
-
-def test_probe(s3):
-    assert s3.run("probe-writing").status == "OK"
-    assert s3.client.keys(s3.bucket) == []
-    outcome = s3.run("probe", url="s3://no-such-bucket/x")
-    assert outcome.status == "NOT_FOUND" and "bucket not found" in outcome.message
-
 
 def test_an_untrusted_server_certificate(s3):
     outcome = s3.run("probe", ca_file="/etc/ssl/certs/ca-certificates.crt")

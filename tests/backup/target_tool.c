@@ -7,11 +7,14 @@
  *   put OBJECT FILE [CHUNK_BYTES]    uploads FILE in chunks of that size
  *   get OBJECT FILE [OFFSET [SIZE]]
  *   head OBJECT | list PREFIX | remove OBJECT | probe | probe-writing | clean AGE_MS [PREFIX]
+ *   versions PREFIX | hidden PREFIX [AFTER] | remove-unchecked OBJECT
+ *   check-deletion [PREFIX]          prints "deletion OUTCOME TEXT"
  *
  * NAME=VALUE sets a field of struct sr_target_config or struct sr_target_put_options;
  * allowed_regions is comma-separated. The output is one line "object NAME SIZE MODIFIED_MS
- * RETAIN_UNTIL_MS" per object, then "stats REQUESTS RETRIES SENT RECEIVED", the status name, and
- * the error message if there is one. Exits with 0 on success, 1 on failure, and 2 on bad usage.
+ * RETAIN_UNTIL_MS EXPIRES_MS COPY" per object, then "stats REQUESTS RETRIES SENT RECEIVED", the
+ * status name, and the error message if there is one. Exits with 0 on success, 1 on failure, and 2
+ * on bad usage.
  */
 #include <fcntl.h>
 #include <signal.h>
@@ -21,6 +24,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "storage/target/deletion_check.h"
 #include "storage/target/target.h"
 
 #define REGIONS_MAX 8
@@ -40,6 +44,19 @@ static const char *const status_names[] = {
 #define X(name, text) #name,
     SR_STATUS(X)
 #undef X
+};
+
+static const char *const copy_names[] = {
+    [SR_TARGET_COPY_CURRENT] = "current",           [SR_TARGET_COPY_VERSION] = "version",
+    [SR_TARGET_COPY_SNAPSHOT] = "snapshot",         [SR_TARGET_COPY_UNFINISHED] = "unfinished",
+    [SR_TARGET_COPY_SOFT_DELETED] = "soft-deleted",
+};
+
+static const char *const deletion_names[] = {
+    [SR_DELETION_PERMANENT] = "permanent",
+    [SR_DELETION_DELAYED] = "delayed",
+    [SR_DELETION_REJECTED] = "rejected",
+    [SR_DELETION_UNVERIFIED] = "unverified",
 };
 
 static void bad_usage(const char *what)
@@ -67,6 +84,7 @@ static const char **text_field(struct tool *tool, const char *name)
         {"sse_kms_key", &config->sse_kms_key},
         {"proxy", &config->proxy},
         {"ca_file", &config->ca_file},
+        {"resource_group", &config->resource_group},
     };
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
         if (strcmp(fields[i].name, name) == 0) {
@@ -155,8 +173,9 @@ static int show(void *arg, const struct sr_target_object *object, struct sr_err 
 {
     (void)arg;
     (void)err;
-    printf("object %s %llu %llu %llu\n", object->name, (unsigned long long)object->size,
-           (unsigned long long)object->modified_ms, (unsigned long long)object->retain_until_ms);
+    printf("object %s %llu %llu %llu %llu %s\n", object->name, (unsigned long long)object->size,
+           (unsigned long long)object->modified_ms, (unsigned long long)object->retain_until_ms,
+           (unsigned long long)object->expires_ms, copy_names[object->copy]);
     return SR_OK;
 }
 
@@ -175,7 +194,7 @@ static int write_all(struct sr_target_put *put, int fd, size_t piece_bytes, stru
 static int do_put(struct tool *tool, struct sr_err *err)
 {
     struct sr_target_put *put = NULL;
-    struct sr_target_object object;
+    struct sr_target_object object = {0};
     int fd = open(argument(tool, 2, NULL), O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         bad_usage("no such file");
@@ -213,9 +232,17 @@ static int do_get(struct tool *tool, struct sr_err *err)
     return status;
 }
 
+static int do_check_deletion(struct tool *tool, struct sr_err *err)
+{
+    struct sr_deletion_check check;
+    SR_TRY(sr_target_check_deletion(tool->target, argument(tool, 1, ""), &check, err));
+    printf("deletion %s %s\n", deletion_names[check.outcome], check.text);
+    return SR_OK;
+}
+
 static int run(struct tool *tool, struct sr_err *err)
 {
-    struct sr_target_object object;
+    struct sr_target_object object = {0};
     uint64_t count = 0;
     const char *command = argument(tool, 0, NULL);
     int status = SR_OK;
@@ -225,6 +252,16 @@ static int run(struct tool *tool, struct sr_err *err)
         status = do_get(tool, err);
     } else if (strcmp(command, "list") == 0) {
         status = sr_target_list(tool->target, argument(tool, 1, ""), show, NULL, err);
+    } else if (strcmp(command, "versions") == 0) {
+        status = sr_target_list_versions(tool->target, argument(tool, 1, ""), show, NULL, err);
+    } else if (strcmp(command, "hidden") == 0) {
+        const char *prefix = argument(tool, 1, "");
+        status =
+            sr_target_list_hidden(tool->target, prefix, argument(tool, 2, prefix), show, NULL, err);
+    } else if (strcmp(command, "check-deletion") == 0) {
+        status = do_check_deletion(tool, err);
+    } else if (strcmp(command, "remove-unchecked") == 0) {
+        status = sr_target_remove_unchecked(tool->target, argument(tool, 1, NULL), err);
     } else if (strcmp(command, "remove") == 0) {
         status = sr_target_remove(tool->target, argument(tool, 1, NULL), err);
     } else if (strcmp(command, "probe") == 0) {

@@ -9,7 +9,6 @@ import re
 
 import pytest
 
-from harness.backup import servers
 from harness.backup.fleet import Fleet, lock_by_default
 from harness.backup.proxy import Fault, Faults, error
 from harness.backup.remainders import wait_inherited
@@ -19,29 +18,6 @@ from harness.erasure.cluster import erase, put, record_wipes, records, start_wit
 from harness.erasure.investigator import Investigator
 
 bucket_numbers = itertools.count(1)
-
-
-@pytest.fixture(scope="module")
-def server_of(tmp_path_factory):
-    """server_of(name): one of servers.py. All start at once, because SeaweedFS takes long to become ready."""
-    started, skipped = {}, {}
-
-    def get(name):
-        if name in skipped:
-            raise skipped[name]
-        started[name].wait_ready()
-        return started[name]
-    try:
-        for name in "SeaweedFS", "Minio", "Rclone":
-            started[name] = getattr(servers, name)(tmp_path_factory.mktemp(name))
-            try:
-                started[name].start()
-            except pytest.skip.Exception as reason:
-                skipped[name] = reason
-        yield get
-    finally:
-        for server in started.values():
-            server.close()
 
 
 @pytest.fixture

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the cases of s3_cases.py on OpenStack Swift, so that the target code does not depend on one server."""
 import itertools
-import shutil
 
 import pytest
 from backup import s3_cases
@@ -12,32 +11,17 @@ from harness.backup import target
 # Cases that Swift does not support or that cannot be set up on it.
 LACKS = {
     "test_settings_of_objects": "it rejects checksums",
-    "test_lock": "it has no object lock",
-    "test_all_versions_are_removed": "it has no object lock, by which the bucket gets its versions",
-    "test_lock_without_a_bucket_for_it": "it has no object lock",
     "test_session_token": "it has no roles",
     "test_a_session_that_has_expired": "it has no roles",
     "test_a_quota_that_is_reached": "its quotas are not set through S3",
     "test_the_bucket_owner_reads_uploads_of_another_account": "it has no bucket policies",
 }
 
-pytestmark = pytest.mark.skipif(shutil.which("swift-proxy-server") is None,
-                                reason="no Swift: deploy/dependencies --s3 installs it")
 bucket_numbers = itertools.count(1)
 
 for name, function in vars(s3_cases).items():
     if name.startswith("test_"):
         globals()[name] = function
-
-
-@pytest.fixture(scope="module")
-def swift(tmp_path_factory):
-    server = swift_server.Swift(tmp_path_factory.mktemp("swift"))
-    try:
-        server.start()
-        yield server
-    finally:
-        server.close()
 
 
 @pytest.fixture
@@ -47,14 +31,8 @@ def s3(request, tmp_path, monkeypatch):
     server = request.getfixturevalue("swift")
     bucket = f"bucket-{next(bucket_numbers)}"
     server.client().make_bucket(bucket)
-    for module in (target, s3_cases):
-        monkeypatch.setattr(module, "ACCESS_KEY", swift_server.ACCESS_KEY)
+    monkeypatch.setattr(s3_cases, "ACCESS_KEY", swift_server.ACCESS_KEY)
     return target.S3Target(server, bucket, tmp_path)
-
-
-@pytest.fixture
-def locked(s3):
-    return s3
 
 
 @pytest.fixture

@@ -45,8 +45,8 @@ class Bucket:
     policy_settings: the other settings of the target that belong in a backup policy.
     node_settings: those that belong in a node's configuration.
 
-    Subclasses provide read(name) and write(name, content), which do not use Strongroom's code. Names are relative
-    to url, and keys to root_url.
+    Subclasses provide read(name), write(name, content), and delete(name), which do not use Strongroom's code. Names are
+    relative to url, and keys to root_url.
     """
 
     def __init__(self, server, name, root_url, region, credentials):

@@ -65,6 +65,9 @@ class AzuriteContainer(Bucket):
     def write(self, name, content):
         self.call("PUT", name, {}, content, {"x-ms-blob-type": "BlockBlob"})
 
+    def delete(self, name):
+        self.call("DELETE", name, {})
+
     def snapshot(self, name):
         self.call("PUT", name, {"comp": "snapshot"})
 
@@ -94,8 +97,14 @@ class Azurite(Emulator):
 
 
 class FakeGcsBucket(Bucket):
+    def path(self, name):
+        return f"/storage/v1/b/{self.name}/o/{urllib.parse.quote(self.key(name), safe='')}"
+
     def read(self, name):
-        return self.server.call("GET", f"/storage/v1/b/{self.name}/o/{urllib.parse.quote(self.key(name), safe='')}", {"alt": "media"})
+        return self.server.call("GET", self.path(name), {"alt": "media"})
+
+    def delete(self, name):
+        self.server.call("DELETE", self.path(name), {})
 
     def write(self, name, content):
         self.server.call("POST", f"/upload/storage/v1/b/{self.name}/o", {"uploadType": "media", "name": self.key(name)}, content)

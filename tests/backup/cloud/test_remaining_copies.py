@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A target never reports that an object is gone while the model still has a copy, however the bucket's settings change."""
+import itertools
+
+import pytest
+
+from harness.backup.target import DAY_MS
+
+KEY = "subjects/a"
+
+
+@pytest.mark.parametrize("versioning", [False, True])
+def test_soft_delete_that_is_enabled_later(model, versioning):
+    model.put(KEY, b"1").expect()
+    model.bucket.configure(soft_delete_days=7, versioning=versioning)
+    model.put(KEY, b"2", replace=1).expect()
+    model.run("remove", KEY).expect()
+    model.run("remove", KEY).expect("NOT_FOUND")
+    assert model.run("hidden", "subjects/").expect().names == []
+    expires_ms = model.bucket.copies(KEY)[0].expires * 1000
+    for days in 0, 6.5:
+        model.server.advance(days=days)
+        found = model.run("versions", "subjects/").expect().objects
+        assert [copy.copy for copy in found] == ["soft-deleted"] * 2
+        # Azure reports only whole days.
+        assert all(-2000 < copy.expires_ms - expires_ms <= DAY_MS for copy in found)
+    model.server.advance(days=1)
+    assert model.copies("subjects/") == []
+
+
+def remove_and_disable_soft_delete(target):
+    target.write(KEY, b"1")
+    target.bucket.configure(soft_delete_days=7)
+    target.run("remove", KEY).expect()
+    target.bucket.configure(soft_delete_days=0)
+    target.server.advance(days=6.9)
+
+
+def test_azure_lists_copies_after_soft_delete_is_disabled(azure):
+    remove_and_disable_soft_delete(azure)
+    assert azure.copies("subjects/") == [(KEY, "soft-deleted")]
+
+
+def test_cloud_storage_is_not_trusted_after_soft_delete_is_disabled(gcs):
+    """It keeps the copies, but no longer lists them."""
+    remove_and_disable_soft_delete(gcs)
+    gcs.run("versions", "subjects/").expect("REJECTED", "soft delete")
+    gcs.server.advance(days=0.2)
+    assert gcs.copies("subjects/") == gcs.bucket.copies(KEY) == []
+
+
+def test_versioning_that_is_enabled_or_disabled_later(model):
+    for first, second, at_removal in itertools.product([False, True], repeat=3):
+        for versioning in first, second:
+            model.bucket.configure(versioning=versioning)
+            model.write(KEY, b"x")
+        model.bucket.configure(versioning=at_removal)
+        assert model.copies() == sorted((KEY, copy.kind) for copy in model.bucket.copies())
+        model.run("remove", KEY).expect()
+        assert model.bucket.copies() == [], (first, second, at_removal)
+
+
+def test_many_versions_are_removed(model):
+    model.bucket.configure(versioning=True, page_size=40)
+    for _ in range(150):
+        model.write(KEY, b"x")
+    model.run("remove", KEY).expect()
+    assert model.bucket.copies() == []
+
+
+def test_a_held_version_is_reported(model):
+    model.bucket.configure(versioning=True, object_lock=True)
+    old = model.write(KEY, b"1")
+    model.write(KEY, b"2")
+    old.hold = True
+    model.run("remove", KEY).expect("REJECTED")
+    assert (KEY, "version") in model.copies()
+
+
+def test_uncommitted_blocks_are_listed_and_removed(azure):
+    azure.bucket.stage(KEY, b"block", b"x")
+    assert azure.run("list").expect().names == []
+    assert azure.copies() == [(KEY, "unfinished")]
+    azure.run("remove", KEY).expect()
+    assert azure.bucket.copies() == []
+
+
+def test_a_sas_that_cannot_delete_versions(azure):
+    azure.bucket.configure(versioning=True)
+    for permissions, expected in ("racwdl", "rejected"), ("racwdxl", "permanent"):
+        path = azure.server.credentials_file(f"SharedAccessSignature={azure.bucket.sas(permissions)}")
+        assert azure.run("check-deletion", credentials_file=path).expect().deletion == expected
+
+
+def test_soft_delete_is_noticed_without_access_to_the_bucket_settings(gcs):
+    gcs.bucket.configure(soft_delete_days=7, denied={"buckets.get"})
+    assert gcs.run("check-deletion", "subjects/").expect().deletion != "permanent"
+
+
+@pytest.mark.parametrize("settings, expected, text", [
+    ({"versioning": True}, "permanent", ""),
+    ({"soft_delete_days": 7}, "delayed", "for 7 days"),
+    ({"soft_delete_days": 30, "versioning": True}, "delayed", "for 30 days"),
+    ({"retention_days": 1}, "rejected", "cannot be deleted"),
+    ({"retention_days": 1, "object_lock": True}, "rejected", "cannot be deleted"),
+    ({"hold": True}, "rejected", "cannot be deleted"),
+    ({"denied": {"delete"}}, "rejected", "cannot be deleted"),
+], ids=str)
+def test_the_deletion_check(model, settings, expected, text):
+    model.bucket.configure(**settings)
+    outcome = model.run("check-deletion", "subjects/").expect()
+    assert outcome.deletion == expected and text in outcome.remedy
+    assert bool(model.bucket.copies("subjects/")) == (expected != "permanent")
