@@ -283,7 +283,7 @@ static bool write_configuration(const struct plan *plan, const char *name, const
 }
 
 /* Copies only the default profile, so that the nodes do not receive other credentials. */
-static int write_credentials(const struct plan *plan, struct sr_err *err)
+static int write_aws_credentials(const struct plan *plan, struct sr_err *err)
 {
     struct {
         struct sr_credentials keys;
@@ -300,6 +300,20 @@ static int write_credentials(const struct plan *plan, struct sr_err *err)
              "[default]\naws_access_key_id = %s\naws_secret_access_key = %s\n",
              secret->keys.access_key, secret->keys.secret_key);
     return sr_newfile_write(path, 0400, secret->text, strlen(secret->text), err);
+}
+
+static int write_credentials(const struct plan *plan, struct sr_err *err)
+{
+    enum sr_cloud cloud = sr_target_cloud(plan->backup);
+    if (cloud != SR_CLOUD_AZURE && cloud != SR_CLOUD_GOOGLE) {
+        return write_aws_credentials(plan, err);
+    }
+    /* These files have no profiles, so they are copied whole. */
+    size_t size = 0;
+    char *text = sr_secret_alloc(SR_CREDENTIALS_TEXT_MAX);
+    SR_AUTO_SECRET_FREE(text, SR_CREDENTIALS_TEXT_MAX);
+    SR_TRY(sr_credentials_read_file(plan->credentials, cloud, text, &size, err));
+    return sr_newfile_write(SR_PATH(plan->out, "backup.credentials"), 0400, text, size, err);
 }
 
 static bool write_node(const struct plan *plan, const struct machine *node, const struct ca *ca,

@@ -223,6 +223,15 @@ static int check_text(const struct sr_credentials_source *source, const char *te
     }
 }
 
+int sr_credentials_read_file(const char *path, enum sr_cloud cloud, char *text, size_t *ret_size,
+                             struct sr_err *err)
+{
+    const struct sr_credentials_source source = {.cloud = cloud};
+    SR_TRY(read_file(path, text, ret_size, err));
+    SR_TRY_PREFIX(check_text(&source, text, *ret_size, err), err, "credentials %s", path);
+    return SR_OK;
+}
+
 int sr_credentials_check_file(const char *path, const char *profile, struct sr_err *err)
 {
     struct sr_credentials_source source = {.profile = profile};

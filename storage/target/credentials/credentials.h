@@ -56,6 +56,11 @@ struct sr_credentials_source {
 int sr_credentials_load(const struct sr_credentials_source *source, struct sr_credentials *ret,
                         struct sr_err *err);
 
+/* Reads a credentials file into @text, which is SR_CREDENTIALS_TEXT_MAX zeroed bytes of secret
+ * memory, and checks that it is for @cloud. Contacts no server. Errors as above. */
+int sr_credentials_read_file(const char *path, enum sr_cloud cloud, char *text, size_t *ret_size,
+                             struct sr_err *err);
+
 /* Implements sr_target_check_credentials_file. @profile may be NULL. */
 int sr_credentials_check_file(const char *path, const char *profile, struct sr_err *err);
 

@@ -131,6 +131,19 @@ def test_a_lock_is_short_by_the_clock_of_the_server(service):
     assert len(copy.content) == 1 and copy.retain_until - service.now() <= 15 and seconds_left(left, service) <= 15
 
 
+def test_a_lock_that_is_stored_but_not_enforced(service):
+    bucket = service.make_bucket(object_lock=True)
+
+    def unlock(request):
+        if request.method == "DELETE":
+            for copy in bucket.copies():
+                copy.retain_until = 0
+    service.hook = unlock
+    check = Check(*options_of(bucket), *LOCK, code=UNMET)
+    assert (check.tests["lock stored"], check.tests["lock enforced"]) == ("ok", "failed")
+    assert check.verdicts == {**PLAIN, "immutability": "no"}
+
+
 def test_a_bucket_in_another_region(service):
     bucket = service.make_bucket()
     options = [*options_of(bucket), "--allowed-region", bucket.location]
@@ -188,9 +201,9 @@ def test_azurite_has_neither_versions_nor_locks(tmp_path):
         "region": "not tested", "versions": "not observed", "lock stored": "failed", "lock enforced": "not tested"}
 
 
-def test_fake_gcs_server_does_not_enforce_locks(tmp_path):
+def test_fake_gcs_server_has_versions_but_no_locks(tmp_path):
     with FakeGcs(tmp_path) as server:
         check = Check(*options_of(server.make_bucket(versioning=True)), *LOCK, code=UNMET)
     assert check.verdicts["immutability"] == "no"
     assert {name: result for name, result in check.tests.items() if result != "ok"} == {
-        "region": "not tested", "lock enforced": "failed"}
+        "region": "not tested", "lock stored": "failed", "lock enforced": "not tested"}

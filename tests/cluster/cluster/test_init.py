@@ -93,6 +93,19 @@ def test_init_with_ipv6_and_backups_passes_the_check(tmp_path):
     subprocess.run([STRONGROOMD, "--config", etc / "here", "--check"], check=True)
 
 
+@pytest.mark.parametrize("url, text", [("azure://account/container/r", f"AccountName=account;AccountKey={'A' * 86}==\n"),
+                                       ("gs://bucket/r", '{"access_token": "token"}')], ids=["azure", "gs"])
+def test_init_copies_only_credentials_for_the_cloud_of_the_target(tmp_path, url, text):
+    words, path = [*INIT, "--node=c,c,c", f"--backup={url}", "--credentials=keys"], tmp_path / "keys"
+    path.touch(0o600)
+    path.write_text("[default]\naws_access_key_id = a\naws_secret_access_key = b\n")
+    assert "credentials keys" in run(*words).stderr and os.listdir() == ["keys"]
+    path.write_text(text)
+    made = run(*words)
+    assert (made.returncode, made.stderr) == (0, "")
+    assert (tmp_path / "r/c/backup.credentials").read_text() == text and url in (tmp_path / "r/c/policy.yaml").read_text()
+
+
 def test_init_prompts_at_a_terminal():
     keyboard, terminal = os.openpty()
     os.write(keyboard, b"No Name\nr\na,a,a\nb,b,b:1\nb,b,b\nc,c,c\n\n")
