@@ -69,6 +69,10 @@ add_executable(fuzz_s3 fuzz_s3.c)
 target_link_libraries(fuzz_s3 PRIVATE sr_target)
 target_link_options(fuzz_s3 PRIVATE -fsanitize=fuzzer)
 
+add_executable(fuzz_listing fuzz_listing.c)
+target_link_libraries(fuzz_listing PRIVATE sr_target)
+target_link_options(fuzz_listing PRIVATE -fsanitize=fuzzer)
+
 add_executable(fuzz_manifest fuzz_manifest.c)
 target_link_libraries(fuzz_manifest PRIVATE sr_restore)
 target_link_options(fuzz_manifest PRIVATE -fsanitize=fuzzer)
