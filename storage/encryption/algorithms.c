@@ -82,7 +82,7 @@ static const struct algorithm {
     {SR_ALGORITHMS_NODE, "HKDF", "deriving keys", try_hkdf},
     {SR_ALGORITHMS_NODE, "Ed25519", "signing the audit log and backups", try_ed25519},
     {SR_ALGORITHMS_BACKUP, "X25519", "encrypting backups", try_x25519},
-    {SR_ALGORITHMS_MD5, "MD5", "the checksums of S3", try_digest},
+    {SR_ALGORITHMS_MD5, "MD5", "the checksums of S3 and Azure", try_digest},
 };
 
 int sr_algorithms_check(enum sr_algorithm_use use, struct sr_err *err)
