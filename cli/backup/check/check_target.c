@@ -12,6 +12,7 @@
 #include "cli/backup/source.h"
 #include "cli/util/output.h"
 #include "node/config/backup.h"
+#include "proto/message.h"
 
 #define REGIONS_MAX 16
 #define NOT_VISIBLE                                                                                \
@@ -39,10 +40,9 @@ static int select_target(struct command_context *ctx, const struct source *sourc
     }
     SR_TRY(sr_config_load_policy(path, &check->policy, &ctx->err));
     SR_AUTO_PTR(sr_free)
-    struct sr_config_backup *backup =
-        sr_config_backup_with_access(check->policy.backup,
-                                     config != NULL ? config->target_access : NULL,
-                                     config != NULL ? config->target_access_count : 0);
+    struct sr_config_backup *backup = sr_config_backup_with_access(
+        check->policy.backup, config != NULL ? config->target_access : NULL,
+        config != NULL ? config->target_access_count : 0);
     return source_select(source, backup, ret, &ctx->err);
 }
 
@@ -70,19 +70,26 @@ static int apply_options(struct command_context *ctx, struct check *check,
     return SR_OK;
 }
 
-static int add_location(struct command_context *ctx, struct check *check,
-                        struct sr_target_config settings)
+/* Fails only for invalid settings. The tests report any other error. */
+static int validate(const struct sr_config_target *target, struct sr_err *err)
+{
+    struct sr_target *backups = NULL, *keys = NULL;
+    bool is_invalid = sr_target_open(&target->settings, &backups, err) == SR_INVALID ||
+                      sr_config_open_subject_keys(target, &keys, err) == SR_INVALID;
+    sr_target_close(backups);
+    sr_target_close(keys);
+    return is_invalid ? SR_INVALID : SR_OK;
+}
+
+static void add_location(const struct command_context *ctx, struct check *check,
+                         struct sr_target_config settings)
 {
     struct check_location *location = &check->locations[check->count++];
-    struct sr_target *target = NULL;
     /* A folder that only root can read would fail the listings of a running cluster. */
     settings.file_owner = source_directory_owner(settings.url);
     location->settings = settings;
     location->waits_for_lock = !option_is_set(ctx, "--no-wait");
     location->interrupted = &interrupted;
-    int status = sr_target_open(&settings, &target, &ctx->err);
-    sr_target_close(target);
-    return status == SR_INVALID ? status : SR_OK; /* the tests report any other error */
 }
 
 static int prepare(struct command_context *ctx, const struct source *source, struct check *check)
@@ -90,10 +97,12 @@ static int prepare(struct command_context *ctx, const struct source *source, str
     struct sr_config_target target = {0};
     SR_TRY(select_target(ctx, source, check, &target));
     SR_TRY(apply_options(ctx, check, &target.settings));
-    SR_TRY(add_location(ctx, check, target.settings));
     const char *keys_url = option_text(ctx, "--subject-keys-url", target.subject_keys_url);
+    target.subject_keys_url = sr_unconst(keys_url);
+    SR_TRY(validate(&target, &ctx->err));
+    add_location(ctx, check, target.settings);
     if (keys_url != NULL) {
-        SR_TRY(add_location(ctx, check, sr_target_config_for_url(target.settings, keys_url)));
+        add_location(ctx, check, sr_target_config_for_url(target.settings, keys_url));
     }
     check->locations[0].has_backups = true;
     check->locations[check->count - 1].has_keys = true;
