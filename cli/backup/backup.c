@@ -118,6 +118,9 @@ static int await_backups(struct command_context *ctx, const struct expected *exp
                                         (json_int_t)chain->until_revision),
                               "%s: full backup %" PRIu64 ", revision %" PRId64 "\n",
                               expected->names[i], chain->last_sequence, chain->until_revision);
+                if (*chain->deletion_warning != 0) {
+                    output_warning("%s: %s", expected->names[i], chain->deletion_warning);
+                }
             }
             return EXIT_DONE;
         }

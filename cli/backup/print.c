@@ -167,6 +167,10 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
     if (summary.missing > 0) {
         printf("  MISSING: %u of them are no longer at the target\n", summary.missing);
     }
+    const char *warning = sr_backup_deletion_warning(status->catalog, target->name);
+    if (*warning != 0) {
+        printf("  WARNING: %s\n", warning);
+    }
     print_chain(status, target->name, SR_ARCHIVE_FULL);
     print_chain(status, target->name, SR_ARCHIVE_INCREMENTAL);
     if (target->lag_ms < 0) {

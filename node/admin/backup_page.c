@@ -74,6 +74,8 @@ SR_FINDING_KIND(restore_test_overdue, SR_NOTICE,
                 "see StrongroomBackupUntested in docs/operations/alerts.md");
 SR_FINDING_KIND(audit_entries_missing, SR_WARNING,
                 "see StrongroomBackupMissing in docs/operations/alerts.md");
+SR_FINDING_KIND(target_keeps_deleted, SR_WARNING,
+                "change the setting, and check again with `strongroom backup create`");
 SR_FINDING_KIND(remainder_unread, SR_WARNING, "see Remainders in docs/operations/takeovers.md");
 SR_FINDING_KIND(remainder_kept, SR_NOTICE, "see Remainders in docs/operations/takeovers.md");
 
@@ -124,6 +126,10 @@ static void check_stored(const struct view *backup, const char *name, struct sr_
 {
     struct sr_backup_summary summary = sr_backup_summarize(backup->catalog, name);
     const Strongroom__BackupEntry *tested = summary.last_tested;
+    const char *warning = sr_backup_deletion_warning(backup->catalog, name);
+    if (*warning != 0) {
+        sr_findings_add(findings, &target_keeps_deleted, name, "target %s: %s", name, warning);
+    }
     if (summary.missing > 0) {
         sr_findings_add(findings, &backup_missing, name,
                         "full backups have disappeared from target %s: %u", name, summary.missing);
@@ -216,6 +222,8 @@ enum scope { TARGET = 1, FULL = 2, INCREMENTAL = 4, BOTH = FULL | INCREMENTAL };
       "Whether another cluster uses the default prefix, so that backups go to another one.")       \
     X(UNREAD, GAUGE, TARGET, "backup_remainder_unread",                                            \
       "Whether the target may have unread backups of a superseded cluster.")                       \
+    X(DELETION_WARNING, GAUGE, TARGET, "backup_deletion_warning",                                  \
+      "Whether a setting of the target's bucket defeats erasure or pruning.")                      \
     X(TEST_LAST_SUCCESS, GAUGE, FULL, "restore_test_last_success_timestamp_seconds",               \
       "Time of the last successful restore test; 0 if none.")                                      \
     X(TEST_DURATION, GAUGE, FULL, "restore_test_duration_seconds",                                 \
@@ -270,6 +278,7 @@ static void compute(const struct view *backup, const struct sr_backup_target *ta
     ret[PREFIX_CONFLICT] = sr_backup_prefix_id(backup->catalog, target->name, backup->cluster_id) !=
                            backup->cluster_id;
     ret[UNREAD] = sr_backup_has_unread(backup->catalog, target->name);
+    ret[DELETION_WARNING] = *sr_backup_deletion_warning(backup->catalog, target->name) != 0;
     ret[TEST_LAST_SUCCESS] = passed == NULL ? 0 : (double)passed->tested_ms / 1000;
     ret[TEST_DURATION] = passed == NULL ? -1 : (double)passed->test_duration_ms / 1000;
     ret[TEST_RESULT] = tested == NULL ? -1 : tested->test_passed != 0;

@@ -100,6 +100,7 @@ static int run_stages(struct attempt *attempt, struct sr_err *err)
     SR_TRY(attempt_select_prefix(attempt, err));
     SR_TRY(begin(attempt, err));
     SR_TRY(attempt_check_target(attempt, err));
+    attempt_check_deletion(attempt);
 
     /* Read, encrypt, and upload the state, block by block. */
     SR_TRY(attempt_prepare_keys(attempt, err));

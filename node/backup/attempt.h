@@ -38,6 +38,9 @@ struct attempt {
     int64_t requested_revision; /* which it must then include */
     bool has_new_rows;          /* the target has not witnessed all control rows */
 
+    /* The target. */
+    char deletion_warning[SR_BACKUP_REASON_BYTES_MAX + 1]; /* as in BackupChain */
+
     /* The archive. */
     struct sr_backup_secret *secret; /* owned; NULL once the manifest is signed */
     uint64_t started_ms;
@@ -99,6 +102,11 @@ int attempt_select_prefix(const struct attempt *attempt, struct sr_err *err);
  * SR_CORRUPT: it has backups of a history that this cluster has lost. Any other error comes from
  * the target. */
 int attempt_check_target(struct attempt *attempt, struct sr_err *err);
+
+/* ---- deletion_warning.c ---- */
+
+/* For a full backup: sets deletion_warning, and logs it. The backup continues in any case. */
+void attempt_check_deletion(struct attempt *attempt);
 
 /* ---- upload.c: each stage may also fail with the target's error ---- */
 

@@ -177,6 +177,40 @@ static int encrypt_segment(const struct move *move, const struct sr_archive_keyr
     return SR_OK;
 }
 
+/* What the objects of one upload share. */
+struct destination {
+    struct sr_target *target;
+    const struct sr_target_put_options *options;
+    const struct sr_archive_keyring *ring;
+    const char *fingerprint;
+};
+
+/* Whether @name already has the plaintext @content, and is locked if it should be. */
+static bool is_stored(const struct destination *to, const char *name, const struct sr_buf *content)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf file = {0};
+    struct sr_target_object object;
+    struct sr_err ignored = {0};
+    return sr_target_head(to->target, name, &object, &ignored) == SR_OK &&
+           (to->options->retain_until_ms == 0 || object.retain_until_ms > sr_clock_wall_ms()) &&
+           sr_object_get(to->target, name, to->fingerprint, to->ring, &file, &ignored) == SR_OK &&
+           sr_bytes_equal(sr_buf_bytes(&file), sr_buf_bytes(content));
+}
+
+/* Uploads @file, which is the encrypted @content, and reads it back into @file. An interrupted move
+ * may have left the object, and a bucket without versions refuses to replace it while it is locked.
+ * Unless that object were accepted, no entry could be moved until its lock expires. */
+static int store_object(const struct destination *to, const char *name,
+                        const struct sr_buf *content, struct sr_buf *file, struct sr_err *err)
+{
+    int status = sr_target_put_bytes(to->target, name, file->data, file->size, to->options, err);
+    if (status == SR_REJECTED && is_stored(to, name, content)) {
+        return SR_OK;
+    }
+    SR_TRY(status);
+    return sr_object_get(to->target, name, to->fingerprint, to->ring, file, err);
+}
+
 /* Upload the segment and its index to the target at @index. Then download and verify each. */
 static int upload(struct sr_audit_mover *mover, unsigned index, const struct move *move,
                   struct sr_err *err)
@@ -213,14 +247,13 @@ static int upload(struct sr_audit_mover *mover, unsigned index, const struct mov
     }
     SR_TRY(encrypt_segment(move, &ring, &segment, &file, err));
     sr_audit_segment_name(&segment, name);
-    SR_TRY(sr_target_put_bytes(to->target, name, file.data, file.size, &options, err));
-    SR_TRY(sr_object_get(to->target, name, fingerprint, &ring, &file, err));
+    const struct destination destination = {to->target, &options, &ring, fingerprint};
+    SR_TRY(store_object(&destination, name, &move->blocks, &file, err));
     sr_audit_segment_index_name(&segment, name);
     sr_buf_clear(&file);
     sr_buf_append(&file, move->index.data, move->index.size);
     SR_TRY(sr_object_encrypt(name, &ring, move->catalog, &file, err));
-    SR_TRY(sr_target_put_bytes(to->target, name, file.data, file.size, &options, err));
-    SR_TRY(sr_object_get(to->target, name, fingerprint, &ring, &file, err));
+    SR_TRY(store_object(&destination, name, &move->index, &file, err));
     to->uploaded = segment;
     return SR_OK;
 }

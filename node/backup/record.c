@@ -118,6 +118,7 @@ static int propose_completion(struct attempt *attempt, bool keep_claim, struct s
     done.state_hash =
         (ProtobufCBinaryData){sizeof(attempt->info.keyed_state), attempt->info.keyed_state};
     done.unlisted_revision = job->kind == SR_ARCHIVE_FULL ? find_unlisted(attempt) : 0;
+    done.deletion_warning = attempt->deletion_warning;
     done.keep_claim = keep_claim;
     done.audit_until = attempt->info.audit.head.number;
     done.audit_expired = attempt->audit_expired;

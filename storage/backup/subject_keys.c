@@ -288,42 +288,74 @@ int sr_object_open(const char *name, const char *fingerprint,
 #define OBJECTS_MAX      65536
 #define OBJECT_BYTES_MAX ((size_t)1 << 30)
 
+struct listing {
+    struct sr_subject_keys_list *list;
+    sr_soft_deleted_cb on_soft_deleted;
+    void *arg;
+};
+
 static int add_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
-    struct sr_subject_keys_list *list = arg;
+    const struct listing *listing = arg;
+    struct sr_subject_keys_list *list = listing->list;
+    struct sr_subject_keys_name name;
+    if (!sr_subject_keys_parse(object->name, &name)) {
+        return SR_OK;
+    }
+    name.size = object->size;
+    name.modified_ms = object->modified_ms;
+    name.expires_ms = object->expires_ms;
+    name.copy = object->copy;
+    if (name.copy == SR_TARGET_COPY_SOFT_DELETED) {
+        if (name.page == SR_SUBJECT_HEAD && listing->on_soft_deleted != NULL) {
+            listing->on_soft_deleted(listing->arg, &name);
+        }
+        return SR_OK;
+    }
     if (list->count == OBJECTS_MAX) {
         return sr_err_set(err, SR_LIMIT, "the target has more than %d subject key objects",
                           OBJECTS_MAX);
     }
     list->names = sr_realloc(list->names, (list->count + 1) * sizeof(*list->names));
-    struct sr_subject_keys_name *name = &list->names[list->count];
-    list->count += sr_subject_keys_parse(object->name, name);
-    name->size = object->size;
-    name->modified_ms = object->modified_ms;
+    list->names[list->count++] = name;
     return SR_OK;
 }
 
 static int list_with(int (*list_objects)(struct sr_target *, const char *, sr_target_each_cb,
                                          void *, struct sr_err *),
-                     struct sr_target *target, uint64_t lineage, struct sr_subject_keys_list *list,
+                     struct sr_target *target, uint64_t lineage, struct listing listing,
                      struct sr_err *err)
 {
     char prefix[32];
     (void)snprintf(prefix, sizeof(prefix), "subjects/%016" PRIx64 "/", lineage);
-    list->count = 0;
-    return list_objects(target, prefix, add_name, list, err);
+    listing.list->count = 0;
+    return list_objects(target, prefix, add_name, &listing, err);
 }
 
 int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
                          struct sr_subject_keys_list *list, struct sr_err *err)
 {
-    return list_with(sr_target_list, target, lineage, list, err);
+    return list_with(sr_target_list, target, lineage, (struct listing){.list = list}, err);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    const struct sr_subject_keys_name *first = a;
+    const struct sr_subject_keys_name *second = b;
+    int order = strcmp(first->text, second->text);
+    return order != 0 ? order : (int)first->copy - (int)second->copy;
 }
 
 int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
-                                  struct sr_subject_keys_list *list, struct sr_err *err)
+                                  struct sr_subject_keys_list *list,
+                                  sr_soft_deleted_cb on_soft_deleted, void *arg, struct sr_err *err)
 {
-    return list_with(sr_target_list_versions, target, lineage, list, err);
+    struct listing listing = {list, on_soft_deleted, arg};
+    SR_TRY(list_with(sr_target_list_versions, target, lineage, listing, err));
+    if (list->count > 0) {
+        qsort(list->names, list->count, sizeof(*list->names), compare_names);
+    }
+    return SR_OK;
 }
 
 int sr_subject_keys_put(struct sr_target *target, const struct sr_subject_keys_name *name,

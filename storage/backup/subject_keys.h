@@ -39,8 +39,10 @@ struct sr_subject_keys_name {
      * and history. Of a page, the start of its hash. */
     uint64_t key_tag;
     char text[SR_TARGET_NAME_MAX];
-    uint64_t size; /* these two only in a listing, as in struct sr_target_object */
+    uint64_t size; /* from here on only in a listing, as in struct sr_target_object */
     uint64_t modified_ms;
+    uint64_t expires_ms;
+    enum sr_target_copy copy;
 };
 
 /* What a head records of a page. */
@@ -79,9 +81,15 @@ static inline void sr_subject_keys_list_close(struct sr_subject_keys_list *list)
 /* Replaces @list with the objects of all clusters of @lineage. SR_LIMIT, or the target's error. */
 int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
                          struct sr_subject_keys_list *list, struct sr_err *err);
-/* The same with sr_target_list_versions. */
+/* Receives a soft-deleted head, which is valid during the call. */
+typedef void (*sr_soft_deleted_cb)(void *arg, const struct sr_subject_keys_name *name);
+/* The same with sr_target_list_versions. @list omits soft-deleted copies, which cannot be removed,
+ * and whose number has no limit. Those of heads go to @on_soft_deleted, unless it is NULL. Those of
+ * pages are ignored, because only a head can decrypt a page. */
 int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
-                                  struct sr_subject_keys_list *list, struct sr_err *err);
+                                  struct sr_subject_keys_list *list,
+                                  sr_soft_deleted_cb on_soft_deleted, void *arg,
+                                  struct sr_err *err);
 
 /* Encrypt and sign @file in place, as the object @name. Segments of the audit log (audit_segment.h)
  * share this format. SR_CRYPTO. */

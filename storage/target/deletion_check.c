@@ -97,3 +97,9 @@ int sr_target_check_deletion(struct sr_target *target, const char *prefix,
     describe(target, after.days, ret);
     return SR_OK;
 }
+
+bool sr_target_lists_soft_deleted(const struct sr_target *target)
+{
+    enum sr_cloud cloud = sr_target_cloud(sr_target_title(target));
+    return cloud == SR_CLOUD_AZURE || cloud == SR_CLOUD_GOOGLE;
+}

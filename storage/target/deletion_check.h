@@ -32,4 +32,8 @@ struct sr_deletion_check {
 int sr_target_check_deletion(struct sr_target *target, const char *prefix,
                              struct sr_deletion_check *ret, struct sr_err *err);
 
+/* Whether the service of @target offers soft delete, so that sr_target_list_versions can report
+ * such copies. It sends no request. */
+bool sr_target_lists_soft_deleted(const struct sr_target *target);
+
 #endif

@@ -15,6 +15,9 @@
  * until every erasure is witnessed. Otherwise a takeover that lacks the erasure could revive a
  * person whom this cluster has reported as erased. The heads in between go, so that an outage of a
  * witness cannot fill the target.
+ *
+ * A bucket with soft delete keeps deleted heads for days. The target then confirms only the
+ * erasures that precede all of those (soft_deleted.h).
  */
 #include "node/backup/erasure/subject_keys.h"
 
@@ -25,15 +28,19 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/backup/erasure/soft_deleted.h"
 #include "node/backup/witnesses.h"
 #include "proto/command.h"
 #include "storage/state/backup/backups.h"
+#include "storage/target/deletion_check.h"
 
 /* A server may need one pass to hide an object, and another to remove the hidden version. */
 #define PURGE_PASSES_MAX 2
 /* A round restarts if an erasure or another member supersedes it. */
 #define ROUNDS_MAX 8
 #define PAUSE_MS   100
+/* The backoff starts at half of claim_timeout. By default, it thus grows to 32 minutes. */
+#define BACKOFF_DOUBLINGS_MAX 7
 
 struct round {
     struct sr_key_uploader *uploader;
@@ -41,10 +48,13 @@ struct round {
     bool thorough;
     bool is_superseded;
     bool is_last;
-    bool must_purge;       /* an erasure waits for this round */
-    bool awaits_witnesses; /* an erasure is not witnessed, so the oldest head stays */
-    uint32_t kept_epoch;   /* of that head; 0: none stays */
-    bool is_held;          /* rollback or clone detected: nothing is deleted */
+    bool must_purge;          /* an erasure waits for this round */
+    bool awaits_witnesses;    /* an erasure is not witnessed, so the oldest head stays */
+    uint32_t kept_epoch;      /* of that head; 0: none stays */
+    bool is_held;             /* rollback or clone detected: nothing is deleted */
+    bool is_deferred;         /* an erasure waits, but the backoff prevents a purge */
+    bool is_listing_rejected; /* as by Cloud Storage for days after soft delete is turned off */
+    struct sr_soft_deleted soft_deleted; /* what the purge has found */
     const Strongroom__ErasureState *erasure_state;
     struct sr_key_holders holders; /* before the target was listed */
     struct sr_backup_secret *secret;
@@ -199,6 +209,19 @@ static uint64_t last_confirmed(const struct sr_key_uploader *uploader,
     return copy != NULL && copy->destroyed < confirmed ? copy->destroyed : confirmed;
 }
 
+/* Returns the last erasure whose key is gone after a round without a problem. */
+static uint64_t round_destroyed(const struct round *round)
+{
+    return round->erasure_state->erasures - round->soft_deleted.waiting;
+}
+
+/* Returns the last of those whose key no member can upload again. */
+static uint64_t round_confirmed(const struct round *round)
+{
+    uint64_t destroyed = round_destroyed(round);
+    return destroyed < round->holders.on_members ? destroyed : round->holders.on_members;
+}
+
 /* Records the result of a successful purge. With a separate target, round->list is what remains
  * beside the backups. */
 static int confirm_location(struct round *round, struct sr_err *err)
@@ -210,7 +233,12 @@ static int confirm_location(struct round *round, struct sr_err *err)
     if (found.id != uploader->location.id) {
         return sr_err_set(err, SR_AGAIN, "the storage at %s was replaced", found.name);
     }
-    SR_TRY(sr_key_location_record(env, uploader->config, &found, round->holders.on_members, err));
+    /* Each record has an audit entry, and a wait for soft delete has many rounds. This also keeps a
+     * former location listed while it has soft-deleted heads, because all erasures then wait. */
+    if (round_confirmed(round) <= last_confirmed(uploader, round->erasure_state)) {
+        return SR_OK;
+    }
+    SR_TRY(sr_key_location_record(env, uploader->config, &found, round_confirmed(round), err));
     if (uploader->separate_target == NULL || round->list.count > 0) {
         return SR_OK;
     }
@@ -274,15 +302,16 @@ static bool is_older(const struct round *round, const struct sr_target *target,
     return name->page == SR_SUBJECT_HEAD ? is_older_head(round, name) : is_older_page(round, name);
 }
 
-/* Whether the list, which is that of @target, has an object that uploader->stored replaces. */
-static bool round_has_older(const struct round *round, const struct sr_target *target)
+/* Returns an object that uploader->stored replaces, or NULL. The list is that of @target. */
+static const struct sr_subject_keys_name *find_older(const struct round *round,
+                                                     const struct sr_target *target)
 {
     for (size_t i = 0; i < round->list.count; i++) {
         if (is_older(round, target, &round->list.names[i])) {
-            return true;
+            return &round->list.names[i];
         }
     }
-    return false;
+    return NULL;
 }
 
 static int remove_listed(void *arg, struct sr_target *target, size_t position, struct sr_err *err)
@@ -332,10 +361,17 @@ static void remove_older(struct round *round, struct sr_target *target, struct s
     }
 }
 
-/* Fill round->list with every stored version at @target. */
+/* Fill round->list with every removable version at @target, and add the rest to
+ * round->soft_deleted. */
 static int list_versions(struct round *round, struct sr_target *target, struct sr_err *err)
 {
-    SR_TRY(sr_subject_keys_list_versions(target, round->desired.lineage, &round->list, err));
+    round->soft_deleted.state = round->erasure_state;
+    round->soft_deleted.stored = &round->uploader->stored;
+    round->soft_deleted.is_former_location = target != round->key_target;
+    int status = sr_subject_keys_list_versions(target, round->desired.lineage, &round->list,
+                                               sr_soft_deleted_add, &round->soft_deleted, err);
+    round->is_listing_rejected |= status == SR_REJECTED && sr_target_lists_soft_deleted(target);
+    SR_TRY(status);
     if (target == round->key_target && round->list.count == 0) {
         return sr_err_set(err, SR_FORMAT, "%s omits the current keys from its list of versions",
                           sr_target_title(target));
@@ -351,6 +387,7 @@ static int purge_versions(struct round *round, struct sr_target *target, struct 
     (void)snprintf(prefix, sizeof(prefix), SR_TARGET_KEYS_PREFIX "%016" PRIx64 "/",
                    round->desired.lineage);
     SR_TRY(sr_target_clean(target, prefix, 0, NULL, err));
+    const struct sr_subject_keys_name *older = NULL;
     for (int pass = 0; pass <= PURGE_PASSES_MAX; pass++) {
         SR_TRY_PREFIX(list_versions(round, target, err), err,
                       "failed to verify that the old keys are deleted");
@@ -358,14 +395,15 @@ static int purge_versions(struct round *round, struct sr_target *target, struct 
             SR_TRY(check_list(round, err));
         }
         remove_older(round, target, problem);
-        if (problem->status != SR_OK || !round_has_older(round, target)) {
+        older = find_older(round, target);
+        if (problem->status != SR_OK || older == NULL) {
             return SR_OK;
         }
     }
     return sr_err_set(
         err, SR_EXISTS,
-        "failed to delete old keys: %s still lists a version in %s after its deletion",
-        sr_target_title(target), prefix);
+        "failed to delete old keys: %s still lists a version after its deletion: %s (%s)",
+        sr_target_title(target), older->text, sr_target_copy_text(older->copy));
 }
 
 static void purge(struct round *round, struct sr_target *target, struct sr_err *problem)
@@ -507,7 +545,7 @@ static int find_newest(struct round *round, struct sr_err *err)
         }
         /* Read the head again before older ones are deleted. */
         bool is_known = !round->thorough &&
-                        (!round_has_older(round, round->key_target) || uploader->is_locked) &&
+                        (find_older(round, round->key_target) == NULL || uploader->is_locked) &&
                         strcmp(name->text, uploader->stored.text) == 0;
         int read = is_known ? verify_pages(round, name, &uploader->stored_pages, err)
                             : read_back(round, name, err);
@@ -570,6 +608,73 @@ static int upload_keys(struct round *round, struct sr_err *err)
     return SR_OK;
 }
 
+/* ---- Waiting for soft delete ---- */
+
+/* Whether a purge would probably repeat what the status already says. A new erasure ends the
+ * backoff, and so does another error in the status, which only a purge can clear. */
+static bool is_backing_off(const struct sr_key_uploader *uploader,
+                           const Strongroom__ErasureState *state,
+                           const struct sr_key_holders *holders)
+{
+    const struct sr_purge_backoff *backoff = &uploader->backoff;
+    const char *error = sr_erasure_target(state, uploader->config->name)->error;
+    return backoff->until_ns != 0 && sr_clock_monotonic_ns() < backoff->until_ns &&
+           backoff->erasures == state->erasures && backoff->on_members == holders->on_members &&
+           (sr_soft_deleted_is_reason(error) || strcmp(error, backoff->reason.text) == 0);
+}
+
+static void back_off(const struct round *round, const struct sr_err *reason)
+{
+    struct sr_purge_backoff *backoff = &round->uploader->backoff;
+    uint64_t first_ns = round->uploader->context->config->claim_timeout_ms * UINT64_C(1000000) / 2;
+    if (backoff->erasures != round->erasure_state->erasures) {
+        backoff->doublings = 0;
+    } else if (backoff->doublings < BACKOFF_DOUBLINGS_MAX) {
+        backoff->doublings++;
+    }
+    backoff->reason = *reason;
+    backoff->erasures = round->erasure_state->erasures;
+    backoff->on_members = round->holders.on_members;
+    backoff->until_ns = sr_clock_monotonic_ns() + (first_ns << backoff->doublings);
+}
+
+/* Decides whether the round purges. That usually waits until no member has the erased key. But only
+ * a purge finds soft-deleted copies, and the target would meanwhile claim to have destroyed it. */
+static void plan_purge(struct round *round)
+{
+    const struct sr_key_uploader *uploader = round->uploader;
+    const Strongroom__ErasureState *state = round->erasure_state;
+    bool may_keep_copies = sr_target_lists_soft_deleted(round->key_target) ||
+                           sr_target_lists_soft_deleted(uploader->target);
+    bool is_needed =
+        round->holders.on_members > last_confirmed(uploader, state) ||
+        (may_keep_copies &&
+         sr_erasure_target(state, uploader->config->name)->destroyed < state->erasures);
+    round->is_deferred =
+        is_needed && !round->thorough && is_backing_off(uploader, state, &round->holders);
+    round->must_purge = is_needed && !round->is_deferred;
+}
+
+/* ---- Reporting ---- */
+
+/* Proposes the progress that is possible despite soft delete, and adds it to @target. This needs a
+ * report of its own, because one with an error gets no audit entry, which certificates rely on. */
+static void report_partial(const struct round *round, Strongroom__ErasureTarget *target)
+{
+    static char no_error[] = "";
+    const struct sr_backup_env *env = &round->uploader->context->env;
+    Strongroom__ErasureTarget next = *target;
+    next.name = round->uploader->config->name;
+    next.error = no_error;
+    next.destroyed = round_destroyed(round);
+    next.confirmed = round_confirmed(round);
+    Strongroom__ErasureChange change = SR_ERASURE_CHANGE(TARGET, target, &next);
+    if ((next.destroyed > target->destroyed || next.confirmed > target->confirmed) &&
+        env->erasure(env->arg, &change) == SR_API_NONE) {
+        *target = next;
+    }
+}
+
 /* Proposes the target's new erasure status. If @problem is set, older keys may still be stored. */
 static void report(const struct round *round, struct sr_err problem)
 {
@@ -578,8 +683,19 @@ static void report(const struct round *round, struct sr_err problem)
     SR_SHARED const Strongroom__ErasureState *now = sr_store_erasure(context->store);
     const Strongroom__ErasureTarget *known = sr_erasure_target(now, uploader->config->name);
     Strongroom__ErasureTarget target = *known;
-    if (problem.status == SR_OK && !round->awaits_witnesses &&
-        round->erasure_state->erasures >= known->destroyed) {
+    if (problem.status == SR_OK &&
+        (round->is_deferred ||
+         (round->awaits_witnesses && sr_soft_deleted_is_reason(known->error)))) {
+        return; /* the round has not looked for the copies that the status names */
+    }
+    if (problem.status == SR_OK && round->soft_deleted.waiting > 0) {
+        report_partial(round, &target);
+        sr_soft_deleted_explain(&round->soft_deleted, &problem);
+        back_off(round, &problem);
+    } else if (round->is_listing_rejected) {
+        back_off(round, &problem);
+    } else if (problem.status == SR_OK && !round->awaits_witnesses &&
+               round->erasure_state->erasures >= known->destroyed) {
         target.destroyed = round->erasure_state->erasures;
         target.confirmed = round->holders.on_members;
     }
@@ -613,8 +729,7 @@ static int update_target(struct round *round, struct sr_err *problem, struct sr_
 {
     SR_TRY(start_round(round, err));
     SR_TRY(record_location(round, err));
-    round->must_purge =
-        round->holders.on_members > last_confirmed(round->uploader, round->erasure_state);
+    plan_purge(round);
     SR_TRY(find_newest(round, err));
     if (!is_up_to_date(round) && strcmp(round->uploader->stored.text, round->desired.text) < 0) {
         SR_TRY(upload_keys(round, err));
@@ -701,7 +816,8 @@ static bool is_upload_needed(const struct sr_key_uploader *uploader, bool *ret_a
         (target->destroyed < erasure_state->erasures || confirmed < holders.on_members) &&
         sr_erasures_are_witnessed(uploader->context);
     return sr_key_holders_have_target(&holders, uploader->config->name) &&
-           (can_destroy || *ret_has_failed ||
+           (((can_destroy || *ret_has_failed) &&
+             !is_backing_off(uploader, erasure_state, &holders)) ||
             (uploader->seen_epoch < erasure_state->key_epoch && erasure_state->erasures > 0));
 }
 

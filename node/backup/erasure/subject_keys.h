@@ -19,6 +19,15 @@
 #include "node/backup/erasure/location.h"
 #include "node/backup/erasure/page_cache.h"
 
+/* Spaces out the listings of all versions while erasures wait for soft delete, which takes days. */
+struct sr_purge_backoff {
+    struct sr_err reason; /* what the last listing has found */
+    uint64_t erasures;    /* their number at that time */
+    uint64_t on_members;  /* likewise, as in struct sr_key_holders */
+    unsigned doublings;
+    uint64_t until_ns; /* monotonic; 0: nothing waits */
+};
+
 struct sr_key_uploader {
     const struct sr_backup_context *context;
     const struct sr_config_target *config;
@@ -35,6 +44,7 @@ struct sr_key_uploader {
     bool history_checked; /* for backups that are ahead of this cluster */
     uint32_t seen_epoch;  /* of the last successful round */
     uint64_t due_ns;      /* when this member starts a pending upload; 0: none is pending */
+    struct sr_purge_backoff backoff;
 };
 
 /* Releases what @uploader has allocated. */

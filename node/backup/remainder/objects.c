@@ -119,7 +119,7 @@ static int delete_keys(struct sr_target *target, uint64_t lineage, uint64_t clus
     struct sr_err ignored = {0};
     /* In a versioned bucket, a key can remain as an old version that an ordinary listing omits. But
      * not every target allows versions to be listed. */
-    if (sr_subject_keys_list_versions(target, lineage, &list, &ignored) != SR_OK) {
+    if (sr_subject_keys_list_versions(target, lineage, &list, NULL, NULL, &ignored) != SR_OK) {
         SR_TRY(sr_subject_keys_list(target, lineage, &list, err));
     }
     for (size_t i = 0; i < list.count; i++) {

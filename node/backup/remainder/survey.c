@@ -23,12 +23,14 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/backup/erasure/soft_deleted.h"
 #include "node/backup/erasure/subject_keys.h"
 #include "node/backup/takeover/empty_target.h"
 #include "node/backup/takeover/fence.h"
 #include "proto/command.h"
 #include "proto/message.h"
 #include "storage/backup/subject_keys.h"
+#include "storage/target/deletion_check.h"
 
 #define MS_NS UINT64_C(1000000)
 /* The interval of surveys when nothing has changed or failed. Those mainly let backups expire. */
@@ -78,6 +80,10 @@ struct survey {
     /* Subject keys are left that should be deleted. Erasures wait for that, so the next survey is
      * due soon. */
     bool must_retry;
+    /* Only for has_late_keys, which runs too often to list a week of soft-deleted copies. */
+    bool skips_soft_deleted;
+    /* Why soft-deleted copies could not be listed. No keys count as gone then. */
+    struct sr_err unverified;
 };
 
 static struct survey *survey_new(struct sr_survey_task *task,
@@ -125,19 +131,33 @@ static struct sr_superseded *add_cluster(struct survey *survey, uint64_t cluster
     return added;
 }
 
+static void add_soft_deleted(void *arg, const struct sr_subject_keys_name *name)
+{
+    struct sr_superseded *holder = add_cluster(arg, name->cluster_id);
+    if (holder != NULL) {
+        holder->entry.has_keys = true;
+        sr_soft_deleted_keep_last(&holder->soft_deleted, name);
+    }
+}
+
 static int add_key_holders_at(struct survey *survey, struct sr_target *target, uint64_t lineage,
                               struct sr_err *err)
 {
     SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
+    bool may_keep_copies = sr_target_lists_soft_deleted(target);
+    struct sr_err cause = {0};
     /* In a versioned bucket, a key can remain as an old version that an ordinary listing omits. But
      * not every target allows versions to be listed. */
-    if (sr_subject_keys_list_versions(target, lineage, &list, &(struct sr_err){0}) != SR_OK) {
+    if ((may_keep_copies && survey->skips_soft_deleted) ||
+        sr_subject_keys_list_versions(target, lineage, &list, add_soft_deleted, survey, &cause) !=
+            SR_OK) {
+        survey->unverified = may_keep_copies ? cause : survey->unverified;
         SR_TRY(sr_subject_keys_list(target, lineage, &list, err));
     }
     for (size_t i = 0; i < list.count; i++) {
         struct sr_superseded *holder = add_cluster(survey, list.names[i].cluster_id);
         if (holder != NULL) {
-            holder->entry.has_keys = true;
+            holder->entry.has_keys = holder->has_removable_keys = true;
         }
     }
     return SR_OK;
@@ -277,6 +297,70 @@ static int check_deletion(const struct survey *survey, struct sr_err *err)
                             err);
 }
 
+/* Stores @text as printable ASCII, because it may quote the target's server. */
+static void set_error(struct sr_superseded *cluster, const char *text)
+{
+    memset(cluster->error, 0, sizeof(cluster->error));
+    for (size_t i = 0; text[i] != 0 && i + 1 < sizeof(cluster->error); i++) {
+        cluster->error[i] = (char)(text[i] < ' ' || text[i] > '~' ? '?' : text[i]);
+    }
+}
+
+static bool may_soft_delete(const struct sr_survey_task *task)
+{
+    return sr_target_lists_soft_deleted(task->target) ||
+           (task->separate_target != NULL && sr_target_lists_soft_deleted(task->separate_target));
+}
+
+/* For a @cluster whose keys have been removed: reports them as deleted, unless they may still be
+ * restored. */
+static void record_removal(struct survey *survey, struct sr_superseded *cluster)
+{
+    struct sr_err reason = survey->unverified;
+    if (cluster->soft_deleted.text[0] != 0) {
+        sr_soft_deleted_describe(&cluster->soft_deleted, &reason);
+    }
+    cluster->entry.has_keys = reason.status != SR_OK;
+    if (cluster->entry.has_keys) {
+        set_error(cluster, reason.text);
+        return;
+    }
+    survey->deleted_keys_of[survey->deleted_count++] = cluster->entry.cluster_id;
+    sr_log(SR_LOG_INFO, "backup", "deleted the subject keys of a superseded cluster",
+           "target=%s cluster=%016" PRIx64, survey->task->config->name, cluster->entry.cluster_id);
+}
+
+static int delete_keys(struct survey *survey, struct sr_superseded *cluster, struct sr_err *err)
+{
+    SR_TRY(sr_superseded_delete_keys(survey->task, cluster->entry.cluster_id, err));
+    if (may_soft_delete(survey->task)) {
+        /* A separate survey, because this one must not gain a cluster that it has not checked. */
+        SR_AUTO_PTR(survey_free) struct survey *after = survey_new(survey->task, survey->catalog);
+        const struct sr_superseded *left = add_cluster(after, cluster->entry.cluster_id);
+        SR_TRY(add_key_holders(after, err));
+        if (left == NULL || left->has_removable_keys) {
+            return sr_err_set(err, SR_AGAIN, "the target still lists them after their deletion");
+        }
+        cluster->soft_deleted = left->soft_deleted;
+        survey->unverified =
+            after->unverified.status != SR_OK ? after->unverified : survey->unverified;
+    }
+    cluster->has_removable_keys = false;
+    record_removal(survey, cluster);
+    return SR_OK;
+}
+
+/* Follows keys that were removed before this survey, until soft delete has discarded them. */
+static void review_soft_deleted(struct survey *survey, struct sr_superseded *cluster)
+{
+    const Strongroom__SupersededBackups *known =
+        sr_backup_superseded(survey->catalog, cluster->entry.target, cluster->entry.cluster_id);
+    if (may_soft_delete(survey->task) && !cluster->has_removable_keys &&
+        (cluster->entry.has_keys || (known != NULL && known->has_keys))) {
+        record_removal(survey, cluster);
+    }
+}
+
 static int delete_inherited(struct survey *survey, struct sr_superseded *cluster,
                             struct sr_err *err)
 {
@@ -289,12 +373,8 @@ static int delete_inherited(struct survey *survey, struct sr_superseded *cluster
         *err = survey->rejection;
         return err->status;
     }
-    if (cluster->entry.has_keys) {
-        SR_TRY(sr_superseded_delete_keys(task, cluster->entry.cluster_id, err));
-        cluster->entry.has_keys = false;
-        survey->deleted_keys_of[survey->deleted_count++] = cluster->entry.cluster_id;
-        sr_log(SR_LOG_INFO, "backup", "deleted the subject keys of a superseded cluster",
-               "target=%s cluster=%016" PRIx64, task->config->name, cluster->entry.cluster_id);
+    if (cluster->has_removable_keys) {
+        SR_TRY(delete_keys(survey, cluster, err));
     }
     SR_TRY(sr_superseded_expire(task, survey->catalog, cluster, err));
     /* Backups may have expired, and the report must show what is left. */
@@ -302,26 +382,21 @@ static int delete_inherited(struct survey *survey, struct sr_superseded *cluster
                                       : SR_OK;
 }
 
-/* Stores @text as printable ASCII, because it may quote the target's server. */
-static void set_error(struct sr_superseded *cluster, const char *text)
-{
-    for (size_t i = 0; text[i] != 0 && i + 1 < sizeof(cluster->error); i++) {
-        cluster->error[i] = (char)(text[i] < ' ' || text[i] > '~' ? '?' : text[i]);
-    }
-}
-
 /* Deletes what may be deleted of @cluster. A failure to delete is reported with the entry. Only a
  * failure to list fails the survey, because the entry could then hide a remainder. */
 static int review(struct survey *survey, struct sr_superseded *cluster, struct sr_err *err)
 {
     struct sr_err cause = {0};
-    if (sr_backup_remainder(survey->catalog, &cluster->entry) != SR_REMAINDER_NONE ||
-        delete_inherited(survey, cluster, &cause) == SR_OK) {
+    if (sr_backup_remainder(survey->catalog, &cluster->entry) != SR_REMAINDER_NONE) {
         return SR_OK;
     }
-    survey->must_retry = survey->must_retry || cluster->entry.has_keys;
+    review_soft_deleted(survey, cluster);
+    if (delete_inherited(survey, cluster, &cause) == SR_OK) {
+        return SR_OK;
+    }
+    survey->must_retry = survey->must_retry || cluster->has_removable_keys;
     /* A deletion that merely has to wait is worth reporting only if it delays erasures. */
-    if (cluster->entry.has_keys || cause.status != SR_AGAIN) {
+    if (cluster->has_removable_keys || cause.status != SR_AGAIN) {
         set_error(cluster, cause.text);
     }
     /* The deletion may have failed in its own listing, and left the entry incomplete. After a
@@ -453,6 +528,7 @@ static bool has_late_keys(struct sr_survey_task *task, const Strongroom__BackupC
 {
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
     SR_AUTO_PTR(survey_free) struct survey *survey = survey_new(task, catalog);
+    survey->skips_soft_deleted = true;
     /* Before the first erasure, late keys cannot expose an erased subject, so they can wait for the
      * next survey. A failed listing is repeated at the next check, and the next survey reports an
      * error that lasts. */
@@ -503,8 +579,9 @@ static bool may_have_others(const struct sr_survey_task *task,
                             const Strongroom__BackupCatalog *catalog)
 {
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
+    const char *error = sr_erasure_target(state, task->config->name)->error;
     return sr_backup_generation(task->context).number > 1 || catalog->n_superseded > 0 ||
-           sr_erasure_target(state, task->config->name)->error[0] != 0;
+           (error[0] != 0 && !sr_soft_deleted_is_reason(error));
 }
 
 void sr_survey_step(struct sr_survey_task *task)

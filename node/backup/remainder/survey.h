@@ -23,6 +23,7 @@
 #include "node/backup/context.h"
 #include "node/backup/takeover/announcer.h"
 #include "storage/backup/manifest.h"
+#include "storage/backup/subject_keys.h"
 #include "storage/state/backup/remainder.h"
 
 struct sr_survey_task {
@@ -81,6 +82,9 @@ struct sr_superseded {
     /* While any incremental backup is left, the newest full one is kept, because its digest shows
      * that the backups are inherited. */
     uint64_t incrementals;
+    bool has_removable_keys;
+    /* Its soft-deleted head that expires last. The text is empty if it has none. */
+    struct sr_subject_keys_name soft_deleted;
     /* The memory of the entry. */
     Strongroom__ManifestDigest *newest[SR_NEWEST_BACKUPS_MAX];
     Strongroom__ManifestDigest digests[SR_NEWEST_BACKUPS_MAX];

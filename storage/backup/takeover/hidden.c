@@ -19,19 +19,29 @@
 #include "storage/backup/manifest.h"
 #include "storage/backup/takeover/announcement.h"
 
-#define IS_HIDDEN " is behind a delete marker: remove the markers (docs/operations/targets.md)"
+#define IS_HIDDEN " is behind a delete marker: %s (docs/operations/targets.md)"
+
+struct search {
+    const struct sr_target *target;
+    int64_t revision; /* of the last verified backup */
+};
+
+static const char *remedy_at(const struct sr_target *target)
+{
+    return sr_target_remedies(sr_target_title(target))->hidden;
+}
 
 /* Changes of access add no revision, so a backup of the same revision can be later. Only manifests
  * count, because an archive without one is not a complete backup. */
 static int stop_at_later(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
-    const int64_t *revision = arg;
+    const struct search *search = arg;
     struct sr_object_parts parts;
     /* The sequence number alone would not do. If all backups of one kind have expired, the search
      * starts at their first marker, and only the revision shows that they are old. */
     if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST &&
-        parts.revision >= *revision) {
-        return sr_err_set(err, SR_EXISTS, "%s" IS_HIDDEN, object->name);
+        parts.revision >= search->revision) {
+        return sr_err_set(err, SR_EXISTS, "%s" IS_HIDDEN, object->name, remedy_at(search->target));
     }
     return SR_OK;
 }
@@ -41,12 +51,12 @@ static int find_of_kind(struct sr_target *target, const struct sr_known_backups 
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     char after[SR_OBJECT_NAME_BYTES_MAX];
-    int64_t revision = known->revision;
+    struct search search = {target, known->revision};
     sr_object_prefix(known->cluster_id, kind, prefix);
     /* The listing starts after this name, which need not exist. It has the lowest revision, and an
      * archive sorts before its manifest, so no manifest of the next sequence number is missed. */
     sr_object_name(known->cluster_id, kind, last_sequence + 1, 0, SR_OBJECT_ARCHIVE, after);
-    return sr_target_list_hidden(target, prefix, after, stop_at_later, &revision, err);
+    return sr_target_list_hidden(target, prefix, after, stop_at_later, &search, err);
 }
 
 int sr_hidden_find_backup(struct sr_target *target, const struct sr_known_backups *known,
@@ -76,5 +86,5 @@ int sr_hidden_find_announcement(struct sr_target *target, const Strongroom__Gene
         *number = highest.number;
     }
     return sr_err_set(err, SR_EXISTS, "the announcement of %s" IS_HIDDEN,
-                      sr_generation_text(&highest, text));
+                      sr_generation_text(&highest, text), remedy_at(target));
 }

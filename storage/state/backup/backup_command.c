@@ -695,6 +695,7 @@ static void advance_chain(struct catalog_builder *builder,
     chain->newest_change_ms = completion->newest_change_ms;
     chain->completed++;
     chain->failure = empty_string();
+    chain->deletion_warning = copy_reason(builder, completion->deletion_warning);
     /* An incremental backup that starts after the end of the previous one leaves a gap. The span
      * that can be restored then starts again with this backup. */
     if (completion->since_revision > 0 &&

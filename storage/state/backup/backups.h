@@ -169,4 +169,9 @@ uint64_t sr_backup_witnessed_index(const Strongroom__BackupCatalog *catalog, con
  * of keys shows this to operators. */
 uint64_t sr_backup_secret_uses(const Strongroom__BackupCatalog *catalog);
 
+/* Returns what defeats erasure or pruning at @target, with the remedy, as of its last full backup;
+ * "" if nothing is known to. The text belongs to @catalog. */
+const char *sr_backup_deletion_warning(const Strongroom__BackupCatalog *catalog,
+                                       const char *target);
+
 #endif

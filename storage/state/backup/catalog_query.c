@@ -272,3 +272,9 @@ uint64_t sr_backup_audit_until(const Strongroom__BackupCatalog *catalog, const c
     return sr_backup_audit_since(catalog, target,
                                  incremental == NULL ? 0 : incremental->until_revision);
 }
+
+const char *sr_backup_deletion_warning(const Strongroom__BackupCatalog *catalog, const char *target)
+{
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
+    return chain != NULL ? chain->deletion_warning : "";
+}

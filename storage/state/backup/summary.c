@@ -132,6 +132,7 @@ static json_t *target_json(const Strongroom__BackupCatalog *catalog,
     sr_json_set_integer(json, "lag_revisions", target->lag_revisions);
     sr_json_set_number(json, "count", summary.stored);
     sr_json_set_number(json, "untested", summary.untested);
+    sr_json_set_text(json, "deletion_warning", sr_backup_deletion_warning(catalog, name));
     sr_json_set_number(json, "last_test_success_ms", passed == NULL ? 0 : passed->tested_ms);
     json_object_set_new(json, "restore_test",
                         restore_test_json(summary.last_tested, target->testing));

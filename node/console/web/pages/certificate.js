@@ -20,7 +20,8 @@ function stateNotice(erasure) {
         erasure.due_ms && `Without a decision, they are destroyed at about ${time(erasure.due_ms)}. `, button("See who can approve", () => go("approvals"), "link"));
     case "DESTROYING":
       return notice("warn", el("strong", "Step 2 of 3: being destroyed. "), "The records are deleted, but their key is not yet destroyed everywhere. " +
-        "This usually takes less than a minute. If it takes longer, show this page to your operations team.");
+        "This usually takes less than a minute. If the storage of the backups keeps deleted files for some days, the table below shows until when. " +
+        "If it takes longer, show this page to your operations team.");
     case "COMPLETE":
       return notice("good", el("strong", "The erasure is complete. "), "The person's records are deleted, and the key that encrypted them is destroyed. " +
         "Without it, the copies in backups cannot be read, except as stated below.");
