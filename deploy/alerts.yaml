@@ -361,7 +361,15 @@ groups:
         labels: {severity: warning, condition: blocked}
         annotations:
           summary: Keys cannot be destroyed at a target.
-          description: "{{ $labels.cluster }} cannot complete any erasure."
+          description: "{{ $labels.cluster }} cannot complete its erasures until the target's old keys are gone."
+          runbook_url: "docs/operations/alerts.md#strongroomerasureincomplete"
+      - alert: StrongroomErasureIncomplete
+        expr: max by (cluster, cluster_id, target) (strongroom_backup_deletion_warning * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
+        for: 15m
+        labels: {severity: warning, condition: bucket}
+        annotations:
+          summary: A bucket keeps deleted objects.
+          description: "A setting at {{ $labels.target }} keeps {{ $labels.cluster }} from destroying erased keys or expired backups."
           runbook_url: "docs/operations/alerts.md#strongroomerasureincomplete"
       - alert: StrongroomErasureIncomplete
         expr: max by (cluster, cluster_id, target) (strongroom_backup_remainder_unread * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0

@@ -1,6 +1,6 @@
 # Schedule and retention rules: pure functions.
 strongroom_library(sr_backup_policy
-    SOURCES erasure/location.c erasure/readable.c erasure/soft_deleted.c last_backup.c retention.c schedule.c witnesses.c
+    SOURCES erasure/location.c erasure/readable.c last_backup.c retention.c schedule.c witnesses.c
     LINK sr_config sr_state)
 # Backup metrics, which the admin port links without the jobs.
 strongroom_library(sr_backup_metrics
@@ -14,7 +14,7 @@ strongroom_library(sr_heartbeat_lookup
 strongroom_library(sr_backup_jobs
     SOURCES attempt.c audit_mover.c chain_check.c claim.c deletion_warning.c existence_check.c history_check.c job.c job_due.c
         prefix.c prefix_select.c prune.c record.c scheduler.c segment_check.c sign.c upload.c
-        erasure/page_cache.c erasure/connections.c erasure/subject_keys.c
+        erasure/page_cache.c erasure/connections.c erasure/soft_deleted.c erasure/subject_keys.c
         remainder/newest.c remainder/objects.c remainder/survey.c takeover/announcer.c takeover/empty_target.c
         takeover/fence.c takeover/gate.c
     LINK sr_backup_policy sr_backup_metrics sr_heartbeat_lookup)

@@ -71,6 +71,7 @@ CASES = {
     "ActionPending:waiting": (1, 'pending_actions,kind="policy"', "1", "0", {}),
     "ErasureIncomplete:pending": (1500, "erasures_pending", "1", "1 1 0", {}),
     "ErasureIncomplete:blocked": (65, "erasure_blocked_targets", "1", "1 1 0", {}),
+    "ErasureIncomplete:bucket": (16, "backup_deletion_warning", "1", "1 0", {}),
     "ErasureIncomplete:remainder": (16, "backup_remainder_unread", "1", "1 0", {}),
     "KeyOverdue": (1500, "key_overdue", "1", "1 1 0", {}),
     "ScrubOverdue": (2940, "scrub_completed_timestamp_seconds", "-500000", "0", {}),
