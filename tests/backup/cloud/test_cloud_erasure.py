@@ -187,7 +187,7 @@ def test_a_restored_cluster_waits_for_the_soft_deleted_keys_of_its_predecessor(s
 def test_every_member_reports_a_harmful_setting_until_it_is_changed(site):
     def wait_reported(value):
         series = rf'backup_deletion_warning{{target="far"}} {value}'
-        wait_for(lambda: all(re.search(series, page(node, "/metrics")) for node in site.nodes), f"the metric to be {value}")
+        wait_for(lambda: all(re.search(series, page(node, "metrics")) for node in site.nodes), f"the metric to be {value}")
 
     site.bucket.configure(soft_delete_days=7)
     for node in site.nodes:
