@@ -7,5 +7,7 @@ strongroom_library(sr_target
         gcs/gcs.c gcs/list.c gcs/object.c gcs/protocol.c gcs/put.c gcs/soft_delete.c
         s3/list.c s3/object.c s3/protocol.c s3/put.c s3/s3.c
 
-        credentials/aws.c credentials/credentials.c credentials/parse.c
+        credentials/aws.c credentials/azure.c credentials/azure_parse.c credentials/credentials.c
+        credentials/exchange.c credentials/google.c credentials/jwt.c credentials/parse.c
+        credentials/token.c
     LINK sr_base PkgConfig::libcurl PkgConfig::expat PkgConfig::openssl)
