@@ -2,6 +2,7 @@
 """`strongroom backup check-target` reports what a server really does, and harms nothing that is stored there."""
 import datetime
 import json
+import os
 import queue
 import signal
 import subprocess
@@ -10,10 +11,12 @@ import pytest
 import yaml
 
 from harness.backup.fleet import Fleet
+from harness.backup.proxy import Fault, Faults
 from harness.cloud.azure import AzureModel
+from harness.cloud.bucket import TOKEN
 from harness.cloud.emulators import Azurite, FakeGcs
 from harness.cloud.gcs import GcsModel
-from harness.cloud.model import LOSE_REQUEST
+from harness.cloud.model import LOSE_REQUEST, Response
 from harness.cluster import LONG_TIMEOUT_S, ROOT, STRONGROOM
 from harness.runbook import blocks_of
 
@@ -29,13 +32,23 @@ def service(request, tmp_path):
         yield server
 
 
+@pytest.fixture
+def identity(service, monkeypatch):
+    """Lets the server also act as the metadata service. Azure Resource Manager accepts no account key."""
+    token = json.dumps({"access_token": TOKEN, "expires_in": 3600, "token_type": "Bearer"}).encode()
+    service.hook = lambda request: Response(200, {"Metadata-Flavor": "Google"}, token) if request.path.endswith("/token") else None
+    monkeypatch.setenv("AZURE_POD_IDENTITY_AUTHORITY_HOST", service.endpoint)
+    monkeypatch.setenv("GCE_METADATA_HOST", f"127.0.0.1:{service.port}")
+
+
 def options_of(bucket):
     settings = {"from": bucket.url, **bucket.policy_settings, **bucket.node_settings}
     return [f"--{name.replace('_', '-')}={value}" for name, value in settings.items()]
 
 
 def run(*options, code=0, env=None):
-    done = subprocess.run([*COMMAND, *options], capture_output=True, text=True, timeout=LONG_TIMEOUT_S, env=env)
+    done = subprocess.run([*COMMAND, *options], capture_output=True, text=True, timeout=LONG_TIMEOUT_S,
+                          env={**os.environ, **(env or {})})
     assert done.returncode == code, done.stdout + done.stderr
     return done
 
@@ -68,6 +81,7 @@ def test_a_directory_is_left_as_it_was(tmp_path):
 
 @pytest.mark.parametrize("options, message", [
     ([], "either --from"), (["--target=far"], "no backup target far"), (["--from=ftp://a"], "azure://"),
+    (["--from=s3://bucket", "--subject-keys-url=gs://bucket"], "same scheme"),
     (["--from=gs://bucket", "--object-lock-mode=on"], "governance or compliance")])
 def test_invalid_options(options, message):
     assert message in run(*options, code=USAGE).stderr
@@ -87,8 +101,14 @@ def test_ceph_enforces_a_lock_whose_object_is_deleted_afterward(locked, tmp_path
 
 
 def test_ceph_without_locks_or_a_named_region(s3):
-    check = Check("--from", s3.url, "--endpoint", s3.ceph.endpoint, "--ca-file", s3.ceph.ca, "--region=mars",
-                  "--allowed-region=mars", *LOCK, env=s3.environment, code=UNMET)
+    """The proxy reports an empty region, which a node accepts as any."""
+    def hide_region(request):
+        if request.path.rstrip("/") == f"/{s3.bucket}" and request.query in ("", "location="):
+            return Fault(response=(200, {}, b"<LocationConstraint/>" if request.query else b""))
+        return None
+    with Faults(s3.ceph, hide_region) as proxy:
+        check = Check("--from", s3.url, "--endpoint", proxy.endpoint, "--ca-file", s3.ceph.ca, "--region=mars",
+                      "--allowed-region=mars", *LOCK, env=s3.environment, code=UNMET)
     assert check.verdicts == {**PLAIN, "backups": "no", "immutability": "no"}
     assert check.tests["region"] == "not observed"
 
@@ -144,7 +164,7 @@ def test_a_lock_that_is_stored_but_not_enforced(service):
     assert check.verdicts == {**PLAIN, "immutability": "no"}
 
 
-def test_a_bucket_in_another_region(service):
+def test_a_bucket_in_another_region(service, identity):
     bucket = service.make_bucket()
     options = [*options_of(bucket), "--allowed-region", bucket.location]
     if isinstance(service, AzureModel):
@@ -178,7 +198,7 @@ def test_an_outage_is_no_verdict(service, s3, tmp_path):
     assert set(check.verdicts.values()) == {"unknown"} and len(check.left) == len(bucket.copies()) > 0
 
 
-def test_the_policy_and_the_output_in_the_guide(service, tmp_path):
+def test_the_policy_and_the_output_in_the_guide(service, identity, tmp_path):
     page = ROOT / "docs/operations" / ("azure.md" if isinstance(service, AzureModel) else "cloud-storage.md")
     policy = yaml.safe_load(blocks_of(page, "yaml")[0])
     [target] = policy["backup"]["targets"]
@@ -187,9 +207,8 @@ def test_the_policy_and_the_output_in_the_guide(service, tmp_path):
     subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", tmp_path / "key"], check=True, capture_output=True)
     policy["backup"]["recovery_keys"] = [str(tmp_path / "key")]
     (tmp_path / "policy.yaml").write_text(yaml.safe_dump(policy))
-    output = run("--policy", tmp_path / "policy.yaml", "--target", target["name"], "--no-wait",
-                 "--credentials-file", bucket.node_settings["credentials_file"]).stdout
-    assert blocks_of(page, "console")[0].split("...\n")[1] in output
+    output = run("--policy", tmp_path / "policy.yaml", "--target", target["name"], "--no-wait").stdout
+    assert blocks_of(page, "console")[0].split("...")[1] in output
     assert f"{keys.url} (subject keys)" in output and keys.copies() == []
 
 
