@@ -169,16 +169,16 @@ static json_t *report_location(const struct check_location *location)
  * NULL. */
 static const char *report_guarantees(const struct check *check, json_t *rows)
 {
-    static const char *const verdicts[] = {[GUARANTEE_YES] = "yes",
-                                           [GUARANTEE_LIMITED] = "limited",
-                                           [GUARANTEE_UNKNOWN] = "unknown",
-                                           [GUARANTEE_NO] = "no"};
+    static const char *const conclusions[] = {[GUARANTEE_YES] = "yes",
+                                              [GUARANTEE_LIMITED] = "limited",
+                                              [GUARANTEE_UNKNOWN] = "unknown",
+                                              [GUARANTEE_NO] = "no"};
     struct guarantee all[GUARANTEE_COUNT];
     const char *unmet = NULL;
     guarantees_conclude(&check->locations[0], &check->locations[check->count - 1], all);
     output_result(NULL, "Guarantees\n");
     for (const struct guarantee *one = all; one < all + GUARANTEE_COUNT; one++) {
-        json_t *row = report_row(one->name, verdicts[one->verdict], one->text);
+        json_t *row = report_row(one->name, conclusions[one->conclusion], one->text);
         sr_json_set_bool(row, "needs_attention", one->needs_attention);
         if (one->remedy != NULL) {
             sr_json_set_text(row, "remedy", one->remedy);

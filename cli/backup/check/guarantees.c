@@ -1,21 +1,23 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Each guarantee depends on some tests, and the worst of their results determines its verdict and
- * its text. A test that did not run makes the verdict unknown, so that a gap never reads as a yes.
+ * Each guarantee depends on some tests, and the worst of their results determines its conclusion
+ * and its text. A test that did not run makes the conclusion unknown, so that a gap never reads as
+ * a yes.
  */
 #include "cli/backup/check/guarantees.h"
 
 static void require(struct guarantee *guarantee, const struct check_location *location,
                     enum check_test test)
 {
-    static const enum guarantee_verdict verdicts[] = {[CHECK_NOT_TESTED] = GUARANTEE_UNKNOWN,
-                                                      [CHECK_NOT_OBSERVED] = GUARANTEE_UNKNOWN,
-                                                      [CHECK_OK] = GUARANTEE_YES,
-                                                      [CHECK_DELAYED] = GUARANTEE_LIMITED,
-                                                      [CHECK_FAILED] = GUARANTEE_NO};
+    static const enum guarantee_conclusion conclusions[] = {[CHECK_NOT_TESTED] = GUARANTEE_UNKNOWN,
+                                                            [CHECK_NOT_OBSERVED] =
+                                                                GUARANTEE_UNKNOWN,
+                                                            [CHECK_OK] = GUARANTEE_YES,
+                                                            [CHECK_DELAYED] = GUARANTEE_LIMITED,
+                                                            [CHECK_FAILED] = GUARANTEE_NO};
     const struct check_result *result = &location->results[test];
-    if (result->name != NULL && verdicts[result->outcome] > guarantee->verdict) {
-        guarantee->verdict = verdicts[result->outcome];
+    if (result->name != NULL && conclusions[result->outcome] > guarantee->conclusion) {
+        guarantee->conclusion = conclusions[result->outcome];
         guarantee->text = result->text;
     }
 }
@@ -57,10 +59,10 @@ static struct guarantee conclude_backups(const struct check_location *backups,
     struct guarantee result = {.name = "backups", .text = "backups can be stored and read"};
     require_storage(&result, backups);
     require_storage(&result, keys);
-    if (result.verdict == GUARANTEE_UNKNOWN && has_failed(backups, CHECK_DELETION)) {
+    if (result.conclusion == GUARANTEE_UNKNOWN && has_failed(backups, CHECK_DELETION)) {
         result.text = "no large object was tested, because it could not have been deleted";
     }
-    result.needs_attention = result.verdict != GUARANTEE_YES;
+    result.needs_attention = result.conclusion != GUARANTEE_YES;
     return result;
 }
 
@@ -68,10 +70,10 @@ static struct guarantee conclude_pruning(const struct check_location *backups)
 {
     struct guarantee result = {.name = "pruning", .text = "old backups can be deleted"};
     require_deletion(&result, backups);
-    if (result.verdict == GUARANTEE_LIMITED) {
+    if (result.conclusion == GUARANTEE_LIMITED) {
         result.text = "deleted backups use space until soft delete discards them";
     }
-    result.needs_attention = result.verdict > GUARANTEE_LIMITED;
+    result.needs_attention = result.conclusion > GUARANTEE_LIMITED;
     return result;
 }
 
@@ -80,12 +82,12 @@ static struct guarantee conclude_erasure(const struct check_location *keys)
     struct guarantee result = {
         .name = "erasure", .text = "a deleted subject key leaves no copy that the server lists"};
     require_deletion(&result, keys);
-    if (result.verdict == GUARANTEE_LIMITED || result.verdict == GUARANTEE_NO) {
+    if (result.conclusion == GUARANTEE_LIMITED || result.conclusion == GUARANTEE_NO) {
         result.remedy = "to keep that setting, set subject_keys_url to a location without it";
     }
     require(&result, keys, CHECK_STORED_KEYS);
     require(&result, keys, CHECK_UNFINISHED);
-    result.needs_attention = result.verdict != GUARANTEE_YES;
+    result.needs_attention = result.conclusion != GUARANTEE_YES;
     return result;
 }
 
@@ -96,16 +98,16 @@ static struct guarantee conclude_immutability(const struct check_location *backu
     enum sr_target_lock mode = backups->settings.object_lock_mode;
     require(&result, backups, CHECK_LOCK_STORED);
     require(&result, backups, CHECK_LOCK_ENFORCED);
-    result.needs_attention = mode != SR_TARGET_LOCK_NONE && result.verdict != GUARANTEE_YES;
+    result.needs_attention = mode != SR_TARGET_LOCK_NONE && result.conclusion != GUARANTEE_YES;
     if (sr_target_is_local(backups->settings.url)) {
-        result.verdict = GUARANTEE_NO;
+        result.conclusion = GUARANTEE_NO;
         result.text = "a directory has no object lock";
     } else if (has_failed(backups, CHECK_LOCK_STORED)) {
         result.remedy = sr_target_remedies(backups->settings.url)->object_lock;
     } else if (has_failed(backups, CHECK_LOCK_ENFORCED)) {
         result.remedy = "use a server that enforces locks";
-    } else if (result.verdict == GUARANTEE_YES && mode == SR_TARGET_LOCK_GOVERNANCE) {
-        result.verdict = GUARANTEE_LIMITED;
+    } else if (result.conclusion == GUARANTEE_YES && mode == SR_TARGET_LOCK_GOVERNANCE) {
+        result.conclusion = GUARANTEE_LIMITED;
         result.text = "privileged credentials, possibly these, can remove a governance lock";
         result.remedy = "use the mode compliance";
     }
@@ -126,7 +128,7 @@ static struct guarantee conclude_residency(const struct check_location *backups,
     struct guarantee result = {.name = "residency", .text = "the server reports an allowed region"};
     require(&result, backups, CHECK_REGION);
     require(&result, keys, CHECK_REGION);
-    if (result.verdict == GUARANTEE_NO) {
+    if (result.conclusion == GUARANTEE_NO) {
         result.remedy = "use a bucket in an allowed region, set region to it, and allow reading "
                         "the bucket's location";
     }

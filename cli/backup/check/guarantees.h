@@ -10,12 +10,12 @@
 #define GUARANTEE_COUNT 5
 
 /* From the best to the worst. */
-enum guarantee_verdict { GUARANTEE_YES, GUARANTEE_LIMITED, GUARANTEE_UNKNOWN, GUARANTEE_NO };
+enum guarantee_conclusion { GUARANTEE_YES, GUARANTEE_LIMITED, GUARANTEE_UNKNOWN, GUARANTEE_NO };
 
 /* The strings are static, or borrowed from a location. */
 struct guarantee {
     const char *name;
-    enum guarantee_verdict verdict;
+    enum guarantee_conclusion conclusion;
     const char *text;
     const char *remedy;   /* NULL: none, or the text has it */
     bool needs_attention; /* the target's settings call for more than was shown */

@@ -61,7 +61,7 @@ class Check:
         location = self.report["locations"][0]
         self.tests = {row["name"]: row["result"] for row in location["tests"]}
         self.texts = {row["name"]: row["text"] for row in location["tests"]}
-        self.verdicts = {row["name"]: row["result"] for row in self.report["guarantees"]}
+        self.guarantees = {row["name"]: row["result"] for row in self.report["guarantees"]}
         self.left, self.folder = location["left"], location["folder"]
 
 
@@ -73,10 +73,10 @@ def test_a_directory_is_left_as_it_was(tmp_path):
     (tmp_path / "subjects").mkdir()
     (tmp_path / "subjects/keys").write_text("keys")
     check = Check(f"--from=file://{tmp_path}", "--region=here", "--allowed-region=here")
-    assert check.verdicts == {**PLAIN, "immutability": "no"}
+    assert check.guarantees == {**PLAIN, "immutability": "no"}
     assert check.tests["region"] == "not observed" and "snapshots" in check.report["not_visible"]
     assert sorted(path.name for path in tmp_path.rglob("*")) == ["keys", "subjects"]
-    assert "yes" not in Check(f"--from=file://{tmp_path}/unmounted", code=INCOMPLETE).verdicts.values()
+    assert "yes" not in Check(f"--from=file://{tmp_path}/unmounted", code=INCOMPLETE).guarantees.values()
 
 
 @pytest.mark.parametrize("options, message", [
@@ -94,7 +94,7 @@ def test_ceph_enforces_a_lock_whose_object_is_deleted_afterward(locked, tmp_path
     node.write_config()
     check = Check("--config", node.config_path, "--target=far")
     fleet.cluster.close()
-    assert check.verdicts == {**PLAIN, "immutability": "yes"} and check.tests["versions"] == "ok"
+    assert check.guarantees == {**PLAIN, "immutability": "yes"} and check.tests["versions"] == "ok"
     assert check.left == []
     for listing in "versions", "uploads":
         assert locked.client.call("GET", f"/{locked.bucket}", {listing: ""}).values("Key") == []
@@ -109,7 +109,7 @@ def test_ceph_without_locks_or_a_named_region(s3):
     with Faults(s3.ceph, hide_region) as proxy:
         check = Check("--from", s3.url, "--endpoint", proxy.endpoint, "--ca-file", s3.ceph.ca, "--region=mars",
                       "--allowed-region=mars", *LOCK, env=s3.environment, code=UNMET)
-    assert check.verdicts == {**PLAIN, "backups": "no", "immutability": "no"}
+    assert check.guarantees == {**PLAIN, "backups": "no", "immutability": "no"}
     assert check.tests["region"] == "not observed"
 
 
@@ -119,14 +119,14 @@ def test_a_bucket_is_left_as_it_was(service, versioning):
     others = [bucket.write(name, b"other") for name in ("subjects/keys", "check-0000000000000000/small")]
     aws = {"AWS_REGION": "mars", "AWS_ENDPOINT_URL": "http://127.0.0.1:1", "AWS_PROFILE": "other"}
     check = Check(*options_of(bucket), env=aws)
-    assert check.verdicts == PLAIN and check.tests["versions"] == ("ok" if versioning else "not observed")
+    assert check.guarantees == PLAIN and check.tests["versions"] == ("ok" if versioning else "not observed")
     assert check.left == [] and bucket.copies() == others
 
 
 def test_soft_delete_delays_erasure(service):
     bucket = service.make_bucket(soft_delete_days=7)
     check = Check(*options_of(bucket), code=UNMET)
-    assert check.verdicts == {**PLAIN, "pruning": "limited", "erasure": "limited"}
+    assert check.guarantees == {**PLAIN, "pruning": "limited", "erasure": "limited"}
     assert "for 7 days" in check.texts["deletion"]
     assert sorted(bucket.key(copy["object"]) for copy in check.left) == sorted(copy.key for copy in bucket.copies())
     assert all(6 < seconds_left(copy, service) / 86400 < 8.1 for copy in check.left)
@@ -136,7 +136,7 @@ def test_soft_delete_delays_erasure(service):
 def test_a_bucket_that_deletes_nothing_gets_no_large_object_and_proves_no_lock(service, settings):
     bucket = service.make_bucket(object_lock=True, **settings)
     check = Check(*options_of(bucket), *LOCK, code=UNMET)
-    assert check.verdicts == {**PLAIN, "backups": "unknown", "pruning": "no", "erasure": "no"}
+    assert check.guarantees == {**PLAIN, "backups": "unknown", "pruning": "no", "erasure": "no"}
     assert check.tests["lock enforced"] == check.tests["large upload"] == "not tested"
     assert f"remove {check.folder}" in check.texts["deletion"]
     assert len(check.left) == len(bucket.copies()) and sum(len(copy.content) for copy in bucket.copies()) < 2000
@@ -146,7 +146,7 @@ def test_a_lock_is_short_by_the_clock_of_the_server(service):
     bucket = service.make_bucket(object_lock=True)
     service.advance(days=-400)
     check = Check(*options_of(bucket), "--object-lock-mode=governance", "--no-wait")
-    assert check.tests["lock enforced"] == "ok" and check.verdicts["immutability"] == "limited"
+    assert check.tests["lock enforced"] == "ok" and check.guarantees["immutability"] == "limited"
     [left], [copy] = check.left, bucket.copies()
     assert len(copy.content) == 1 and copy.retain_until - service.now() <= 15 and seconds_left(left, service) <= 15
 
@@ -161,7 +161,7 @@ def test_a_lock_that_is_stored_but_not_enforced(service):
     service.hook = unlock
     check = Check(*options_of(bucket), *LOCK, code=UNMET)
     assert (check.tests["lock stored"], check.tests["lock enforced"]) == ("ok", "failed")
-    assert check.verdicts == {**PLAIN, "immutability": "no"}
+    assert check.guarantees == {**PLAIN, "immutability": "no"}
 
 
 def test_a_bucket_in_another_region(service, identity):
@@ -170,7 +170,7 @@ def test_a_bucket_in_another_region(service, identity):
     if isinstance(service, AzureModel):
         options += ["--resource-group", bucket.resource_group]
     bucket.configure(location="far-away")
-    assert Check(*options, code=UNMET).verdicts == {**PLAIN, "backups": "no", "residency": "no"}
+    assert Check(*options, code=UNMET).guarantees == {**PLAIN, "backups": "no", "residency": "no"}
 
 
 def test_an_interrupted_check_cleans_up(service):
@@ -187,7 +187,7 @@ def test_an_interrupted_check_cleans_up(service):
     assert process.returncode == INCOMPLETE and "interrupted" in errors and bucket.copies() == []
 
 
-def test_an_outage_is_no_verdict(service, s3, tmp_path):
+def test_an_outage_proves_nothing(service, s3, tmp_path):
     bucket, fleet = service.make_bucket(), Fleet(s3, tmp_path)
     node = fleet.cluster.nodes[0]
     node.backup["targets"] = [{"name": "far", "url": bucket.url, **bucket.policy_settings, **bucket.node_settings, "max_attempts": 1}]
@@ -195,7 +195,7 @@ def test_an_outage_is_no_verdict(service, s3, tmp_path):
     service.hook = lambda request: LOSE_REQUEST if request.method == "DELETE" else None
     check = Check("--config", node.config_path, "--target=far", code=INCOMPLETE)
     fleet.cluster.close()
-    assert set(check.verdicts.values()) == {"unknown"} and len(check.left) == len(bucket.copies()) > 0
+    assert set(check.guarantees.values()) == {"unknown"} and len(check.left) == len(bucket.copies()) > 0
 
 
 def test_the_policy_and_the_output_in_the_guide(service, identity, tmp_path):
@@ -215,7 +215,7 @@ def test_the_policy_and_the_output_in_the_guide(service, identity, tmp_path):
 def test_azurite_has_neither_versions_nor_locks(tmp_path):
     with Azurite(tmp_path) as server:
         check = Check(*options_of(server.make_bucket()), *LOCK, code=UNMET)
-    assert check.verdicts == {**PLAIN, "backups": "no", "immutability": "no"}
+    assert check.guarantees == {**PLAIN, "backups": "no", "immutability": "no"}
     assert {name: result for name, result in check.tests.items() if result != "ok"} == {
         "region": "not tested", "versions": "not observed", "lock stored": "failed", "lock enforced": "not tested"}
 
@@ -223,6 +223,6 @@ def test_azurite_has_neither_versions_nor_locks(tmp_path):
 def test_fake_gcs_server_has_versions_but_no_locks(tmp_path):
     with FakeGcs(tmp_path) as server:
         check = Check(*options_of(server.make_bucket(versioning=True)), *LOCK, code=UNMET)
-    assert check.verdicts["immutability"] == "no"
+    assert check.guarantees["immutability"] == "no"
     assert {name: result for name, result in check.tests.items() if result != "ok"} == {
         "region": "not tested", "lock stored": "failed", "lock enforced": "not tested"}
