@@ -15,9 +15,9 @@ enum guarantee_conclusion { GUARANTEE_YES, GUARANTEE_LIMITED, GUARANTEE_UNKNOWN,
 /* The strings are static, or borrowed from a location. */
 struct guarantee {
     const char *name;
-    enum guarantee_conclusion conclusion;
     const char *text;
-    const char *remedy;   /* NULL: none, or the text has it */
+    const char *remedy; /* NULL: none, or the text has it */
+    enum guarantee_conclusion conclusion;
     bool needs_attention; /* the target's settings call for more than was shown */
 };
 
