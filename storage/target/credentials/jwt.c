@@ -13,6 +13,8 @@
 
 #define SIGNATURE_BYTES_MAX 1024 /* RSA with 8,192 bits */
 
+SR_DEFINE_AUTO_PTR(EVP_PKEY_free, EVP_PKEY *);
+
 /* The caller frees *@ret, also after an error. */
 static int read_key(const char *pem, EVP_PKEY **ret, struct sr_err *err)
 {
@@ -30,10 +32,8 @@ static int read_key(const char *pem, EVP_PKEY **ret, struct sr_err *err)
 
 int sr_assertion_check_key(const char *pem, struct sr_err *err)
 {
-    EVP_PKEY *key = NULL;
-    int status = read_key(pem, &key, err);
-    EVP_PKEY_free(key);
-    return status;
+    SR_AUTO_PTR(EVP_PKEY_free) EVP_PKEY *key = NULL;
+    return read_key(pem, &key, err);
 }
 
 /* Appends @bytes in the URL-safe alphabet of base64, without padding. */
@@ -88,11 +88,7 @@ int sr_assertion_sign(const char *pem, const char *key_id, const json_t *claims,
     append_object(header, out);
     sr_buf_append_u8(out, '.');
     append_object(claims, out);
-    EVP_PKEY *key = NULL;
-    int status = read_key(pem, &key, err);
-    if (status == SR_OK) {
-        status = append_signature(key, out, err);
-    }
-    EVP_PKEY_free(key);
-    return status;
+    SR_AUTO_PTR(EVP_PKEY_free) EVP_PKEY *key = NULL;
+    SR_TRY(read_key(pem, &key, err));
+    return append_signature(key, out, err);
 }
