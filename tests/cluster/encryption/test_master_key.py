@@ -21,6 +21,7 @@ from harness.admin import metric
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.backup.takeover import JUST_STOPPED, accept_losses
+from harness.cloud.kms import CloudKms, KeyVault
 from harness.cluster import STRONGROOM, STRONGROOMD, WAIT_TIMEOUT_S, ROOT, free_port, wait_for
 from harness.encryption.rotation import change_master_key, keys
 from harness.runner.environment import user_program
@@ -377,6 +378,39 @@ def test_aws_kms(one_node, monkeypatch):
     with server(port, "moto_server", "-p", str(port)):
         key = run(*"aws kms create-key --query KeyMetadata.KeyId --output text".split())
         serve_and_rotate(one_node, "aws-kms", key.strip())
+
+
+@pytest.fixture(params=[KeyVault, CloudKms])
+def kms(request, tmp_path, monkeypatch):
+    need(monkeypatch, "curl", "jq")
+    with request.param().running(tmp_path / "kms") as service:
+        export(monkeypatch, **service.environment)
+        yield service
+
+
+def test_key_vault_and_cloud_kms(one_node, kms):
+    node = serve_and_rotate(one_node, kms.script, kms.key)
+    kms.token = "another"
+    assert "exit code" in node.run_once("--check").stderr
+
+
+def test_a_cloud_script_survives_rotation_and_has_no_secret_in_an_argument(kms, tmp_path, monkeypatch):
+    script, wrapped, arguments = EXAMPLES / kms.script, tmp_path / "wrapped", tmp_path / "arguments"
+    for program in ("curl", "jq"):
+        (tmp_path / program).write_text(f'#!/bin/sh\necho "$@" >>{arguments}\nexec {shutil.which(program)} "$@"\n')
+        (tmp_path / program).chmod(0o700)
+    export(monkeypatch, PATH=f"{tmp_path}:{os.environ['PATH']}")
+    old = run(script, "new", kms.key)
+    kms.rotate()
+    wrapped.write_text(old + run(script, "new", kms.key).strip())
+
+    first_token, kms.token = kms.token, "token-of-a-command"
+    done = subprocess.run([script, "open", wrapped], capture_output=True, text=True, check=False)
+    assert done.returncode != 0 and "HTTP status 401" in done.stderr and done.stdout == ""
+    export(monkeypatch, KMS_TOKEN_COMMAND=f"echo {kms.token}")
+    assert [bytes.fromhex(line) for line in run(script, "open", wrapped).split()] == list(kms.plaintexts.values())
+    for secret in (first_token, kms.token, *kms.plaintexts):
+        assert secret not in arguments.read_text() + wrapped.read_text() + done.stderr
 
 
 @soak_only
