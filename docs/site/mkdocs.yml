@@ -58,6 +58,7 @@ nav:
       - Protect data:
           - Backups: docs/operations/backups.md
           - Backup targets: docs/operations/targets.md
+          - Cloud credentials: docs/operations/cloud-credentials.md
           - What protects against what: docs/operations/resilience.md
           - Standbys: docs/operations/standby.md
           - Users and roles: docs/operations/users.md

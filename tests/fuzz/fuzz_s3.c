@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Fuzzes the parsers of S3 responses and of a credentials command's output. The first byte selects
- * the parser.
+ * Fuzzes the parsers of S3 responses and of a credentials command's output for each cloud. The
+ * first byte selects the parser.
  */
 #include <string.h>
 
 #include "base/check.h"
 #include "base/secret.h"
+#include "storage/target/credentials/azure_parse.h"
 #include "storage/target/credentials/credentials.h"
+#include "storage/target/credentials/google.h"
+#include "storage/target/credentials/token.h"
 #include "storage/target/http/xml.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -47,6 +50,34 @@ static void read_credentials(const uint8_t *data, size_t size)
     }
 }
 
+/* Neither parser reads a file or contacts a server. */
+static void read_cloud_credentials(enum sr_cloud cloud, const uint8_t *data, size_t size)
+{
+    const struct sr_credentials_source source = {.account = "one", .container = "backups"};
+    struct sr_credentials got = {0};
+    struct sr_azure_variables variables;
+    struct sr_err err;
+    SR_AUTO(sr_buf_close) struct sr_buf copy = {0};
+    sr_buf_append(&copy, data, size);
+    sr_buf_append_u8(&copy, 0);
+    char *text = (char *)copy.data;
+    int status = cloud == SR_CLOUD_AZURE
+                     ? sr_azure_credentials_parse(text, &source, &variables, &got, &err)
+                     : sr_google_credentials_check(text, &got, &err);
+    if (status == SR_OK) {
+        sr_check((*got.bearer_token != 0) + (*got.account_key != 0) + (*got.sas != 0) <= 1);
+        sr_check(strpbrk(got.bearer_token, " \r\n") == NULL);
+        sr_check(strpbrk(got.sas, " \r\n#?;") == NULL);
+    }
+}
+
+static void read_token_error(const uint8_t *data, size_t size)
+{
+    char code[64];
+    sr_bearer_error_code((struct sr_bytes){data, size}, code, sizeof(code));
+    sr_check(strpbrk(code, "\r\n\"") == NULL);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) {
@@ -56,6 +87,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         read_response(data + 1, size - 1);
     } else {
         read_credentials(data + 1, size - 1);
+        read_cloud_credentials(SR_CLOUD_AZURE, data + 1, size - 1);
+        read_cloud_credentials(SR_CLOUD_GOOGLE, data + 1, size - 1);
+        read_token_error(data + 1, size - 1);
     }
     return 0;
 }

@@ -48,7 +48,7 @@ def start_with_secrets(cluster, log_format, has_tls):
         config["admin"]["tls"] = {**config["client"]["tls"], "ca": Pki(node.dir / "monitoring").path("ca.crt")}
     node.write_config(config)
     node.config_path.write_text(node.config_path.read_text() + "# planted\n")
-    node.environment = {"AWS_SECRET_ACCESS_KEY": "planted"}
+    node.environment = dict.fromkeys(["AWS_SECRET_ACCESS_KEY", "AZURE_STORAGE_KEY", "AZURE_CLIENT_SECRET"], "planted")
     node.log_path.write_text("planted by another program\n")
     cluster.start()
     cluster.pki.client("planted")

@@ -1,6 +1,7 @@
 strongroom_test(target test_target.c sr_target)
 target_link_options(test_target PRIVATE LINKER:--wrap=fstatat)
 strongroom_test(target_detached test_detached.c sr_target)
+strongroom_test(target_credential_formats test_credential_formats.c sr_target LABELS single-threaded)
 strongroom_test(target_credentials test_credentials.c sr_target LABELS single-threaded)
 strongroom_test(target_retry test_retry.c sr_target LABELS single-threaded)
 strongroom_test(target_stall_detector test_stall_detector.c sr_target LABELS single-threaded)
