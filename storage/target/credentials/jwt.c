@@ -19,7 +19,7 @@ SR_DEFINE_AUTO_PTR(EVP_PKEY_free, EVP_PKEY *);
 static int read_key(const char *pem, EVP_PKEY **ret, struct sr_err *err)
 {
     BIO *input = BIO_new_mem_buf(pem, -1);
-    /* Without the empty passphrase, OpenSSL would ask for one on the terminal. */
+    /* Without the empty passphrase, OpenSSL would prompt for one on the terminal. */
     *ret = input != NULL ? PEM_read_bio_PrivateKey(input, NULL, NULL, sr_unconst("")) : NULL;
     BIO_free(input);
     ERR_clear_error();

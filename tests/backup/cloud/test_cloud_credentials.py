@@ -85,7 +85,7 @@ def test_a_metadata_service_is_retried_until_it_is_ready(client, tokens, failure
     assert len(tokens.issued) == 1
 
 
-def test_without_credentials_the_error_is_temporary_and_says_what_to_configure(client):
+def test_without_credentials_the_error_is_temporary_and_shows_what_to_configure(client):
     client.fails("NETWORK", "credentials_file", max_attempts=2,
                  environment={"AWS_ACCESS_KEY_ID": SECRET, "AWS_SECRET_ACCESS_KEY": SECRET})
 

@@ -2,7 +2,7 @@
 """The token services and metadata services of Azure and Google Cloud, on one port.
 
 Each checks its whole request, including signatures. Every secret contains SECRET, and a rejection quotes the request,
-so a test can tell whether a client repeats either.
+so a test can detect whether a client repeats either.
 """
 import base64
 import contextlib
