@@ -1,16 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
 """With allowed_regions, the service must confirm every location of the data."""
+import json
+import time
+
 import pytest
 
-from harness.backup.target import CloudTarget
+from harness.cloud.bucket import TOKEN
+from harness.cloud.model import Response
 
 
 @pytest.fixture
-def account(azure, tmp_path):
-    """An Azure target in uksouth that may query Resource Manager."""
-    target = CloudTarget(azure.server.make_bucket(bearer=True), tmp_path)
-    target.settings.update(resource_group=target.bucket.resource_group, allowed_regions="uksouth")
-    return target
+def account(azure):
+    """An Azure target in uksouth. Resource Manager accepts no account key, so the node also has a managed identity."""
+    def issue_token(request):
+        if request.path != "/metadata/identity/oauth2/token":
+            return None
+        assert request.query["resource"] == azure.server.endpoint
+        token = {"access_token": TOKEN, "token_type": "Bearer", "expires_in": "3600", "expires_on": str(int(time.time()) + 3600)}
+        return Response(200, {}, json.dumps(token).encode())
+
+    azure.server.hook = issue_token
+    azure.environment = {"AZURE_POD_IDENTITY_AUTHORITY_HOST": azure.server.endpoint}
+    azure.settings.update(resource_group=azure.bucket.resource_group, allowed_regions="uksouth")
+    return azure
 
 
 def test_a_region_that_is_not_allowed_is_never_contacted(model):
@@ -31,12 +43,10 @@ def test_the_secondary_location_of_an_account(account):
     account.run("probe", allowed_regions="uksouth,ukwest").expect()
 
 
-def test_an_account_whose_location_is_unknown(account, azure):
+def test_an_account_whose_location_is_unknown(account):
     outcome = account.run("probe", resource_group=None)
     assert outcome.status != "OK" and "resource_group" in outcome.message
     assert account.run("probe", resource_group=account.bucket.resource_group + "-other").status != "OK"
-    # Resource Manager does not accept an account key.
-    azure.run("probe", allowed_regions="uksouth", resource_group=azure.bucket.resource_group).expect("REJECTED")
     account.bucket.configure(denied={"StorageAccounts.GetProperties"})
     account.run("probe").expect("REJECTED")
 

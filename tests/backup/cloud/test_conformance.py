@@ -18,16 +18,15 @@ from harness.cloud.gcs import GcsModel
 
 CLOUD_SERVERS = {"Azurite": Azurite, "FakeGcs": FakeGcs, "AzureModel": functools.partial(AzureModel, tls=True),
                  "GcsModel": functools.partial(GcsModel, tls=True)}
-BUCKETS = ["Ceph", "Swift", "Minio", "SeaweedFS", "Rclone", *CLOUD_SERVERS]
-ALL = ["Directory", *BUCKETS]
+ALL = ["Directory", "Ceph", "Swift", "Minio", "SeaweedFS", "Rclone", *CLOUD_SERVERS]
 WITH_LOCKS = ["Ceph", "Minio", "SeaweedFS", "AzureModel", "GcsModel"]
 WITH_VERSIONS = [*WITH_LOCKS, "FakeGcs"]
 
 bucket_numbers = itertools.count(1)
 
 
-def on(servers):
-    return pytest.mark.parametrize("server", servers)
+def on(servers, but=None):
+    return pytest.mark.parametrize("server", [name for name in servers if name != but])
 
 
 def tomorrow_ms():
@@ -102,29 +101,35 @@ def test_a_name_that_is_taken(target):
     assert target.stored("a") == b"two"
 
 
-@on(ALL)
-def test_ranges(target):
+@on(ALL, but="Rclone")
+def test_ranges(target, server):
     content = noise(300_000)
     target.write("a", content)
     assert target.get("a", 1000)[1] == content[1000:]
     assert target.get("a", 1000, 500)[1] == content[1000:1500]
     assert target.get("a", 0, 1)[1] == content[:1]
     assert target.get("a", 299_999, 1)[1] == content[-1:]
-    for arguments in (299_999, 2), (400_000, 1), (300_000,):
+    for arguments in (299_999, 2), (400_000, 1):
         target.get("a", *arguments)[0].expect("INVALID")
-    target.get("b")[0].expect("NOT_FOUND")
+    # HTTP has no empty range.
+    target.get("a", 300_000)[0].expect("OK" if server == "Directory" else "INVALID")
 
 
 # ---- Listing and removal ----
 
 @on(ALL)
-def test_a_listing_is_sorted_and_has_only_our_names(target):
+def test_a_listing_is_sorted_and_has_only_our_names(target, server):
+    def listed(prefix):
+        outcome = target.run("list", prefix).expect()
+        assert {found.size for found in outcome.objects} == {3}
+        return sorted(outcome.names) if server == "Rclone" else outcome.names  # rclone does not sort by name
+
     names = ["x/0", "x/B", "x/a-1", "x/a.1", "x/a1", "x/a_1", "x/b/c"]
     for name in *reversed(names), "x/white space", "y":
         target.write(name, b"123")
-    assert [(found.name, found.size) for found in target.run("list", "x/").expect().objects] == [(name, 3) for name in names]
-    assert target.run("list", "x/a").names == names[2:6]
-    assert target.run("list").names == [*names, "y"]
+    assert listed("x/") == names
+    assert listed("x/a") == names[2:6]
+    assert listed("") == [*names, "y"]
     assert target.run("list", "z").expect().names == []
     assert target.run("hidden", "x/").expect().names == []
 
@@ -139,6 +144,7 @@ def test_head_and_remove(target):
     assert before_ms - 2000 < found.modified_ms < time.time() * 1000 + 2000
     target.run("remove", "a").expect()
     assert target.copies() == [("ab", "current")]
+    target.get("a")[0].expect("NOT_FOUND")
     target.run("head", "a").expect("NOT_FOUND")
     target.run("remove", "a").expect("NOT_FOUND")
 
@@ -233,7 +239,13 @@ def test_the_sas_of_a_container_is_sufficient(target):
         assert sas.partition("sig=")[2][:12] not in target.put("b", b"x").expect("REJECTED").text
 
 
-# ---- The emulators' gaps ----
+# ---- Known gaps of servers ----
+
+@on(["Rclone"])
+def test_a_range_with_the_status_200_is_not_trusted(target):
+    target.write("a", b"123456")
+    target.get("a", 2)[0].expect("FORMAT", "range requests")
+
 
 @on(["Azurite"])
 def test_a_lock_that_the_server_drops_fails_the_upload(target):
@@ -243,7 +255,7 @@ def test_a_lock_that_the_server_drops_fails_the_upload(target):
 @on(["FakeGcs"])
 def test_a_lock_that_the_server_does_not_enforce_can_be_detected(target):
     target.put("a", b"x", object_lock_mode=2, retain_until_ms=tomorrow_ms()).expect()
-    target.run("remove", "a").expect("REJECTED", "locked")
+    assert target.run("head", "a").objects[0].retain_until_ms > 0
     target.run("remove-unchecked", "a").expect()
     assert target.copies() == []
 

@@ -49,6 +49,18 @@ def test_cloud_storage_is_not_trusted_after_soft_delete_is_disabled(gcs):
     assert gcs.copies("subjects/") == gcs.bucket.copies(KEY) == []
 
 
+def test_a_deletion_just_after_soft_delete_is_disabled(gcs):
+    """The former policy may still apply, so this key can outlast the earlier ones."""
+    remove_and_disable_soft_delete(gcs)
+    gcs.server.hook = lambda request: gcs.bucket.configure(
+        updated=gcs.server.now(), soft_delete_days=7 if request.method == "DELETE" else 0)
+    gcs.write(KEY, b"2")
+    gcs.run("remove", KEY).expect()
+    gcs.server.advance(days=6.9)
+    assert [copy.content for copy in gcs.bucket.copies(KEY)] == [b"2"]
+    gcs.run("versions", "subjects/").expect("REJECTED", "soft delete")
+
+
 def test_versioning_that_is_enabled_or_disabled_later(model):
     for first, second, at_removal in itertools.product([False, True], repeat=3):
         for versioning in first, second:
@@ -77,6 +89,17 @@ def test_a_held_version_is_reported(model):
     assert (KEY, "version") in model.copies()
 
 
+def test_no_deletion_is_sent_for_a_locked_blob(azure):
+    """The model rejects it, but the documentation can also be read to say that it hides the locked version."""
+    azure.bucket.configure(object_lock=True)
+    azure.write("a", b"x").retain_until = azure.server.now() + 3600
+    azure.run("remove", "a").expect("REJECTED", "locked")
+    assert azure.server.requests("DeleteBlob") == []
+    azure.server.advance(3602)
+    azure.run("remove", "a").expect()
+    assert azure.bucket.copies() == []
+
+
 def test_uncommitted_blocks_are_listed_and_removed(azure):
     azure.bucket.stage(KEY, b"block", b"x")
     assert azure.run("list").expect().names == []
@@ -92,9 +115,12 @@ def test_a_sas_that_cannot_delete_versions(azure):
         assert azure.run("check-deletion", credentials_file=path).expect().deletion == expected
 
 
-def test_soft_delete_is_noticed_without_access_to_the_bucket_settings(gcs):
+def test_no_key_is_deleted_while_the_soft_delete_policy_is_unknown(gcs):
     gcs.bucket.configure(soft_delete_days=7, denied={"buckets.get"})
-    assert gcs.run("check-deletion", "subjects/").expect().deletion != "permanent"
+    gcs.write(KEY, b"x")
+    for command in "remove", "versions":
+        gcs.run(command, KEY).expect("REJECTED", "storage.buckets.get")
+    assert gcs.bucket.names() == [KEY]
 
 
 @pytest.mark.parametrize("settings, expected, text", [

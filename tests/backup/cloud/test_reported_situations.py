@@ -33,12 +33,15 @@ def test_a_short_page_is_not_the_last(model):
     assert outcome.names == names and outcome.requests == 4
 
 
-@pytest.mark.parametrize("denied", [(), ("GetAccountInformation",)])
-def test_a_hierarchical_namespace_is_rejected(azure, denied):
+def test_a_hierarchical_namespace_is_rejected(azure):
     """It lists directories as blobs, whose deletion fails (pgbackrest/pgbackrest#1770)."""
-    azure.bucket.configure(hierarchical=True, denied=denied)
+    azure.bucket.configure(hierarchical=True)
     azure.write("full/a", b"x")
     azure.run("probe").expect("REJECTED", "hierarchical namespace")
+    azure.bucket.configure(denied={"GetAccountInformation"})  # now the probe cannot tell
+    assert azure.run("list").expect().names == ["full/a"]
+    azure.run("remove", "full/a").expect()
+    assert azure.copies() == []
 
 
 @pytest.mark.parametrize("setting", [{"retention_days": 1}, {"hold": True}], ids=str)

@@ -44,7 +44,9 @@ def test_the_object_of_another_writer_is_not_taken_for_ours(model, content):
         return None
 
     model.server.hook = overtake
-    model.put("a", content, **model.small_parts).expect("EXISTS")
+    outcome = model.put("a", content, **model.small_parts)
+    # On Azure, the other writer's commit has also discarded our blocks.
+    outcome.expect("AGAIN" if model.server.requests("PutBlockList") else "EXISTS")
     assert model.stored("a") == bytes(len(content))
 
 
@@ -110,9 +112,10 @@ def test_a_page_that_repeats_ends_the_listing(model, command):
 
 @pytest.mark.parametrize("body", [b"", b"<html>Not Found</html>"])
 def test_the_404_of_a_gateway_does_not_prove_absence(model, body):
+    """A head may report SR_NOT_FOUND, because target.h does not count that as proof."""
     model.write("a", b"x")
     model.server.hook = lambda _: Response(404, {}, body)
-    for outcome in model.get("a")[0], *(model.run(command, "a") for command in ("head", "remove", "versions")):
+    for outcome in model.get("a")[0], *(model.run(command, "a") for command in ("remove", "versions")):
         assert outcome.status not in ("OK", "NOT_FOUND"), outcome.text
 
 

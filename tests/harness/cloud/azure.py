@@ -207,7 +207,7 @@ class AzureModel(Model):
 
     def make_bucket(self, name=None, account=None, bearer=False, **settings):
         """Creates a Container, by default in a new account. Its credentials are the account's key, or with @bearer a
-        token, which is valid for all accounts and for Resource Manager."""
+        token, which is valid for all accounts."""
         number = next(self.numbers)
         name, account = name or f"container-{number}", account or f"account{number}"
         with self.lock:

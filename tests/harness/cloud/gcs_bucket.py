@@ -34,6 +34,7 @@ def timestamp(seconds):
 class GcsBucket(ModelBucket):
     location = "europe-west2"
     data_locations = ()  # the regions of a configurable dual-region
+    updated = 0  # when the bucket reports that its settings last changed
     write_interval_s = 0  # replacing a younger object gives 429; the hosted service documents 1 second
     persist_bytes = None  # the most that one request adds to a resumable upload
 
@@ -54,7 +55,7 @@ class GcsBucket(ModelBucket):
 
     def resource(self):
         found = {"kind": "storage#bucket", "name": self.name, "location": self.location.upper(),
-                 "locationType": "region" if "-" in self.location else "multi-region",
+                 "locationType": "region" if "-" in self.location else "multi-region", "updated": timestamp(self.updated),
                  "softDeletePolicy": {"retentionDurationSeconds": str(int(self.soft_delete_days * DAY_S))}}
         if self.data_locations:
             found.update(locationType="dual-region",
