@@ -224,6 +224,8 @@ static int list(struct listing *listing, sr_target_each_cb each, void *arg, stru
             if (is_selected(listing, entry, name)) {
                 struct sr_target_object object = {.size = entry->size,
                                                   .modified_ms = entry->when_ms};
+                object.copy =
+                    entry->is_noncurrent ? SR_TARGET_COPY_VERSION : SR_TARGET_COPY_CURRENT;
                 snprintf(object.name, sizeof(object.name), "%s", name);
                 status = each(arg, &object, err);
             }
