@@ -90,7 +90,7 @@ def test_a_held_version_is_reported(model):
 
 
 def test_no_deletion_is_sent_for_a_locked_blob(azure):
-    """The model rejects it, but the documentation can also be read to say that it hides the locked version."""
+    """The model rejects it, but the documentation may also mean that it hides the locked version."""
     azure.bucket.configure(object_lock=True)
     azure.write("a", b"x").retain_until = azure.server.now() + 3600
     azure.run("remove", "a").expect("REJECTED", "locked")

@@ -38,7 +38,7 @@ def test_a_hierarchical_namespace_is_rejected(azure):
     azure.bucket.configure(hierarchical=True)
     azure.write("full/a", b"x")
     azure.run("probe").expect("REJECTED", "hierarchical namespace")
-    azure.bucket.configure(denied={"GetAccountInformation"})  # now the probe cannot tell
+    azure.bucket.configure(denied={"GetAccountInformation"})  # now the probe cannot detect it
     assert azure.run("list").expect().names == ["full/a"]
     azure.run("remove", "full/a").expect()
     assert azure.copies() == []

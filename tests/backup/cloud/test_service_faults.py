@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lost responses, throttling, damage, and wrong responses never make azure:// or gs:// report something false."""
+"""Lost responses, throttling, corruption, and wrong responses never make azure:// or gs:// report something false."""
 import pytest
 
 from harness.backup.target import MIB, noise
@@ -74,11 +74,11 @@ def test_a_chunk_that_is_stored_in_part(gcs):
 
 
 @both_sizes
-def test_a_damaged_upload_is_not_stored(model, content):
-    def damage(request):
+def test_a_corrupted_upload_is_not_stored(model, content):
+    def corrupt(request):
         request.body = request.body.replace(content[:16], bytes(16))
 
-    model.server.hook = damage
+    model.server.hook = corrupt
     model.put("a", content, max_attempts=1, **model.small_parts).expect("CORRUPT")
     assert model.bucket.names() == []
 
@@ -115,8 +115,9 @@ def test_the_404_of_a_gateway_does_not_prove_absence(model, body):
     """A head may report SR_NOT_FOUND, because target.h does not count that as proof."""
     model.write("a", b"x")
     model.server.hook = lambda _: Response(404, {}, body)
-    for outcome in model.get("a")[0], *(model.run(command, "a") for command in ("remove", "versions")):
+    for outcome in model.get("a")[0], model.run("remove", "a"):
         assert outcome.status not in ("OK", "NOT_FOUND"), outcome.text
+    assert model.run("versions").status != "OK"  # for a listing, SR_NOT_FOUND refers to the bucket
 
 
 @pytest.mark.parametrize("body", [b"", b"<html>Welcome</html>", b'{"status": "ok"}'])
