@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Situations in which other backup tools have failed on Azure or Cloud Storage. Each test cites its report.
 
-The SAS of a container is in test_conformance.py. Token files and the metadata service are tested with the credentials.
+The SAS of a container is in test_conformance.py. test_cloud_credentials.py has the federated token file that changes
+(quickwit-oss/quickwit#6687) and the metadata service that starts late (r-lib/gargle#186).
 """
 import pytest
 
