@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Reads the responses of List Blobs. One listing can show every kind of copy, and the elements of
- * an entry tell which kind it is.
+ * an entry show which kind it is.
  */
 #include <stdio.h>
 #include <stdlib.h>

@@ -36,7 +36,7 @@ int sr_upload_init(struct sr_upload *upload, struct sr_err *err);
 void sr_upload_commit(struct sr_upload *upload, struct sr_bucket *bucket,
                       struct sr_bucket_request *request);
 /* Returns the outcome of @put after the commit, as sr_target_put_finish does. Removes a new object
- * that is damaged, or that lacks its lock. */
+ * that is corrupt, or that lacks its lock. */
 int sr_upload_verify(const struct sr_upload *upload, const struct sr_target_put *put,
                      struct sr_target_object *ret, struct sr_err *err);
 

@@ -5,7 +5,7 @@
  * have to be composed from objects of their own, which locks and soft delete would keep.
  *
  * The server ignores bytes that it already has, so a failed chunk is simply sent again. The request
- * that completes the object carries its CRC-32C, so a damaged object never appears.
+ * that completes the object carries its CRC-32C, so a corrupt object never appears.
  */
 #include <inttypes.h>
 #include <openssl/evp.h>
@@ -234,8 +234,8 @@ int sr_gcs_put_write(struct sr_target_put *base, const void *data, size_t size, 
         while (put->chunk.size == put->chunk_bytes) {
             SR_TRY(send_full_chunk(put, err));
         }
-        size_t room = put->chunk_bytes - put->chunk.size;
-        size_t taken = size < room ? size : room;
+        size_t space = put->chunk_bytes - put->chunk.size;
+        size_t taken = size < space ? size : space;
         if (!sr_buf_try_append(&put->chunk, at, taken)) {
             return sr_err_set(err, SR_LIMIT, "out of memory for a part buffer");
         }
