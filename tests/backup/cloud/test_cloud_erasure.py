@@ -68,8 +68,8 @@ class CloudSite(BackedUpCluster):
 
     def assert_destroyed(self, number):
         self.back_up()
-        assert status(self.node).holders[-1].destroyed == number
         wait_complete(self.node, number)
+        assert status(self.node).holders[-1].destroyed == number
 
     def heads(self):
         return [name for name in self.bucket.names("subjects/") if name.endswith(".srk")]
@@ -241,11 +241,13 @@ def test_the_policy_needs_feature_level_2_and_one_cloud_for_each_target(site):
     site.node.backup["targets"] = [{"name": "far", "url": site.url}]
     site.node.write_config()
     site.cluster.start()
+    assert "the same scheme as url" in apply(**remote, subject_keys_url="s3://keys/records").stderr
     assert "max_feature_level" in apply(**remote).stderr
     assert "max_feature_level" in apply(url=f"{site.url}-new", subject_keys_url=site.bucket.url).stderr
     site.node.max_feature_level = None
+    site.node.backup["targets"].append({**site.settings, "name": "new"})  # for its credentials
     site.node.write_config()
     restart(site.cluster, site.node)
     wait_level(site.cluster, [site.node], 2)
-    assert "the same scheme as url" in apply(**remote, subject_keys_url="s3://keys/records").stderr
-    assert apply(**remote).returncode == 0
+    site.cluster.apply_policy()
+    wait_for(lambda: any(name.endswith(".srm") for name in site.bucket.names()), "a backup")
