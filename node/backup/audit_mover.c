@@ -198,7 +198,7 @@ static bool is_stored(const struct destination *to, const char *name, const stru
 }
 
 /* Uploads @file, which is the encrypted @content, and reads it back into @file. An interrupted move
- * may have left the object, and a bucket without versions refuses to replace it while it is locked.
+ * may have left the object, and a bucket without versions does not replace it while it is locked.
  * Unless that object were accepted, no entry could be moved until its lock expires. */
 static int store_object(const struct destination *to, const char *name,
                         const struct sr_buf *content, struct sr_buf *file, struct sr_err *err)

@@ -610,7 +610,7 @@ static int upload_keys(struct round *round, struct sr_err *err)
 
 /* ---- Waiting for soft delete ---- */
 
-/* Whether a purge would probably repeat what the status already says. A new erasure ends the
+/* Whether a purge would probably repeat what the status already shows. A new erasure ends the
  * backoff, and so does another error in the status, which only a purge can clear. */
 static bool is_backing_off(const struct sr_key_uploader *uploader,
                            const Strongroom__ErasureState *state,
