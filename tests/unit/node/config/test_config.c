@@ -460,7 +460,7 @@ static const struct wrong wrong_policies[] = {
      "6: backup.retention.last: last, daily, monthly, and yearly add up to more than the limit of "
      "1015 backups for each target"},
     {NULL, BACKUP "    - {name: near, url: \"https://b\"}\n",
-     "6: backup.targets[1].url: must be s3://BUCKET/PREFIX or file:///DIRECTORY"},
+     "6: backup.targets[1].url: must be " SR_TARGET_URL_FORMS},
     {NULL, BACKUP "      endpoint: s3.example\n",
      "4: backup.targets[0]: s3://bucket/prefix: endpoint must be https://HOST or "
      "https://HOST:PORT"},
