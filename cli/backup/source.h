@@ -24,8 +24,8 @@ struct source {
     struct sr_target_config flags;
     const char *target;     /* its name in the configuration */
     bool ignore_rate_limit; /* ignore the configured bytes_per_second */
-    const char
-        *first_url; /* if set, the flags apply only to buckets in the same cloud as this one */
+    /* If set, the flags apply only to buckets in the same cloud as this one. */
+    const char *first_url;
     uint64_t cluster_id;
     const char *signed_by;
 

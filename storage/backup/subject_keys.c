@@ -321,23 +321,6 @@ static int add_name(void *arg, const struct sr_target_object *object, struct sr_
     return SR_OK;
 }
 
-static int list_with(int (*list_objects)(struct sr_target *, const char *, sr_target_each_cb,
-                                         void *, struct sr_err *),
-                     struct sr_target *target, uint64_t lineage, struct listing listing,
-                     struct sr_err *err)
-{
-    char prefix[32];
-    (void)snprintf(prefix, sizeof(prefix), "subjects/%016" PRIx64 "/", lineage);
-    listing.list->count = 0;
-    return list_objects(target, prefix, add_name, &listing, err);
-}
-
-int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
-                         struct sr_subject_keys_list *list, struct sr_err *err)
-{
-    return list_with(sr_target_list, target, lineage, (struct listing){.list = list}, err);
-}
-
 static int compare_names(const void *a, const void *b)
 {
     const struct sr_subject_keys_name *first = a;
@@ -346,16 +329,35 @@ static int compare_names(const void *a, const void *b)
     return order != 0 ? order : (int)first->copy - (int)second->copy;
 }
 
+static int list_with(int (*list_objects)(struct sr_target *, const char *, sr_target_each_cb,
+                                         void *, struct sr_err *),
+                     struct sr_target *target, uint64_t lineage, struct listing listing,
+                     struct sr_err *err)
+{
+    char prefix[32];
+    (void)snprintf(prefix, sizeof(prefix), "subjects/%016" PRIx64 "/", lineage);
+    listing.list->count = 0;
+    SR_TRY(list_objects(target, prefix, add_name, &listing, err));
+    /* Versions come in no order, and rclone does not sort even the current objects by name. */
+    if (listing.list->count > 0) {
+        qsort(listing.list->names, listing.list->count, sizeof(*listing.list->names),
+              compare_names);
+    }
+    return SR_OK;
+}
+
+int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
+                         struct sr_subject_keys_list *list, struct sr_err *err)
+{
+    return list_with(sr_target_list, target, lineage, (struct listing){.list = list}, err);
+}
+
 int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
                                   struct sr_subject_keys_list *list,
                                   sr_soft_deleted_cb on_soft_deleted, void *arg, struct sr_err *err)
 {
     struct listing listing = {list, on_soft_deleted, arg};
-    SR_TRY(list_with(sr_target_list_versions, target, lineage, listing, err));
-    if (list->count > 0) {
-        qsort(list->names, list->count, sizeof(*list->names), compare_names);
-    }
-    return SR_OK;
+    return list_with(sr_target_list_versions, target, lineage, listing, err);
 }
 
 int sr_subject_keys_put(struct sr_target *target, const struct sr_subject_keys_name *name,

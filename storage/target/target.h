@@ -270,9 +270,10 @@ int sr_target_list(struct sr_target *target, const char *prefix, sr_target_each_
                    struct sr_err *err);
 
 /* As sr_target_list, but lists every stored copy (enum sr_target_copy), in no particular order. A
- * name may repeat. Fails if the bucket may keep copies that the server does not list. The status is
- * SR_REJECTED for Cloud Storage's S3 interface, unless soft_delete_disabled is set, and for a gs://
- * target whose soft delete was turned off while it still kept objects in SR_TARGET_KEYS_PREFIX. */
+ * name may repeat. S3 omits unfinished uploads, which sr_target_clean removes. Fails if the bucket
+ * may keep copies that the server does not list. The status is SR_REJECTED for Cloud Storage's S3
+ * interface, unless soft_delete_disabled is set, and for a gs:// target whose soft delete was
+ * turned off while it still kept objects in SR_TARGET_KEYS_PREFIX. */
 int sr_target_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                             void *arg, struct sr_err *err);
 

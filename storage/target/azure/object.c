@@ -102,7 +102,7 @@ int sr_azure_remove(struct sr_target *target, const char *name, struct sr_err *e
     if (found != SR_NOT_FOUND) {
         SR_TRY(found);
     }
-    /* A lock protects only the version. The first step of the removal would succeed, and hide the
+    /* A lock protects only the version. The first step of the removal could succeed, and hide the
      * locked backup from a restore. */
     if (stored.object.retain_until_ms >=
         (stored.server_time_ms != 0 ? stored.server_time_ms : sr_clock_wall_ms())) {
