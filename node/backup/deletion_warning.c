@@ -21,8 +21,13 @@
 static int check(struct sr_target *target, struct sr_deletion_check *ret, struct sr_err *err)
 {
     *ret = (struct sr_deletion_check){.outcome = SR_DELETION_PERMANENT};
-    return sr_target_lists_soft_deleted(target) ? sr_target_check_deletion(target, "", ret, err)
-                                                : SR_OK;
+    if (!sr_target_lists_soft_deleted(target)) {
+        return SR_OK;
+    }
+    /* Even while no key changes, Cloud Storage must record that soft delete is on (decision 0355).
+     * The check reports whatever makes this fail. */
+    (void)sr_target_clean(target, SR_TARGET_KEYS_PREFIX, 0, NULL, err);
+    return sr_target_check_deletion(target, "", ret, err);
 }
 
 /* Writes the most serious problem to @out, or "". After an error, @out is unchanged. */

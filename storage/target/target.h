@@ -297,7 +297,8 @@ int sr_target_remove_unchecked(struct sr_target *target, const char *name, struc
  * under @prefix that started more than @age_ms ago. In a directory, it is all unfinished files not
  * modified for @age_ms, because their names do not identify the owner. An @age_ms of 0 removes all,
  * regardless of any clock. @ret_count may be NULL. Azure and Cloud Storage discard unfinished
- * uploads themselves after a week, so nothing is done there. */
+ * uploads themselves after a week. For a prefix of subject keys, Cloud Storage instead updates its
+ * records of soft delete (decision 0355). */
 int sr_target_clean(struct sr_target *target, const char *prefix, uint64_t age_ms,
                     uint64_t *ret_count, struct sr_err *err);
 

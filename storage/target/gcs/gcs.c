@@ -80,6 +80,7 @@ static const struct sr_target_operations gcs_operations = {
     .remove = gcs_remove,
     .list_versions = sr_gcs_list_versions,
     .list_hidden = sr_gcs_list_hidden,
+    .clean = sr_gcs_clean,
 };
 
 static int configure(struct sr_target_config config, struct sr_bucket *bucket, struct sr_err *err)

@@ -65,4 +65,7 @@ void sr_gcs_put_abort(struct sr_target_put *base);
 int sr_gcs_remove(struct sr_target *target, const char *name, struct sr_err *err);
 int sr_gcs_put_write(struct sr_target_put *base, const void *data, size_t size, struct sr_err *err);
 
+int sr_gcs_clean(struct sr_target *target, const char *prefix, uint64_t before_ms,
+                 uint64_t *ret_count, struct sr_err *err);
+
 #endif

@@ -6,12 +6,14 @@
  * they stay for their full retention, and can be restored once it is turned on again. An operator
  * who follows our advice would thus make a waiting erasure look complete.
  *
- * So before subject keys are deleted under soft delete, an empty object records until when they may
- * stay. It is in the bucket, because it must outlive the cluster as the copies do:
+ * So empty objects record each period in which subject keys were stored under soft delete. They are
+ * in the bucket, because they must outlive the cluster as the copies do. Numbers are in seconds:
  *
- *   soft-delete/UNTIL-RETENTION    decimal seconds: a time by the server's clock, and a duration
+ *   soft-delete/retention-N   an open record: the bucket has had this retention
+ *   soft-delete/until-TIME    replaces it once the retention has changed; by the server's clock
  *
- * While soft delete is off and that time has not passed, a listing of the keys' copies fails.
+ * A record covers every deletion in its period, including those by other programs. While soft
+ * delete is off and a record has not expired, a listing of the keys' copies fails.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,112 +23,185 @@
 #include "base/rfc3339.h"
 #include "storage/target/gcs/gcs.h"
 
-#define RECORDS "soft-delete/"
-#define HOUR_S  UINT64_C(3600)
-/* Google allows 30 seconds for a change of the policy to reach all servers. */
-#define PROPAGATION_S 60
-
-struct policy {
-    uint64_t retention_s; /* 0: soft delete is off */
-    uint64_t now_s;       /* by the server's clock */
-    bool is_recent;       /* the bucket has just changed, so a former policy may still apply */
-};
+#define RECORDS         "soft-delete/"
+#define OPEN_RECORD     RECORDS "retention-"
+#define CLOSED_RECORD   RECORDS "until-"
+#define RECORDS_MAX     64
+#define RETENTION_S_MAX (UINT64_C(90) * 24 * 3600) /* the service's limit */
+/* A former policy can apply for another 30 seconds, and the service's clocks may differ. */
+#define MARGIN_S 3600
 
 struct record {
-    char name[SR_TARGET_NAME_MAX]; /* "": there is none */
-    uint64_t until_s;
-    uint64_t retention_s;
+    char name[64];
+    bool is_open;
+    uint64_t number; /* in its name */
+    uint64_t created_s;
 };
 
-static int read_policy(struct sr_bucket *bucket, struct policy *ret, struct sr_err *err)
+/* The records and the current policy. Times are by the server's clock. */
+struct history {
+    struct record records[RECORDS_MAX];
+    size_t count;
+    uint64_t retention_s; /* 0: soft delete is off */
+    uint64_t updated_s;   /* when any setting of the bucket last changed */
+    uint64_t now_s;
+};
+
+static bool starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* ---- Reading ---- */
+
+static int add_record(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct history *history = arg;
+    struct record record = {.is_open = starts_with(object->name, OPEN_RECORD),
+                            .created_s = object->modified_ms / 1000};
+    size_t size = strlen(object->name);
+    if (size >= sizeof(record.name) ||
+        (!record.is_open && !starts_with(object->name, CLOSED_RECORD))) {
+        return SR_OK;
+    }
+    if (history->count == RECORDS_MAX) {
+        return sr_err_set(err, SR_REJECTED, RECORDS " has more than %d records", RECORDS_MAX);
+    }
+    memcpy(record.name, object->name, size);
+    record.number =
+        strtoull(record.name + strlen(record.is_open ? OPEN_RECORD : CLOSED_RECORD), NULL, 10);
+    history->records[history->count++] = record;
+    return SR_OK;
+}
+
+/* The policy is read last. Otherwise a record that is newer than it could be closed too early. */
+static int read_history(struct sr_bucket *bucket, bool with_records, struct history *history,
+                        struct sr_err *err)
 {
     json_auto_t *resource = NULL;
     uint64_t now_ms = 0;
-    SR_TRY(sr_gcs_get_bucket(bucket, &resource, &now_ms, err));
-    ret->retention_s = sr_bucket_json_number(json_object_get(resource, "softDeletePolicy"),
-                                             "retentionDurationSeconds");
-    ret->now_s = now_ms / 1000;
-    ret->is_recent = sr_bucket_json_time(resource, "updated") / 1000 + PROPAGATION_S > ret->now_s;
-    return SR_OK;
-}
-
-static int keep_latest(void *arg, const struct sr_target_object *object, struct sr_err *err)
-{
-    struct record *latest = arg;
-    char *end = NULL;
-    uint64_t until_s = strtoull(object->name + strlen(RECORDS), &end, 10);
-    (void)err;
-    if (*end == '-' && until_s > latest->until_s) {
-        memcpy(latest->name, object->name, sizeof(latest->name));
-        latest->until_s = until_s;
-        latest->retention_s = strtoull(end + 1, NULL, 10);
+    if (with_records) {
+        SR_TRY(sr_gcs_list(&bucket->base, RECORDS, add_record, history, err));
     }
+    SR_TRY(sr_gcs_get_bucket(bucket, &resource, &now_ms, err));
+    history->retention_s = sr_bucket_json_number(json_object_get(resource, "softDeletePolicy"),
+                                                 "retentionDurationSeconds");
+    history->updated_s = sr_bucket_json_time(resource, "updated") / 1000;
+    history->now_s = now_ms / 1000;
     return SR_OK;
 }
 
-static int store_record(struct sr_bucket *bucket, uint64_t until_s, uint64_t retention_s,
+/* Returns when the last copy expires from the period of @record, which is over. The service's limit
+ * applies, so that a mistaken record cannot delay erasures forever. */
+static uint64_t expiry_of(const struct history *history, const struct record *record)
+{
+    if (!record->is_open) {
+        uint64_t limit_s = record->created_s + RETENTION_S_MAX + MARGIN_S;
+        return record->created_s == 0 || record->number < limit_s ? record->number : limit_s;
+    }
+    /* An update from before the record cannot be relied on as the end of its period. */
+    uint64_t end_s = history->updated_s >= record->created_s ? history->updated_s : history->now_s;
+    return end_s + (record->number < RETENTION_S_MAX ? record->number : RETENTION_S_MAX) + MARGIN_S;
+}
+
+/* ---- Writing ---- */
+
+static int store_record(struct sr_bucket *bucket, const char *kind, uint64_t number,
                         struct sr_err *err)
 {
     const struct sr_target_put_options options = {0};
     struct sr_target_put *put = NULL;
     struct sr_target_object stored;
     char name[SR_TARGET_NAME_MAX];
-    (void)snprintf(name, sizeof(name), RECORDS "%" PRIu64 "-%" PRIu64, until_s, retention_s);
+    (void)snprintf(name, sizeof(name), "%s%" PRIu64, kind, number);
     SR_TRY(sr_gcs_put_begin(&bucket->base, name, &options, &put, err));
     int status = sr_gcs_put_finish(put, &stored, err);
     return status == SR_EXISTS ? SR_OK : status; /* another member was first */
 }
 
-static int extend_record(struct sr_bucket *bucket, struct sr_err *err)
+/* Closes or removes a @record whose period is over. If it stayed open, each later update of the
+ * bucket would move its expiry. A failure to remove it only makes erasures wait longer. */
+static int retire_record(struct sr_bucket *bucket, const struct history *history,
+                         const struct record *record, struct sr_err *err)
 {
-    struct policy policy = {0};
-    struct record latest = {0};
-    SR_TRY(read_policy(bucket, &policy, err));
-    if (policy.retention_s == 0 && !policy.is_recent) {
+    uint64_t until_s = expiry_of(history, record);
+    /* Half of the limit is reserved, or a record that cannot be removed could exhaust it. */
+    if (until_s > history->now_s && (!record->is_open || history->count >= RECORDS_MAX / 2)) {
         return SR_OK;
     }
-    SR_TRY(sr_gcs_list(&bucket->base, RECORDS, keep_latest, &latest, err));
-    uint64_t retention_s = policy.retention_s != 0 ? policy.retention_s : latest.retention_s;
-    /* Rounding up limits the records to one an hour. A further hour covers a slow deletion. */
-    uint64_t until_s = ((policy.now_s + retention_s) / HOUR_S + 2) * HOUR_S;
-    if (retention_s == 0 || latest.until_s >= until_s) {
-        return SR_OK;
+    if (until_s > history->now_s) {
+        SR_TRY(store_record(bucket, CLOSED_RECORD, until_s, err));
     }
-    SR_TRY(store_record(bucket, until_s, retention_s, err));
-    if (latest.name[0] != 0) {
-        (void)sr_gcs_remove(&bucket->base, latest.name, NULL); /* it is harmless if it stays */
-    }
+    (void)sr_gcs_remove(&bucket->base, record->name, NULL);
     return SR_OK;
 }
 
-static bool holds_keys(const char *name)
+static int update_records(struct sr_bucket *bucket, bool has_keys, struct sr_err *err)
 {
-    return strncmp(name, SR_TARGET_KEYS_PREFIX, strlen(SR_TARGET_KEYS_PREFIX)) == 0;
+    struct history history = {0};
+    SR_TRY(read_history(bucket, true, &history, err));
+    bool needs_record = has_keys && history.retention_s != 0;
+    for (size_t i = 0; i < history.count; i++) {
+        const struct record *record = &history.records[i];
+        if (record->is_open && record->number != 0 && record->number == history.retention_s) {
+            needs_record = false;
+        } else {
+            SR_TRY(retire_record(bucket, &history, record, err));
+        }
+    }
+    return needs_record ? store_record(bucket, OPEN_RECORD, history.retention_s, err) : SR_OK;
 }
 
 int sr_gcs_record_deletion(struct sr_bucket *bucket, const char *name, struct sr_err *err)
 {
-    int status = holds_keys(name) ? extend_record(bucket, err) : SR_OK;
+    int status =
+        starts_with(name, SR_TARGET_KEYS_PREFIX) ? update_records(bucket, true, err) : SR_OK;
     /* The caller would take SR_NOT_FOUND for an object that is already gone. */
     return status == SR_NOT_FOUND ? sr_err_set(err, SR_REJECTED, "bucket not found") : status;
 }
 
-static int check_record(struct sr_bucket *bucket, const struct policy *policy, struct sr_err *err)
+/* ---- Operations ---- */
+
+static int stop_at_first(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
-    struct record latest = {0};
+    (void)arg;
+    (void)object;
+    (void)err;
+    return SR_EXISTS;
+}
+
+int sr_gcs_clean(struct sr_target *target, const char *prefix, uint64_t before_ms,
+                 uint64_t *ret_count, struct sr_err *err)
+{
+    (void)before_ms;
+    *ret_count = 0;
+    if (!starts_with(prefix, SR_TARGET_KEYS_PREFIX)) {
+        return SR_OK;
+    }
+    int listed = sr_gcs_list(target, prefix, stop_at_first, NULL, err);
+    if (listed != SR_EXISTS) {
+        SR_TRY(listed);
+    }
+    return update_records(sr_bucket_of(target), listed == SR_EXISTS, err);
+}
+
+static int check_records(const struct history *history, struct sr_err *err)
+{
+    const char *name = NULL;
+    uint64_t until_s = history->now_s;
     char until[SR_RFC3339_CHARS];
-    SR_TRY(sr_gcs_list(&bucket->base, RECORDS, keep_latest, &latest, err));
-    if (latest.until_s > policy->now_s) {
-        return sr_err_set(err, SR_REJECTED,
-                          "soft-deleted copies may remain until %s, and cannot be listed while "
-                          "soft delete is off",
-                          sr_rfc3339_text(latest.until_s * 1000, until));
+    for (size_t i = 0; i < history->count; i++) {
+        uint64_t expiry_s = expiry_of(history, &history->records[i]);
+        if (expiry_s > until_s) {
+            until_s = expiry_s;
+            name = history->records[i].name;
+        }
     }
-    /* If the record stayed, any later change of the bucket could renew it. */
-    if (latest.name[0] != 0 && !policy->is_recent) {
-        (void)sr_gcs_remove(&bucket->base, latest.name, NULL);
-    }
-    return SR_OK;
+    return name == NULL ? SR_OK
+                        : sr_err_set(err, SR_REJECTED,
+                                     "soft-deleted copies may remain until %s, and cannot be "
+                                     "listed while soft delete is off (see %s)",
+                                     sr_rfc3339_text(until_s * 1000, until), name);
 }
 
 /* The versions are listed first, so that one that is deleted meanwhile is not missed by both
@@ -137,11 +212,9 @@ int sr_gcs_list_versions(struct sr_target *target, const char *prefix, sr_target
     struct sr_bucket *bucket = sr_bucket_of(target);
     struct sr_listing versions = sr_gcs_listing(bucket, prefix, "versions");
     struct sr_listing deleted = sr_gcs_listing(bucket, prefix, "softDeleted");
-    struct policy policy = {0};
+    struct history history = {0};
     SR_TRY(sr_listing_run(&versions, each, arg, err));
-    SR_TRY(read_policy(bucket, &policy, err));
-    if (policy.retention_s != 0) {
-        return sr_listing_run(&deleted, each, arg, err);
-    }
-    return holds_keys(prefix) ? check_record(bucket, &policy, err) : SR_OK;
+    SR_TRY(read_history(bucket, starts_with(prefix, SR_TARGET_KEYS_PREFIX), &history, err));
+    return history.retention_s != 0 ? sr_listing_run(&deleted, each, arg, err)
+                                    : check_records(&history, err);
 }

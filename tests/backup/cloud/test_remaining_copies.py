@@ -61,6 +61,40 @@ def test_a_deletion_just_after_soft_delete_is_disabled(gcs):
     gcs.run("versions", "subjects/").expect("REJECTED", "soft delete")
 
 
+def test_a_key_that_another_program_deleted_is_waited_for(gcs):
+    gcs.write(KEY, b"1")
+    gcs.bucket.configure(soft_delete_days=90)
+    gcs.run("clean", 0, "subjects/").expect()  # as with each full backup
+    gcs.server.advance(days=100)
+    gcs.bucket.delete(KEY)
+    for days in 7, 0:  # a shorter retention does not apply to existing copies
+        gcs.bucket.configure(soft_delete_days=days)
+        gcs.put("subjects/b", b"2", replace=1).expect()
+    gcs.server.advance(days=89)
+    assert gcs.bucket.copies(KEY)
+    gcs.run("versions", "subjects/").expect("REJECTED", "soft-delete/until-")
+    gcs.server.advance(days=1.1)
+    assert gcs.copies(KEY) == []
+
+
+def test_other_updates_of_the_bucket_do_not_extend_the_wait(gcs):
+    remove_and_disable_soft_delete(gcs)
+    for _ in range(2):
+        gcs.put(KEY, b"2", replace=1).expect()
+        gcs.bucket.configure(updated=gcs.server.now())
+    gcs.server.advance(days=0.2)
+    assert gcs.copies(KEY) == [(KEY, "current")]
+    gcs.run("clean", 0, "subjects/").expect()
+    assert gcs.bucket.names("soft-delete/") == []
+
+
+def test_no_record_outlasts_the_longest_retention(gcs):
+    gcs.write("soft-delete/until-99999999999", b"")
+    gcs.run("versions", "subjects/").expect("REJECTED", "soft-delete/until-99999999999")
+    gcs.server.advance(days=90.1)
+    assert gcs.copies("subjects/") == []
+
+
 def test_versioning_that_is_enabled_or_disabled_later(model):
     for first, second, at_removal in itertools.product([False, True], repeat=3):
         for versioning in first, second:

@@ -38,6 +38,9 @@ class GcsBucket(ModelBucket):
     write_interval_s = 0  # replacing a younger object gives 429; the hosted service documents 1 second
     persist_bytes = None  # the most that one request adds to a resumable upload
 
+    def configure(self, **settings):
+        return super().configure(**{"updated": self.server.now(), **settings})
+
     def check_mutable(self, copy, destroyed=True):
         require(not (self.hold or copy.hold), 403, "forbidden",
                 f"Object '{self.name}/{copy.key}' is under active Temporary hold")
