@@ -37,11 +37,9 @@ static int azure_probe(struct sr_target *target, struct sr_err *err)
     SR_TRY(sr_listing_probe(sr_azure_listing(bucket, "", NULL), err));
     SR_TRY(has_property(bucket, "comp=properties&restype=account", "x-ms-is-hns-enabled", "true",
                         &is_hierarchical, err));
-    if (is_hierarchical) { /* it sorts names differently, keeps directories, and has no versions */
-        return sr_err_set(
-            err, SR_REJECTED,
-            "the account has a hierarchical namespace (Data Lake Storage): use one without it");
-    }
+    /* The roles for data do not allow that request. The first listing with a blob then shows it. */
+    sr_azure_of(bucket)->is_hierarchical |= is_hierarchical;
+    SR_TRY(sr_azure_check_namespace(sr_azure_of(bucket), err));
     if (bucket->config.object_lock_mode != SR_TARGET_LOCK_NONE) {
         SR_TRY(has_property(bucket, "restype=container",
                             "x-ms-immutable-storage-with-versioning-enabled", "false", &lacks_locks,

@@ -22,6 +22,7 @@
 struct sr_azure {
     struct sr_bucket bucket;
     char account[25];
+    bool is_hierarchical; /* a response has shown that the account has a hierarchical namespace */
     /* The connection to Resource Manager, which has its own host and token. Zero without
      * allowed_regions. */
     struct sr_bucket manager;
@@ -47,6 +48,8 @@ int sr_azure_check_region(struct sr_azure *azure, struct sr_err *err);
  */
 struct sr_listing sr_azure_listing(struct sr_bucket *bucket, const char *prefix,
                                    const char *selection);
+/* SR_REJECTED if the account is known to have a hierarchical namespace. Sends no request. */
+int sr_azure_check_namespace(const struct sr_azure *azure, struct sr_err *err);
 /* Parses a response of List Blobs, which the server sent at @now_ms by its clock. SR_FORMAT. */
 int sr_azure_parse_page(const struct sr_bucket *bucket, struct sr_bytes body, uint64_t now_ms,
                         struct sr_listing_page *page, struct sr_err *err);

@@ -103,6 +103,7 @@ static int on_element(void *arg, const char *parent, const char *name, const cha
     struct parser *parser = arg;
     if ((strcmp(parent, "Blob") == 0 || strcmp(parent, "Properties") == 0) && *text != 0) {
         read_field(&parser->blob, name, text);
+        parser->page->is_hierarchical |= strcmp(name, "ResourceType") == 0;
     } else if (strcmp(name, "Blob") == 0) {
         return finish_blob(parser, err);
     } else if (strcmp(name, "NextMarker") == 0) {
@@ -145,8 +146,19 @@ static int read_page(const struct sr_listing *listing, const char *token,
         .method = SR_HTTP_GET, .address = sr_bucket_address(bucket, NULL, sr_query_text(&query))};
     SR_TRY(sr_bucket_request_run(bucket, &request, err));
     uint64_t date_ms = request.exchange.response.date_ms;
-    return sr_azure_parse_page(bucket, sr_bucket_response_body(&request),
-                               date_ms != 0 ? date_ms : sr_clock_wall_ms(), page, err);
+    SR_TRY(sr_azure_parse_page(bucket, sr_bucket_response_body(&request),
+                               date_ms != 0 ? date_ms : sr_clock_wall_ms(), page, err));
+    sr_azure_of(bucket)->is_hierarchical |= page->is_hierarchical;
+    return SR_OK;
+}
+
+/* Such an account sorts names differently, and does not list the content of deleted directories. */
+int sr_azure_check_namespace(const struct sr_azure *azure, struct sr_err *err)
+{
+    return azure->is_hierarchical ? sr_err_set(err, SR_REJECTED,
+                                               "the account has a hierarchical namespace (Data "
+                                               "Lake Storage): use one without it")
+                                  : SR_OK;
 }
 
 struct sr_listing sr_azure_listing(struct sr_bucket *bucket, const char *prefix,
@@ -176,5 +188,6 @@ int sr_azure_list_versions(struct sr_target *target, const char *prefix, sr_targ
 {
     struct sr_listing listing = sr_azure_listing(sr_bucket_of(target), prefix,
                                                  "deleted,snapshots,uncommittedblobs,versions");
-    return sr_listing_run(&listing, each, arg, err);
+    SR_TRY(sr_listing_run(&listing, each, arg, err));
+    return sr_azure_check_namespace(sr_azure_of(listing.bucket), err);
 }

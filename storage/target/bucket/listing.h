@@ -19,6 +19,7 @@ struct sr_listing_entry {
 struct sr_listing_page {
     struct sr_buf entries; /* struct sr_listing_entry */
     char *token;           /* for the next page; NULL: this is the last */
+    bool is_hierarchical;  /* Azure: an entry shows that the account has a hierarchical namespace */
 };
 
 /* Adds @entry to @page, and names it after the bucket's @key. Skips an object that is not ours.

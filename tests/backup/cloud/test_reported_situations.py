@@ -39,10 +39,11 @@ def test_a_hierarchical_namespace_is_rejected(azure):
     azure.bucket.configure(hierarchical=True)
     azure.write("full/a", b"x")
     azure.run("probe").expect("REJECTED", "hierarchical namespace")
-    azure.bucket.configure(denied={"GetAccountInformation"})  # now the probe cannot detect it
+    azure.bucket.configure(denied={"GetAccountInformation"})  # as for each of Azure's roles for data
+    azure.run("versions", "full/").expect("REJECTED", "hierarchical namespace")
     assert azure.run("list").expect().names == ["full/a"]
     azure.run("remove", "full/a").expect()
-    assert azure.copies() == []
+    assert azure.run("list").expect().names == []
 
 
 @pytest.mark.parametrize("setting", [{"retention_days": 1}, {"hold": True}], ids=str)
