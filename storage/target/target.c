@@ -82,6 +82,15 @@ int sr_target_open(const struct sr_target_config *config, struct sr_target **ret
                    struct sr_err *err)
 {
     sr_check(config->url != NULL);
+    /* Azure issues a signature as the query of a URL. As part of a prefix, it would reach the audit
+     * log and every message, so this error does not quote the URL. Release 0.9.0 accepts "?" for
+     * its kinds. */
+    if (strchr(config->url, '?') != NULL && !sr_target_is_local(config->url) &&
+        sr_target_cloud(config->url) != SR_CLOUD_AWS) {
+        return sr_err_set(err, SR_INVALID,
+                          "the URL of a target must not have a query; put a shared access "
+                          "signature in credentials_file");
+    }
     size_t size = title_size(config->url);
     if (size >= SR_TARGET_TITLE_MAX / 2) {
         return sr_err_set(err, SR_INVALID, "the url of a target is too long");

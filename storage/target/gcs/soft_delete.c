@@ -197,11 +197,12 @@ static int check_records(const struct history *history, struct sr_err *err)
             name = history->records[i].name;
         }
     }
-    return name == NULL ? SR_OK
-                        : sr_err_set(err, SR_REJECTED,
-                                     "soft-deleted copies may remain until %s, and cannot be "
-                                     "listed while soft delete is off (see %s)",
-                                     sr_rfc3339_text(until_s * 1000, until), name);
+    return name == NULL
+               ? SR_OK
+               : sr_err_set(err, SR_REJECTED,
+                            "soft-deleted copies may remain until %s, and cannot be "
+                            "listed while soft delete is off (recorded in %s, which must stay)",
+                            sr_rfc3339_text(until_s * 1000, until), name);
 }
 
 /* The versions are listed first, so that one that is deleted meanwhile is not missed by both

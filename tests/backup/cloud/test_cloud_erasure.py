@@ -242,6 +242,9 @@ def test_the_policy_needs_feature_level_2_and_one_cloud_for_each_target(site):
     site.node.write_config()
     site.cluster.start()
     assert "the same scheme as url" in apply(**remote, subject_keys_url="s3://keys/records").stderr
+    for setting in "url", "subject_keys_url":
+        error = apply(**{**remote, setting: f"{site.bucket.url}?sv=2023-11-03&sig=SIGNATURE"}).stderr
+        assert "must not have a query" in error and "SIGNATURE" not in error
     assert "max_feature_level" in apply(**remote).stderr
     assert "max_feature_level" in apply(url=f"{site.url}-new", subject_keys_url=site.bucket.url).stderr
     site.node.max_feature_level = None
