@@ -93,8 +93,9 @@ static struct guarantee conclude_erasure(const struct check_location *keys)
 
 static struct guarantee conclude_immutability(const struct check_location *backups)
 {
-    struct guarantee result = {.name = "immutability",
-                               .text = "the server protects locked backups from deletion"};
+    struct guarantee result = {
+        .name = "immutability",
+        .text = "locked backups cannot be deleted, but the subject keys that they need can"};
     enum sr_target_lock mode = backups->settings.object_lock_mode;
     require(&result, backups, CHECK_LOCK_STORED);
     require(&result, backups, CHECK_LOCK_ENFORCED);
@@ -109,7 +110,9 @@ static struct guarantee conclude_immutability(const struct check_location *backu
     } else if (result.conclusion == GUARANTEE_YES && mode == SR_TARGET_LOCK_GOVERNANCE) {
         result.conclusion = GUARANTEE_LIMITED;
         result.text = "privileged credentials, possibly these, can remove a governance lock";
-        result.remedy = "use the mode compliance";
+        result.remedy = "use the mode compliance; neither mode protects the subject keys";
+    } else if (result.conclusion == GUARANTEE_YES) {
+        result.remedy = "if you use subjects, keep a second target with other credentials";
     }
     return result;
 }
