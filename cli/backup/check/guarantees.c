@@ -77,7 +77,15 @@ static struct guarantee conclude_pruning(const struct check_location *backups)
     return result;
 }
 
-static struct guarantee conclude_erasure(const struct check_location *keys)
+static void require_stored_keys(struct guarantee *guarantee, const struct check_location *location)
+{
+    require(guarantee, location, CHECK_STORED_KEYS);
+    require(guarantee, location, CHECK_KEY_LOCKS);
+    require(guarantee, location, CHECK_UNFINISHED);
+}
+
+static struct guarantee conclude_erasure(const struct check_location *backups,
+                                         const struct check_location *keys)
 {
     struct guarantee result = {
         .name = "erasure", .text = "a deleted subject key leaves no copy that the server lists"};
@@ -85,8 +93,8 @@ static struct guarantee conclude_erasure(const struct check_location *keys)
     if (result.conclusion == GUARANTEE_LIMITED || result.conclusion == GUARANTEE_NO) {
         result.remedy = "to keep that setting, set subject_keys_url to a location without it";
     }
-    require(&result, keys, CHECK_STORED_KEYS);
-    require(&result, keys, CHECK_UNFINISHED);
+    require_stored_keys(&result, keys);
+    require_stored_keys(&result, backups); /* an erasure also looks for earlier keys there */
     result.needs_attention = result.conclusion != GUARANTEE_YES;
     return result;
 }
@@ -145,7 +153,7 @@ void guarantees_conclude(const struct check_location *backups, const struct chec
 {
     ret[0] = conclude_backups(backups, keys);
     ret[1] = conclude_pruning(backups);
-    ret[2] = conclude_erasure(keys);
+    ret[2] = conclude_erasure(backups, keys);
     ret[3] = conclude_immutability(backups);
     ret[4] = conclude_residency(backups, keys);
 }

@@ -25,6 +25,7 @@
 #include "base/file.h"
 #include "base/rfc3339.h"
 #include "cli/util/progress.h"
+#include "storage/backup/subject_keys.h"
 #include "storage/encryption/aead.h"
 #include "storage/target/deletion_check.h"
 
@@ -266,7 +267,10 @@ static int test_deletion(struct check_location *location, struct check_result *r
     case SR_DELETION_PERMANENT:
         return record(result, CHECK_OK, "the server lists no copy of a deleted object");
     case SR_DELETION_DELAYED:
-        return record(result, CHECK_DELAYED, "%s", check.text);
+        /* The text advises turning soft delete off, which only the keys would gain from. */
+        return record(result, CHECK_DELAYED, "%s",
+                      location->has_keys ? check.text
+                                         : "soft delete keeps deleted backups for a time");
     case SR_DELETION_REJECTED:
         return record(result, CHECK_FAILED, "%s (%s)", check.text,
                       has_cause ? check.cause.text : "a deleted object is still listed");
@@ -303,7 +307,9 @@ static int test_replacement(struct check_location *location, struct check_result
                         "a replacement left no version: versioning is off or unsupported");
 }
 
-/* Copies from a time when soft delete was on still delay erasures. No test object shows that. */
+/* Copies from a time when soft delete was on still delay erasures. No test object shows that.
+ * Even with subject_keys_url, an erasure also lists the keys beside the backups, where they may
+ * have been before. */
 static int test_stored_keys(struct check_location *location, struct check_result *result,
                             struct sr_err *err)
 {
@@ -322,6 +328,62 @@ static int test_stored_keys(struct check_location *location, struct check_result
 static uint64_t server_time_ms(const struct check_location *location)
 {
     return (uint64_t)((int64_t)sr_clock_monotonic_ms() + location->clock_offset_ms);
+}
+
+/* Each object costs a request, so only some are inspected. Heads have their own list, so that the
+ * far more numerous pages cannot displace them. */
+struct key_sample {
+    struct check_copies heads, pages;
+    size_t listed;
+};
+
+static int sample_key(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    struct key_sample *sample = arg;
+    struct sr_subject_keys_name name;
+    if (!sr_subject_keys_parse(object->name, &name)) {
+        return SR_OK;
+    }
+    sample->listed++;
+    struct check_copies *copies = name.page == SR_SUBJECT_HEAD ? &sample->heads : &sample->pages;
+    return copies->count < CHECK_COPIES_MAX ? add_copy(copies, object, err) : SR_OK;
+}
+
+/* SR_REJECTED: one of @keys has a hold, or a retention period that has not ended. */
+static int require_unlocked(const struct check_location *location, const struct check_copies *keys,
+                            struct sr_err *err)
+{
+    for (size_t i = 0; i < keys->count; i++) {
+        const char *name = keys->list[i].name;
+        struct sr_target_object object;
+        char until[SR_RFC3339_CHARS];
+        int status = sr_target_head(location->target, name, &object, err);
+        if (status == SR_NOT_FOUND) { /* a running cluster has replaced it */
+            continue;
+        }
+        SR_TRY(status);
+        if (object.retain_until_ms == UINT64_MAX) {
+            return sr_err_set(err, SR_REJECTED, "%s has a hold: remove it", name);
+        }
+        if (object.retain_until_ms > server_time_ms(location)) {
+            return sr_err_set(err, SR_REJECTED, "%s is locked until %s", name,
+                              sr_rfc3339_text(object.retain_until_ms, until));
+        }
+    }
+    return SR_OK;
+}
+
+/* A lock on a stored key blocks erasures, even if new objects can be deleted. */
+static int test_key_locks(struct check_location *location, struct check_result *result,
+                          struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_free) struct key_sample *sample = sr_zalloc(sizeof(*sample));
+    SR_TRY(sr_target_list(location->target, SR_TARGET_KEYS_PREFIX, sample_key, sample, err));
+    SR_TRY(require_unlocked(location, &sample->heads, err));
+    SR_TRY(require_unlocked(location, &sample->pages, err));
+    return record(result, CHECK_OK,
+                  "no lock or hold was found: %zu of %zu key objects were inspected",
+                  sample->heads.count + sample->pages.count, sample->listed);
 }
 
 static int put_locked(struct check_location *location, struct sr_target *target, struct sr_err *err)
@@ -493,7 +555,7 @@ static void clean_up(struct check_location *location)
 
 /* ---- All tests ---- */
 
-enum { FOR_BACKUPS = 1, FOR_KEYS = 2, FOR_S3 = 4, NEEDS_DELETION = 8 };
+enum { FOR_BACKUPS = 1, FOR_S3 = 2, NEEDS_DELETION = 4 };
 
 static const struct {
     const char *name;
@@ -508,7 +570,8 @@ static const struct {
     [CHECK_LISTING] = {"listing", test_listing, 0},
     [CHECK_DELETION] = {"deletion", test_deletion, 0},
     [CHECK_REPLACEMENT] = {"versions", test_replacement, NEEDS_DELETION},
-    [CHECK_STORED_KEYS] = {"stored keys", test_stored_keys, FOR_KEYS},
+    [CHECK_STORED_KEYS] = {"stored keys", test_stored_keys, 0},
+    [CHECK_KEY_LOCKS] = {"keys unlocked", test_key_locks, 0},
     [CHECK_LOCK_STORED] = {"lock stored", test_lock_stored, FOR_BACKUPS},
     [CHECK_LOCK_ENFORCED] = {"lock enforced", test_lock_enforced, FOR_BACKUPS | NEEDS_DELETION},
     [CHECK_MULTIPART] = {"large upload", test_multipart, FOR_BACKUPS | NEEDS_DELETION},
@@ -553,7 +616,6 @@ static void run_test(struct check_location *location, size_t test)
 void check_location_run(struct check_location *location)
 {
     unsigned excluded = (location->has_backups ? 0u : FOR_BACKUPS) |
-                        (location->has_keys ? 0u : FOR_KEYS) |
                         (sr_target_cloud(location->settings.url) == SR_CLOUD_AWS ? 0u : FOR_S3);
     (void)snprintf(location->folder, sizeof(location->folder), "check-%016" PRIx64 "/",
                    sr_random_id());

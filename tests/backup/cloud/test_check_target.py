@@ -142,6 +142,23 @@ def test_a_bucket_that_deletes_nothing_gets_no_large_object_and_proves_no_lock(s
     assert len(check.left) == len(bucket.copies()) and sum(len(copy.content) for copy in bucket.copies()) < 2000
 
 
+def test_a_lock_on_a_stored_key_prevents_erasure(service):
+    bucket, number = service.make_bucket(object_lock=True), f"{1:016x}"
+    head = bucket.write(f"subjects/{number}/{'-'.join([number] * 5)}.srk", b"keys")
+    for head.hold, head.retain_until, text in (True, 0, "has a hold"), (False, service.now() + 3600, "is locked until"):
+        check = Check(*options_of(bucket), code=UNMET)
+        assert check.guarantees == {**PLAIN, "erasure": "no"} and text in check.texts["keys unlocked"]
+    service.advance(days=1)
+    assert "1 of 1" in Check(*options_of(bucket)).texts["keys unlocked"]
+
+
+def test_erasure_needs_a_listing_beside_the_backups_even_if_the_keys_are_elsewhere(tmp_path):
+    with GcsModel(tmp_path / "server") as server:
+        bucket, keys = server.make_bucket(denied={"buckets.get"}), server.make_bucket()
+        check = Check(*options_of(bucket), "--subject-keys-url", keys.url, code=UNMET)
+    assert (check.tests["stored keys"], check.guarantees["erasure"]) == ("failed", "no")
+
+
 def test_a_lock_is_short_by_the_clock_of_the_server(service):
     bucket = service.make_bucket(object_lock=True)
     service.advance(days=-400)
@@ -210,6 +227,7 @@ def test_the_policy_and_the_output_in_the_guide(service, identity, tmp_path):
     output = run("--policy", tmp_path / "policy.yaml", "--target", target["name"], "--no-wait").stdout
     assert blocks_of(page, "console")[0].split("...")[1] in output
     assert f"{keys.url} (subject keys)" in output and keys.copies() == []
+    assert "soft delete keeps deleted backups for a time\n" in output  # with no advice to turn it off
 
 
 def test_azurite_has_neither_versions_nor_locks(tmp_path):
