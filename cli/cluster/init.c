@@ -201,6 +201,7 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
                           .ipv6 = option_is_set(ctx, "--ipv6"),
                           .service = option_text(ctx, "--service", NULL),
                           .backup = option_text(ctx, "--backup", NULL),
+                          .subject_keys_url = option_text(ctx, "--subject-keys-url", NULL),
                           .region = option_text(ctx, "--region", NULL),
                           .endpoint = option_text(ctx, "--endpoint", NULL),
                           .credentials = option_text(ctx, "--credentials", NULL),
@@ -220,8 +221,10 @@ static int read_plan(const struct command_context *ctx, struct plan *plan)
         (*plan->service == 0 || plan->service[strspn(plan->service, "." DNS_LABEL)] != 0)) {
         return command_usage(ctx, "--service: not a DNS name");
     }
-    if (plan->backup == NULL && (plan->region || plan->endpoint || plan->credentials)) {
-        return command_usage(ctx, "--region, --endpoint, and --credentials require --backup");
+    if (plan->backup == NULL &&
+        (plan->subject_keys_url || plan->region || plan->endpoint || plan->credentials)) {
+        return command_usage(
+            ctx, "--subject-keys-url, --region, --endpoint, and --credentials require --backup");
     }
     return default_policy_parse(ctx, true, &plan->policy);
 }
@@ -341,6 +344,8 @@ const struct command init_commands[] = {
                    "an additional DNS name for all nodes, such as a load balancer's"),
             OPTION("--ipv6", "listen on IPv6 even if no HOST is an IPv6 address"),
             OPTION("--backup URL", "back up to " SR_TARGET_URL_FORMS),
+            OPTION("--subject-keys-url URL", "store the subject keys there instead, because soft "
+                                             "delete beside the backups would delay erasures"),
             OPTION("--region NAME", "the region of the backup target"),
             OPTION("--endpoint URL", "its server (default: that of AWS, Azure, or Google)"),
             OPTION("--credentials FILE", "its credentials, which each node gets; for S3, only the "

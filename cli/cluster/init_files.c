@@ -49,7 +49,7 @@ static const char installer[] =
     "    apt-get update\n"
     "    apt-get install -y ./strongroom_*.deb\n"
     "}\n"
-    "target=$(sed -n 's|^ *url: \"*file://\\(/[^\"]*\\).*|\\1|p' \"$1/policy.yaml\" | sed "
+    "target=$(sed -n 's|^ *[a-z_]*url: \"*file://\\(/[^\"]*\\).*|\\1|p' \"$1/policy.yaml\" | sed "
     "'s/%/%%/g')\n"
     "test -z \"$target\" || { # the unit makes other directories read-only\n"
     "    mkdir -p " DROP_INS "\n"
@@ -170,6 +170,7 @@ static void print_backup(const struct plan *plan, const char *recovery_key, FILE
     fprintf(out, "backup:\n  recovery_keys:\n    - %s\n  targets:\n    - name: backup\n",
             recovery_key);
     print_field(out, "url", plan->backup);
+    print_field(out, "subject_keys_url", plan->subject_keys_url);
     print_field(out, "region", plan->region);
     print_field(out, "endpoint", plan->endpoint);
 }

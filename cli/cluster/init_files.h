@@ -36,9 +36,9 @@ struct plan {
     const char *primary_region, *standby_region; /* both NULL without standbys */
     const char *const *peers; /* NULL, or the NULL-terminated addresses through which to join */
     bool ipv6;
-    bool no_hybrid;                                       /* for the recovery key */
-    const char *service;                                  /* a DNS name for all nodes, or NULL */
-    const char *backup, *region, *endpoint, *credentials; /* each may be NULL */
+    bool no_hybrid;      /* for the recovery key */
+    const char *service; /* a DNS name for all nodes, or NULL */
+    const char *backup, *subject_keys_url, *region, *endpoint, *credentials; /* each may be NULL */
     const char *ca_certificate, *ca_key; /* files of an existing CA; both NULL: create one */
     struct default_policy policy;
     struct plan_client clients[CLIENTS_MAX];

@@ -125,6 +125,8 @@ def test_init_warns():
 
 @pytest.mark.parametrize("word, reason", [
     ("--backup=ftp://x", "must be s3://"), ("--backup=s3://bucket --credentials=none", "file none"),
+    ("--subject-keys-url=gs://keys", "require --backup"), ("--backup=gs://bucket --subject-keys-url=s3://keys", "same scheme"),
+    ("--backup=gs://bucket --subject-keys-url=keys", "subject_keys_url"),
     ("--region=x", "require --backup"), ("--node=d,d,d:1", "not have a port"), ("--name=r-", "--name"),
     ("--subjects=person", "--subjects"), ("--subjects=a/*/ --subjects=a/b/*/", "overlaps"),
     ("--history-days=366", "1 to 365"), ("--ca-cert=x", "each other"), ("--ca-cert=x --ca-key=y", "No such file")])

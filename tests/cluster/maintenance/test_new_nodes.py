@@ -18,9 +18,10 @@ def roles(cluster):
 
 def test_replace_and_add_nodes_under_load(installed, tmp_path):
     (tmp_path / "target").mkdir()
-    installed.install(f"--service db.example --backup file://{tmp_path}/target")
+    (tmp_path / "keys").mkdir()
+    installed.install(f"--service db.example --backup file://{tmp_path}/target --subject-keys-url file://{tmp_path}/keys")
     drop_in = installed.nodes[0].dir / "systemd/strongroom.service.d/backup.conf"
-    assert drop_in.read_text() == f'[Service]\nReadWritePaths="-{tmp_path}/target"\n'
+    assert drop_in.read_text() == f'[Service]\nReadWritePaths="-{tmp_path}/target"\nReadWritePaths="-{tmp_path}/keys"\n'
     n1, n2, n3 = installed.nodes
     installed.strongroom("cluster", "move-leader", "n1")
     n3.lose()
