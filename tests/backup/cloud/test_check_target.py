@@ -144,7 +144,7 @@ def test_a_bucket_that_deletes_nothing_gets_no_large_object_and_proves_no_lock(s
 
 def test_a_lock_on_a_stored_key_prevents_erasure(service):
     bucket, number = service.make_bucket(object_lock=True), f"{1:016x}"
-    head = bucket.write(f"subjects/{number}/{'-'.join([number] * 5)}.srk", b"keys")
+    head = bucket.write(f"subjects/{number}/{number}-00000001-{number}-{number}-{number}.srk", b"keys")
     for head.hold, head.retain_until, text in (True, 0, "has a hold"), (False, service.now() + 3600, "is locked until"):
         check = Check(*options_of(bucket), code=UNMET)
         assert check.guarantees == {**PLAIN, "erasure": "no"} and text in check.texts["keys unlocked"]
