@@ -785,6 +785,10 @@ static int run_restore(struct command_context *ctx)
             ? EXIT_DONE
             : output_failure(ctx->command, EXIT_FAILED, "fix the cause, and run the command again",
                              "%s", restore.err.text);
+    if (code != EXIT_DONE && restore.corruption.status != SR_OK) {
+        restore_suggest_versions(restore.source.targets[0], restore.plan->cluster_id,
+                                 restore.corruption.text);
+    }
     if (restore.lock_fd >= 0) {
         close(restore.lock_fd);
     }

@@ -17,8 +17,34 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/buf.h"
 #include "base/rfc3339.h"
+#include "cli/util/output.h"
 #include "storage/backup/takeover/takeover_key.h"
+
+/* Ends the listing with SR_EXISTS at a noncurrent version of an object that the text @arg names. */
+static int find_version(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    const char *cause = arg;
+    if (object->copy != SR_TARGET_COPY_VERSION || strstr(cause, object->name) == NULL) {
+        return SR_OK;
+    }
+    return sr_err_set(err, SR_EXISTS, "%s has a noncurrent version", object->name);
+}
+
+void restore_suggest_versions(struct sr_target *target, uint64_t cluster_id, const char *cause)
+{
+    char prefix[32];
+    struct sr_err err = {0};
+    (void)snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", cluster_id);
+    if (sr_target_list_versions(target, prefix, find_version, sr_unconst(cause), &err) ==
+        SR_EXISTS) {
+        output_warning(
+            "%s, which may be intact: before you accept a loss, copy the original version of each "
+            "overwritten backup to its name (docs/operations/targets.md)",
+            err.text);
+    }
+}
 
 /* Writes after the bound are left out on request, and so are no loss. A time bound can lie after
  * the last usable backup, so it counts as reached only if that backup is at least as late. */

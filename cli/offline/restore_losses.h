@@ -30,6 +30,10 @@ int64_t restore_last_listed_revision(const struct sr_plan *plan);
  * without a revision. */
 void restore_list_skipped_backups(struct losses *losses, const struct sr_plan *plan,
                                   const char *url, const char *cause);
+/* Prints a warning if the object that the error @cause names has a noncurrent version at @target. A
+ * lock keeps the original of an overwritten backup, which then need not be given up. It lists the
+ * objects of @cluster_id, and prints nothing if that fails. */
+void restore_suggest_versions(struct sr_target *target, uint64_t cluster_id, const char *cause);
 /* Adds a loss if @plan lacks writes at @url because it skips a successor of its signer. Such a key
  * may be the cluster's next one, or a removed member's forgery, so the operator decides. */
 void restore_list_skipped_signer(struct losses *losses, const struct sr_plan *plan,

@@ -7,6 +7,7 @@ import pytest
 from harness.backup.fleet import Fleet
 from harness.backup.site import Site
 from harness.backup.takeover import accept_losses
+from harness.cloud.azure import AzureModel
 from harness.cloud.emulators import Azurite, FakeGcs
 from harness.cloud.gcs import GcsModel
 from harness.cluster import wait_for
@@ -87,6 +88,25 @@ def test_backup_restore_test_and_restore_on_cloud_storage(fleet, tmp_path):
         cluster.start()
         assert records(node) == PEOPLE
         Site.back_up(cluster)
+
+
+def test_a_restore_points_to_the_versions_of_overwritten_backups(fleet, tmp_path):
+    [node] = fleet.cluster.nodes
+    with AzureModel(tmp_path / "server") as server:
+        bucket = server.make_bucket(versioning=True)
+        node.backup["targets"] = [target_in(bucket)]
+        back_up_people(fleet.cluster)
+        fleet.destroy()
+        rehearse = ["restore", "--rehearsal", "--target=cloud", "--config", node.config_path]
+        for suffix in ".srm", ".sra":
+            originals = {name: bucket.current(name).content for name in bucket.names() if name.endswith(suffix)}
+            for name in originals:
+                bucket.write(name, b"")
+            failed = fleet.cluster.strongroom("backup", *rehearse, "--recovery-key", fleet.recovery_key, check=False)
+            assert f"{suffix} has a noncurrent version" in failed.stderr
+            for name, content in originals.items():
+                bucket.write(name, content)
+        backup_command(fleet, *rehearse)
 
 
 def test_a_token_goes_only_to_an_endpoint_that_the_operator_or_a_verified_backup_names(fleet, tmp_path):
