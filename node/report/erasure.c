@@ -8,7 +8,9 @@
 
 #include "base/rfc3339.h"
 #include "node/report/report.h"
+#include "proto/backup_service.pb-c.h"
 #include "proto/erasure.pb-c.h"
+#include "storage/state/backup/backups.h"
 
 static void list_hidden(struct report *report, const Strongroom__V1__ErasureStatusResponse *status)
 {
@@ -210,6 +212,46 @@ static void summarize_erasures(struct report *report, const Strongroom__ErasureS
                 "`strongroom erase status SUBJECT` shows whether a subject is still erased.");
 }
 
+static void check_incomplete(struct report *report,
+                             const Strongroom__V1__ErasureStatusResponse *status)
+{
+    const Strongroom__ErasureState *state = status->state;
+    if (state->completed >= state->erasures) {
+        return;
+    }
+    report_not_met(report, "See what `strongroom erase status` waits for.",
+                   "Erasures that are not complete: %" PRIu64
+                   ". The command lists the members and targets that may still have their keys.",
+                   state->erasures - state->completed);
+    for (size_t i = 0; i < status->n_holders; i++) {
+        const Strongroom__V1__KeyHolder *holder = status->holders[i];
+        if (holder->is_target && holder->destroyed < state->erasures && *holder->error != 0) {
+            report_not_met(report,
+                           "Wait until any soft-deleted copies have expired. For other errors, see "
+                           "docs/operations/erasure.md.",
+                           "An erasure waits for the target %s: %s", holder->name, holder->error);
+        }
+    }
+}
+
+/* Even if all erasures so far are complete, a bucket's settings can block the next one. */
+static void check_deletion_warnings(struct report *report)
+{
+    const Strongroom__V1__BackupStatusResponse *status =
+        report_call(report, SR_METHOD_BACKUP_STATUS, NULL);
+    if (status == NULL || status->catalog == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < status->n_targets; i++) {
+        const char *name = status->targets[i]->name;
+        const char *warning = sr_backup_deletion_warning(status->catalog, name);
+        if (*warning != 0) {
+            report_not_met(report, "Remove that cause, and run `strongroom backup create`.",
+                           "At the target %s, %s.", name, warning);
+        }
+    }
+}
+
 void report_erasure(struct report *report)
 {
     const Strongroom__V1__ErasureStatusResponse *status =
@@ -217,6 +259,7 @@ void report_erasure(struct report *report)
     if (status == NULL) {
         return;
     }
+    check_deletion_warnings(report);
     const Strongroom__ErasureState *state = status->state;
     if (state == NULL || state->n_patterns == 0) {
         report_conclude(report, "No person can be erased from the backups.");
@@ -229,13 +272,7 @@ void report_erasure(struct report *report)
                    "with_a_key", (json_int_t)status->subjects, "erasures",
                    (json_int_t)state->erasures, "complete", (json_int_t)state->completed);
     summarize_erasures(report, state);
-    if (state->completed < state->erasures) {
-        report_not_met(
-            report, "Bring back what `strongroom erase status` waits for.",
-            "Erasures that are not complete: %" PRIu64
-            ". The command lists the members and targets that may still have their keys.",
-            state->erasures - state->completed);
-    }
+    check_incomplete(report, status);
     for (size_t i = 0; i < status->n_former_holders; i++) {
         const Strongroom__KeyCopy *copy = status->former_holders[i];
         report_not_met(report, "Wipe it, and record that (docs/operations/erasure.md).",
