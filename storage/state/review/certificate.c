@@ -18,7 +18,7 @@
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/review/evidence.h"
 
-#define LIMITATIONS_MAX 24
+#define LIMITATIONS_MAX 26
 #define STATE(name)     STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__##name
 
 /* A response with the memory to which it points. */
@@ -140,6 +140,9 @@ static void state_scope(struct certificate *out)
     add_limitation(out, "The erasure does not cover copies outside the cluster, such as exports, "
                         "disk images, and the data of applications. Nor does it cover what other "
                         "records state about this person.");
+    add_limitation(out, "The cluster cannot see or destroy the key in copies of a "
+                        "backup target, such as replicas of a bucket, the storage provider's own "
+                        "backups, and soft-deleted containers or buckets.");
     add_limitation(out, "Traces of the key can stay in the unused disk space of a server until its "
                         "data key is replaced, and in its memory until it restarts.");
     SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(out->store);
@@ -249,6 +252,9 @@ static void describe_erased(struct certificate *out)
         add_present_holders(out);
         add_limitation(out, "The erasure is not complete. The records are deleted, but a remaining "
                             "copy of their key could still decrypt them in a backup.");
+        add_limitation(out, "File this certificate now, and again when the erasure is complete. "
+                            "The later one will lack details if entries of the audit log are moved "
+                            "to the backups in the meantime.");
     }
     for (size_t i = 0; i < last->location_count; i++) {
         add_location(out, &last->locations[i]);
