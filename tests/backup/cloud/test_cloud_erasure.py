@@ -17,6 +17,7 @@ from etcd3.etcdrpc import rpc_pb2
 from harness import policy
 from harness.admin import page
 from harness.audit import cluster as audit
+from harness.audit.report import Report
 from harness.backup.restore import BackedUpCluster
 from harness.cloud.azure import AzureModel
 from harness.cloud.gcs import GcsModel
@@ -24,6 +25,7 @@ from harness.cloud.model import DAY_S
 from harness.cluster import wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import erase, put, record_wipes, records, send, start_with_subjects, status, wait_complete
+from harness.failover import lose, promote, replicate
 from harness.members import restart, wait_level
 
 WAITS = "soft delete keeps old subject keys until "
@@ -32,8 +34,8 @@ WAITS = "soft delete keeps old subject keys until "
 class CloudSite(BackedUpCluster):
     """A cluster whose only target is in a bucket of @server."""
 
-    def __init__(self, path, server, size):
-        super().__init__(path, size)
+    def __init__(self, path, server, size, standbys=0):
+        super().__init__(path, size, standbys)
         self.server, self.node = server, self.nodes[0]
         self.is_azure = isinstance(server, AzureModel)
         self.bucket = self.make_bucket()
@@ -80,10 +82,15 @@ def size():
     return 1
 
 
+@pytest.fixture
+def standbys():
+    return 0
+
+
 @pytest.fixture(params=[AzureModel, GcsModel], ids=["azure", "gcs"])
-def site(request, tmp_path, size):
+def site(request, tmp_path, size, standbys):
     with request.param(tmp_path / "server") as server:
-        made = CloudSite(tmp_path, server, size)
+        made = CloudSite(tmp_path, server, size, standbys)
         with contextlib.closing(made.cluster):
             yield made
 
@@ -109,6 +116,8 @@ def test_each_erasure_completes_when_its_own_copies_expire(site):
     assert WAITS in site.cluster.strongroom("erase", "status").stdout
     certificate = site.cluster.strongroom("erase", "certificate", "person/1/", check=False)
     assert certificate.returncode == 5 and WAITS in " ".join(certificate.stdout.split())
+    assert "File this certificate now" in certificate.stdout and "soft-deleted containers" in certificate.stdout
+    Report(site.cluster).expect("erasure", "not met", f"waits for the target far: {WAITS}")
 
     site.server.advance(days=4)
     site.erase(2, "erasure 1 waits only until")
@@ -122,6 +131,10 @@ def test_each_erasure_completes_when_its_own_copies_expire(site):
     site.server.advance(days=4)
     site.assert_destroyed(2)
     assert status(site.node).holders[-1].error == ""
+    assert "File this" not in site.cluster.strongroom("erase", "certificate", "person/1/").stdout
+    report = Report(site.cluster)
+    report.expect_no("erasure", "waits for")
+    report.expect("erasure", "not met", "At the target far, erasures are delayed")
 
 
 def test_turning_soft_delete_off_does_not_hide_earlier_copies(site):
@@ -183,6 +196,25 @@ def test_a_restored_cluster_waits_for_the_soft_deleted_keys_of_its_predecessor(s
     wait_for(lambda: deleted in site.node.log(), "the log line")
 
 
+@pytest.mark.parametrize("standbys", [1])
+def test_a_promoted_standby_waits_for_the_soft_deleted_keys_of_its_predecessor(site):
+    primary, standby = site.nodes
+    site.run(soft_delete_days=7)
+    site.erase(1)
+    replicate(site.cluster)
+    lose([primary])
+    promote(site.cluster, "--i-know-they-are-gone")
+    site.node, site.cluster.nodes = standby, [standby]
+    assert list(records(standby)) == [b"person/2/a", b"person/3/a"]
+    wait_for(lambda: any(old["has_keys"] and WAITS in old["error"] for old in site.target_status()["superseded"]), "the deletion")
+    assert record_wipes(site.cluster) == [("cluster", ""), ("member", primary.name)]
+    site.wait_error(WAITS)
+    site.assert_destroyed(0)
+    assert status(standby).state.completed == 0
+    site.server.advance(days=8)
+    site.assert_destroyed(1)
+
+
 @pytest.mark.parametrize("size", [3])
 def test_every_member_reports_a_harmful_setting_until_it_is_changed(site):
     def wait_reported(value):
@@ -219,12 +251,19 @@ def test_an_interrupted_move_of_locked_audit_entries_continues(site):
     site.settings.update(object_lock_mode="compliance", object_lock_days=30)
     audit.configure(site.nodes, budget_bytes=512 * 1024)
     site.run(object_lock=True)
+    erase(site.cluster, "person/1/")
     for _ in range(20):  # deleting keys that do not exist adds only audit entries
         deletes = [{"request_delete_range": {"key": os.urandom(200).hex().encode()}} for _ in range(70)]
         send(site.node, rpc_pb2.TxnRequest(success=deletes))
     wait_for(lambda: audit.status(site.cluster)["log"]["moved"] > 0, "a move")
     assert site.server.hook is None
     assert all(copy.retain_until > site.server.now() for copy in site.bucket.copies("audit/"))
+
+    # The search that docs/operations/erasure.md gives for the moved entries of an erasure.
+    access = [f"--{name.replace('_', '-')}={value}" for name, value in {**site.bucket.policy_settings, **site.bucket.node_settings}.items()]
+    found = audit.search(site.cluster, "--prefix", "person/1/", "--operation", "erasure,pending",
+                         "--from", site.bucket.url, "--recovery-key", site.key, *access)
+    assert found[0]["operation"] == "erasure.erase" and found[0]["entry"] <= audit.status(site.cluster)["log"]["moved"]
 
 
 def test_the_policy_needs_feature_level_2_and_one_cloud_for_each_target(site):
