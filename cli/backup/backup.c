@@ -100,6 +100,22 @@ static uint64_t wait_deadline_ns(const struct command_context *ctx)
            (uint64_t)option_number(ctx, "--wait-timeout", DEFAULT_TIMEOUT_S) * UINT64_C(1000000000);
 }
 
+static void print_completed(const struct expected *expected, const BackupStatus *status)
+{
+    for (size_t i = 0; i < expected->count; i++) {
+        const Strongroom__BackupChain *chain =
+            sr_backup_chain(status->catalog, expected->names[i], SR_ARCHIVE_FULL);
+        output_result(json_pack("{ss sI sI}", "target", expected->names[i], "sequence",
+                                (json_int_t)chain->last_sequence, "revision",
+                                (json_int_t)chain->until_revision),
+                      "%s: full backup %" PRIu64 ", revision %" PRId64 "\n", expected->names[i],
+                      chain->last_sequence, chain->until_revision);
+        if (*chain->deletion_warning != 0) {
+            output_warning("%s: %s", expected->names[i], chain->deletion_warning);
+        }
+    }
+}
+
 static int await_backups(struct command_context *ctx, const struct expected *expected)
 {
     struct sr_err *err = &ctx->err;
@@ -110,18 +126,7 @@ static int await_backups(struct command_context *ctx, const struct expected *exp
         sr_arena_reset(&ctx->remote.arena);
         const BackupStatus *status = backup_fetch_status(&ctx->remote, err);
         if (status != NULL && is_done(expected, status->catalog, err)) {
-            for (size_t i = 0; i < expected->count; i++) {
-                const Strongroom__BackupChain *chain =
-                    sr_backup_chain(status->catalog, expected->names[i], SR_ARCHIVE_FULL);
-                output_result(json_pack("{ss sI sI}", "target", expected->names[i], "sequence",
-                                        (json_int_t)chain->last_sequence, "revision",
-                                        (json_int_t)chain->until_revision),
-                              "%s: full backup %" PRIu64 ", revision %" PRId64 "\n",
-                              expected->names[i], chain->last_sequence, chain->until_revision);
-                if (*chain->deletion_warning != 0) {
-                    output_warning("%s: %s", expected->names[i], chain->deletion_warning);
-                }
-            }
+            print_completed(expected, status);
             return EXIT_DONE;
         }
         warn_once("status request", status == NULL ? err->text : "",
