@@ -64,7 +64,7 @@ struct check_location {
     /* The results. */
     char folder[32]; /* "check-RANDOM/", which has all test objects */
     struct check_result results[CHECK_TEST_COUNT];
-    bool is_incomplete;        /* no access, an outage, or an interruption has ended the tests */
+    bool is_incomplete;        /* no access, an outage, or an interruption stopped the tests */
     struct check_copies left;  /* with retain_until_ms, if that is known */
     struct sr_err cleanup_err; /* if set, more than `left` may remain */
 
