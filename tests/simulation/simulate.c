@@ -218,6 +218,7 @@ static bool run_seed(const struct run *run, uint64_t seed, struct totals *totals
     options.seed = seed;
     options.users = seed % 2 == 0;
     options.dir = directory;
+    options.has_early_first_election = true;
     options.skips_trace =
         !options.trace && !run->check_twice && (run->seeds > 1 || run->seconds > 0);
     if (options.members == 0 && options.regions == WORLD_ONE_REGION && seed % 5 == 0) {

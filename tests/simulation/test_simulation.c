@@ -30,7 +30,7 @@ static void report_seed(const char *name, uint64_t known, uint64_t found)
     }
 }
 
-/* Runs one seed with the same options as the simulate program. */
+/* Runs one seed much as the simulate program does. */
 static struct world_summary run_seed(uint64_t seed, size_t members, bool hashes_trace)
 {
     struct world_options options = {.seed = seed,

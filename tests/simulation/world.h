@@ -96,6 +96,9 @@ struct world_options {
     uint32_t guards_off; /* enum sr_core_guard */
     uint32_t bugs;       /* enum world_bug */
     const char *dir;     /* an empty directory in memory; what is made there is removed */
+    /* See struct sr_core_options. Without it, the first election follows a timeout, as it does
+     * after a restart of all members. */
+    bool has_early_first_election;
 };
 
 struct world {

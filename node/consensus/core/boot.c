@@ -249,6 +249,7 @@ int sr_core_boot_load(struct sr_core *core, const struct sr_core_options *option
     if (!options->joins && state.last_index == 0 && metadata_index == 0 &&
         core->env.durable_index(core->env.arg) == 0) {
         SR_TRY(bootstrap(core, options, &state, err));
+        core->awaits_first_election = options->has_early_first_election;
     }
     SR_TRY(
         sr_log_check_bounds(&state, metadata_index, core->env.durable_index(core->env.arg), err));

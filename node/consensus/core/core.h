@@ -182,6 +182,9 @@ struct sr_core_options {
     /* This node joins an existing cluster. An empty log then stays empty until the leader sends
      * entries, because an entry 1 of its own could differ from the cluster's. */
     bool joins;
+    /* A new cluster elects its first leader before the election timeout (failover.c). A node always
+     * sets this. Tests that script their elections do not. */
+    bool has_early_first_election;
     /* How long a starting node waits for all voters to report that its disk has lost nothing
      * (rollback.c). With 0, it waits indefinitely. */
     unsigned rollback_timeout_ms;

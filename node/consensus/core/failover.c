@@ -19,6 +19,9 @@
  *
  * If that elects no leader, the pre-vote is repeated after a fraction of the election timeout. Only
  * timing and pre-votes change, and Raft's safety depends on neither.
+ *
+ * The voters of a new cluster also know that there is no leader to wait for, so they elect their
+ * first one in the same way (decision 0360).
  */
 #include <inttypes.h>
 
@@ -73,10 +76,23 @@ void sr_core_failover_start(struct sr_core *core, uint64_t member)
            "leader=%016" PRIx64 " term=%" PRIu64, member, (uint64_t)raft_current_term(raft));
 }
 
+/* The first pre-vote waits for one retry interval. The other voters finish their rollback checks at
+ * slightly different times, and do not vote before that. */
+static void start_first_election(struct sr_core *core)
+{
+    core->awaits_first_election = false;
+    core->failover =
+        (struct sr_core_failover){.until_ms = core->now_ms + core->options.election_timeout_ms};
+    draw_retry(core);
+}
+
 void sr_core_failover_step(struct sr_core *core)
 {
     struct sr_core_failover *failover = &core->failover;
     const struct raft *raft = &core->raft;
+    if (core->awaits_first_election && sr_core_rollback_can_campaign(core)) {
+        start_first_election(core);
+    }
     if (!is_active(core)) {
         /* Otherwise the ranking would resume if this node lost its new leader before until_ms. */
         *failover = (struct sr_core_failover){0};

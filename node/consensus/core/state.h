@@ -542,6 +542,8 @@ struct sr_core {
      * still follow it. That saves an election timeout (election.c). */
     uint64_t campaign_until_ms;
     struct sr_core_failover failover;
+    /* This start has created the log, and the first election has yet to begin (failover.c). */
+    bool awaits_first_election;
 
     struct sr_core_batches batches;
     struct sr_core_reads reads;

@@ -82,6 +82,7 @@ int sim_restart(struct sim *sim, size_t at, struct sr_err *err)
         .members = ids,
         .member_count = known,
         .joins = at >= initial,
+        .has_early_first_election = sim->has_early_first_election,
         .election_timeout_ms = sim->election_timeout_ms,
         .log_state = sim_disk_state(&node->disk),
         .log_retention_bytes = sim->log_keep_bytes,

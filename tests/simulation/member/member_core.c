@@ -92,6 +92,7 @@ bool member_core_start(struct member *member, const struct sr_raftlog_state *sta
         .members = ids,
         .member_count = membership_known(world, member->at, ids),
         .joins = member->at >= world->membership.initial_members,
+        .has_early_first_election = world->options.has_early_first_election,
         .rollback_timeout_ms = world->config.raft.rollback_timeout_ms,
         .election_timeout_ms = world->config.raft.election_timeout_ms,
         .commit_delay_ms = world->config.unstable.commit_delay_ms,

@@ -347,6 +347,31 @@ static void test_a_preempted_candidate_does_not_skip_its_pre_vote(void **state)
     }
 }
 
+static bool has_first_leader(struct sim *s)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        if (raft_of(i)->state == RAFT_LEADER) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void test_a_new_cluster_has_a_leader_before_the_timeout(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= FAILOVER_SEEDS; seed++) {
+        sim_init(&sim, seed, seed % 2 == 0 ? 3 : 5);
+        sim.has_early_first_election = true;
+        sim.checks_rollback = true;
+        sim_start(&sim);
+        assert_true(sim_run(&sim, sim.election_timeout_ms - 1, has_first_leader));
+        sim_run(&sim, 3 * sim.election_timeout_ms, NULL);
+        assert_int_equal(sim.elections, 1);
+        finish();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -361,6 +386,7 @@ int main(void)
         cmocka_unit_test(test_a_minority_that_loses_the_leader_does_not_depose_it),
         cmocka_unit_test(test_a_flapping_link_does_not_depose_the_leader),
         cmocka_unit_test(test_a_preempted_candidate_does_not_skip_its_pre_vote),
+        cmocka_unit_test(test_a_new_cluster_has_a_leader_before_the_timeout),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);
