@@ -292,7 +292,7 @@ static void update_quarantine(struct sr_controller *controller)
 
 /* ---- Public interface ---- */
 
-bool sr_controller_tick(struct sr_controller *controller)
+bool sr_controller_react(struct sr_controller *controller)
 {
     const struct sr_controller_env *env = env_of(controller);
     uint64_t now_ms = sr_clock_monotonic_ms() + 1; /* above 0 */
@@ -303,6 +303,16 @@ bool sr_controller_tick(struct sr_controller *controller)
     update_quarantine(controller);
     reconcile_membership(controller, now_ms, is_leader, membership);
     sr_backup_secret_tick(&controller->backup_secret, &controller->options, is_leader, membership);
+    return membership->epoch > 0;
+}
+
+void sr_controller_tick(struct sr_controller *controller)
+{
+    const struct sr_controller_env *env = env_of(controller);
+    uint64_t now_ms = sr_clock_monotonic_ms() + 1; /* above 0 */
+    bool is_leader = env->is_leader(env->arg);
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_store_membership(controller->options.store);
     update_space_alarm(controller, now_ms, membership);
     if (membership->epoch > 0) {
         sr_consistency_check_tick(&controller->consistency_check, &controller->options, now_ms,
@@ -310,7 +320,6 @@ bool sr_controller_tick(struct sr_controller *controller)
     }
     sr_history_tick(&controller->compactor, &controller->options, now_ms, is_leader);
     apply_zone_preference(controller, now_ms, is_leader, membership);
-    return membership->epoch > 0;
 }
 
 struct sr_controller *sr_controller_new(const struct sr_controller_options *options)

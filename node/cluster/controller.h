@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Performs each node's periodic cluster maintenance, once a second:
+ * Performs each node's cluster maintenance:
  *
  *   bootstrap      the first leader stores the initial members in the membership
  *   publishing     each node keeps its zone, region, URLs, and feature level in the membership
@@ -74,9 +74,14 @@ void sr_controller_configure(struct sr_controller *controller,
                              const struct sr_controller_options *options);
 void sr_controller_free(struct sr_controller *controller); /* accepts NULL */
 
-/* Runs one round. May block for as long as env.change does. Call from one thread. Returns whether
- * the membership existed when the round started. */
-bool sr_controller_tick(struct sr_controller *controller);
+/* These two may block for as long as env.change does. Call them from one thread. */
+
+/* Performs the bootstrap, publishing, and the work on the backup secret, and notes a quarantine.
+ * Call it before each round, and whenever the leader or a system record has changed. Returns
+ * whether the membership existed when it started. */
+bool sr_controller_react(struct sr_controller *controller);
+/* Runs one round of the remaining work. Call it once a second. */
+void sr_controller_tick(struct sr_controller *controller);
 
 /* The cluster's feature level, which is the lowest of its members; 0: not all have been seen yet.
  * Any thread. */

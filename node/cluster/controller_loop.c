@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Runs the controller's thread, and implements its environment with consensus, the peer links, and
- * the proposer.
+ * the proposer. The thread has two kinds of work (decision 0360):
+ *
+ *   - A *reaction* follows each change of the leader or of a system record. It does what a person
+ *     or another member waits for, such as following a new policy or confirming an erasure.
+ *   - A *round* runs once a second. It does what depends on time, or takes a share of each second,
+ *     such as counting grace periods or sweeping. Such work changes system records itself, so it
+ *     would never pause if a change started it.
+ *
+ * A reaction also precedes each round. That retries failed proposals, and means that no work
+ * depends on a wakeup.
  */
 #include "node/cluster/controller_loop.h"
 
@@ -20,8 +29,11 @@
 #include "storage/state/policy/policy_state.h"
 
 #define TICK_MS 1000
-/* Shorter interval until the membership and the policy exist, because much waits for them. */
-#define BOOTSTRAP_TICK_MS 100
+/* The interval of reactions that wait for something that sends no wakeup. */
+#define POLL_MS 100
+/* The least interval of reactions, which bounds their cost while system records keep changing. */
+#define REACTION_MS_MIN 20
+#define NS_PER_MS       UINT64_C(1000000)
 /* A change that times out is reconsidered in a later round. */
 #define CHANGE_TIMEOUT_MS 10000
 /* A log this short is not worth trimming: it includes the open and preallocated segments. */
@@ -29,7 +41,7 @@
 
 struct sr_controller_loop {
     struct sr_controller_loop_options options;
-    _Atomic(const struct sr_config *) wanted; /* becomes options.config in the next round */
+    _Atomic(const struct sr_config *) wanted; /* becomes options.config in the next reaction */
     struct sr_controller *controller;
     Strongroom__Membership initial_members;
     Strongroom__MemberInfo members[SR_MEMBERS_MAX];
@@ -219,32 +231,65 @@ static struct sr_controller_options describe_controller(struct sr_controller_loo
 
 /* ---- The thread ---- */
 
-static void *run_rounds(void *arg)
+/* Takes over a new policy, or a reloaded configuration. */
+static void follow_config(struct sr_controller_loop *loop)
+{
+    loop->options.follow_policy(loop->options.arg);
+    if (loop->wanted != loop->options.config) {
+        loop->options.config = loop->wanted;
+        struct sr_controller_options options = describe_controller(loop);
+        sr_controller_configure(loop->controller, &options);
+    }
+}
+
+/* Returns whether it waits for something that sends no wakeup: the hellos from which the membership
+ * is created, the end of the node's start, or the destruction of a key. */
+static bool react(struct sr_controller_loop *loop)
+{
+    sr_policy_task_react(&loop->policy, &loop->options);
+    follow_config(loop);
+    sr_key_fetchers_tick(&loop->key_fetchers, &loop->options);
+    sr_store_set_audit_budget(loop->options.store, loop->options.config->policy.audit.budget_bytes);
+    bool is_set_up =
+        sr_controller_react(loop->controller) && loop->options.config->policy_version > 0;
+    bool awaits_disk = sr_erasure_task_react(&loop->erasure, &loop->options);
+    return !is_set_up || awaits_disk;
+}
+
+static void run_round(struct sr_controller_loop *loop)
+{
+    sr_policy_task_tick(&loop->policy, &loop->options);
+    /* The end of a grace period may just have changed the policy, on which the rest depends. */
+    follow_config(loop);
+    sr_controller_tick(loop->controller);
+    sr_audit_policy_tick(loop->options.config, loop->options.self, loop->options.store,
+                         loop->options.proposer);
+    trim_log(&loop->options);
+    sr_audit_update_metrics(loop->options.store);
+    sr_erasure_task_tick(&loop->erasure, &loop->options);
+    sr_blob_task_tick(&loop->blobs, &loop->options);
+}
+
+static void *run(void *arg)
 {
     struct sr_controller_loop *loop = arg;
     uint64_t next_round_ns = sr_clock_monotonic_ns();
-    while (sr_worker_sleep_until(&loop->worker, next_round_ns)) {
-        sr_policy_task_tick(&loop->policy, &loop->options);
-        loop->options.follow_policy(loop->options.arg);
-        if (loop->wanted != loop->options.config) {
-            loop->options.config = loop->wanted;
-            struct sr_controller_options options = describe_controller(loop);
-            sr_controller_configure(loop->controller, &options);
+    uint64_t next_reaction_ns = next_round_ns;
+    while (sr_worker_sleep_until(&loop->worker, next_reaction_ns)) {
+        uint64_t started_ms = sr_clock_monotonic_ms();
+        bool must_poll = react(loop);
+        if (sr_clock_monotonic_ns() >= next_round_ns) {
+            run_round(loop);
+            next_round_ns = sr_clock_monotonic_ns() + TICK_MS * NS_PER_MS;
         }
-        sr_key_fetchers_tick(&loop->key_fetchers, &loop->options);
-        bool is_set_up =
-            sr_controller_tick(loop->controller) && loop->options.config->policy_version > 0;
-        uint64_t tick_ms = is_set_up ? TICK_MS : BOOTSTRAP_TICK_MS;
-        sr_audit_policy_tick(loop->options.config, loop->options.self, loop->options.store,
-                             loop->options.proposer);
-        trim_log(&loop->options);
-        sr_store_set_audit_budget(loop->options.store,
-                                  loop->options.config->policy.audit.budget_bytes);
-        sr_audit_update_metrics(loop->options.store);
-        sr_erasure_task_tick(&loop->erasure, &loop->options);
-        sr_blob_task_tick(&loop->blobs, &loop->options);
-        next_round_ns = sr_clock_monotonic_ns() + tick_ms * 1000000;
-        sr_index_task_run(&loop->index_pacer, &loop->options, &loop->worker, next_round_ns);
+        uint64_t poll_ns = sr_clock_monotonic_ns() + POLL_MS * NS_PER_MS;
+        next_reaction_ns = must_poll && poll_ns < next_round_ns ? poll_ns : next_round_ns;
+        sr_index_task_run(&loop->index_pacer, &loop->options, &loop->worker, next_reaction_ns);
+        /* This is not the worker's sleep, so a wakeup neither ends it nor gets lost in it. */
+        uint64_t spent_ms = sr_clock_monotonic_ms() - started_ms;
+        if (spent_ms < REACTION_MS_MIN) {
+            (void)sr_clock_sleep(REACTION_MS_MIN - spent_ms, &loop->worker.is_stopping);
+        }
     }
     return NULL;
 }
@@ -258,7 +303,8 @@ sr_controller_loop_start(const struct sr_controller_loop_options *options)
     struct sr_controller_options controller = describe_controller(loop);
     loop->controller = sr_controller_new(&controller);
     sr_worker_init(&loop->worker);
-    sr_worker_start(&loop->worker, "sr-controller", run_rounds, loop);
+    sr_consensus_set_observer(options->consensus, &loop->worker);
+    sr_worker_start(&loop->worker, "sr-controller", run, loop);
     return loop;
 }
 
@@ -267,6 +313,7 @@ void sr_controller_loop_stop(struct sr_controller_loop *loop)
     if (loop == NULL) {
         return;
     }
+    sr_consensus_set_observer(loop->options.consensus, NULL);
     sr_worker_close(&loop->worker);
     sr_key_fetchers_close(&loop->key_fetchers);
     sr_erasure_task_close(&loop->erasure);
@@ -282,4 +329,5 @@ const struct sr_controller *sr_controller_loop_controller(const struct sr_contro
 void sr_controller_loop_configure(struct sr_controller_loop *loop, const struct sr_config *config)
 {
     loop->wanted = config;
+    sr_worker_wake(&loop->worker);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the controller on its own thread: once a second, or ten times a second until the membership
- * exists.
+ * Runs the controller on its own thread: once a second, and whenever the leader or a system record
+ * changes.
  */
 #ifndef SR_NODE_CLUSTER_CONTROLLER_LOOP_H
 #define SR_NODE_CLUSTER_CONTROLLER_LOOP_H
@@ -25,7 +25,7 @@ struct sr_controller_loop_options {
                        uint64_t *ret_age_ms);
     /* Whether every witness has the log @index (node/backup/witnesses.h). Does not block. */
     bool (*is_witnessed)(void *arg, uint64_t index);
-    /* Called in each round, so that the node can follow a new policy. May block. */
+    /* Called regularly and after changes, so that the node can follow a new policy. May block. */
     void (*follow_policy)(void *arg);
     void *arg;
 };
@@ -37,7 +37,7 @@ sr_controller_loop_start(const struct sr_controller_loop_options *options);
 void sr_controller_loop_stop(struct sr_controller_loop *loop);
 const struct sr_controller *sr_controller_loop_controller(const struct sr_controller_loop *loop);
 
-/* Uses @config from the next round on. It must outlive the loop. Any thread. */
+/* Wakes the controller, which then uses @config. That must outlive the loop. Any thread. */
 void sr_controller_loop_configure(struct sr_controller_loop *loop, const struct sr_config *config);
 
 #endif

@@ -33,9 +33,11 @@
 #include "storage/state/subject/erasure.h"
 
 #define CHANGE_TIMEOUT_MS 5000
-/* Rounds between two warnings, and before the first. */
-#define WARNING_INTERVAL_ROUNDS 60
-#define WARNING_FIRST_ROUND     10
+/* The time between two warnings, and before the first. */
+#define WARNING_INTERVAL_MS 60000
+#define WARNING_FIRST_MS    10000
+/* Each goal costs a flush and a command, so erasures that follow each other closely share one. */
+#define GOAL_INTERVAL_MS 1000
 /* How long due erasures, and a sweep, may delay the controller's other work in each round. */
 #define EXPIRY_MS 500
 #define SWEEP_MS  100
@@ -100,21 +102,28 @@ static const char *find_remaining_copy(const struct sr_erasure_task *task,
     return are_destroyed ? NULL : "state, an upload, or a restore test";
 }
 
-static void confirm(struct sr_erasure_task *task, const struct sr_controller_loop_options *node,
+/* Returns whether a confirmation is expected soon. One that takes long enough for a warning is left
+ * to the rounds. */
+static bool confirm(struct sr_erasure_task *task, const struct sr_controller_loop_options *node,
                     const Strongroom__ErasureState *state)
 {
     Strongroom__ErasureMember member = *sr_erasure_member(state, node->self);
     Strongroom__ErasureChange change = STRONGROOM__ERASURE_CHANGE__INIT;
     if (member.destroyed >= state->erasures) {
-        return;
+        return false;
     }
+    uint64_t now_ms = sr_clock_monotonic_ms();
     if (member.destroyed >= task->erasures) {
+        if (task->erasures > 0 && now_ms < task->started_ms + GOAL_INTERVAL_MS) {
+            return true;
+        }
         task->erasures = state->erasures;
         task->key_epoch = state->key_epoch;
         task->key_index = state->key_index;
         task->index = sr_store_applied_index(node->store);
         task->compacted = state->last_compacted > member.destroyed ? state->compacted_revision : 0;
-        task->rounds = 0;
+        task->started_ms = now_ms;
+        task->warning_ms = now_ms + WARNING_FIRST_MS;
         sr_consensus_flush(node->consensus, task->index);
     }
     char work[PATH_MAX];
@@ -128,10 +137,14 @@ static void confirm(struct sr_erasure_task *task, const struct sr_controller_loo
         change.change_case = STRONGROOM__ERASURE_CHANGE__CHANGE_MEMBER;
         change.member = &member;
         (void)propose(node, &change); /* retried in the next round on failure */
-    } else if (++task->rounds % WARNING_INTERVAL_ROUNDS == WARNING_FIRST_ROUND) {
+        return false;
+    }
+    if (now_ms >= task->warning_ms) {
+        task->warning_ms = now_ms + WARNING_INTERVAL_MS;
         sr_log(SR_LOG_WARN, "erasure", "erased key is not destroyed yet",
                "erasure=%" PRIu64 " remaining_in=\"%s\"", task->erasures, left);
     }
+    return now_ms < task->started_ms + WARNING_FIRST_MS;
 }
 
 /* A target counts only after its first backup. Until then it may hold a previous cluster's keys. */
@@ -297,29 +310,39 @@ void sr_erasure_task_close(struct sr_erasure_task *task)
     sr_sweep_close(&task->sweep);
 }
 
+bool sr_erasure_task_react(struct sr_erasure_task *task,
+                           const struct sr_controller_loop_options *node)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(node->consensus, &info);
+    if (info.leader == 0) {
+        return false;
+    }
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(node->store);
+    if (sr_erasure_is_inherited(node->store, state)) {
+        inherit(node);
+        return false;
+    }
+    bool is_waiting = confirm(task, node, state);
+    /* Without the membership, there would seem to be no member to wait for. */
+    if (info.is_leader && state->completed < state->erasures &&
+        sr_store_membership_epoch(node->store) > 0) {
+        complete(node, state);
+    }
+    return is_waiting;
+}
+
 void sr_erasure_task_tick(struct sr_erasure_task *task,
                           const struct sr_controller_loop_options *node)
 {
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
-    if (info.leader == 0) {
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(node->store);
+    if (!info.is_leader || sr_erasure_is_inherited(node->store, state)) {
         return;
     }
-    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(node->store);
-    if (sr_erasure_is_inherited(node->store, state)) {
-        inherit(node);
-    } else {
-        confirm(task, node, state);
-        /* Without the membership, there would seem to be no member to wait for. */
-        if (info.is_leader && state->completed < state->erasures &&
-            sr_store_membership_epoch(node->store) > 0) {
-            complete(node, state);
-        }
-        if (info.is_leader) {
-            uint64_t until_ms = sr_clock_monotonic_ms() + EXPIRY_MS;
-            while (may_destroy(node) && expire_page(node, until_ms)) {
-            }
-            sweep(task, node);
-        }
+    uint64_t until_ms = sr_clock_monotonic_ms() + EXPIRY_MS;
+    while (may_destroy(node) && expire_page(node, until_ms)) {
     }
+    sweep(task, node);
 }

@@ -109,6 +109,7 @@ static int start_core(struct sr_consensus *consensus, const struct sr_consensus_
         .standbys = standbys,
         .member_count = options->member_count,
         .joins = options->joins,
+        .has_early_first_election = true,
         .wait_clocks = options->wait_clocks,
         .promotion = sr_log_promotion(options->lineage),
         .is_detached = options->is_detached,
@@ -445,6 +446,13 @@ void sr_consensus_snapshot_progress(struct sr_consensus *consensus, uint64_t mem
         consensus->snapshot_count += at == consensus->snapshot_count;
         consensus->snapshots[at] = (struct sr_consensus_snapshot){member, bytes, total};
     }
+    pthread_mutex_unlock(consensus->info_mutex);
+}
+
+void sr_consensus_set_observer(struct sr_consensus *consensus, struct sr_worker *worker)
+{
+    pthread_mutex_lock(consensus->info_mutex);
+    consensus->observer = worker;
     pthread_mutex_unlock(consensus->info_mutex);
 }
 

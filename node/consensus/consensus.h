@@ -29,6 +29,7 @@
 #include "storage/raftlog/raftlog.h"
 
 struct sr_consensus;
+struct sr_worker;
 
 struct sr_consensus_member {
     uint64_t id;
@@ -202,6 +203,9 @@ void sr_consensus_snapshot_progress(struct sr_consensus *consensus, uint64_t mem
 
 /* Returns this node's current consensus status. Any thread. */
 void sr_consensus_info(const struct sr_consensus *consensus, struct sr_consensus_info *ret_info);
+/* Wakes @worker whenever the leader changes, or an applied entry has changed a system record. It
+ * replaces any earlier observer, which may be freed once this returns. NULL: none. Any thread. */
+void sr_consensus_set_observer(struct sr_consensus *consensus, struct sr_worker *worker);
 
 /* Sends this node's state hash at the consistency check @index to all connected members. A report
  * that is lost is not sent again. Any thread. Comparing the hashes reveals a member whose state has

@@ -13,8 +13,10 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/thread.h"
+#include "base/worker.h"
 #include "node/net/loop_heartbeat.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/system_records.h"
 
 static void take_proposals(struct sr_consensus *consensus)
 {
@@ -132,6 +134,14 @@ static void on_tick(uv_timer_t *tick)
     sr_core_tick(consensus->core);
 }
 
+/* The caller holds info_mutex, which keeps the observer from being freed. */
+static void wake_observer(const struct sr_consensus *consensus)
+{
+    if (consensus->observer != NULL) {
+        sr_worker_wake(consensus->observer);
+    }
+}
+
 /* Copies the core's status for other threads. The time lets them notice a loop that is blocked on
  * the disk, and whose status is therefore out of date. */
 static void publish_info(struct sr_consensus *consensus)
@@ -145,9 +155,10 @@ static void publish_info(struct sr_consensus *consensus)
     atomic_store(&consensus->info_at_ms, sr_clock_monotonic_ms());
     consensus->progress_count =
         sr_core_progress(consensus->core, consensus->progress, &consensus->progress_at_ms);
-    /* Only a shutdown waits on this, for the transfer of leadership. */
     if (changed) {
+        /* Only a shutdown waits on this, for the transfer of leadership. */
         pthread_cond_broadcast(&consensus->info_changed);
+        wake_observer(consensus);
     }
     pthread_mutex_unlock(consensus->info_mutex);
 }
@@ -271,6 +282,14 @@ void sr_consensus_applied(void *arg)
         sr_consensus_wake(consensus);
     }
     consensus->applied_epoch = epoch;
+
+    uint64_t records_epoch = sr_system_records_epoch(consensus->options.store);
+    if (records_epoch != consensus->observed_epoch) {
+        consensus->observed_epoch = records_epoch;
+        pthread_mutex_lock(consensus->info_mutex);
+        wake_observer(consensus);
+        pthread_mutex_unlock(consensus->info_mutex);
+    }
 }
 
 int sr_consensus_loop_open(struct sr_consensus *consensus)

@@ -152,6 +152,7 @@ struct sr_consensus {
     /* The membership's epoch as last seen by the storage thread, which alone uses this. A change
      * wakes the loop, so that it updates the links. */
     uint64_t applied_epoch;
+    uint64_t observed_epoch;  /* likewise for all system records; a change wakes the observer */
     atomic_bool is_backed_up; /* the loop may be waiting for the apply backlog to shrink */
 
     /* Output of the loop. */
@@ -169,6 +170,7 @@ struct sr_consensus {
     struct sr_consensus_snapshot snapshots[SR_MEMBERS_MAX];
     size_t snapshot_count;
     struct sr_consensus_hashes hashes;
+    struct sr_worker *observer; /* see sr_consensus_set_observer; may be NULL */
 };
 
 /* membership.c, on the loop or before it runs: records the members that this node was started with.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Gives the pacer its samples, and carries out its decisions. A failed step is not retried until
- * after the controller's next round. It names no position, so it may safely be applied late.
+ * after the controller's next reaction. It names no position, so it may safely be applied late.
  */
 #include "node/cluster/index/task.h"
 

@@ -209,7 +209,8 @@ static void confirm_listed(struct sr_policy_task *task,
     }
 }
 
-void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller_loop_options *node)
+void sr_policy_task_react(struct sr_policy_task *task,
+                          const struct sr_controller_loop_options *node)
 {
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
@@ -223,9 +224,18 @@ void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller
     if (sr_policy_needs_init(node->store, state)) {
         init(node);
     } else {
+        finish_purges(task, node, state);
+    }
+}
+
+void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller_loop_options *node)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(node->consensus, &info);
+    SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
+    if (info.is_leader && !sr_policy_needs_init(node->store, state)) {
         expire_emergencies(node, state);
         count_time(task, node, &info, next_due_ms(node->store, state));
-        finish_purges(task, node, state);
     }
 }
 

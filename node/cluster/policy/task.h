@@ -24,7 +24,12 @@ struct sr_policy_task {
     uint64_t confirm_after_ms; /* monotonic; delays the retry of a failed confirmation */
 };
 
-/* Runs one round. Blocks while it proposes. */
+/* Proposes the initial policy, confirmations, and purges. Call it before each round, and whenever
+ * the leader or a system record has changed. Blocks while it proposes. */
+void sr_policy_task_react(struct sr_policy_task *task,
+                          const struct sr_controller_loop_options *node);
+/* Runs one round, which counts the grace periods and ends emergency accesses. Call it once a
+ * second. Blocks while it proposes. */
 void sr_policy_task_tick(struct sr_policy_task *task,
                          const struct sr_controller_loop_options *node);
 /* Proposes @change with the random bytes that apply needs. Blocks for up to 5 s, and has the

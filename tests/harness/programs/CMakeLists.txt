@@ -30,6 +30,10 @@ add_executable(strongroomd_unguarded unguarded.c)
 target_link_libraries(strongroomd_unguarded PRIVATE sr_daemon)
 target_link_options(strongroomd_unguarded PRIVATE
     LINKER:--wrap=sr_access_permits,--wrap=sr_access_change_widens,--wrap=sr_access_withholds,--wrap=sr_safeguards_check)
+# strongroomd whose controller runs only when it is woken.
+add_executable(strongroomd_only_woken only_woken.c)
+target_link_libraries(strongroomd_only_woken PRIVATE sr_daemon)
+target_link_options(strongroomd_only_woken PRIVATE LINKER:--wrap=sr_worker_sleep_until)
 # Shows what the paths of an index select from a record.
 add_executable(select_values select_values.c)
 target_link_libraries(select_values PRIVATE sr_state)

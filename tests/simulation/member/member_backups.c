@@ -55,6 +55,7 @@ static void *run_controller(void *arg)
     for (struct sr_consensus_info info; member_info(member, &info); threads_sleep(ROUND_NS)) {
         SR_SHARED const Strongroom__Membership *membership = sr_store_membership(member->store);
         sr_backup_secret_tick(&secret, &options, info.is_leader, membership);
+        sr_erasure_task_react(&erasure, &node);
         sr_erasure_task_tick(&erasure, &node);
     }
     return NULL;

@@ -191,6 +191,7 @@ static void rounds(unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
         test_clock_advance(1000);
+        sr_controller_react(world.controller);
         sr_controller_tick(world.controller);
     }
 }
