@@ -5,12 +5,8 @@
 #ifndef SR_TESTS_LIBRARY_SUPPORT_H
 #define SR_TESTS_LIBRARY_SUPPORT_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "tests/unit/cmocka.h"
 
-#include <cmocka.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>

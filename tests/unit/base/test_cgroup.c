@@ -2,15 +2,12 @@
  *
  * Tests reading the cgroup memory limit, using copies of the kernel's files.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "base/cgroup.h"
 #include "tests/unit/environment.h"

@@ -4,11 +4,7 @@
  */
 #include "base/json/stream.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "base/json/object.h"
 #include "base/utf8.h"

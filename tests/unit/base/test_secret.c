@@ -2,12 +2,7 @@
  *
  * Tests which permissions are accepted for files that hold secrets.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "base/secret.h"
 

@@ -2,12 +2,7 @@
  *
  * Tests how memory budgets scale with the available memory.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "proto/budgets.h"
 #include "proto/limits.h"

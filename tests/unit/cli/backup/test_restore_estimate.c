@@ -2,12 +2,7 @@
  *
  * Tests the remaining time of restores whose speed is known.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "cli/backup/restore_estimate.h"
 

@@ -4,11 +4,7 @@
  */
 #include "node/cluster/index/pacer.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "proto/limits.h"
 

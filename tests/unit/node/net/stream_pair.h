@@ -6,13 +6,7 @@
 #ifndef SR_TESTS_UNIT_NODE_NET_STREAM_PAIR_H
 #define SR_TESTS_UNIT_NODE_NET_STREAM_PAIR_H
 
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <setjmp.h>
-
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "base/buf.h"
 #include "node/net/listener.h"

@@ -6,13 +6,7 @@
 #ifndef SR_TESTS_UNIT_NODE_PEER_PEER_CLUSTER_H
 #define SR_TESTS_UNIT_NODE_PEER_PEER_CLUSTER_H
 
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <setjmp.h>
-
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "node/net/listener.h"
 #include "node/net/stream.h"

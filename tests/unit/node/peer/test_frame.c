@@ -2,13 +2,7 @@
  *
  * Tests peer frames: round trips, arbitrary splits and truncations, and invalid lengths.
  */
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <setjmp.h>
-
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -4,15 +4,13 @@
  */
 #include "server.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
 
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "base/alloc.h"
 #include "etcd.h"

@@ -2,12 +2,10 @@
  *
  * Tests valid and invalid calls through a real server, with TLS and HTTP/2.
  */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 #define ZLIB_CONST
 #include <zlib.h>
 

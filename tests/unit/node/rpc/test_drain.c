@@ -3,10 +3,8 @@
  * Tests graceful and immediate shutdown.
  */
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
 
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "base/alloc.h"
 #include "client.h"

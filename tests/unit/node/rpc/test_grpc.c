@@ -4,11 +4,9 @@
  */
 #include "node/rpc/grpc.h"
 
-#include <setjmp.h>
-#include <stdarg.h>
 #include <string.h>
 
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 static void timeouts(void **state)
 {

@@ -3,13 +3,11 @@
  * Tests HTTP/1.1 and JSON clients through a real server, with TLS.
  */
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "base/alloc.h"
 #include "client.h"

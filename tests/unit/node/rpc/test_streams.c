@@ -2,11 +2,9 @@
  *
  * Tests streaming requests and responses through a real server, with TLS and HTTP/2.
  */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <string.h>
 
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "client.h"
 #include "proto/limits.h"

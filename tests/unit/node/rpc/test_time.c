@@ -2,11 +2,9 @@
  *
  * Tests the timeouts and budgets of a connection with a fake stream and simulated time.
  */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <string.h>
 
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "base/check.h"
 #include "base/clock.h"

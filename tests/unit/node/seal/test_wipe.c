@@ -3,12 +3,8 @@
  * Tests that secrets are wiped from physical memory. vmsplice lets a pipe keep a page of a process,
  * so the test can read it after the process has released it.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "tests/unit/cmocka.h"
 
-#include <cmocka.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdbool.h>

@@ -3,12 +3,7 @@
  * Tests incremental growth of the request ID ring: no entry is lost or reappears, and no step does
  * much work.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "storage/mvcc/dedup/request_ring.h"
 

@@ -2,12 +2,9 @@
  *
  * Compares the scanner of records with Jansson: at its limits, and on mutations from a fixed seed.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdlib.h>
 
-#include <cmocka.h>
+#include "tests/unit/cmocka.h"
 
 #include "tests/json_check.h"
 
