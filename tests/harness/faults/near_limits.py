@@ -6,6 +6,8 @@ import re
 
 from etcd3.etcdrpc import rpc_pb2
 
+from harness.peer.wire import varint
+
 LIMITS_H = pathlib.Path(__file__).resolve().parents[3] / "proto" / "limits.h"
 
 
@@ -36,11 +38,13 @@ def puts(count, prefix=b"limits/ops/"):
     return rpc_pb2.TxnRequest(success=[op(put(prefix + b"%d" % i, b"v")) for i in range(count)])
 
 
-def nested(depth, innermost=None):
-    """A put nested in depth transactions."""
-    request = innermost or rpc_pb2.TxnRequest(success=[op(put(b"limits/depth", b"%d" % depth))])
+def nested(depth):
+    """A put nested in depth transactions, serialized. The nesting is encoded here, because protobuf's own encoder
+    can exceed Python's recursion limit."""
+    request = packed(rpc_pb2.TxnRequest(success=[op(put(b"limits/depth", b"%d" % depth))]))
     for _ in range(depth - 1):
-        request = rpc_pb2.TxnRequest(success=[op(request)])
+        request = b"\x22" + varint(len(request)) + request  # RequestOp.request_txn
+        request = b"\x12" + varint(len(request)) + request  # TxnRequest.success
     return request
 
 
