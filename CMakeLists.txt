@@ -7,8 +7,9 @@ option(BUILD_TESTING "build the tests" ON)
 option(STRONGROOM_FUZZ "build the fuzz targets (clang)" OFF)
 option(STRONGROOM_PRECOMPILE "precompile the headers that most files include" OFF)
 option(STRONGROOM_CCACHE "reuse the objects of earlier builds, if ccache is installed" OFF)
-# Off by default, because newer compilers add warnings. tests/run enables it when CI is set.
-option(STRONGROOM_WERROR "treat warnings as errors" OFF)
+# Off by default, because newer compilers add warnings. tests/run enables it when CI is set. The environment
+# variable also reaches the build of deploy/quickstart, which such a run would otherwise compile again.
+option(STRONGROOM_WERROR "treat warnings as errors" $ENV{STRONGROOM_WERROR})
 
 # Without a preset, the build is optimized, and has all debug information. So do the packages.
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
@@ -56,7 +57,7 @@ if(NOT STRONGROOM_CLIENT_ONLY)
     if(raft_VERSION VERSION_LESS 0.22)
         message(FATAL_ERROR "libraft ${raft_VERSION} is too old: before 0.22 it commits entries of "
             "older terms by counting replicas, which can lose acknowledged writes. "
-            "Run deploy/dependencies, which installs 0.22 from bookworm-backports.")
+            "Run deploy/dependencies, which installs a newer one.")
     endif()
 endif()
 

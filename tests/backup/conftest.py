@@ -44,7 +44,7 @@ def ceph(tmp_path_factory):
 @pytest.fixture(scope="session")
 def swift(tmp_path_factory):
     if shutil.which("swift-proxy-server") is None:
-        pytest.skip("no Swift: deploy/dependencies --s3 installs it")
+        pytest.skip("no Swift: deploy/dependencies --part backup installs it")
     server = Swift(tmp_path_factory.mktemp("swift"))
     try:
         server.start()

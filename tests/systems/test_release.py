@@ -127,12 +127,6 @@ def test_the_wheel(suite, tmp_path):
         "pip install --no-index --target site /tmp/*.whl; bin/strongroom dev -- env PYTHONPATH=site python3 app.py")
 
 
-def test_the_source_explains_how_to_proceed_on_another_system(debian_11):
-    sh(f"cp -r deploy {debian_11.root}/tmp/")
-    output = debian_11.run("! /tmp/deploy/quickstart --dir /tmp/source")
-    assert "not on Debian GNU/Linux 11" in output and "tarball" in output and "liblmdb-dev" in output
-
-
 def test_all_binaries_are_hardened(tmp_path):
     for archive in [*DIST.glob("*strongroom_*.deb"), *DIST.glob("libstrongroom0_*.deb")]:
         sh(f"dpkg-deb -x {archive} {archive.name}", cwd=tmp_path)

@@ -12,7 +12,7 @@ from harness.alerts import ALERT_RULES, RULES, promtool, rule_name
 from harness.cluster import ROOT
 
 pytestmark = pytest.mark.skipif(shutil.which("promtool") is None,
-                                reason="no promtool: deploy/dependencies --all-tests installs it")
+                                reason="no promtool: deploy/dependencies --part cluster installs it")
 
 
 def test_the_rules_are_valid():

@@ -163,7 +163,7 @@ def firing(node, tmp_path, kinds):
     promtool("test", "rules", tmp_path / "alert")
 
 
-@pytest.mark.skipif(shutil.which("promtool") is None, reason="no promtool: deploy/dependencies --all-tests installs it")
+@pytest.mark.skipif(shutil.which("promtool") is None, reason="no promtool: deploy/dependencies --part cluster installs it")
 def test_one_stolen_certificate_weakens_nothing_and_fires_an_alert(protected, tmp_path):
     cluster = protected.cluster
     node = cluster.wait_leader()
