@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """MinIO, SeaweedFS, and rclone as S3 servers on loopback, with TLS. They have the interface of Ceph in
-ceph.py. Each is installed once from conda-forge, below the build directory."""
+ceph.py. Each is installed once from conda-forge, into the user's cache."""
 import json
 import os
 import pathlib

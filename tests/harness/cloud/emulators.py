@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Azurite and fake-gcs-server on loopback, with the interface of bucket.py.
 
-Each is installed on first use in tests/servers below the build directory, as azurite-DIGEST and
-fake-gcs-server-VERSION. Another build directory can share those folders through symbolic links.
+Each is installed on first use in the user's cache (harness/external/cache.py).
 """
 import contextlib
 import http.client

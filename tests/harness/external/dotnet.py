@@ -29,4 +29,9 @@ def program():
         listed = subprocess.run([path, "--list-sdks"], capture_output=True, text=True, check=False, env={**os.environ, **ENVIRONMENT})
         if re.search(r"(?m)^8\.", listed.stdout):
             return path
+    return pinned()
+
+
+def pinned():
+    """Returns the path of the dotnet of PACKAGE, or skips the test."""
     return conda.install(PACKAGE, "dotnet").parents[1] / "lib" / "dotnet" / "dotnet"  # the package puts nothing in bin

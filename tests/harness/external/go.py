@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Builds Go programs into the build directory: the latest etcd, its client, the storage tests of Kubernetes, and servers."""
+"""Builds Go programs. Those of this repository's modules go into the build directory: the latest etcd, its client, and
+the storage tests of Kubernetes. Published programs go into the cache."""
 
 import fcntl
 import functools
 import os
 import pathlib
+import shutil
 import subprocess
 
 import pytest
 
-from harness.cluster import BUILD
+from harness.external.cache import cached, download
 from harness.runner.environment import USER, user_program
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / "peers"
@@ -31,6 +33,8 @@ LARGE = {"etcd", "kubernetes"}  # each takes minutes to build
 def program(name):
     """Builds one of PROGRAMS and returns its path. Skips the test if Go or the modules are unavailable. A LARGE
     program is first built only if STRONGROOM_PEERS is set."""
+    from harness.cluster import BUILD  # at the top, it would make the lint scripts depend on grpc
+
     if user_program("go") is None:
         pytest.skip("Go is not installed")
     path = BUILD / "tests" / "peers" / name
@@ -50,15 +54,23 @@ def program(name):
 
 
 def install(package, version):
-    """Builds a published program, once, and returns its path. Skips the test if Go is not installed."""
+    """Builds a published program, once, and returns its path. Skips the test if Go or the modules are unavailable."""
     name = package.rpartition("/")[2]
-    directory = BUILD / "tests" / "servers" / f"{name}-{version}"
-    directory.mkdir(parents=True, exist_ok=True)
-    with open(directory / "lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (directory / name).exists():
-            if user_program("go") is None:
-                pytest.skip(f"Go is not installed, and {name} is built from source")
-            subprocess.run(["go", "install", *QUICKLY, f"{package}@{version}"], cwd=directory, check=True,
-                           env={**USER, "GOBIN": str(directory)})
-    return directory / name
+
+    def fill(directory):
+        # With -n, Go only downloads. The build is a separate step, because its failure must not skip the test.
+        download(name, "go", "install", "-n", f"{package}@{version}", cwd=directory)
+        subprocess.run(["go", "install", *QUICKLY, f"{package}@{version}"], cwd=directory, check=True,
+                       env={**USER, "GOBIN": str(directory)})
+    return cached(f"go-{name}-{version}", fill) / name
+
+
+def gofmt(toolchain):
+    """Returns the gofmt of a toolchain, such as go1.26.8. Skips the test if Go cannot download that."""
+    def fill(directory):
+        output = download("gofmt", "go", "env", "GOVERSION", "GOROOT", cwd=directory, env={"GOTOOLCHAIN": toolchain})
+        version, root = output.splitlines()
+        if version.split()[0] != toolchain:  # Go before 1.21 ignores GOTOOLCHAIN
+            pytest.skip(f"{version} cannot download {toolchain}")
+        shutil.copy(f"{root}/bin/gofmt", directory)
+    return cached(f"go-gofmt-{toolchain}", fill) / "gofmt"

@@ -1,30 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Installs packages from npm's registry for tests, at the versions that a package-lock.json names."""
+"""Installs packages from npm's registry into the cache, at the versions that a package-lock.json names."""
 
-import fcntl
-import hashlib
+import re
 import shutil
-import subprocess
 
 import pytest
 
-from harness.cluster import BUILD, LONG_TIMEOUT_S
-from harness.runner.environment import USER, user_program
+from harness.external.cache import cached, digest, download
+from harness.runner.environment import user_program
 
 
 def install(name, source):
-    """Returns a copy of the folder source below the build directory, with its node_modules. Skips the test without npm."""
-    if user_program("npm") is None:
-        pytest.skip(f"npm is not installed, and {name} comes from its registry")
-    digest = hashlib.sha256(b"".join(path.read_bytes() for path in sorted(source.iterdir()) if path.is_file()))
-    directory = BUILD / "tests" / "servers" / f"{name}-{digest.hexdigest()[:12]}"
-    directory.mkdir(parents=True, exist_ok=True)
-    with open(directory / "lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (directory / "installed").exists():
-            shutil.copytree(source, directory, ignore=shutil.ignore_patterns("node_modules"), dirs_exist_ok=True)
-            done = subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"], cwd=directory,
-                                  capture_output=True, text=True, timeout=LONG_TIMEOUT_S, env=USER)
-            assert done.returncode == 0, done.stderr
-            (directory / "installed").touch()
-    return directory
+    """Returns a copy of the folder source, with its node_modules. Skips the test without Node.js or the registry."""
+    if user_program("node") is None:
+        pytest.skip(f"Node.js is not installed, and {name} needs it")
+
+    def fill(directory):
+        shutil.copytree(source, directory, ignore=shutil.ignore_patterns("node_modules"), dirs_exist_ok=True)
+        try:
+            download(name, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", "--loglevel=error", cwd=directory)
+        except pytest.skip.Exception as reason:
+            # A stale lock file or a wrong checksum would otherwise disable the test on every system.
+            assert not re.search("EUSAGE|EINTEGRITY|EJSONPARSE", str(reason)), reason
+            raise
+    texts = [path.read_text(encoding="utf-8") for path in sorted(source.iterdir()) if path.is_file()]
+    return cached(f"npm-{name}-{digest(*texts)}", fill)
