@@ -194,7 +194,7 @@ def test_lost_quorum(tmp_path):
 
 def test_no_runbook_without_a_test():
     tested = {name for test in (ROOT / "tests").rglob("*.py") for name in re.findall(
-        r'(?:Runbook\([\w.]+, |blocks\()"([\w-]+)"', test.read_text())}
+        r'(?:Runbook\(\s*[\w.]+,|blocks\()\s*"([\w-]+)"', test.read_text())}
     for path in (ROOT / "docs" / "operations").glob("*.md"):
         if "```sh" in path.read_text():
             assert blocks(path.stem) and path.stem in tested, f"{path.name} is not tested"
