@@ -239,7 +239,7 @@ class Environment:
 
     def heal(self, w):
         end = w
-        for i, c in enumerate(w.clusters):
+        for i in range(len(w.clusters)):
             end = self.set(end, i, up=True)
         for _, i, t in itertools.product(range(2), reversed(range(len(w.clusters))), self.places):
             if end.clusters[i].phase == "serves" and t in end.clusters[i].witnesses:
@@ -374,7 +374,7 @@ class Protocol(Environment):
 
     def destroy(self, w, i):
         c = w.clusters[i]
-        for k, row, order, witnesses in w.acks:
+        for _, row, order, witnesses in w.acks:
             if row.value == "held" and order <= c.order and witnesses & c.witnesses:
                 self.require("DESTROY", c.rows[HOLD].stamp not in row.past, "a confirmed hold is ignored")
         for other in self.later(w, i):
@@ -398,7 +398,8 @@ class Protocol(Environment):
 
 def describe(action):
     name, *words = action
-    places = lambda reach: "".join("ABS"[t] for t in sorted(reach)) or "nothing"
+    def places(reach):
+        return "".join("ABS"[t] for t in sorted(reach)) or "nothing"
     if name == "takeover":
         kind, t, j, at, reach = words
         verb = {"target": f"restore({j} from {'ABS'[t or 0]}", "disk": f"recover(disk of {j}", "standby": "promote(S"}[kind]

@@ -11,7 +11,7 @@ import urllib.request
 
 from harness.cluster import ROOT, STRONGROOM, is_free, wait_for
 from harness.dev_node import caller_at, run
-from harness.quickstart import location  # noqa: F401
+from harness.quickstart import location as location
 from harness.quickstart import QUICKSTART
 from harness.runbook import blocks_of
 

@@ -11,7 +11,7 @@ from harness.cluster import BUILD, ROOT, STRONGROOM
 from harness.dev_node import run
 from harness.external.go import QUICKLY, program
 from harness.library import python
-from harness.quickstart import location  # noqa: F401
+from harness.quickstart import location as location
 from harness.runbook import blocks_of
 from harness.runner.environment import USER
 

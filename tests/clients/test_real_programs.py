@@ -16,7 +16,7 @@ from harness.external.conda import install
 from harness.initialized import Initialized  # noqa: F401
 from harness.initialized import openssl  # noqa: F401
 from harness.initialized import run  # noqa: F401
-from harness.initialized import stack  # noqa: F401
+from harness.initialized import stack as stack
 from harness.runbook import blocks
 
 # The programs have a loopback port with a certificate of their own making.

@@ -7,7 +7,7 @@ import re
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 
-from harness.audit.report_cluster import deployment  # noqa: F401
+from harness.audit.report_cluster import deployment as deployment
 from monitoring.browser import Browser
 
 EXCESS = "[...document.querySelectorAll('html, div')].map(e => e.scrollWidth - e.clientWidth)"

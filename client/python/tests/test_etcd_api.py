@@ -95,7 +95,7 @@ def test_an_incomplete_page_does_not_look_like_the_last_one(client):
     page = client.list("p/", limit=2)
     for _ in range(2):
         with pytest.raises(RuntimeError):
-            page.cursor
+            _ = page.cursor
         next(page)
     assert list(page) == list(page) == [] and page.cursor
 

@@ -220,7 +220,7 @@ def test_a_full_disk_rejects_audited_reads_but_allows_freeing_space(audited):
     assert "space exceeded" in m.WatchResponse.FromString(send(audited, "Watch/Watch", watching(b"person/1"))).cancel_reason
     audited.pki.client("busy")
     with audited.channel(node.client_port, "busy") as channel, pytest.raises(grpc.RpcError, match="space exceeded"):
-        for done in range(100):
+        for done in range(100):  # noqa: B007 - checked after the loop
             next(call(channel, "KV/DeleteRange", m.DeleteRangeRequest(key=b"x", range_end=b"x" * 20000)))
     assert done >= 10
     wait_report(audited, "zones", "alarm").expect("zones", "not met", "An alarm is active")

@@ -10,7 +10,7 @@ from harness import messages as m
 from harness.audit.cluster import configure, search
 from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 from harness.command import Command, next_line
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import call, method, put
 from harness.library.interceptor import Interceptor
 

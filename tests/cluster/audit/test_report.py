@@ -23,7 +23,7 @@ from cryptography import x509
 from harness import messages, search
 from harness.audit import cluster as audited
 from harness.audit.report import Report, report_after_days, wait_report
-from harness.audit.report_cluster import deployment  # noqa: F401
+from harness.audit.report_cluster import deployment as deployment
 from harness.audit.report_cluster import RECORD, VALUE, add_users, as_ann
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster, free_port, wait_for

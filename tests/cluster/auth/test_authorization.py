@@ -6,7 +6,6 @@ The test fails if a node serves a method that is missing from the table.
 
 import http.client
 import json
-import pathlib
 import random
 
 import grpc

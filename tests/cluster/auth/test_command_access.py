@@ -5,7 +5,7 @@ import os
 import signal
 import termios
 
-from harness.command import sr  # noqa: F401
+from harness.command import sr as sr
 
 
 def test_permissions(sr):

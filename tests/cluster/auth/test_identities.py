@@ -16,7 +16,7 @@ from harness.auth.tls import connect, is_served
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
 from harness.command import cli_json, next_line
 from harness.erasure.cluster import PATTERN
-from harness.initialized import NODES, Initialized, run, stack  # noqa: F401
+from harness.initialized import NODES, Initialized, run, stack as stack
 from harness.policy import parse
 from harness.settings import configure
 

@@ -24,7 +24,7 @@ from harness.command import Command
 from harness.erasure.cluster import erase  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
 from harness.erasure.cluster import start_with_subjects  # noqa: F401
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 
 LEASE, MISSING_LEASE = 7, 8
 # reads: the call reveals something about the record that requires read permission.

@@ -25,7 +25,7 @@ from harness.faults import inject as faults
 from harness.runbook import Runbook
 from harness.runner.soak import soak_only
 from harness.settings import configure, reload
-from harness.snapshot import lagging  # noqa: F401
+from harness.snapshot import lagging as lagging
 
 
 def with_lists(node, expired="reject"):

@@ -9,7 +9,7 @@ import time
 
 from harness import search
 from harness.audit.report import Report
-from harness.backup.local import backup_cluster  # noqa: F401
+from harness.backup.local import backup_cluster as backup_cluster
 from harness.backup.local import DAY_MS
 from harness.backup.takeover import wait_announced
 from harness.cluster import STRONGROOM, wait_for

@@ -8,7 +8,7 @@ import subprocess
 
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import STRONGROOMD, WAIT_TIMEOUT_S, wait_for
-from harness.initialized import Initialized, run, stack  # noqa: F401
+from harness.initialized import Initialized, run, stack as stack
 
 
 def test_a_cluster_is_restored_with_the_files_of_init(stack, tmp_path):  # noqa: F811

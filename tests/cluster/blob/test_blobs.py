@@ -20,7 +20,7 @@ from harness.clients.web import Web
 from harness.cluster import Cluster, wait_for
 from harness.command import Command, cli_json
 from harness.encryption.rotation import wait_destroyed
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import erase, records, restore_new_cluster, start_with_subjects, wait_complete
 from harness.faults.clock import DAY_S
 from harness.faults.inject import give_clocks, set_clock

@@ -20,10 +20,9 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import ROOT, WAIT_TIMEOUT_S, wait_for
 from harness.external import go
-from harness.faults.chaos import make_chaos_cluster  # noqa: F401
+from harness.faults.chaos import make_chaos_cluster as make_chaos_cluster
 from harness.faults.chaos import needs_network  # noqa: F401
 from harness.faults.chaos import one_fault  # noqa: F401
-from harness.faults.chaos import seed_of_run  # noqa: F401
 from harness.faults.chaos import shuffled_forever  # noqa: F401
 from harness.library import python
 from harness.library.client import PROGRAMS, REPEATABLE, percentile
@@ -122,7 +121,7 @@ def other_writers():
     try:
         writers["go",] = [go.program("writer")]
     except pytest.skip.Exception as skipped:
-        warnings.warn(f"NO GO CLIENT IN THE CHAOS TEST: {skipped}")
+        warnings.warn(f"NO GO CLIENT IN THE CHAOS TEST: {skipped}", stacklevel=1)
     return writers
 
 

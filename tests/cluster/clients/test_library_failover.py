@@ -9,7 +9,7 @@ import pytest
 from harness.auth.users import setup_users
 from harness.cluster import Cluster, wait_for
 from harness.faults import inject as faults
-from harness.faults.chaos import make_chaos_cluster  # noqa: F401
+from harness.faults.chaos import make_chaos_cluster as make_chaos_cluster
 from harness.faults.chaos import needs_network  # noqa: F401
 from harness.faults.network import Network
 from harness.library.client import PREFIX, Repeating, connect, is_from

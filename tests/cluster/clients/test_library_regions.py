@@ -13,7 +13,7 @@ import pytest
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.failover import promote
 from harness.library import python
-from harness.library.client import KEYS_ONLY, PREFIX, STALE, Repeating, connect, is_from
+from harness.library.client import PREFIX, STALE, Repeating, connect, is_from
 from harness.library.relay import Relay
 from harness.settings import configure
 

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from harness.cluster import ROOT
-from harness.initialized import stack  # noqa: F401
+from harness.initialized import stack as stack
 from harness.initialized import NODES, Initialized, openssl, run
 
 

@@ -11,7 +11,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import metric, page
 from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, wait_for
-from harness.snapshot import lagging  # noqa: F401
+from harness.snapshot import lagging as lagging
 
 
 def read_all(node):

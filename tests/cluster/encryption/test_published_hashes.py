@@ -7,7 +7,7 @@ import re
 from harness.audit.cluster import configure
 from harness.cluster import wait_for
 from harness.erasure.cluster import put  # noqa: F401
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.investigator import Investigator, u32
 
 STATE_HASH_AT = {"full": 69, "incremental": 70}  # in the first chunk (docs/formats/archive.md)

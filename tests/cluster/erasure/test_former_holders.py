@@ -9,7 +9,7 @@ from harness import messages
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import wait_for
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, restore_new_cluster, send, start_with_subjects, status, wait_complete
 from harness.erasure.investigator import Investigator
 

@@ -18,7 +18,7 @@ from harness.erasure.cluster import records  # noqa: F401
 from harness.erasure.cluster import rejection  # noqa: F401
 from harness.erasure.cluster import start_with_subjects  # noqa: F401
 from harness.erasure.cluster import status  # noqa: F401
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import wait_complete  # noqa: F401
 from harness.erasure.cluster import cancel_erasure, history, record_wipes, restore_new_cluster
 from harness.erasure.investigator import Investigator

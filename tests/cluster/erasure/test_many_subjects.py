@@ -9,7 +9,7 @@ from harness.audit.cluster import configure
 from harness.audit.review import pages as review_pages
 from harness.backup.takeover import KEYLESS, LOST_KEYS, accept_losses
 from harness.cluster import Cluster, wait_for
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import (PATTERN, call, erase, put, records, restore_new_cluster, send, start_with_subjects,
                                      status, wait_complete)
 

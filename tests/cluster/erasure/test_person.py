@@ -10,7 +10,7 @@ import pytest
 
 from harness.audit import cluster as audited
 from harness.cluster import BUILD, STRONGROOM, WAIT_TIMEOUT_S
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import erase, put, records, restore_new_cluster, start_with_subjects, wait_complete
 
 LETTER = random.Random(1).randbytes((2 << 20) + 5)

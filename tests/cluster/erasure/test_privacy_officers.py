@@ -23,7 +23,7 @@ from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.command import Command
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import send, start_with_subjects
 
 PERIOD = datetime.timedelta(days=3000)

@@ -7,7 +7,7 @@ import urllib.parse
 from harness.backup.fake_bucket import Bucket, serving
 from harness.cluster import wait_for
 from harness.command import cli_json
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import erase, put, start_with_subjects, status, wait_complete
 
 

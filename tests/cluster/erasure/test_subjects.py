@@ -16,7 +16,7 @@ from harness.cluster import Cluster, wait_for
 from harness.command import Command
 from harness.erasure.cluster import (PATTERN, send, call, erase, history, put, records, rejection, start_with_subjects,
                                      status, wait_complete)
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.investigator import Investigator
 
 

@@ -24,7 +24,7 @@ from harness.cluster import wait_for
 from harness.consistency import wait_equal, wait_everything
 from harness.erasure.cluster import PATTERN
 from harness.faults.access import Access
-from harness.faults.chaos import make_chaos_cluster  # noqa: F401
+from harness.faults.chaos import make_chaos_cluster as make_chaos_cluster
 from harness.faults.chaos import LONG_MINUTES, MINUTES, needs_network, run_chaos, shuffled_forever
 from harness.faults.charts import CHARTS, Charts
 from harness.faults.consumer import Consumer

@@ -205,7 +205,7 @@ def test_a_standby_that_the_endpoint_does_not_know_can_be_the_source(cluster):
 
 @pytest.mark.parametrize("cluster", [1], indirect=True)
 def test_an_administrator_approves_and_any_type_of_key_signs(cluster):
-    [n1], [s1], pki = cluster.primary, cluster.secondary, cluster.pki
+    [n1], pki = cluster.primary, cluster.pki
     for name, kind in (("failover", "rsa:2048"), ("root", "ed25519")):
         subprocess.run(["openssl", "req", "-x509", "-newkey", kind, "-nodes", "-subj", f"/CN={name}", "-config", "/dev/null",
                         "-addext", "extendedKeyUsage=clientAuth", "-CA", "ca.crt", "-CAkey", "ca.key",

@@ -6,7 +6,6 @@ import json
 import shutil
 
 import grpc
-import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 

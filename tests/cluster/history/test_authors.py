@@ -4,7 +4,7 @@
 import json
 
 from harness.encryption.rotation import wait_destroyed
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import restore_new_cluster, start_with_subjects
 
 KEY = "person/1/plan"

@@ -15,7 +15,7 @@ from harness.backup.restore import time_between_writes
 from harness.backup.takeover import KEYLESS, STALE_KEYS, accept_losses
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import erase, put, records, rejection, restore_new_cluster, send, start_with_subjects
 from harness.faults.clock import DAY_S, confirm, wait_rounds
 from harness.faults.inject import give_clocks, set_clock

@@ -6,7 +6,7 @@ import json
 import time
 
 from harness.audit import cluster as audited
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import restore_new_cluster
 
 KEY = "person/1/plan"

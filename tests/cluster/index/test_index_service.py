@@ -13,7 +13,7 @@ from harness.audit import cluster as audited
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.encryption.rotation import wait_destroyed
 from harness.erasure.cluster import call, erase, put, rejection, restore_new_cluster, send, start_with_subjects
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.investigator import Investigator
 
 NUMBER = "9434765919"

@@ -12,7 +12,7 @@ from harness import search, snapshot
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import wait_for
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import erase, put, rejection, send, start_with_subjects, wait_complete
 
 NUMBERS = {b"person/c/Patient": b"9434765917000", b"person/a/Patient": b"9434765918000", b"person/b/Patient": b"9434765919000"}

@@ -12,7 +12,7 @@ import pytest
 from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, free_port, wait_for
 from harness.command import Command  # noqa: F401
 from harness.command import next_line  # noqa: F401
-from harness.command import sr  # noqa: F401
+from harness.command import sr as sr
 
 ALL_BYTES = bytes(range(256))
 

@@ -5,7 +5,7 @@ import pathlib
 import shutil
 
 from harness import messages
-from harness.erasure.cluster import deployment, put, records, rejection, send, start_with_subjects  # noqa: F401
+from harness.erasure.cluster import deployment as deployment, put, records, rejection, send, start_with_subjects
 from harness.faults.near_limits import LIMITS
 
 

@@ -8,7 +8,7 @@ from harness import members, messages
 from harness.audit.cluster import configure, search
 from harness.cluster import STRONGROOM, wait_for
 from harness.command import cli_json
-from harness.erasure.cluster import deployment, put, records, restore_new_cluster, send, start_with_subjects  # noqa: F401
+from harness.erasure.cluster import deployment as deployment, put, records, restore_new_cluster, send, start_with_subjects
 
 
 def record(kind, number):

@@ -16,7 +16,7 @@ from harness import messages
 from harness.backup.restore import time_between_writes
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
 from harness.command import Command, next_line
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import cancel_erasure, erase, method, put, restore_new_cluster, send, start_with_subjects
 
 MIB = 1 << 20

@@ -11,7 +11,7 @@ from harness.erasure.cluster import erase  # noqa: F401
 from harness.erasure.cluster import put  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
 from harness.erasure.cluster import start_with_subjects  # noqa: F401
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.library.client import PREFIX, connect
 
 LONGEST = 32768

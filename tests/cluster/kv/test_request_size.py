@@ -9,7 +9,7 @@ from harness.erasure.cluster import put  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
 from harness.erasure.cluster import rejection  # noqa: F401
 from harness.erasure.cluster import start_with_subjects  # noqa: F401
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.faults.near_limits import LIMITS
 
 CEILING = LIMITS["REQUEST_BYTES_CEILING"]

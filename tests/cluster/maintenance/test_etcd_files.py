@@ -13,7 +13,7 @@ from harness.command import Command, cli_json
 from harness.erasure.cluster import PATTERN  # noqa: F401
 from harness.erasure.cluster import erase  # noqa: F401
 from harness.erasure.cluster import records  # noqa: F401
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.investigator import Investigator
 from harness.etcd import Etcd, etcdctl
 

@@ -26,7 +26,7 @@ from harness.faults.disk import MIB, Disk
 from harness.faults.inject import give_clocks, set_clock
 from harness.faults.space import EXCEEDED, get, put, rejects_puts
 from harness.initialized import Initialized  # noqa: F401
-from harness.initialized import stack  # noqa: F401
+from harness.initialized import stack as stack
 from harness.runbook import blocks
 from harness.workload import Workload
 

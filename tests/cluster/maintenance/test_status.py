@@ -8,7 +8,7 @@ import urllib.request
 from contextlib import closing
 
 from harness.admin import admin
-from harness.backup.local import backup_cluster  # noqa: F401
+from harness.backup.local import backup_cluster as backup_cluster
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.runbook import blocks
 from harness.stock import Load

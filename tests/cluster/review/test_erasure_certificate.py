@@ -10,7 +10,7 @@ from harness import messages as m
 from harness.audit.cluster import configure, search
 from harness.audit.review import pages
 from harness.cluster import WAIT_TIMEOUT_S
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import erase, method, put, record_wipes, restore_new_cluster, send, start_with_subjects, wait_complete
 
 SUBJECT = "person/1/"

@@ -12,7 +12,7 @@ from harness import messages as m
 from harness.audit.cluster import configure, flush, now, pad, search, status
 from harness.audit.review import pages, review, review_error
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
-from harness.erasure.cluster import deployment  # noqa: F401
+from harness.erasure.cluster import deployment as deployment
 from harness.erasure.cluster import erase, method, put, rejection, send, start_with_subjects
 
 PERSON = b"person/1/"

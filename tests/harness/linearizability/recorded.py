@@ -180,7 +180,8 @@ class RecordedLoad:
         with node.channel() as channel:
             stub = rpc_pb2_grpc.KVStub(channel)
             for number in range(1, self.made + 1):
-                wait_for(lambda key=self._key_name(number): self._read(stub, node, key),
+                key = self._key_name(number)
+                wait_for(lambda: self._read(stub, node, key),
                          f"{node.name} to respond")
 
     def _read(self, stub, node, key):
