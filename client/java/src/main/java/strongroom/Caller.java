@@ -11,7 +11,8 @@ import java.util.regex.Pattern;
 /** What a view of a client adds to each of its calls. It is immutable, so later pages and retries cannot name another end user. */
 record Caller(Dispatcher dispatcher, Map<String, String> metadata, long timeoutMs, String repeatedId) {
     private static final Duration TIMEOUT_MAX = Duration.ofDays(36_500); // so that no deadline overflows
-    private static final int BODY_BYTES_MAX = 6 << 20; // more than the JSON of the largest request that any policy allows
+    // More than the JSON of the largest request that any policy allows.
+    private static final int BODY_BYTES_MAX = 6 << 20;
     private static final Pattern INVALID_TEXT = Pattern.compile("^ | $|[\\p{Cc}\\x{2028}-\\x{202e}\\x{2066}-\\x{2069}]");
 
     static long millisOf(Duration timeout) {

@@ -130,8 +130,8 @@ final class Cluster {
         boolean isStatus = !login.isNeeded() && Loop.nowMs() >= node.statusDeniedUntilMs;
         String token = isStatus ? login.token() : "";
         HttpRequest.Builder request = node.request(isStatus ? STATUS : MEMBERS, namedId, token);
-        // On the same connection, the probe would wait behind the upload, and a slow link would look like a frozen node.
-        // HTTP/1.1 makes HttpClient use a second connection.
+        // On the same connection, the probe would wait behind the upload, and a slow link would look like a frozen
+        // node. HTTP/1.1 makes HttpClient use a second connection.
         if (node.requestBytes >= LARGE_UPLOAD_BYTES && node.problem == null && !node.hasLostAttempt) {
             request.version(HttpClient.Version.HTTP_1_1);
         }
@@ -166,7 +166,8 @@ final class Cluster {
             return;
         }
         if (login.source != null && token.isEmpty()) {
-            return; // without a certificate, even the member list is rejected, which must not delay a probe with the token
+            // Without a certificate, even the member list is rejected, which must not delay a probe with the token.
+            return;
         }
         if (!(isOwn && login.refresh(failure, token, 0)) && failure.has("retry", "never")) {
             node.statusDeniedUntilMs = Loop.nowMs() + STATUS_DENIED_MS;

@@ -22,7 +22,8 @@ import javax.net.ssl.SSLException;
  * have left this process, and when the last bytes of the response arrived.
  */
 final class Exchange {
-    private static final int RESPONSE_BYTES_MAX = 1 << 30; // a node's largest response has 256 MiB before its conversion to JSON
+    // A node's largest response has 256 MiB before its conversion to JSON.
+    private static final int RESPONSE_BYTES_MAX = 1 << 30;
 
     final long startedMs = Loop.nowMs();
     volatile long heardMs = startedMs;
@@ -169,7 +170,8 @@ final class Exchange {
 
         @Override
         public void onComplete() {
-            // This saves the task in the common pool, for which Java starts a new thread on a machine with one or two cores.
+            // This saves the task in the common pool, for which Java starts a new thread on a machine with one or two
+            // cores.
             if (pending != null) {
                 pending.complete(null);
             }
