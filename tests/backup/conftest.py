@@ -13,21 +13,7 @@ pytest.register_assert_rewrite("backup.s3_cases")
 
 bucket_numbers = itertools.count(1)
 
-# The files that use the fixtures swift and server_of.
-SHARING_SERVERS = ("test_conformance.py", "test_erasure_on_servers.py", "test_swift.py")
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config, log):
-    """With --dist loadfile, runs SHARING_SERVERS in one process. Otherwise, each process would start their servers."""
-    from xdist.scheduler import LoadFileScheduling
-
-    class Scheduling(LoadFileScheduling):
-        def _split_scope(self, nodeid):
-            path = super()._split_scope(nodeid)
-            return "shared servers" if path.endswith(SHARING_SERVERS) else path
-
-    return Scheduling(config, log) if config.getvalue("dist") == "loadfile" else None
+# tests/run gives one process to all files that use these servers: see SERVER_FIXTURES in harness/runner/parts.py.
 
 
 @pytest.fixture(scope="session")

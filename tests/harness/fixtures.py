@@ -11,33 +11,6 @@ environment.isolate()
 
 from harness.cluster import Cluster  # noqa: E402
 
-# Files run in parallel, so those that take minutes start first.
-LONGEST = ("go_client", "snapshot", "membership", "backup", "failures", "runbooks", "differential", "library_chaos",
-           "command_help", "alerts", "disk_full", "python", "watch", "zones", "promote", "restore", "linearizability", "aging",
-           "disk_errors", "go", "etcd_files", "corruption", "readme", "leases", "etcdctl_releases", "authorization",
-           "real_programs", "space", "quickstart", "small_memory", "subjects", "library_api", "rotation", "npm", "rollback",
-           "patroni", "restore_test", "tampering", "recover", "limits", "chaos_all_features", "pauses", "memory")
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_configure_node(node):
-    """A worker of pytest-xdist inherits the isolated environment, so it gets the user's this way."""
-    node.workerinput["user_environment"] = environment.USER
-
-
-def pytest_configure(config):
-    if hasattr(config, "workerinput"):
-        environment.USER.clear()
-        environment.USER.update(config.workerinput["user_environment"])
-
-
-def pytest_collection_modifyitems(items):
-    def rank(item):
-        name = item.path.stem.removeprefix("test_")
-        return LONGEST.index(name) if name in LONGEST else len(LONGEST)
-
-    items.sort(key=rank)
-
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item):

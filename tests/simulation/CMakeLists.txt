@@ -32,7 +32,12 @@ add_executable(simulate simulate.c)
 target_link_libraries(simulate PRIVATE simulation simulation_fakes)
 
 if(cmocka_FOUND)
-    strongroom_test(simulation test_simulation.c simulation simulation_fakes REAL_CLOCK LABELS single-threaded)
+    # The cases come from the source, so that a new one cannot be forgotten.
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS test_simulation.c)
+    file(STRINGS test_simulation.c cases REGEX "cmocka_unit_test")
+    list(TRANSFORM cases REPLACE ".*[(]([a-z0-9_]+).*" "\\1")
+    strongroom_test(simulation test_simulation.c simulation simulation_fakes REAL_CLOCK LABELS single-threaded
+        CASES ${cases})
     # It is not a unit test, because it tests the simulator. tests/run has it as a suite of its own.
     add_executable(test_planted_bugs EXCLUDE_FROM_ALL test_planted_bugs.c)
     target_link_libraries(test_planted_bugs PRIVATE simulation simulation_fakes unit_environment PkgConfig::cmocka)

@@ -227,7 +227,8 @@ static int tear_down(void **state)
     return rmdir(directory);
 }
 
-int main(void)
+/* An argument selects one case. */
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(same_seed_gives_the_same_run),
@@ -238,5 +239,8 @@ int main(void)
         cmocka_unit_test(keys_that_arrive_after_an_erasure_are_deleted),
     };
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

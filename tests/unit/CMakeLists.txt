@@ -9,7 +9,7 @@ target_link_libraries(unit_single_threaded PUBLIC strongroom_options)
 add_custom_target(unit-threaded)    # the programs without the label single-threaded
 add_custom_target(unit-unsanitized) # the programs with the label unsanitized
 
-# strongroom_test(NAME SOURCE LINK ... [REAL_CLOCK] [LABELS LABEL ...])
+# strongroom_test(NAME SOURCE LINK ... [REAL_CLOCK] [LABELS LABEL ...] [CASES CASE ...])
 #
 # Builds the cmocka program test_NAME and registers it as unit.NAME. It has the clock of clock.h,
 # unless it tests the real clock or another program. tests/run selects tests by these labels:
@@ -17,8 +17,10 @@ add_custom_target(unit-unsanitized) # the programs with the label unsanitized
 #   single-threaded  It never starts a thread, so ThreadSanitizer cannot find anything in it.
 #   bulky            It has threads, but so much data that ThreadSanitizer runs it only on request.
 #   unsanitized      It checks something that the sanitizers hide, so it also needs the release build.
+#
+# With CASES, a long program runs once for each, as unit.NAME.CASE, and gets the case as its argument.
 function(strongroom_test name source)
-    cmake_parse_arguments(ARG "REAL_CLOCK" "" "LABELS" ${ARGN})
+    cmake_parse_arguments(ARG "REAL_CLOCK" "" "LABELS;CASES" ${ARGN})
     add_executable(test_${name} ${source})
     target_link_libraries(test_${name} PRIVATE ${ARG_UNPARSED_ARGUMENTS} unit_environment PkgConfig::cmocka)
     strongroom_use_precompiled(test_${name})
@@ -27,7 +29,7 @@ function(strongroom_test name source)
     endif()
     if("single-threaded" IN_LIST ARG_LABELS)
         target_link_libraries(test_${name} PRIVATE unit_single_threaded)
-        set(timeout 3600) # `tests/run --all` gives these only the time that other tests leave
+        set(timeout 3600) # tests/run gives these only the time that other tests leave
     else()
         set(timeout 900)
         add_dependencies(unit-threaded test_${name})
@@ -38,18 +40,16 @@ function(strongroom_test name source)
         set(malloc GLIBC_TUNABLES=glibc.malloc.trim_threshold=0x10000000:glibc.malloc.mmap_threshold=0x2000000)
     endif()
     list(PREPEND ARG_LABELS unit)
-    add_test(NAME unit.${name} COMMAND test_${name})
-    set_tests_properties(unit.${name} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${timeout} ENVIRONMENT "${malloc}"
-        FAIL_REGULAR_EXPRESSION "GROUP TEARDOWN") # cmocka prints that failure, but exits with 0
-    # The longest tests start first, so that they do not run alone at the end.
-    set(longest simulation store_pages restore_signer restore_clocks peers_members archive_memory
-        raftlog_corruption restore_plan raftlog_crash scrub store_model snapshot command consensus_seeds
-        restore_fetch base_clock)
-    list(FIND longest ${name} position)
-    if(NOT position EQUAL -1)
-        math(EXPR cost "90 - ${position}")
-        set_tests_properties(unit.${name} PROPERTIES COST ${cost})
+    foreach(case IN LISTS ARG_CASES)
+        add_test(NAME unit.${name}.${case} COMMAND test_${name} ${case})
+        list(APPEND registered unit.${name}.${case})
+    endforeach()
+    if(NOT ARG_CASES)
+        add_test(NAME unit.${name} COMMAND test_${name})
+        set(registered unit.${name})
     endif()
+    set_tests_properties(${registered} PROPERTIES LABELS "${ARG_LABELS}" TIMEOUT ${timeout} ENVIRONMENT "${malloc}"
+        FAIL_REGULAR_EXPRESSION "GROUP TEARDOWN; 0 test[(]s[)] run") # cmocka prints these, but exits with 0
 endfunction()
 
 # Optimizing the tests makes them compile seven times slower. The code under test is still optimized.

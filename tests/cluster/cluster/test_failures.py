@@ -11,6 +11,9 @@ from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.consistency import everything, wait_equal
 from harness.runner.soak import SOAK, seed_of_run
 from harness.workload import Workload
+import pytest
+
+pytestmark = pytest.mark.on_disk
 
 KILL_ROUNDS = int(os.environ.get("STRONGROOM_KILL_ROUNDS", "200" if SOAK else "20"))
 

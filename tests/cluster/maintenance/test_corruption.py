@@ -19,6 +19,8 @@ from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import everything, wait_equal
 from harness.runner.soak import seed_of_run
 
+pytestmark = pytest.mark.on_disk
+
 EXIT_FAILED = 1
 EXIT_CORRUPT = 4
 EXIT_DISK = 5

@@ -18,8 +18,8 @@ from harness.workload import Workload
 EXIT_CORRUPT = 4
 EXIT_DISK = 5
 
-pytestmark = pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
-                                reason="a sanitizer's own calls come first")
+pytestmark = [pytest.mark.on_disk, pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
+                                reason="a sanitizer's own calls come first")]
 
 
 @pytest.fixture

@@ -10,6 +10,8 @@ import pytest
 from harness.cluster import Cluster
 from harness.faults import disk
 
+pytestmark = pytest.mark.on_disk
+
 
 def writes_directly(node):
     process = pathlib.Path(f"/proc/{node.process.pid}")

@@ -13,6 +13,8 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness.admin import metric, page
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 
+pytestmark = pytest.mark.on_disk
+
 EXIT_CORRUPT = 4
 COMPLETED = "scrub_completed_timestamp_seconds"
 A_DAY_MS = 86400000

@@ -10,6 +10,8 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster
 from harness.process import peak_mib
 
+pytestmark = pytest.mark.on_disk
+
 MIB = 1 << 20
 VALUE = bytes(MIB)
 

@@ -30,6 +30,8 @@ from harness.initialized import stack as stack
 from harness.runbook import blocks
 from harness.workload import Workload
 
+pytestmark = pytest.mark.on_disk
+
 SMALL = {"memtable_bytes": MIB, "log_segment_bytes": MIB}
 DEFRAG = [word for word in blocks("space")[0].split()[1:] if word != "--cluster"]  # the tests choose the members
 

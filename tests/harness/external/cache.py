@@ -19,28 +19,18 @@ import pytest
 
 from harness.runner.environment import USER, user_program
 
+# Path.home() would be the temporary directory of isolate().
+HOME = pathlib.Path(USER.get("HOME") or pwd.getpwuid(os.getuid()).pw_dir)
+CACHE = pathlib.Path(USER.get("XDG_CACHE_HOME") or HOME / ".cache").absolute() / "strongroom-tests"
 INSTALL_TIMEOUT_S = 1200
-
-
-def _location():
-    home = USER.get("HOME") or pwd.getpwuid(os.getuid()).pw_dir  # Path.home() is the temporary one of isolate()
-    return pathlib.Path(USER.get("XDG_CACHE_HOME") or f"{home}/.cache").absolute() / "strongroom-tests"
-
-
-def __getattr__(name):
-    """Computes CACHE, the cache's directory, on each use. A worker of pytest-xdist imports conftest.py before it
-    receives USER, so a constant would point into a temporary home directory."""
-    if name == "CACHE":
-        return _location()
-    raise AttributeError(name)
 
 
 def cached(name, fill):
     """Returns the directory of an entry. Unless it is complete, first calls fill(directory) with an empty directory."""
-    directory = _location() / name
+    directory = CACHE / name
     complete = directory / ".complete"
-    directory.parent.mkdir(parents=True, exist_ok=True)
-    with open(f"{directory}.lock", "w") as lock:
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with open(CACHE / f"{name}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not complete.exists():
             shutil.rmtree(directory, ignore_errors=True)  # an earlier attempt may have been interrupted

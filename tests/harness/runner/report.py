@@ -1,26 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Records the result of each suite of tests/run, and prints the summary of the run.
+"""Records the result of each job of tests/run, and prints the progress and the summary of the run.
 
-    report.py record LOGS SUITE EXIT_CODE SECONDS
-    report.py progress LOGS
-    report.py summarize LOGS
+A job has these files in the directory of the logs:
 
-record reads SUITE.log in the directory LOGS, and the JUnit report SUITE.xml if there is one. It writes SUITE.results,
-and either SUITE.passed or SUITE.failed, which lists the tests to run again; an empty list means all.
-progress prints one line about the suites for which a file SUITE.running exists.
+    JOB.log     its output
+    JOB.xml     its JUnit report, if it writes one
+    JOB.passed  empty; `tests/run --failed` omits the job
+    JOB.failed  the tests to run again; an empty list means all
 """
 
 import collections
-import json
 import os
-import pathlib
 import re
-import sys
+import time
 from xml.etree import ElementTree
 
 EXIT_SKIPPED = 77
 EXIT_TESTS_FAILED = (1, 8)  # of pytest and CTest; any other code is a failure that their report does not explain
-DETAILED_MAX = 10  # failures of a suite whose output is printed
+SANITIZER_LOG = "sanitizer"  # a sanitizer's log_path in the temporary directory of a job
+DETAILED_MAX = 30  # failures whose output is printed
 DETAIL_LINES = 60
 LISTED_MAX = 15  # failures in the summary, which must fit on a screen
 REASON_CHARACTERS = 320
@@ -54,7 +52,9 @@ def name_of(case):
         return name
     if not module:  # the module could not be imported
         return f"tests/{name.replace('.', '/')}.py"
-    return f"tests/{module.replace('.', '/')}.py::{name}"
+    words = module.split(".")
+    classes = [word for word in words if word[0].isupper()]
+    return "::".join([f"tests/{'/'.join(words[: len(words) - len(classes)])}.py", *classes, name])
 
 
 def parse(case):
@@ -93,43 +93,19 @@ def counts(results):
     return f"{count['passed']} passed, {count['failed']} failed" + f", {count['skipped']} skipped" * (count["skipped"] > 0)
 
 
-def ends_the_suite(result):
+def ends_the_job(result):
     """Whether pytest may have omitted other tests because of this failure."""
-    return result.name.endswith(".py") or "crashed while running" in result.reason
+    return result.name.endswith(".py")
 
 
-def record(logs, suite, code, seconds):
-    """Prints one line, and the output of the tests that failed."""
-    log = (logs / f"{suite}.log").read_text(errors="replace")
-    cases = read_report(logs / f"{suite}.xml")
-    failures = [case for case in cases if case[0].status == "failed"]
-    is_complete = code in EXIT_TESTS_FAILED and failures and not any(ends_the_suite(result) for result, _ in failures)
-    outcome = counts(result for result, _ in cases) if cases else {0: "ok", EXIT_SKIPPED: "skipped"}.get(code, "FAILED")
+def results_of(name, code, seconds, log, cases):
+    """Returns the (Result, output) of each test of the job name. cases are those of its JUnit report."""
+    has_failures = any(result.status == "failed" for result, _ in cases)
     if code == EXIT_SKIPPED and not cases:
-        cases = [(Result("skipped", suite, last_line(log), seconds), "")]
-    elif code != 0 and not (failures and code in EXIT_TESTS_FAILED):
-        failures.append((Result("failed", suite, reason_in(log), seconds), log))
-        cases.append(failures[-1])
-    elif not cases:
-        cases = [(Result("passed", suite, "", seconds), "")]
-    (logs / f"{suite}.results").write_text(json.dumps([result for result, _ in cases]))
-    (logs / f"{suite}.failed").unlink(missing_ok=True)
-    names = dict.fromkeys(result.name for result, _ in failures if is_complete)
-    (logs / f"{suite}.{'failed' if failures else 'passed'}").write_text("".join(f"{name}\n" for name in names))
-    print(f"{suite}: {outcome} ({seconds} s)")
-    for result, output in failures[:DETAILED_MAX]:
-        print(f"\n---- {result.name} ----", *output.splitlines()[-DETAIL_LINES:], sep="\n")
-
-
-def progress_of(log):
-    """Returns the name of a running suite, and how far it is if its log shows that."""
-    marks = PROGRESS.findall(log.read_text(errors="replace")) if log.exists() else []
-    return f"{log.stem} {''.join(marks[-1])}" if marks else log.stem
-
-
-def print_progress(logs):
-    suites = [progress_of(marker.with_suffix(".log")) for marker in sorted(logs.glob("*.running"))]
-    print("running:", ", ".join(suites) or "between two suites")
+        return [(Result("skipped", name, last_line(log), seconds), "")]
+    if code != 0 and not (has_failures and code in EXIT_TESTS_FAILED):
+        return [*cases, (Result("failed", name, reason_in(log), seconds), log)]
+    return cases or [(Result("passed", name, "", seconds), "")]
 
 
 def shorten(reason):
@@ -140,38 +116,101 @@ def shorten(reason):
     return text if len(text) <= REASON_CHARACTERS else f"{text[:half]} ... {text[-half:]}"
 
 
-def print_failures(logs, suites):
-    failures = [(suite, result) for suite, results in suites.items() for result in results if result.status == "failed"]
-    for suite, result in failures[:LISTED_MAX]:
-        name = result.name if result.name == suite else f"{result.name} ({suite})"
-        print(f"FAILED {name}: {shorten(result.reason)}")
-    if len(failures) > LISTED_MAX:
-        print(f"... and {len(failures) - LISTED_MAX} more, listed in {os.path.relpath(logs)}/*.failed")
-    if failures:
-        print("Output:", *(os.path.relpath(logs / f"{suite}.log") for suite in dict(failures)))
-        print("To run only these tests again: tests/run --failed")
+class Report:
+    def __init__(self, logs):
+        self.logs = logs
+        self.started = time.monotonic()
+        self.results = {}  # Job: a list of Result
+        self.durations = {}  # Job: Duration
+        self.detailed = 0
 
+    def path(self, job, suffix):
+        return self.logs / f"{job.name}.{suffix}"
 
-def summarize(logs):
-    """Returns the exit code of the run."""
-    suites = {path.stem: [Result(*row) for row in json.loads(path.read_text())] for path in sorted(logs.glob("*.results"))}
-    results = [result for suite in suites.values() for result in suite]
-    if not results:
-        print("No test failed in the last run.")
-        return 0
-    print()
-    for reason, count in collections.Counter(result.reason for result in results if result.status == "skipped").items():
-        print(f"skipped {count}: {reason[:REASON_CHARACTERS]}")
-    print_failures(logs, suites)
-    print(counts(results))
-    statuses = {result.status for result in results}
-    return int("failed" in statuses or "passed" not in statuses)
+    def announce(self, text):
+        minutes, seconds = divmod(int(time.monotonic() - self.started), 60)
+        print(f"{minutes:3}:{seconds:02}  {text}", flush=True)
 
+    # ---- One job ----
 
-if __name__ == "__main__":
-    if sys.argv[1] == "record":
-        record(pathlib.Path(sys.argv[2]), sys.argv[3], int(sys.argv[4]), int(sys.argv[5]))
-    elif sys.argv[1] == "progress":
-        print_progress(pathlib.Path(sys.argv[2]))
-    else:
-        sys.exit(summarize(pathlib.Path(sys.argv[2])))
+    def has_passed(self, job):
+        return self.path(job, "passed").exists()
+
+    def failed_tests(self, job):
+        path = self.path(job, "failed")
+        return path.read_text().splitlines() if path.exists() else []
+
+    def begin(self, job):
+        self.path(job, "log").parent.mkdir(parents=True, exist_ok=True)
+        for suffix in "xml", "passed":
+            self.path(job, suffix).unlink(missing_ok=True)
+
+    def record(self, job, code, duration, temporary):
+        """Prints the output of the tests that failed, and returns whether there is none."""
+        # A sanitizer's report ends a node, but a test that kills nodes might not notice.
+        for path in temporary.glob(f"{SANITIZER_LOG}.*"):
+            with open(self.path(job, "log"), "ab") as file:
+                file.write(path.read_bytes())
+            code = os.EX_SOFTWARE
+        log = self.path(job, "log").read_text(errors="replace")
+        cases = results_of(job.name, code, duration.wall_s, log, read_report(self.path(job, "xml")))
+        failures = {result: output for result, output in cases if result.status == "failed"}
+        self.results[job] = [result for result, _ in cases if failures or not job.is_step]
+        self.durations[job] = duration
+
+        is_complete = not any(result.name == job.name or ends_the_job(result) for result in failures)
+        names = dict.fromkeys(result.name for result in failures if is_complete)
+        self.path(job, "failed").unlink(missing_ok=True)
+        self.path(job, "failed" if failures else "passed").write_text("".join(f"{name}\n" for name in names))
+        for result, output in failures.items():
+            self.announce(f"FAILED {result.name} ({job.suite})")
+            if self.detailed < DETAILED_MAX:
+                self.detailed += 1
+                print(*output.splitlines()[-DETAIL_LINES:], "", sep="\n", flush=True)
+        if job.shows_output and not failures:
+            print(log, flush=True)
+        return not failures
+
+    # ---- The run ----
+
+    def progress_of(self, job):
+        """Returns the name of a running job, and how far it is if its log shows that."""
+        marks = PROGRESS.findall(self.path(job, "log").read_text(errors="replace"))
+        return f"{job.name} {''.join(marks[-1])}" if marks else job.name
+
+    def print_progress(self, running, waiting_count):
+        self.announce(f"{waiting_count} jobs waiting; running: {', '.join(map(self.progress_of, running))}")
+
+    def print_suite(self, suite):
+        """Both times are sums over its jobs, which overlap with each other and with those of other suites."""
+        jobs = [job for job in self.results if job.suite == suite]
+        results = [result for job in jobs for result in self.results[job]]
+        wall_s = sum(self.durations[job].wall_s for job in jobs)
+        cpu_s = sum(self.durations[job].cpu_s for job in jobs)
+        self.announce(f"{suite}: {counts(results) if results else 'ok'} ({wall_s:.0f} s wall, {cpu_s:.0f} s CPU)")
+
+    def print_failures(self):
+        failures = [(job, one) for job, results in self.results.items() for one in results if one.status == "failed"]
+        for job, result in failures[:LISTED_MAX]:
+            print(f"FAILED {result.name} ({os.path.relpath(self.path(job, 'log'))}): {shorten(result.reason)}")
+        if len(failures) > LISTED_MAX:
+            print(f"... and {len(failures) - LISTED_MAX} more, in the files *.failed of {os.path.relpath(self.logs)}")
+        if failures:
+            print("To run only these tests again, and those that were not reached: tests/run --failed")
+
+    def summarize(self, unfinished):
+        """Returns the exit code of the run. unfinished are the jobs that it did not reach."""
+        results = [result for results in self.results.values() for result in results]
+        if not results and not unfinished:
+            print("No test failed in the last run.")
+            return 0
+        cpu_s = sum(duration.cpu_s for duration in self.durations.values())
+        self.announce(f"finished, with {cpu_s / 60:.1f} minutes of CPU time\n")
+        for reason, count in collections.Counter(one.reason for one in results if one.status == "skipped").items():
+            print(f"skipped {count}: {reason[:REASON_CHARACTERS]}")
+        if unfinished:
+            print(f"{len(unfinished)} jobs were not reached, because an earlier one has failed")
+        self.print_failures()
+        print(counts(results))
+        statuses = {result.status for result in results}
+        return int("failed" in statuses or "passed" not in statuses or bool(unfinished))

@@ -19,9 +19,8 @@ from harness.external import conda
 from harness.identity.issuer import Issuer
 from harness.identity.levels import UPGRADE_INCOMPLETE, require_verified_end_user
 from harness.members import LEVEL
-from systems import previous_release
+from upgrade import previous_release
 
-PREVIOUS = "0.9.0"
 UNSUPPORTED = "database uses features 0x20 that this version does not support"
 ACCESS = {"users": [{"name": "app", "roles": ["care"]}],
           "roles": [{"name": "care", "readwrite": ["person/"], "erase": ["person/"]}]}
@@ -32,7 +31,7 @@ class Upgrade(Site):
 
     def __init__(self, path, size):
         super().__init__(path, size)
-        self.old_build = previous_release.build(PREVIOUS)
+        self.old_build = previous_release.build()
         self.old_command, self.old_daemon = self.old_build / "cli/strongroom", self.old_build / "node/strongroomd"
         self.helm = conda.install("kubernetes-helm=4", "helm")
         self.policy = {"access": ACCESS, "backup": self.first.backup, "erasure": {"subjects": ["person/*/"]},
@@ -44,7 +43,7 @@ class Upgrade(Site):
         for node in self.nodes:
             node.program = self.old_daemon
             node.policy_path.write_text(initial)
-        assert PREVIOUS in self.run_command("version", program=self.old_command).stdout
+        assert previous_release.VERSION in self.run_command("version", program=self.old_command).stdout
 
     def begin(self):
         for node in self.nodes:
