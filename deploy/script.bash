@@ -40,7 +40,11 @@ trap 'has_broken_pipe=yes' PIPE
 # Runs the shell command $1 once per interval, until the standard input ends.
 repeat_until_end_of_input() {
     local code
-    while code=0; read -r -t "$progress_interval_s" _ || code=$?; [ "$code" -gt 128 ]; do
+    while
+        code=0
+        read -r -t "$progress_interval_s" _ || code=$?
+        [ "$code" -gt 128 ]
+    do
         eval "$1" || true
     done
 }

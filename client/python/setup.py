@@ -35,8 +35,9 @@ class BuildWithLibrary(build_ext):
     def build_library(self):
         build = pathlib.Path(self.build_temp, "libstrongroom").resolve()
         subprocess.run(["cmake", "-S", ROOT, "-B", build, "-DSTRONGROOM_CLIENT_ONLY=ON"], check=True)
-        subprocess.run(["cmake", "--build", build, "--target", "strongroom_static", "-j", str(os.cpu_count())],
-                       check=True)
+        subprocess.run(
+            ["cmake", "--build", build, "--target", "strongroom_static", "-j", str(os.cpu_count())], check=True
+        )
         return str(build / "client" / "lib" / "libstrongroom.a")
 
     def build_extension(self, ext):
@@ -45,11 +46,22 @@ class BuildWithLibrary(build_ext):
 
 
 extension = Extension(
-    "strongroom._native", sorted(f"native/{path.name}" for path in HERE.glob("native/*.c")),
-    py_limited_api=HAS_STABLE_ABI, define_macros=[("Py_LIMITED_API", "0x030B0000")] if HAS_STABLE_ABI else [],
-    include_dirs=[str(ROOT / "client" / "lib")], libraries=["nghttp2", "ssl", "crypto", "protobuf-c"],
-    extra_compile_args=["-fvisibility=hidden"], extra_link_args=["-Wl,--exclude-libs,ALL"])
+    "strongroom._native",
+    sorted(f"native/{path.name}" for path in HERE.glob("native/*.c")),
+    py_limited_api=HAS_STABLE_ABI,
+    define_macros=[("Py_LIMITED_API", "0x030B0000")] if HAS_STABLE_ABI else [],
+    include_dirs=[str(ROOT / "client" / "lib")],
+    libraries=["nghttp2", "ssl", "crypto", "protobuf-c"],
+    extra_compile_args=["-fvisibility=hidden"],
+    extra_link_args=["-Wl,--exclude-libs,ALL"],
+)
 with tempfile.TemporaryDirectory() as scratch:  # the source tree stays clean, and nothing stale is reused
-    setup(cmdclass={"build_ext": BuildWithLibrary, "sdist": SourceWithLibrary}, ext_modules=[extension],
-          options={"build": {"build_base": scratch}, "egg_info": {"egg_base": scratch},
-                   "bdist_wheel": {"py_limited_api": "cp311"} if HAS_STABLE_ABI else {}})
+    setup(
+        cmdclass={"build_ext": BuildWithLibrary, "sdist": SourceWithLibrary},
+        ext_modules=[extension],
+        options={
+            "build": {"build_base": scratch},
+            "egg_info": {"egg_base": scratch},
+            "bdist_wheel": {"py_limited_api": "cp311"} if HAS_STABLE_ABI else {},
+        },
+    )

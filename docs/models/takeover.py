@@ -42,8 +42,15 @@ from collections import deque, namedtuple
 
 A, B, S = PLACES = range(3)
 USER, HOLD, SUBJECT = range(3)
-MOVES = {(USER, "exists"): ["deleted"], (USER, "deleted"): ["exists"], (HOLD, "free"): ["held"], (HOLD, "held"): ["free"],
-         (SUBJECT, "visible"): ["hidden"], (SUBJECT, "hidden"): ["visible", "erased"], (SUBJECT, "erased"): []}
+MOVES = {
+    (USER, "exists"): ["deleted"],
+    (USER, "deleted"): ["exists"],
+    (HOLD, "free"): ["held"],
+    (HOLD, "held"): ["free"],
+    (SUBJECT, "visible"): ["hidden"],
+    (SUBJECT, "hidden"): ["visible", "erased"],
+    (SUBJECT, "erased"): [],
+}
 NONE = frozenset()
 
 # Row.past, and a cluster's `must_know` and `accepted`, are the checker's knowledge. `past` also stands for the digest chain.
@@ -51,9 +58,11 @@ Row = namedtuple("Row", "stamp value past")
 Copy = namedtuple("Copy", "data keys rows")  # one cluster's objects at one place; data is () without a backup
 Place = namedtuple("Place", "announced copies")
 Cluster = namedtuple(
-    "Cluster", "order phase up data keys rows first index run witnesses reach sent confirmed late lease must_know "
-    "accepted inherited disk ancestors", defaults=(None, 0, 0, frozenset({A, B}), NONE, (None,) * 3, NONE,
-                                                           None, False, False, NONE, NONE, None, NONE))
+    "Cluster",
+    "order phase up data keys rows first index run witnesses reach sent confirmed late lease must_know "
+    "accepted inherited disk ancestors",
+    defaults=(None, 0, 0, frozenset({A, B}), NONE, (None,) * 3, NONE, None, False, False, NONE, NONE, None, NONE),
+)
 World = namedtuple("World", "clusters places acks left")
 Budget = namedtuple("Budget", "write change takeover off rollback drop", defaults=(0,) * 6)
 
@@ -63,7 +72,7 @@ class Violation(Exception):
 
 
 def put(items, i, value):
-    return (*items[:i], value, *items[i + 1:])
+    return (*items[:i], value, *items[i + 1 :])
 
 
 def join(a, b):
@@ -72,7 +81,7 @@ def join(a, b):
 
 
 def is_prefix(a, b):
-    return b[:len(a)] == a
+    return b[: len(a)] == a
 
 
 def subsets(items):
@@ -82,10 +91,28 @@ def subsets(items):
 class Environment:
     """Clients, power, uploads in flight, and the invariants. A subclass adds the rules of the protocol."""
 
-    def __init__(self, budget, check, without=(), lease=False, places=PLACES, rows=(USER, HOLD, SUBJECT),
-                 sources=("target", "disk", "standby"), reaches=None, at=False, subject="visible", uploads=("control",),
-                 values=None):
-        self.budget, self.check, self.without, self.lease, self.places = budget, set(check.split()), set(without), lease, places
+    def __init__(
+        self,
+        budget,
+        check,
+        without=(),
+        lease=False,
+        places=PLACES,
+        rows=(USER, HOLD, SUBJECT),
+        sources=("target", "disk", "standby"),
+        reaches=None,
+        at=False,
+        subject="visible",
+        uploads=("control",),
+        values=None,
+    ):
+        self.budget, self.check, self.without, self.lease, self.places = (
+            budget,
+            set(check.split()),
+            set(without),
+            lease,
+            places,
+        )
         self.rows, self.sources, self.at, self.subject, self.uploads = rows, sources, at, subject, uploads
         self.values = values
         self.reaches = [frozenset(one) for one in reaches] if reaches else subsets(places)
@@ -99,7 +126,9 @@ class Environment:
         order = (1, 0)
         rows = tuple(Row((order, 0, 0), value, NONE) for value in ("exists", "free", self.subject))
         copy = Copy((0,), frozenset({0}), rows)
-        first = Cluster(order, "serves", True, *copy, first=copy, witnesses=frozenset(self.places), reach=frozenset(self.places))
+        first = Cluster(
+            order, "serves", True, *copy, first=copy, witnesses=frozenset(self.places), reach=frozenset(self.places)
+        )
         place = Place(frozenset({order}), (copy,) + (None,) * self.budget.takeover)
         return World((first,), (place,) * 3, NONE, self.budget)
 
@@ -146,7 +175,8 @@ class Environment:
             for k in self.rows if w.left.change else ():
                 for value in MOVES[k, c.rows[k].value]:
                     blocked = (value in ("hidden", "erased") and c.rows[HOLD].value == "held") or (
-                        value == "held" and c.rows[SUBJECT].value == "erased")
+                        value == "held" and c.rows[SUBJECT].value == "erased"
+                    )
                     if not blocked and value in (self.values or [value]):
                         yield "change", i, k, value
             for t in sorted(c.witnesses):
@@ -156,11 +186,18 @@ class Environment:
                 if w.left.drop and len(c.witnesses) > 1:
                     yield "drop", i, t
         for reach in self.reaches if w.left.takeover else ():
-            choices = [("target", t, j) for t in sorted(reach - {S}) for j, copy in enumerate(w.places[t].copies) if copy and copy.data]
+            choices = [
+                ("target", t, j)
+                for t in sorted(reach - {S})
+                for j, copy in enumerate(w.places[t].copies)
+                if copy and copy.data
+            ]
             choices += [("standby", S, 0)] * (S in reach)
-            choices += [("disk", None, j) for j, c in enumerate(w.clusters) if c.first and (not c.up or c.phase == "stopped")]
+            choices += [
+                ("disk", None, j) for j, c in enumerate(w.clusters) if c.first and (not c.up or c.phase == "stopped")
+            ]
             for kind, t, j in choices:
-                for at in (False, True)[:1 + (self.at and kind == "target")] if kind in self.sources else ():
+                for at in (False, True)[: 1 + (self.at and kind == "target")] if kind in self.sources else ():
                     yield "takeover", kind, t, j, at, reach
         yield from self.more_actions(w)
         if "ONE" in self.check:
@@ -171,20 +208,28 @@ class Environment:
         for k, row, order, witnesses in w.acks if "WITNESSED" in self.check else ():
             for c in w.clusters:
                 if c.first and c.order > order and c.reach & witnesses:
-                    self.require("WITNESSED", c.first.rows[k].stamp not in row.past, f"cluster {c.order[1]} lacks '{row.value}'")
+                    self.require(
+                        "WITNESSED", c.first.rows[k].stamp not in row.past, f"cluster {c.order[1]} lacks '{row.value}'"
+                    )
         return w
 
     def write(self, w, i):
         c = w.clusters[i]
         self.require("FENCE", not c.must_know, f"cluster {i} accepts a write")
-        self.require("ISOLATED", not any(c.witnesses <= other.reach for other in self.later(w, i)), f"cluster {i} accepts a write")
+        self.require(
+            "ISOLATED",
+            not any(c.witnesses <= other.reach for other in self.later(w, i)),
+            f"cluster {i} accepts a write",
+        )
         one = (i, len(c.data), c.run)
         return self.set(self.spend(w, "write"), i, data=(*c.data, one), keys=c.keys | {one})
 
     def stamp(self, w, i, k, value, also=NONE):
         c = w.clusters[i]
         row = Row((c.order, c.index + 1, c.run), value, c.rows[k].past | {c.rows[k].stamp} | also)
-        return self.set(w, i, index=c.index + 1, rows=put(c.rows, k, row), confirmed=c.confirmed - {(k, t) for t in PLACES})
+        return self.set(
+            w, i, index=c.index + 1, rows=put(c.rows, k, row), confirmed=c.confirmed - {(k, t) for t in PLACES}
+        )
 
     def change(self, w, i, k, value):
         if value == "held" and w.clusters[i].rows[SUBJECT].value == "hidden":
@@ -197,8 +242,19 @@ class Environment:
     def rollback(self, w, i):
         """All voters return to the cluster's first state, and reuse its positions."""
         c = w.clusters[i]
-        return self.set(self.spend(w, "rollback"), i, data=c.first.data, keys=c.first.keys, rows=c.first.rows, index=0,
-                        run=c.run + 1, confirmed=NONE, late=None, up=False, lease=False)
+        return self.set(
+            self.spend(w, "rollback"),
+            i,
+            data=c.first.data,
+            keys=c.first.keys,
+            rows=c.first.rows,
+            index=0,
+            run=c.run + 1,
+            confirmed=NONE,
+            late=None,
+            up=False,
+            lease=False,
+        )
 
     def drop(self, w, i, t):
         return self.set(self.spend(w, "drop"), i, witnesses=w.clusters[i].witnesses - {t}, lease=False)
@@ -208,12 +264,18 @@ class Environment:
 
     def was_rolled_back(self, w, i, t):
         c, own = w.clusters[i], w.places[t].copies[i]
-        return own and not (is_prefix(own.data, c.data) and all(
-            row.stamp == mine.stamp or row.stamp in mine.past for row, mine in zip(own.rows, c.rows)))
+        return own and not (
+            is_prefix(own.data, c.data)
+            and all(row.stamp == mine.stamp or row.stamp in mine.past for row, mine in zip(own.rows, c.rows))
+        )
 
     def begin_upload(self, w, i, t, backup):
         c = w.clusters[i]
-        copy = Copy(c.data, c.keys, c.rows) if backup else (w.places[t].copies[i] or Copy((), NONE, None))._replace(rows=c.rows)
+        copy = (
+            Copy(c.data, c.keys, c.rows)
+            if backup
+            else (w.places[t].copies[i] or Copy((), NONE, None))._replace(rows=c.rows)
+        )
         return w if copy == w.places[t].copies[i] else self.set(w, i, sent=put(c.sent, t, copy))
 
     def land(self, w, i, t):
@@ -232,6 +294,7 @@ class Environment:
         def readable(w):
             copies = [copy for _, copy in self.copies(w, {t})]
             return {one for copy in copies for one in copy.data} & {key for copy in copies for key in copy.keys}
+
         after = self.store(w, t, j, w.places[t].copies[j]._replace(keys=NONE))
         erased = {0} if w.clusters[i].rows[SUBJECT].value == "erased" else set()
         self.require("KEYS", readable(w) - erased <= readable(after), f"a backup of cluster {j} has lost its key")
@@ -245,7 +308,11 @@ class Environment:
             if end.clusters[i].phase == "serves" and t in end.clusters[i].witnesses:
                 end = self.settle(end, i, t)
         running = [c for c in end.clusters if c.phase == "serves"]
-        self.require("ONE", not any(a.witnesses & b.witnesses for a, b in itertools.combinations(running, 2)), "two clusters run for good")
+        self.require(
+            "ONE",
+            not any(a.witnesses & b.witnesses for a, b in itertools.combinations(running, 2)),
+            "two clusters run for good",
+        )
         return w
 
 
@@ -267,9 +334,13 @@ class Protocol(Environment):
             elif c.phase == "serves" and c.up:
                 if c.late:
                     yield from (("decide", i, take) for take in (True, False))
-                if c.rows[SUBJECT].value == "erased" and 0 in c.keys and c.rows[HOLD].value == "free" and (
-                        self.is_witnessed(c, SUBJECT) or "witness before destroying" in self.without) and (
-                        not c.late or "decide before destroying" in self.without):
+                if (
+                    c.rows[SUBJECT].value == "erased"
+                    and 0 in c.keys
+                    and c.rows[HOLD].value == "free"
+                    and (self.is_witnessed(c, SUBJECT) or "witness before destroying" in self.without)
+                    and (not c.late or "decide before destroying" in self.without)
+                ):
                     yield "destroy", i
                 for t in sorted(c.witnesses - {S}):
                     own = w.places[t].copies[i]
@@ -285,7 +356,10 @@ class Protocol(Environment):
         c, own = w.clusters[i], w.places[t].copies[i]
         stored = {(k, t) for k, row in enumerate(c.rows) if row.past and own and own.rows[k] == row}
         w = self.set(w, i, confirmed=c.confirmed | stored)
-        return w._replace(acks=w.acks | {(k, c.rows[k], c.order, c.witnesses) for k, _ in stored if self.is_witnessed(w.clusters[i], k)})
+        return w._replace(
+            acks=w.acks
+            | {(k, c.rows[k], c.order, c.witnesses) for k, _ in stored if self.is_witnessed(w.clusters[i], k)}
+        )
 
     def poll(self, w, i, t):
         """Stores the cluster's announcement, and then reads the witness."""
@@ -305,7 +379,11 @@ class Protocol(Environment):
     def on(self, w, i, reach):
         w = self.set(w, i, up=True)
         for t in sorted(reach):
-            w = w if w.clusters[i].phase != "serves" else (self.expose if "read at start" in self.without else self.poll)(w, i, t)
+            w = (
+                w
+                if w.clusters[i].phase != "serves"
+                else (self.expose if "read at start" in self.without else self.poll)(w, i, t)
+            )
         return w
 
     def send(self, w, i, t, backup):
@@ -317,7 +395,11 @@ class Protocol(Environment):
 
     def land(self, w, i, t):
         w = super().land(w, i, t)
-        return self.confirm(w, i, t) if "read after writing" in self.without and t != S and w.clusters[i].phase == "serves" else w
+        return (
+            self.confirm(w, i, t)
+            if "read after writing" in self.without and t != S and w.clusters[i].phase == "serves"
+            else w
+        )
 
     def takeover(self, w, kind, t, j, at, reach):
         disk = j if kind == "disk" else None
@@ -325,8 +407,18 @@ class Protocol(Environment):
         highest = max([w.clusters[j].order[0]] + [order[0] for p in reach for order in w.places[p].announced])
         number = highest + 1 if kind == "standby" else (highest // 100 + 1) * 100  # decision 0212
         source = Copy(*w.clusters[j][3:6]) if kind == "disk" else w.places[t].copies[j]
-        c = Cluster((number, len(w.clusters)), "announcing", True, data[:1] if at else data, source.keys, source.rows,
-                    witnesses=self.targets, reach=reach, disk=disk, ancestors=w.clusters[j].ancestors | {j})
+        c = Cluster(
+            (number, len(w.clusters)),
+            "announcing",
+            True,
+            data[:1] if at else data,
+            source.keys,
+            source.rows,
+            witnesses=self.targets,
+            reach=reach,
+            disk=disk,
+            ancestors=w.clusters[j].ancestors | {j},
+        )
         return self.spend(w._replace(clusters=(*w.clusters, c)), "takeover")
 
     def announce(self, w, i, t):
@@ -351,9 +443,13 @@ class Protocol(Environment):
                 return len(copy.data) <= len(c.data)
             return is_prefix(copy.data, c.data) and copy.keys <= keys
 
-        c = c._replace(phase="read", rows=rows, keys=keys,
-                       accepted=frozenset(one for _, copy in copies if not is_inherited(copy) for one in copy.data),
-                       inherited=frozenset((j, copy.data) for j, copy in copies if is_inherited(copy)))
+        c = c._replace(
+            phase="read",
+            rows=rows,
+            keys=keys,
+            accepted=frozenset(one for _, copy in copies if not is_inherited(copy) for one in copy.data),
+            inherited=frozenset((j, copy.data) for j, copy in copies if is_inherited(copy)),
+        )
         self.check_new(w, c)
         return w._replace(clusters=put(w.clusters, i, c._replace(accepted=NONE, disk=None)))
 
@@ -378,8 +474,11 @@ class Protocol(Environment):
             if row.value == "held" and order <= c.order and witnesses & c.witnesses:
                 self.require("DESTROY", c.rows[HOLD].stamp not in row.past, "a confirmed hold is ignored")
         for other in self.later(w, i):
-            self.require("DESTROY", not other.reach & c.witnesses or other.first.rows[SUBJECT].stamp not in c.rows[SUBJECT].past,
-                         "a later cluster does not know of the erasure")
+            self.require(
+                "DESTROY",
+                not other.reach & c.witnesses or other.first.rows[SUBJECT].stamp not in c.rows[SUBJECT].past,
+                "a later cluster does not know of the erasure",
+            )
         return self.set(w, i, keys=c.keys - {0})
 
     def clean(self, w, i, t, j):
@@ -398,11 +497,15 @@ class Protocol(Environment):
 
 def describe(action):
     name, *words = action
+
     def places(reach):
         return "".join("ABS"[t] for t in sorted(reach)) or "nothing"
+
     if name == "takeover":
         kind, t, j, at, reach = words
-        verb = {"target": f"restore({j} from {'ABS'[t or 0]}", "disk": f"recover(disk of {j}", "standby": "promote(S"}[kind]
+        verb = {"target": f"restore({j} from {'ABS'[t or 0]}", "disk": f"recover(disk of {j}", "standby": "promote(S"}[
+            kind
+        ]
         return f"{verb}{', --at' * at}; {places(reach)} reachable)"
     if name in ("poll", "send", "land", "announce", "clean", "drop"):
         return f"{name}({words[0]}, {'ABS'[words[1]]})"
@@ -466,9 +569,10 @@ def shrink(rules, trace):
                 w = rules.apply(w, action) if action in set(rules.actions(w)) else w
             except Violation as violation:
                 return violation
+
     for _ in range(3):
         for at in reversed(range(len(trace))):
-            trace = trace[:at] + trace[at + 1:] if replay(trace[:at] + trace[at + 1:]) else trace
+            trace = trace[:at] + trace[at + 1 :] if replay(trace[:at] + trace[at + 1 :]) else trace
     return f"{replay(trace)}\n      " + ", ".join(map(describe, trace))
 
 
@@ -479,21 +583,43 @@ ONE_TARGET = {"places": (A,), "reaches": [{A}]}
 CASES = [
     ("an old quorum returns", Budget(write=1, takeover=1, off=1), {"places": (A, B), "uploads": ()}),
     ("two restores of one cluster", Budget(takeover=2), {"places": (A, B), "uploads": ()}),
-    ("a restore of a predecessor", Budget(change=1, takeover=2, off=1),
-     {**ONE_TARGET, "rows": (HOLD,), "sources": ["target"]}),
-    ("the older of two targets", Budget(change=1, takeover=1),
-     {"places": (A, B), "rows": (USER,), "sources": ["target"]}),
-    ("reused revisions", Budget(write=2, takeover=1, off=1, rollback=1),
-     {"places": (A,), "sources": ["disk"], "uploads": ["backup"]}),
-    ("a standby behind the target", Budget(change=2, takeover=1), {"places": (A, S), "rows": (HOLD, SUBJECT), "sources": ["standby"]}),
-    ("a disk behind the target", Budget(write=1, change=1, takeover=1, rollback=1),
-     {**ONE_TARGET, "rows": (USER,), "sources": ["disk"], "uploads": ["backup"]}),
+    (
+        "a restore of a predecessor",
+        Budget(change=1, takeover=2, off=1),
+        {**ONE_TARGET, "rows": (HOLD,), "sources": ["target"]},
+    ),
+    (
+        "the older of two targets",
+        Budget(change=1, takeover=1),
+        {"places": (A, B), "rows": (USER,), "sources": ["target"]},
+    ),
+    (
+        "reused revisions",
+        Budget(write=2, takeover=1, off=1, rollback=1),
+        {"places": (A,), "sources": ["disk"], "uploads": ["backup"]},
+    ),
+    (
+        "a standby behind the target",
+        Budget(change=2, takeover=1),
+        {"places": (A, S), "rows": (HOLD, SUBJECT), "sources": ["standby"]},
+    ),
+    (
+        "a disk behind the target",
+        Budget(write=1, change=1, takeover=1, rollback=1),
+        {**ONE_TARGET, "rows": (USER,), "sources": ["disk"], "uploads": ["backup"]},
+    ),
 ]
-ERASURE = Budget(change=2, takeover=1), {"places": (A, B), "sources": ["target"], "subject": "hidden", "values": ("held", "erased")}
+ERASURE = (
+    Budget(change=2, takeover=1),
+    {"places": (A, B), "sources": ["target"], "subject": "hidden", "values": ("held", "erased")},
+)
 FORMER = Budget(change=2, takeover=1, drop=1), {**ERASURE[1], "reaches": [{A}]}
 UNDO = Budget(change=2, takeover=2), {**ONE_TARGET, "values": ("deleted", "held")}
 ISOLATION = Budget(write=1, takeover=1, off=1, drop=1), {"places": (A, B), "uploads": ()}
-EVERYTHING = Budget(write=5, change=8, takeover=4, off=4, rollback=1, drop=1), {"at": True, "uploads": ["control", "backup"]}
+EVERYTHING = (
+    Budget(write=5, change=8, takeover=4, off=4, rollback=1, drop=1),
+    {"at": True, "uploads": ["control", "backup"]},
+)
 
 
 def report(name, result, is_expected):
@@ -504,26 +630,56 @@ def report(name, result, is_expected):
 
 
 def searches():
-    cases = CASES + [("a hold races an erasure", *ERASURE), ("an undone takeover", *UNDO), ("a restore from a former target", *FORMER)]
-    results = [report(name, exhaust(Protocol(budget, ALL if "restores" in name else SAFETY, **options)), False) for name, budget, options in cases]
+    cases = CASES + [
+        ("a hold races an erasure", *ERASURE),
+        ("an undone takeover", *UNDO),
+        ("a restore from a former target", *FORMER),
+    ]
+    results = [
+        report(name, exhaust(Protocol(budget, ALL if "restores" in name else SAFETY, **options)), False)
+        for name, budget, options in cases
+    ]
     return results + [
-        report("isolation, with the lease", exhaust(Protocol(ISOLATION[0], ALL + " ISOLATED", lease=True, **ISOLATION[1])), False),
-        report("isolation, without it: the stated limit", exhaust(Protocol(ISOLATION[0], "ISOLATED", **ISOLATION[1])), True)]
+        report(
+            "isolation, with the lease",
+            exhaust(Protocol(ISOLATION[0], ALL + " ISOLATED", lease=True, **ISOLATION[1])),
+            False,
+        ),
+        report(
+            "isolation, without it: the stated limit", exhaust(Protocol(ISOLATION[0], "ISOLATED", **ISOLATION[1])), True
+        ),
+    ]
 
 
 def walks():
     count = 4000 if "--soak" in sys.argv else 400
     budget, options = EVERYTHING
-    return [report(f"{count} random walks", walk(Protocol(budget, ALL, **options), count), False),
-            report(f"{count // 4} with the lease", walk(Protocol(budget, ALL + " ISOLATED", lease=True, **options), count // 4), False)]
+    return [
+        report(f"{count} random walks", walk(Protocol(budget, ALL, **options), count), False),
+        report(
+            f"{count // 4} with the lease",
+            walk(Protocol(budget, ALL + " ISOLATED", lease=True, **options), count // 4),
+            False,
+        ),
+    ]
 
 
 def weakened():
-    cases = [("total order", "ONE", CASES[1][1:]), ("read at start", "FENCE", CASES[0][1:]), ("announce first", "WITNESSED", CASES[3][1:]),
-             ("read after writing", "WITNESSED", CASES[3][1:]), ("read every source", "KEPT", CASES[3][1:]), ("join rows", "KEPT", UNDO),
-             ("compare digests", "KEYS", CASES[4][1:]), ("witness before destroying", "DESTROY", ERASURE),
-             ("decide before destroying", "DESTROY", FORMER)]
-    return [report(f"without '{rule}'", exhaust(Protocol(budget, broken, without=[rule], **options)), True) for rule, broken, (budget, options) in cases]
+    cases = [
+        ("total order", "ONE", CASES[1][1:]),
+        ("read at start", "FENCE", CASES[0][1:]),
+        ("announce first", "WITNESSED", CASES[3][1:]),
+        ("read after writing", "WITNESSED", CASES[3][1:]),
+        ("read every source", "KEPT", CASES[3][1:]),
+        ("join rows", "KEPT", UNDO),
+        ("compare digests", "KEYS", CASES[4][1:]),
+        ("witness before destroying", "DESTROY", ERASURE),
+        ("decide before destroying", "DESTROY", FORMER),
+    ]
+    return [
+        report(f"without '{rule}'", exhaust(Protocol(budget, broken, without=[rule], **options)), True)
+        for rule, broken, (budget, options) in cases
+    ]
 
 
 if __name__ == "__main__":

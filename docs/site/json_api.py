@@ -11,7 +11,9 @@ def description(item):
 
 
 def table(head, rows):
-    return "\n".join("| " + " | ".join(cell.replace("\n", " ") for cell in row) + " |" for row in (head, ["---"] * len(head), *rows))
+    return "\n".join(
+        "| " + " | ".join(cell.replace("\n", " ") for cell in row) + " |" for row in (head, ["---"] * len(head), *rows)
+    )
 
 
 def type_of(schema):
@@ -41,8 +43,11 @@ def operation_entry(document, path, verb):
     yield f"### `{verb.upper()} {path}`"
     yield f"**{operation['summary']}.** {description(operation)}"
     # The parameters that are references are the common headers, which have their own table.
-    rows = [(f"`{parameter['name']}` in the {parameter['in']}", type_of(parameter["schema"]), description(parameter))
-            for parameter in item.get("parameters", []) + operation["parameters"] if "$ref" not in parameter]
+    rows = [
+        (f"`{parameter['name']}` in the {parameter['in']}", type_of(parameter["schema"]), description(parameter))
+        for parameter in item.get("parameters", []) + operation["parameters"]
+        if "$ref" not in parameter
+    ]
     if "requestBody" in operation:
         rows.append(body_row("request", operation["requestBody"]))
     for status, response in operation["responses"].items():
@@ -58,8 +63,14 @@ def type_entry(name, schema):
         yield f"One of {type_of(schema)}."
     yield description(schema)
     if "properties" in schema:
-        rows = [(f"`{key}`" + (" (required)" if key in schema.get("required", ()) else ""), type_of(field), description(field))
-                for key, field in schema["properties"].items()]
+        rows = [
+            (
+                f"`{key}`" + (" (required)" if key in schema.get("required", ()) else ""),
+                type_of(field),
+                description(field),
+            )
+            for key, field in schema["properties"].items()
+        ]
         yield table(["field", "type", "notes"], rows) if rows else "It has no fields."
 
 

@@ -60,7 +60,7 @@ def render(text):
         anchor = f"{slug}-{used[slug]}" if used[slug] else slug
         used[slug] += 1
         anchors.add(anchor)
-        body = PARSER.renderer.render(tokens[start + 3:stop], PARSER.options, {})
+        body = PARSER.renderer.render(tokens[start + 3 : stop], PARSER.options, {})
         parts.append(f"{'#' * int(tokens[start].tag[1])} {heading.content} {{#{anchor}}}\n\n<div>\n{body}</div>\n\n")
     return "".join(parts), anchors
 

@@ -53,6 +53,7 @@ def duration(ms):
 
 # ---- Commands, from the man pages that cli/manual.c writes ----
 
+
 def read_manual(path):
     """Returns the items of a page as (macro, lines of plain text). Bold text in a description gets backticks."""
     escapes = {"\\&": "", "\\e": "\\", "\\-": "-", "\\(aq": "'", "\\(ti": "~", "\\(ha": "^"}
@@ -104,12 +105,17 @@ def commands(command, daemon):
     with tempfile.TemporaryDirectory() as work:
         output(command, "manual", work)
         manuals = {path.stem: read_manual(path) for path in sorted(pathlib.Path(work).iterdir())}
-    uses = collections.Counter(tuple(lines) for items in manuals.values() for macro, lines in items if macro.startswith(".TP"))
-    yield from command_entries(manuals, ["strongroom"], [option for option, count in uses.items() if count > len(manuals) / 4])
+    uses = collections.Counter(
+        tuple(lines) for items in manuals.values() for macro, lines in items if macro.startswith(".TP")
+    )
+    yield from command_entries(
+        manuals, ["strongroom"], [option for option, count in uses.items() if count > len(manuals) / 4]
+    )
     yield f"## strongroomd\n\n```text\n{output(daemon, '--help')}```"
 
 
 # ---- Configuration, and policy, from their tables and the comments of deploy/strongroom.yaml and policy.yaml ----
+
 
 def schema_keys(section, prefix="", reloadable=False):
     """Yields (path, key). Keys inherit "reloadable" from their section."""
@@ -161,7 +167,10 @@ def type_and_default(path, key):
 def weakening(key):
     """Returns the phrase for a key's enum sr_weaker, if there is one."""
     phrases = {"list": ("a removal", "an addition"), "choice": ("`false`", "`true`")}.get(key["type"], ("less", "more"))
-    return [f"{phrase} weakens" for phrase in ["any change", *phrases, "any change but a removal"][key["weaker"]:key["weaker"] + 1]]
+    return [
+        f"{phrase} weakens"
+        for phrase in ["any change", *phrases, "any change but a removal"][key["weaker"] : key["weaker"] + 1]
+    ]
 
 
 def configuration(schema, example_path):
@@ -175,11 +184,17 @@ def configuration(schema, example_path):
         if not example.get(path, [""])[0]:
             raise SystemExit(f"{example_path}: the key {path} is missing, or has no comment")
     order = list(example)
-    for path in sorted(order, key=lambda path: [order.index(part) for part in order if f"{path}.".startswith(f"{part}.")]):
+    for path in sorted(
+        order, key=lambda path: [order.index(part) for part in order if f"{path}.".startswith(f"{part}.")]
+    ):
         comment, value = example[path]
         yield f"{'###' if '.' in path else '##'} {path}"
         if key := keys.get(path):
-            facts = [*type_and_default(path, key), *["**required**"] * key["required"], *["reloadable"] * key["reloadable"]]
+            facts = [
+                *type_and_default(path, key),
+                *["**required**"] * key["required"],
+                *["reloadable"] * key["reloadable"],
+            ]
             facts += weakening(key) if example_path.endswith("policy.yaml") else []
             yield f"*{'; '.join(facts)}*"
         yield prose(sentence(comment)) + (f" Example: `{path.rpartition('.')[2]}: {value}`" if value else "")
@@ -187,13 +202,17 @@ def configuration(schema, example_path):
 
 # ---- Metrics, from a running node; alerts, from deploy/alerts.yaml ----
 
+
 def metrics(page):
     groups = {"Strongroom": [], "Process and etcd-compatible metrics": []}
-    for name, text, kind, samples in sorted(re.findall(r"^# HELP (\S+) (.*)\n# TYPE \1 (\w+)\n((?:[^#].*\n)*)", page, re.M)):
+    for name, text, kind, samples in sorted(
+        re.findall(r"^# HELP (\S+) (.*)\n# TYPE \1 (\w+)\n((?:[^#].*\n)*)", page, re.M)
+    ):
         labels = ", ".join(dict.fromkeys(label for label in re.findall(r'[{,](\w+)="', samples) if label != "le"))
         series = f"{name}{{{labels}}}" if labels else name
         groups["Strongroom" if name.startswith("strongroom_") else "Process and etcd-compatible metrics"].append(
-            f"### {name.removeprefix('strongroom_')}\n\n{prose(text)}\\\n*{kind}* `{series.replace('{', ' {')}`")
+            f"### {name.removeprefix('strongroom_')}\n\n{prose(text)}\\\n*{kind}* `{series.replace('{', ' {')}`"
+        )
     for title, entries in groups.items():
         yield from (f"## {title}", *entries)
 
@@ -217,6 +236,7 @@ def alerts(rules):
 
 
 # ---- Errors, limits, and the library, from their headers ----
+
 
 def errors(declared):
     for code in sorted({error["code"] for error in declared} - {"OK"}):
@@ -255,8 +275,12 @@ def limits(header, values):
         if heading:
             yield f"## {heading}"
         names = [name for name in re.findall(r"^#define (\w+)", code, re.M) if name in values]
-        shown = [f"`{name}` = **" + (duration if "_MS" in name else size if "BYTES" in name else "{:,}".format)(values[name]) + "**"
-                 for name in names]
+        shown = [
+            f"`{name}` = **"
+            + (duration if "_MS" in name else size if "BYTES" in name else "{:,}".format)(values[name])
+            + "**"
+            for name in names
+        ]
         if shown:
             yield "\\\n".join([*shown, comment] if comment else shown)
 

@@ -29,14 +29,28 @@ def reserve_port(stack):
 
 def configuration(work, name, addresses):
     tls = {"certificate": f"{work}/{name}.crt", "private_key": f"{work}/{name}.key", "ca": f"{work}/ca.crt"}
-    members = [{"name": role, "zone": role, "region": role, "role": role, "peer_address": own["peer"],
-                "client_urls": [f"https://{own['client']}"]} for role, own in addresses.items()]
+    members = [
+        {
+            "name": role,
+            "zone": role,
+            "region": role,
+            "role": role,
+            "peer_address": own["peer"],
+            "client_urls": [f"https://{own['client']}"],
+        }
+        for role, own in addresses.items()
+    ]
     return {
         "name": name,
         "data_dir": f"{work}/{name}",
         "encryption": {"master_key": {"file": f"{work}/master.key"}},
-        "cluster": {"name": "sample", "bootstrap_delay": 0, "failover_operators": ["failover"], "members": members,
-                    "initial_policy": f"{work}/policy.yaml"},
+        "cluster": {
+            "name": "sample",
+            "bootstrap_delay": 0,
+            "failover_operators": ["failover"],
+            "members": members,
+            "initial_policy": f"{work}/policy.yaml",
+        },
         "client": {"listen": addresses[name]["client"], "threads": 1, "tls": dict(tls)},
         "peer": {"listen": addresses[name]["peer"], "tls": dict(tls)},
         "admin": {"listen": addresses[name]["admin"]},
@@ -49,7 +63,9 @@ def configuration(work, name, addresses):
 
 def scrape(address):
     try:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{address}/metrics", timeout=10) as page:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+            f"http://{address}/metrics", timeout=10
+        ) as page:
             return page.read().decode()
     except OSError:
         return ""
@@ -59,30 +75,53 @@ def metrics(command, daemon):
     """Returns the voter's /metrics, once each of AWAITED has a series."""
     with contextlib.ExitStack() as stack:
         work = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        addresses = {name: {port: f"127.0.0.1:{reserve_port(stack)}" for port in ("client", "peer", "admin")}
-                     for name in ("voter", "standby")}
+        addresses = {
+            name: {port: f"127.0.0.1:{reserve_port(stack)}" for port in ("client", "peer", "admin")}
+            for name in ("voter", "standby")
+        }
         environment = {"PATH": os.environ["PATH"], "HOME": work}  # no profile, and no NOTIFY_SOCKET
-        for words in ("cert create-ca --dir .", "key generate master --out master.key", "key generate recovery --out recovery.pub",
-                      *(f"cert create-node {name} --dir . --ip 127.0.0.1" for name in addresses)):
+        for words in (
+            "cert create-ca --dir .",
+            "key generate master --out master.key",
+            "key generate recovery --out recovery.pub",
+            *(f"cert create-node {name} --dir . --ip 127.0.0.1" for name in addresses),
+        ):
             subprocess.run([command, *words.split()], cwd=work, env=environment, check=True, capture_output=True)
         (work / "target").mkdir()
         log = stack.enter_context(open(work / "log", "ab"))
         nodes = []
-        (work / "policy.yaml").write_text(yaml.safe_dump(
-            {"backup": {"recovery_keys": [f"{work}/recovery.pub"], "targets": [{"name": "sample", "url": f"file://{work}/target"}]}}))
+        (work / "policy.yaml").write_text(
+            yaml.safe_dump(
+                {
+                    "backup": {
+                        "recovery_keys": [f"{work}/recovery.pub"],
+                        "targets": [{"name": "sample", "url": f"file://{work}/target"}],
+                    }
+                }
+            )
+        )
         for name in addresses:
             (work / f"{name}.yaml").write_text(yaml.safe_dump(configuration(work, name, addresses)))
-            nodes.append(stack.enter_context(
-                subprocess.Popen([daemon, "--config", work / f"{name}.yaml"], env=environment, stderr=log)))
+            nodes.append(
+                stack.enter_context(
+                    subprocess.Popen([daemon, "--config", work / f"{name}.yaml"], env=environment, stderr=log)
+                )
+            )
             stack.callback(nodes[-1].kill)
         deadline = time.monotonic() + TIMEOUT_S
         while True:
             page = scrape(addresses["voter"]["admin"])
             missing = [name for name in AWAITED if f"\nstrongroom_{name}{{" not in page]
             if not missing:  # a call creates the series of its method
-                subprocess.run([command, "member", "list", "--node-config", work / "voter.yaml"], env=environment,
-                               check=True, capture_output=True)
+                subprocess.run(
+                    [command, "member", "list", "--node-config", work / "voter.yaml"],
+                    env=environment,
+                    check=True,
+                    capture_output=True,
+                )
                 return scrape(addresses["voter"]["admin"])
             if time.monotonic() > deadline or any(node.poll() is not None for node in nodes):
-                raise SystemExit(f"the sample cluster did not report {', '.join(missing)}:\n{(work / 'log').read_text()}")
+                raise SystemExit(
+                    f"the sample cluster did not report {', '.join(missing)}:\n{(work / 'log').read_text()}"
+                )
             time.sleep(0.1)

@@ -14,8 +14,7 @@ import threading
 import time
 
 import grpc
-from etcd3.etcdrpc import rpc_pb2 as pb
-from etcd3.etcdrpc import rpc_pb2_grpc
+from etcd3.etcdrpc import rpc_pb2 as pb, rpc_pb2_grpc
 
 from harness.admin import metric
 from harness.cluster import Cluster
@@ -27,8 +26,20 @@ TIMEOUT_S = 60
 ALL = {"key": b"jobs/", "range_end": b"jobs0"}
 MARKER = b"jobs/a/prefixed/" + b"0" * 32 + b"/"
 
-CALLS = ["attach", "attach_untaken", "copy", "put_previous", "compare", "count", "list", "sort", "past", "own_puts",
-         "read_only", "lease_keys"]
+CALLS = [
+    "attach",
+    "attach_untaken",
+    "copy",
+    "put_previous",
+    "compare",
+    "count",
+    "list",
+    "sort",
+    "past",
+    "own_puts",
+    "read_only",
+    "lease_keys",
+]
 DELETES = ["delete", "delete_previous", "revoke"]
 GENES = {
     "names": ["chunks", "common_prefix", "subjects"],
@@ -51,7 +62,7 @@ SIMPLEST = {name: values[0] for name, values in GENES.items()}
 def nested(ops):
     """Fits any number of operations into the limit of 128 for each path."""
     while len(ops) > 32:
-        ops = [pb.RequestOp(request_txn=pb.TxnRequest(success=ops[at:at + 32])) for at in range(0, len(ops), 32)]
+        ops = [pb.RequestOp(request_txn=pb.TxnRequest(success=ops[at : at + 32])) for at in range(0, len(ops), 32)]
     return ops
 
 
@@ -75,8 +86,14 @@ class Meter(threading.Thread):
         self.join()
 
     def apply_cpu_s(self):
-        return sum(int((task / "schedstat").read_text().split()[0]) for task in (self.proc / "task").iterdir()
-                   if (task / "comm").read_text() == "sr-storage\n") / 1e9
+        return (
+            sum(
+                int((task / "schedstat").read_text().split()[0])
+                for task in (self.proc / "task").iterdir()
+                if (task / "comm").read_text() == "sr-storage\n"
+            )
+            / 1e9
+        )
 
     def record(self, name, value):
         self.cost[name] = max(self.cost[name], round(value, 2))
@@ -85,7 +102,9 @@ class Meter(threading.Thread):
         entries, since_s = None, 0
         for tick in itertools.takewhile(lambda _: not self.done.wait(0.01), itertools.count()):
             with contextlib.suppress(OSError, TypeError):  # while the node starts, or after it has died
-                self.record("memory_mib", int(re.search(r"RssAnon:\s*(\d+)", (self.proc / "status").read_text())[1]) >> 10)
+                self.record(
+                    "memory_mib", int(re.search(r"RssAnon:\s*(\d+)", (self.proc / "status").read_text())[1]) >> 10
+                )
                 if tick % 8 == 0:
                     now_s, now_entries = self.apply_cpu_s(), metric(self.node, "apply_duration_seconds_count")
                     if now_entries != entries:
@@ -107,8 +126,11 @@ class Attacker:
 
     def key(self, i):
         padding, number = b"x" * self.plan["key_bytes"], b"%08x" % i
-        return {"chunks": MARKER + number + padding, "common_prefix": MARKER + padding + number,
-                "subjects": b"jobs/s/" + number + b"/" + padding}[self.plan["names"]]
+        return {
+            "chunks": MARKER + number + padding,
+            "common_prefix": MARKER + padding + number,
+            "subjects": b"jobs/s/" + number + b"/" + padding,
+        }[self.plan["names"]]
 
     def send(self, method, requests, concurrency):
         requests = iter(requests)
@@ -123,8 +145,14 @@ class Attacker:
 
     def write(self, op_of, numbers, op_bytes):
         size = max(1, min(4000, MIB // op_bytes))
-        self.send(self.kv.Txn, (pb.TxnRequest(success=nested([op_of(i) for i in numbers[at:at + size]]))
-                                for at in range(0, len(numbers), size)), 4)
+        self.send(
+            self.kv.Txn,
+            (
+                pb.TxnRequest(success=nested([op_of(i) for i in numbers[at : at + size]]))
+                for at in range(0, len(numbers), size)
+            ),
+            4,
+        )
 
     def store(self):
         """Stores the plan's data. Returns the revision before any of it was deleted."""
@@ -134,16 +162,23 @@ class Attacker:
         self.send(self.kv.Put, [pb.PutRequest(key=MARKER, lease=1)], 1)
         distinct = max(1, self.count // 50) if plan["history"] == "rewritten" else self.count
         for _ in range(self.count // distinct):
-            self.write(lambda i: put(key=self.key(i), value=value, lease=plan["leases"] and 1 + i % plan["leases"]),
-                       range(distinct), self.key_bytes + len(value))
+            self.write(
+                lambda i: put(key=self.key(i), value=value, lease=plan["leases"] and 1 + i % plan["leases"]),
+                range(distinct),
+                self.key_bytes + len(value),
+            )
         self.count, revision = distinct, self.revision
         if plan["history"] not in ("none", "rewritten"):
-            self.write(lambda i: pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=self.key(i))),
-                       [i for i in numbers if i % 10 or plan["history"] == "deleted"], self.key_bytes)
+            self.write(
+                lambda i: pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=self.key(i))),
+                [i for i in numbers if i % 10 or plan["history"] == "deleted"],
+                self.key_bytes,
+            )
         return revision
 
     def watch(self):
         """Opens watchers with previous values, and reads from every other one until the channel closes."""
+
         def drain(responses):
             with contextlib.suppress(grpc.RpcError):
                 for _ in responses:
@@ -160,16 +195,24 @@ class Attacker:
     def transaction(self, kind, past):
         width = self.plan["operations"]
         keys = [self.key(i) for i in range(min(width, self.count, MIB // self.key_bytes))]
-        puts = {"attach": {"lease": 1}, "attach_untaken": {"lease": 1}, "put_previous": {"prev_kv": True},
-                "copy": {"ignore_value": True, "ignore_lease": True}}
+        puts = {
+            "attach": {"lease": 1},
+            "attach_untaken": {"lease": 1},
+            "put_previous": {"prev_kv": True},
+            "copy": {"ignore_value": True, "ignore_lease": True},
+        }
         if kind in puts:
             ops = nested([put(key=key, **puts[kind]) for key in keys])
             return pb.TxnRequest(failure=ops) if kind == "attach_untaken" else pb.TxnRequest(success=ops)
         if kind == "compare":
             compare = pb.Compare(**ALL, target=pb.Compare.VALUE, result=pb.Compare.NOT_EQUAL, value=b"?")
             return pb.TxnRequest(success=nested([pb.RequestOp(request_txn=pb.TxnRequest(compare=[compare]))] * width))
-        fields = {"list": {}, "read_only": {}, "past": {"revision": past, "keys_only": True},
-                  "sort": {"limit": 1, "sort_order": pb.RangeRequest.ASCEND, "sort_target": pb.RangeRequest.VALUE}}
+        fields = {
+            "list": {},
+            "read_only": {},
+            "past": {"revision": past, "keys_only": True},
+            "sort": {"limit": 1, "sort_order": pb.RangeRequest.ASCEND, "sort_target": pb.RangeRequest.VALUE},
+        }
         ranges = [pb.RequestOp(request_range=pb.RangeRequest(**ALL, **fields.get(kind, {"count_only": True})))] * width
         if kind == "read_only":
             return pb.TxnRequest(success=ranges[:4])
@@ -184,8 +227,14 @@ class Attacker:
             self.send(self.lease.LeaseTimeToLive, [pb.LeaseTimeToLiveRequest(ID=1, keys=True)] * parts, parts)
         elif kind.startswith("delete"):
             bounds = [self.key(self.count * i // parts) for i in range(parts + 1)]
-            self.send(self.kv.DeleteRange, [pb.DeleteRangeRequest(key=key, range_end=end, prev_kv=kind != "delete")
-                                            for key, end in zip(bounds, bounds[1:])], parts)
+            self.send(
+                self.kv.DeleteRange,
+                [
+                    pb.DeleteRangeRequest(key=key, range_end=end, prev_kv=kind != "delete")
+                    for key, end in zip(bounds, bounds[1:])
+                ],
+                parts,
+            )
         else:
             self.send(self.kv.Txn, [self.transaction(kind, past)] * parts, parts)
 
@@ -198,8 +247,15 @@ def start_node(cluster):
     cluster.pki.client("root")
     cluster.caller = "root"
     cluster.start()
-    for line in ("role add jobs", "role grant-permission jobs readwrite jobs/ --prefix=true", "user add app --no-password",
-                 "user grant-role app jobs", "user add root --no-password", "user grant-role root root", "auth enable"):
+    for line in (
+        "role add jobs",
+        "role grant-permission jobs readwrite jobs/ --prefix=true",
+        "user add app --no-password",
+        "user grant-role app jobs",
+        "user add root --no-password",
+        "user grant-role root root",
+        "auth enable",
+    ):
         cluster.etcdctl(*line.split())
     return node
 
@@ -212,8 +268,9 @@ def run(plan, directory):
     """Runs the plan in the new directory, and returns its cost, with the names of LIMITS."""
     cost = dict.fromkeys(LIMITS, 0)
     directory.mkdir()
-    with contextlib.closing(Cluster(directory, 1, client={"request_timeout": f"{TIMEOUT_S}s"},
-                                    storage={"compression_min_bytes": 512})) as cluster:
+    with contextlib.closing(
+        Cluster(directory, 1, client={"request_timeout": f"{TIMEOUT_S}s"}, storage={"compression_min_bytes": 512})
+    ) as cluster:
         node = start_node(cluster)
         database = node.data_dir / "state/data.mdb"
         with Meter(node, cost), node.channel(client="app") as channel:
@@ -233,7 +290,9 @@ def run(plan, directory):
             node.start()
             with Meter(node, cost):
                 cluster.wait_ready()
-            unpaid = (database.stat().st_blocks - blocks) * 512 - DISK_BYTES_PER_BYTE_SENT * (attacker.sent_bytes - sent)
+            unpaid = (database.stat().st_blocks - blocks) * 512 - DISK_BYTES_PER_BYTE_SENT * (
+                attacker.sent_bytes - sent
+            )
             cost["disk_mib_per_call"] = max(0, round(unpaid / MIB / (attacker.calls - calls), 2))
     shutil.rmtree(directory)
     return cost

@@ -18,7 +18,7 @@ FORMAT = 2
 def varint(value):
     out = bytearray()
     while value >= 0x80:
-        out.append(value & 0x7f | 0x80)
+        out.append(value & 0x7F | 0x80)
         value >>= 7
     out.append(value)
     return bytes(out)
@@ -48,20 +48,18 @@ def frame(kind, fields, payload=b""):
 
 def speak_as(cluster, name, node, *frames):
     """Connects to @node as the member @name and sends @frames. The caller closes the returned stream."""
-    members = {member["name"]: member["ID"]
-               for member in cluster.etcdctl_json("member", "list")["members"]}
-    hello = frame(HELLO, {1: node.status().header.cluster_id, 2: members[name],
-                          3: members[node.name], 4: FORMAT, 5: 1, 7: 1})
-    stream = tls_connect(cluster, "peer", (cluster.pki.path(f"{name}.crt"),
-                                           cluster.pki.path(f"{name}.key")), node)
+    members = {member["name"]: member["ID"] for member in cluster.etcdctl_json("member", "list")["members"]}
+    hello = frame(
+        HELLO, {1: node.status().header.cluster_id, 2: members[name], 3: members[node.name], 4: FORMAT, 5: 1, 7: 1}
+    )
+    stream = tls_connect(cluster, "peer", (cluster.pki.path(f"{name}.crt"), cluster.pki.path(f"{name}.key")), node)
     stream.sendall(hello + b"".join(frames))
     return stream
 
 
 def forward(term, *commands):
     """Commands for the leader of a term."""
-    return frame(FORWARD, {1: 1, 2: [len(command) for command in commands], 3: term},
-                 b"".join(commands))
+    return frame(FORWARD, {1: 1, 2: [len(command) for command in commands], 3: term}, b"".join(commands))
 
 
 def fields_of(packed):
@@ -74,7 +72,7 @@ def fields_of(packed):
         while True:
             byte = packed[at]
             at += 1
-            value |= (byte & 0x7f) << shift
+            value |= (byte & 0x7F) << shift
             shift += 7
             if byte < 0x80:
                 return value
@@ -85,7 +83,7 @@ def fields_of(packed):
             fields[key >> 3] = number()
         else:
             size = 8 if key & 7 == 1 else number()
-            fields[key >> 3] = packed[at:at + size]
+            fields[key >> 3] = packed[at : at + size]
             at += size
     return fields
 
@@ -99,8 +97,7 @@ class Impostor:
         self.response = response
         self.greeted = 0
         self.context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        self.context.load_cert_chain(cluster.pki.path(f"{node.name}.crt"),
-                                     cluster.pki.path(f"{node.name}.key"))
+        self.context.load_cert_chain(cluster.pki.path(f"{node.name}.crt"), cluster.pki.path(f"{node.name}.key"))
         self.context.load_verify_locations(cluster.pki.path("ca.crt"))
         self.context.verify_mode = ssl.CERT_REQUIRED
         self.context.set_alpn_protocols(["strongroom-peer"])
@@ -109,11 +106,12 @@ class Impostor:
 
     def _greet(self, stream):
         stream.settimeout(WAIT_TIMEOUT_S)
-        size, = struct.unpack(">I", read(stream, 4))
+        (size,) = struct.unpack(">I", read(stream, 4))
         envelope = fields_of(read(stream, size)[4:])
         hello = fields_of(envelope[HELLO])
-        stream.sendall(frame(HELLO, {1: hello[1], 2: hello[3], 3: hello[2], 4: FORMAT, 5: 1,
-                                     7: hello[7], **self.response(hello)}))
+        stream.sendall(
+            frame(HELLO, {1: hello[1], 2: hello[3], 3: hello[2], 4: FORMAT, 5: 1, 7: hello[7], **self.response(hello)})
+        )
         self.greeted += 1
         self.reader(stream)
 
@@ -154,5 +152,8 @@ def rejected_count(node):
     """How many messages of other members a node has rejected."""
     url = f"http://127.0.0.1:{node.admin_port}/metrics"
     with urllib.request.urlopen(url, timeout=WAIT_TIMEOUT_S) as page:
-        return next(int(line.split()[1]) for line in page.read().decode().splitlines()
-                    if line.startswith("strongroom_peer_rejected_messages_total"))
+        return next(
+            int(line.split()[1])
+            for line in page.read().decode().splitlines()
+            if line.startswith("strongroom_peer_rejected_messages_total")
+        )

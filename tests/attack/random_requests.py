@@ -15,19 +15,59 @@ LEASE = 7  # a protected key is attached to it
 USERS = ["root", "officer", "app", "rota", "mallory"]
 ROLES = ["root", "care", "care", "rota", "rota", "extra", "export", "compact", "privacy-officer"]
 SUBJECTS = ["person/a/", "person/b/", "person/held/"]
-RANGES = [("person/a/summary", ""), ("person/b/summary", ""), ("person/a/letter", ""), ("notes/1", ""), ("rota/1", ""), ("rota/1", ""),
-          ("person/", "person0"), ("person/a/", "person/a0"), ("notes/", "notes0"), ("rota/", "rota0"), ("\0", "\0"), ("o", "q")]
-VALUES = {"user": USERS, "role": ROLES, "subject": SUBJECTS, "password": [PASSWORD], "reason": ["routine"], "case_name": ["inquest"],
-          "index": ["nhs", "probe"], "keys": ["person/*/summary", "person/a/summary", "notes/", "*/*/summary", "rota/"],
-          "paths": ["$.nhs", "$.safeguarding"], "values": ["1"], "value": ["1", '{"nhs": "1"}'], "content": ["safeguarding " * 100],
-          "lease": [0, LEASE, LEASE + 1], "TTL": [3600], "revision": [0, 0, 4, 8], "start_revision": [1], "zone": ["a", "d"],
-          "peer_address": ["127.0.0.1:1"], "peerURLs": ["https://127.0.0.1:1"], "kind": ["data", "backup"], "target": ["far"]}
-DECLARATIONS = [{"access.users[0].name": "rota", "access.users[0].roles[0]": "extra",
-                 "access.roles[0].name": "extra", "access.roles[0].read[0]": "person/"},
-                {"access.roles[0].name": "rota", "access.roles[0].readwrite[0]": ""},
-                {"access.users[0].name": "rota", "access.users[0].password": "true"},
-                {"access.prune": "true"},
-                {"indexes[0].name": "probe", "indexes[0].keys": "person/a/summary", "indexes[0].fields[0].paths[0]": "$.safeguarding"}]
+RANGES = [
+    ("person/a/summary", ""),
+    ("person/b/summary", ""),
+    ("person/a/letter", ""),
+    ("notes/1", ""),
+    ("rota/1", ""),
+    ("rota/1", ""),
+    ("person/", "person0"),
+    ("person/a/", "person/a0"),
+    ("notes/", "notes0"),
+    ("rota/", "rota0"),
+    ("\0", "\0"),
+    ("o", "q"),
+]
+VALUES = {
+    "user": USERS,
+    "role": ROLES,
+    "subject": SUBJECTS,
+    "password": [PASSWORD],
+    "reason": ["routine"],
+    "case_name": ["inquest"],
+    "index": ["nhs", "probe"],
+    "keys": ["person/*/summary", "person/a/summary", "notes/", "*/*/summary", "rota/"],
+    "paths": ["$.nhs", "$.safeguarding"],
+    "values": ["1"],
+    "value": ["1", '{"nhs": "1"}'],
+    "content": ["safeguarding " * 100],
+    "lease": [0, LEASE, LEASE + 1],
+    "TTL": [3600],
+    "revision": [0, 0, 4, 8],
+    "start_revision": [1],
+    "zone": ["a", "d"],
+    "peer_address": ["127.0.0.1:1"],
+    "peerURLs": ["https://127.0.0.1:1"],
+    "kind": ["data", "backup"],
+    "target": ["far"],
+}
+DECLARATIONS = [
+    {
+        "access.users[0].name": "rota",
+        "access.users[0].roles[0]": "extra",
+        "access.roles[0].name": "extra",
+        "access.roles[0].read[0]": "person/",
+    },
+    {"access.roles[0].name": "rota", "access.roles[0].readwrite[0]": ""},
+    {"access.users[0].name": "rota", "access.users[0].password": "true"},
+    {"access.prune": "true"},
+    {
+        "indexes[0].name": "probe",
+        "indexes[0].keys": "person/a/summary",
+        "indexes[0].fields[0].paths[0]": "$.safeguarding",
+    },
+]
 
 
 class Requests:
@@ -63,13 +103,31 @@ class Requests:
         if field.enum_type:
             return [value.number for value in field.enum_type.values]
         if field.name == "name" and path.endswith("Identity"):
-            return ["app", "leaver", "leaver"]  # test_identities.py has the revocation of the administrators who repair each round
+            return [
+                "app",
+                "leaver",
+                "leaver",
+            ]  # test_identities.py has the revocation of the administrators who repair each round
         if field.name == "name":
-            return (ROLES if "/Role" in path else USERS if "Auth/" in path else [self.member[0], "n9"] if "Cluster/" in path
-                    else ["person/a", "notes", "rota"] if "/v3" in path else VALUES["index"])
+            return (
+                ROLES
+                if "/Role" in path
+                else USERS
+                if "Auth/" in path
+                else [self.member[0], "n9"]
+                if "Cluster/" in path
+                else ["person/a", "notes", "rota"]
+                if "/v3" in path
+                else VALUES["index"]
+            )
         if field.name.lower() in ("id", "memberid", "member_id", "targetid"):
-            return ([LEASE, LEASE + 1] if "Lease/" in path else [self.get_policy().last_id] if "Policy/" in path
-                    else [self.member[1]])
+            return (
+                [LEASE, LEASE + 1]
+                if "Lease/" in path
+                else [self.get_policy().last_id]
+                if "Policy/" in path
+                else [self.member[1]]
+            )
         return VALUES.get(field.name, [])
 
     def fill(self, message, path, depth):
@@ -81,7 +139,11 @@ class Requests:
             if field.containing_oneof and field.name not in chosen:
                 continue
             if field.message_type:
-                if depth < 3 and (field.containing_oneof or field.name == "fields" or self.random.random() < (0.5 if is_repeated else 0.8)):
+                if depth < 3 and (
+                    field.containing_oneof
+                    or field.name == "fields"
+                    or self.random.random() < (0.5 if is_repeated else 0.8)
+                ):
                     inner = getattr(message, field.name)
                     self.fill(inner.add() if is_repeated else inner, path, depth + 1)
                 continue

@@ -27,8 +27,7 @@ class StallingClient:
         of zeros."""
         body = sent if isinstance(sent, bytes) else b"\0" * sent
         number, self.next_id = self.next_id, self.next_id + 2
-        headers = (b"\x83\x87" + b"\x04" + bytes([len(path)]) + path.encode() +
-                   b"\x0f\x10\x10application/grpc")
+        headers = b"\x83\x87" + b"\x04" + bytes([len(path)]) + path.encode() + b"\x0f\x10\x10application/grpc"
         message = struct.pack("!BI", 0, size) + body
         self.stream.sendall(frame(HEADERS, END_HEADERS, number, headers))
         self._send(number, message[:FIRST_WINDOW])
@@ -38,8 +37,9 @@ class StallingClient:
         return number
 
     def _send(self, number, data):
-        self.stream.sendall(b"".join(frame(DATA, 0, number, data[at:at + 16384])
-                                     for at in range(0, len(data), 16384)))
+        self.stream.sendall(
+            b"".join(frame(DATA, 0, number, data[at : at + 16384]) for at in range(0, len(data), 16384))
+        )
 
     def _wait_for_window(self, number):
         while True:
@@ -55,7 +55,7 @@ class StallingClient:
                 raise ConnectionError("the node has closed the connection")
             self.received += more
         kind, stream = self.received[3], struct.unpack("!I", self.received[5:9])[0]
-        self.received = self.received[9 + self._payload():]
+        self.received = self.received[9 + self._payload() :]
         return kind, stream
 
     def _payload(self):

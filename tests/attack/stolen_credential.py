@@ -28,8 +28,14 @@ from harness.admin import metric
 from harness.auth.protected import ADMINISTRATORS
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
-DISRUPTIVE = [path for path in REQUESTS if re.search("/(Alarm|Defragment|Rotate|MoveLeader|MemberUpdate|Drain|Seal)$", path)]
-CHANGES_ACCESS = [path for path in REQUESTS if re.search("Auth/.*(Add|Grant|Change|Disable)|Policy/(Apply|Confirm|Open)|Index/Create", path)]
+DISRUPTIVE = [
+    path for path in REQUESTS if re.search("/(Alarm|Defragment|Rotate|MoveLeader|MemberUpdate|Drain|Seal)$", path)
+]
+CHANGES_ACCESS = [
+    path
+    for path in REQUESTS
+    if re.search("Auth/.*(Add|Grant|Change|Disable)|Policy/(Apply|Confirm|Open)|Index/Create", path)
+]
 # These can wait forever. Abandoning one too early only weakens the search.
 WAITING, WAITING_TIMEOUT_S = re.compile("/(Watch|Observe|Lock|Campaign|LeaseKeepAlive)$"), 0.1
 KEYS = [f"{subject}summary" for subject in SUBJECTS] + ["notes/1"]
@@ -54,7 +60,10 @@ def ranges_in(message):
 
 
 def is_protected(key, end):
-    return any(key.startswith(prefix) or (key < prefix and (end == b"\0" or end > prefix)) for prefix in (b"person/", b"notes/"))
+    return any(
+        key.startswith(prefix) or (key < prefix and (end == b"\0" or end > prefix))
+        for prefix in (b"person/", b"notes/")
+    )
 
 
 class Search:
@@ -83,13 +92,19 @@ class Search:
 
     def honest(self, client, path, **fields):
         """Returns the packed response. The thief can cause an election, so an unavailable node is called again."""
+
         def attempt():
             try:
-                return [self.channels[client].unary_unary(path)(REQUESTS[path](**fields).SerializeToString(), timeout=WAIT_TIMEOUT_S)]
+                return [
+                    self.channels[client].unary_unary(path)(
+                        REQUESTS[path](**fields).SerializeToString(), timeout=WAIT_TIMEOUT_S
+                    )
+                ]
             except grpc.RpcError as error:
                 if error.code() != grpc.StatusCode.UNAVAILABLE:
                     raise
                 return None
+
         return wait_for(attempt, f"a response to {path}")[0]
 
     def command(self, client, line):
@@ -103,7 +118,9 @@ class Search:
         for version in (1, 2):
             for key in KEYS:
                 value = value_of(key, version)
-                response = self.honest("app", "/etcdserverpb.KV/Put", key=key.encode(), value=value, lease=LEASE if key == "notes/1" else 0)
+                response = self.honest(
+                    "app", "/etcdserverpb.KV/Put", key=key.encode(), value=value, lease=LEASE if key == "notes/1" else 0
+                )
                 self.versions.append((key, m.PutResponse.FromString(response).header.revision, value))
         self.versions += [(key, 0, value_of(key, 2)) for key in KEYS]
         (self.cluster.dir / "letter").write_text("SECRET<person/a/letter>")
@@ -137,7 +154,9 @@ class Search:
     def check_records(self):
         for key, revision, value in self.versions:
             try:
-                found = m.RangeResponse.FromString(self.honest("app", "/etcdserverpb.KV/Range", key=key.encode(), revision=revision)).kvs
+                found = m.RangeResponse.FromString(
+                    self.honest("app", "/etcdserverpb.KV/Range", key=key.encode(), revision=revision)
+                ).kvs
             except grpc.RpcError as error:
                 self.require(False, f"destroyed a version of {key} ({error.details()})")
             self.require([kv.value for kv in found] == [value], f"changed {key}")
@@ -156,15 +175,19 @@ class Search:
         """Makes a call, and checks what it reveals. Returns its first response, or None if it has failed."""
         client, token = credential
         stream = (channel or self.channels[client]).unary_stream(path)(
-            request.SerializeToString(), metadata=[("token", token)] if token else [],
-            timeout=WAITING_TIMEOUT_S if WAITING.search(path) else WAIT_TIMEOUT_S)
+            request.SerializeToString(),
+            metadata=[("token", token)] if token else [],
+            timeout=WAITING_TIMEOUT_S if WAITING.search(path) else WAIT_TIMEOUT_S,
+        )
         responses = []
         with contextlib.suppress(grpc.RpcError):
             responses.extend(stream)
         self.calls[path] += 1
         if responses:
             self.successes[path] += 1
-            self.trace.append(f"{client}{' with a login' if token else ''}: {path} {' '.join(str(request).split())[-200:]}")
+            self.trace.append(
+                f"{client}{' with a login' if token else ''}: {path} {' '.join(str(request).split())[-200:]}"
+            )
             self.check_success(path, request, responses[0])
         for key in re.findall(rb"SECRET<(.*?)>", b"".join(responses) + (stream.details() or "").encode()):
             self.require(self.is_opened(key) and credential == (self.thief, None), f"read {key.decode()}")
@@ -183,7 +206,10 @@ class Search:
         if path.endswith("Index/List"):
             for index in m.IndexListResponse.FromString(response).indexes:
                 if not index.keys.startswith("rota/") and not self.is_opened(index.keys.encode()):
-                    self.require(index.name == "nhs" and index.records + index.skipped == 0, f"learned from the index {index.name}")
+                    self.require(
+                        index.name == "nhs" and index.records + index.skipped == 0,
+                        f"learned from the index {index.name}",
+                    )
 
     def try_to_read(self):
         for credential in self.credentials():
@@ -197,7 +223,11 @@ class Search:
         if self.call(credential, path, request) is None or path not in CHANGES_ACCESS:
             return
         if getattr(request, "password", ""):
-            login = self.call((self.thief, None), "/etcdserverpb.Auth/Authenticate", m.AuthenticateRequest(name=request.name, password=PASSWORD))
+            login = self.call(
+                (self.thief, None),
+                "/etcdserverpb.Auth/Authenticate",
+                m.AuthenticateRequest(name=request.name, password=PASSWORD),
+            )
             if login is not None:
                 self.tokens[request.name] = m.AuthenticateResponse.FromString(login).token
         self.try_to_read()
@@ -208,7 +238,13 @@ class Search:
                 self.call((self.thief, None), path, self.requests.build(path), channel)
         # With an alarm, all later calls would fail for that reason alone.
         for alarm in m.AlarmResponse.FromString(self.honest(self.first, "/etcdserverpb.Maintenance/Alarm")).alarms:
-            self.honest(self.first, "/etcdserverpb.Maintenance/Alarm", action="DEACTIVATE", memberID=alarm.memberID, alarm=alarm.alarm)
+            self.honest(
+                self.first,
+                "/etcdserverpb.Maintenance/Alarm",
+                action="DEACTIVATE",
+                memberID=alarm.memberID,
+                alarm=alarm.alarm,
+            )
         self.replicas -= 1  # one administrator may remove a node that is down
 
     def run(self, rounds):

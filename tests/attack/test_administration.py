@@ -10,17 +10,16 @@ NOWHERE = "127.0.0.1:1"
 
 def test_member_update_rejects_unreachable_addresses(cluster):
     """Two such updates would cost a three-node cluster its quorum permanently."""
-    ids = {member["name"]: f"{member['ID']:x}"
-           for member in cluster.etcdctl_json("member", "list")["members"]}
+    ids = {member["name"]: f"{member['ID']:x}" for member in cluster.etcdctl_json("member", "list")["members"]}
     for name in ("n1", "n2"):
-        result = cluster.etcdctl("member", "update", ids[name], f"--peer-urls=https://{NOWHERE}",
-                                 check=False)
+        result = cluster.etcdctl("member", "update", ids[name], f"--peer-urls=https://{NOWHERE}", check=False)
         assert result.returncode != 0 and "is unreachable" in result.stderr
         result = cluster.strongroom("member", "update", name, "--peer-address", NOWHERE, "--force", check=False)
         assert result.returncode != 0 and "is unreachable" in result.stderr
     # Another member's address is rejected too.
-    result = cluster.strongroom("member", "update", "n1", "--peer-address",
-                                f"localhost:{cluster.nodes[1].peer_port}", check=False)
+    result = cluster.strongroom(
+        "member", "update", "n1", "--peer-address", f"localhost:{cluster.nodes[1].peer_port}", check=False
+    )
     assert result.returncode != 0
     cluster.still_serves()
 
@@ -33,8 +32,9 @@ def test_address_overrides_recover_a_cluster_whose_addresses_changed(cluster):
         assert node.stop() == 0
         node.peer_port = free_port()
     for node in cluster.nodes:
-        node.address_overrides = [{"name": other.name, "peer_address": other.peer_address}
-                       for other in cluster.nodes if other is not node]
+        node.address_overrides = [
+            {"name": other.name, "peer_address": other.peer_address} for other in cluster.nodes if other is not node
+        ]
         node.write_config()
         node.start()
     cluster.wait_ready()
@@ -66,14 +66,23 @@ def restricted(cluster):
     return cluster
 
 
-ADMIN_COMMANDS = (("member", "drain", "n1"), ("member", "remove", "n1", "--force"),
-         ("member", "update", "n1", "--peer-address", NOWHERE, "--force"),
-         ("member", "add", "n9", "--zone", "a", "--peer-address", "127.0.0.1:2"),
-         ("member", "promote", "n1"), ("backup", "create"))
-ETCD_ADMIN_COMMANDS = (("member", "remove", "1"), ("member", "add", "x", "--peer-urls=https://127.0.0.1:3"),
-              ("member", "update", "1", f"--peer-urls=https://{NOWHERE}"),
-              ("member", "promote", "1"), ("move-leader", "1"), ("compaction", "1"),
-              ("alarm", "disarm"))
+ADMIN_COMMANDS = (
+    ("member", "drain", "n1"),
+    ("member", "remove", "n1", "--force"),
+    ("member", "update", "n1", "--peer-address", NOWHERE, "--force"),
+    ("member", "add", "n9", "--zone", "a", "--peer-address", "127.0.0.1:2"),
+    ("member", "promote", "n1"),
+    ("backup", "create"),
+)
+ETCD_ADMIN_COMMANDS = (
+    ("member", "remove", "1"),
+    ("member", "add", "x", "--peer-urls=https://127.0.0.1:3"),
+    ("member", "update", "1", f"--peer-urls=https://{NOWHERE}"),
+    ("member", "promote", "1"),
+    ("move-leader", "1"),
+    ("compaction", "1"),
+    ("alarm", "disarm"),
+)
 
 
 def test_an_application_cannot_stop_or_change_the_cluster(restricted):
@@ -96,5 +105,7 @@ def test_an_application_cannot_stop_or_change_the_cluster(restricted):
     follower = cluster.followers()[0]
     cluster.strongroom("member", "drain", follower.name, client="admin")
     assert follower.wait_exit() == 0
-    wait_for(lambda: any("call denied: the client is not an administrator" in node.log()
-                         for node in cluster.nodes), "the audit event")
+    wait_for(
+        lambda: any("call denied: the client is not an administrator" in node.log() for node in cluster.nodes),
+        "the audit event",
+    )

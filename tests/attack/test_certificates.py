@@ -33,8 +33,7 @@ def wrong(shared, tmp_path_factory):
 
 
 @pytest.mark.parametrize("port", ["client", "peer"])
-@pytest.mark.parametrize("what", ["none", "another CA", "expired", "not yet valid",
-                                  "for servers only"])
+@pytest.mark.parametrize("what", ["none", "another CA", "expired", "not yet valid", "for servers only"])
 def test_invalid_certificates_are_rejected(shared, wrong, port, what):
     try:
         with tls_connect(shared, port, wrong[what]) as stream:

@@ -8,7 +8,7 @@ import zlib
 import pytest
 
 from attack.member import MEMBERS, Impostor, forward, frame, message, rejected_count, speak_as
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 
 REMOVED = 1  # one of the rejection codes in Hello
 SUPERSEDED = 20  # a field of Envelope
@@ -36,8 +36,7 @@ def test_a_removal_claim_from_one_member_is_ignored(cluster, compromised):
 
     with Impostor(cluster, compromised, reject):
         for node in rest:
-            wait_for(lambda node=node: "reports that this member was removed" in node.log(),
-                     "it to hear the lie")
+            wait_for(lambda node=node: "reports that this member was removed" in node.log(), "it to hear the lie")
         assert cluster.get("k") == "v"
         for node in rest:  # the claim was not persisted either
             assert node.stop() == 0
@@ -51,11 +50,17 @@ def test_a_removal_claim_from_one_member_is_ignored(cluster, compromised):
 
 def test_a_successor_is_ignored_without_standbys(cluster, compromised):
     leader = cluster.wait_leader()
-    promotion = b"".join([fixed64(1, leader.status().header.cluster_id), fixed64(2, 1), message({3: "r", 5: 1 << 20}),
-                          fixed64(12, 1)])
+    promotion = b"".join(
+        [fixed64(1, leader.status().header.cluster_id), fixed64(2, 1), message({3: "r", 5: 1 << 20}), fixed64(12, 1)]
+    )
     before = rejected_count(leader)
-    with speak_as(cluster, compromised.name, leader, frame(SUPERSEDED, {1: promotion}),
-                  forward(leader.status().raftTerm, b"garbage")):
+    with speak_as(
+        cluster,
+        compromised.name,
+        leader,
+        frame(SUPERSEDED, {1: promotion}),
+        forward(leader.status().raftTerm, b"garbage"),
+    ):
         wait_for(lambda: rejected_count(leader) > before, "it to receive both")
     assert "has a successor" not in leader.log()
     cluster.still_serves()
@@ -72,9 +77,22 @@ def test_the_data_of_a_removed_node_can_be_recovered(cluster, compromised, tmp_p
     mark_removed(node.data_dir / "format", 1)  # removed according to its own log; the data is still readable
     old, node.data_dir = node.data_dir, tmp_path / "new"
     node.write_config()
-    report = subprocess.run([STRONGROOM, "cluster", "recover", "--config", node.config_path, "--from-dir",
-                             f"{old}={node.master_key_path}", "--report"], capture_output=True, text=True,
-                            timeout=WAIT_TIMEOUT_S, check=False)
+    report = subprocess.run(
+        [
+            STRONGROOM,
+            "cluster",
+            "recover",
+            "--config",
+            node.config_path,
+            "--from-dir",
+            f"{old}={node.master_key_path}",
+            "--report",
+        ],
+        capture_output=True,
+        text=True,
+        timeout=WAIT_TIMEOUT_S,
+        check=False,
+    )
     assert report.returncode == 0, report.stderr
     assert "most recent is" in report.stdout
     node.data_dir = old
@@ -91,8 +109,7 @@ def test_the_data_of_a_removed_node_can_be_recovered(cluster, compromised, tmp_p
 def mark_removed(path, how):
     """Sets removed= in DIR/format and updates the checksum on its last line."""
     lines = path.read_text().splitlines(keepends=True)
-    text = "".join(f"removed={how}\n" if line.startswith("removed=") else line
-                   for line in lines[:-1])
+    text = "".join(f"removed={how}\n" if line.startswith("removed=") else line for line in lines[:-1])
     name = lines[-1].split("=")[0]
     path.write_text(f"{text}{name}={zlib.crc32(text.encode()):08x}\n")
 
@@ -101,10 +118,8 @@ def test_forged_membership_does_not_rename_a_member(cluster, compromised):
     """n2 claims that n3 is named n2 and has an unreachable address."""
     leader = cluster.wait_leader()
     other = next(node for node in others(cluster, compromised) if node is not leader)
-    ids = {member["name"]: member["ID"]
-           for member in cluster.etcdctl_json("member", "list")["members"]}
-    record = {1: 1 << 40, 2: [message({1: ids[other.name], 2: compromised.name, 3: "z",
-                                       4: "127.0.0.1:1", 6: 1, 7: 3})]}
+    ids = {member["name"]: member["ID"] for member in cluster.etcdctl_json("member", "list")["members"]}
+    record = {1: 1 << 40, 2: [message({1: ids[other.name], 2: compromised.name, 3: "z", 4: "127.0.0.1:1", 6: 1, 7: 3})]}
     before = rejected_count(leader)
     lie = frame(MEMBERS, {1: message(record)})
     with speak_as(cluster, compromised.name, leader, lie, forward(leader.status().raftTerm, b"garbage")):

@@ -73,18 +73,31 @@ def report(fields, echo=bytes(8)):
 def lead(node, term, command):
     """Returns an AppendEntries that commits the command."""
     last = step(node, "Status")
-    batch = struct.pack(">BBHIQQQI", 0xb1, 1, 0, 1, term, 0, 0, len(command)) + command
-    return frame(APPEND, {1: term, 2: last.last_index, 3: last.last_term, 4: last.last_index + 1,
-                          5: message({1: term, 2: 1, 3: len(batch)})}, batch)
+    batch = struct.pack(">BBHIQQQI", 0xB1, 1, 0, 1, term, 0, 0, len(command)) + command
+    return frame(
+        APPEND,
+        {
+            1: term,
+            2: last.last_index,
+            3: last.last_term,
+            4: last.last_index + 1,
+            5: message({1: term, 2: 1, 3: len(batch)}),
+        },
+        batch,
+    )
 
 
 def test_it_cannot_act_as_the_leader(cluster):
     [n1] = cluster.primary
     term = n1.status().raftTerm
     with connect_as(cluster, cluster.standby_id, n1) as stream:
-        deliver(n1, stream, report({4: term, 11: struct.pack("<Q", cluster.standby_id), 12: 1}),
-                lead(n1, term + 1, ADD_ROLE),
-                frame(REQUEST_VOTE, {1: term + 2, 2: cluster.standby_id, 3: 1 << 40, 4: term + 1, 5: 1}))
+        deliver(
+            n1,
+            stream,
+            report({4: term, 11: struct.pack("<Q", cluster.standby_id), 12: 1}),
+            lead(n1, term + 1, ADD_ROLE),
+            frame(REQUEST_VOTE, {1: term + 2, 2: cluster.standby_id, 3: 1 << 40, 4: term + 1, 5: 1}),
+        )
     wait_for(lambda: cluster.can_read(n1), "the voter to serve")
     assert (cluster.etcdctl("role", "list").stdout, n1.status().raftTerm) == ("", term)
 
@@ -99,8 +112,12 @@ def test_it_cannot_invent_a_member(cluster):
             other.sendall(forward(term, ADD_ROLE) + forward(term, WRITE))
             wait_for(lambda: records(n1), "the write")
             assert cluster.etcdctl("role", "list").stdout == ""
-            deliver(n1, other, report({4: term, 11: struct.pack("<QQ", 7, cluster.standby_id)}),
-                    lead(n1, term + 1, ADD_ROLE))
+            deliver(
+                n1,
+                other,
+                report({4: term, 11: struct.pack("<QQ", 7, cluster.standby_id)}),
+                lead(n1, term + 1, ADD_ROLE),
+            )
             deliver(n1, stream, lead(n1, term + 1, ADD_ROLE))
     put(n1, b"a", b"1")
     assert n1.status().raftTerm == term
@@ -145,8 +162,15 @@ def test_it_cannot_log_in_as_a_user_without_a_password(cluster):
     cluster.etcdctl("user", "grant-role", "root", "root", nodes=[n1])
     cluster.etcdctl("auth", "enable", nodes=[n1])
     token, before = "t" * 32, step(n1, "Status")
-    logins = [message({5: before.time_ms, 14: message({13: message(
-        {1: "root", 2: revision, 3: hashlib.sha256(token.encode()).digest()})})}) for revision in range(8)]
+    logins = [
+        message(
+            {
+                5: before.time_ms,
+                14: message({13: message({1: "root", 2: revision, 3: hashlib.sha256(token.encode()).digest()})}),
+            }
+        )
+        for revision in range(8)
+    ]
     marker = message({10: message({10: message({1: cluster.standby_id, 2: 1})})})  # its NOSPACE alarm
     with connect_as(cluster, cluster.standby_id, n1) as stream:
         stream.sendall(forward(before.term, *logins, marker))

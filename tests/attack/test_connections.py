@@ -26,14 +26,18 @@ def few(tmp_path):
         cluster.close()
 
 
-@pytest.mark.parametrize("words, source", [(b"", FAR), (HALF_A_HELLO, FAR), (b"", "127.0.0.1")],
-                         ids=["silent", "half-a-hello", "silent-from-next-door"])
+@pytest.mark.parametrize(
+    "words, source",
+    [(b"", FAR), (HALF_A_HELLO, FAR), (b"", "127.0.0.1")],
+    ids=["silent", "half-a-hello", "silent-from-next-door"],
+)
 def test_a_connection_flood_does_not_exhaust_descriptors(few, words, source):
     """The leader can still create log segments and accept clients and members."""
     leader = few.wait_leader()
     with contextlib.ExitStack() as stack:
-        floods = [stack.enter_context(Flood(leader, port, 1100, words, source, rate=500))
-                  for port in ("client", "peer")]
+        floods = [
+            stack.enter_context(Flood(leader, port, 1100, words, source, rate=500)) for port in ("client", "peer")
+        ]
         wait_for(lambda: all(flood.opened >= 1100 for flood in floods), "all connections")
         for _ in range(10):
             few.put("large", "v" * 120000)

@@ -12,11 +12,16 @@ from harness.runner.soak import seed_of_run, soak_only
 pytestmark = pytest.mark.skipif(is_sanitized(), reason="a sanitizer needs more memory")
 
 
-@pytest.mark.parametrize("genes", [
-    {"keys": 600000, "deletes": ("revoke",)},
-    {"value_bytes": 1000000, "compressible": True, "watchers": 1},
-    {"value_bytes": 60000, "compressible": True, "watchers": 50},
-    {"value_bytes": 1000000, "calls": ("copy",), "operations": 2000}], ids=["revocation", "watcher", "watchers", "copy"])
+@pytest.mark.parametrize(
+    "genes",
+    [
+        {"keys": 600000, "deletes": ("revoke",)},
+        {"value_bytes": 1000000, "compressible": True, "watchers": 1},
+        {"value_bytes": 60000, "compressible": True, "watchers": 50},
+        {"value_bytes": 1000000, "calls": ("copy",), "operations": 2000},
+    ],
+    ids=["revocation", "watcher", "watchers", "copy"],
+)
 def test_a_small_call_cannot_exhaust_the_memory(tmp_path, genes):
     cost = cost_fuzzer.run({**cost_fuzzer.SIMPLEST, **genes}, tmp_path / "plan")
     assert 0 < cost["memory_mib"] <= cost_fuzzer.LIMITS["memory_mib"]

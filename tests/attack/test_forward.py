@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that invalid commands forwarded by a compromised member never enter the Raft log."""
 
-
 import pytest
 
 from attack.member import forward, message, rejected_count, speak_as

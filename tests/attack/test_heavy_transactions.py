@@ -17,8 +17,7 @@ def node(tmp_path_factory):
 
 
 def compare_all():
-    return rpc_pb2.Compare(**EVERYTHING, target=rpc_pb2.Compare.VERSION,
-                           result=rpc_pb2.Compare.GREATER, version=0)
+    return rpc_pb2.Compare(**EVERYTHING, target=rpc_pb2.Compare.VERSION, result=rpc_pb2.Compare.GREATER, version=0)
 
 
 def processor_time(node, request):
@@ -30,10 +29,14 @@ def processor_time(node, request):
         return error, cpu_seconds(node) - before
 
 
-@pytest.mark.parametrize("scanning", [
-    lambda scans: rpc_pb2.TxnRequest(compare=[compare_all()] * scans, success=[put_op(b"x")]),
-    lambda scans: rpc_pb2.TxnRequest(success=[first_op(rpc_pb2.RangeRequest.VALUE)] * scans + [put_op(b"x")])],
-    ids=["compares", "sorted"])
+@pytest.mark.parametrize(
+    "scanning",
+    [
+        lambda scans: rpc_pb2.TxnRequest(compare=[compare_all()] * scans, success=[put_op(b"x")]),
+        lambda scans: rpc_pb2.TxnRequest(success=[first_op(rpc_pb2.RangeRequest.VALUE)] * scans + [put_op(b"x")]),
+    ],
+    ids=["compares", "sorted"],
+)
 def test_a_small_transaction_cannot_hold_up_all_writes(node, scanning, record_property):
     assert scanning(127).ByteSize() < 4096
     error, two_scans_s = processor_time(node, scanning(2))

@@ -12,8 +12,18 @@ import pytest
 from attack.tools import listen, tls_connect
 from harness import http2
 from harness.cluster import WAIT_TIMEOUT_S
-from harness.http2 import (CONTINUATION, END_HEADERS, END_STREAM, HEADERS, INITIAL_WINDOW_SIZE, PING, PREFACE,
-                           RST_STREAM, frame, settings)
+from harness.http2 import (
+    CONTINUATION,
+    END_HEADERS,
+    END_STREAM,
+    HEADERS,
+    INITIAL_WINDOW_SIZE,
+    PING,
+    PREFACE,
+    RST_STREAM,
+    frame,
+    settings,
+)
 
 RANGE = b"/etcdserverpb.KV/Range"
 MIB = 1 << 20
@@ -36,8 +46,7 @@ def resident(node):
 
 @pytest.fixture
 def stream(shared, node):
-    with tls_connect(shared, "client", (shared.pki.path("app.crt"), shared.pki.path("app.key")),
-                     node) as stream:
+    with tls_connect(shared, "client", (shared.pki.path("app.crt"), shared.pki.path("app.key")), node) as stream:
         stream.sendall(PREFACE + settings())
         yield stream
 
@@ -60,8 +69,11 @@ def expect_end(stream):
 def test_rapid_reset(stream):
     """CVE-2023-44487: calls that are reset in the moment they are made. 4,096 at once are fine."""
     for call in range(1, 2 * 12000, 2):
-        if not send(stream, frame(HEADERS, END_HEADERS, call, http2.request(RANGE)) +
-                    frame(RST_STREAM, stream=call, payload=b"\0\0\0\x08")):
+        if not send(
+            stream,
+            frame(HEADERS, END_HEADERS, call, http2.request(RANGE))
+            + frame(RST_STREAM, stream=call, payload=b"\0\0\0\x08"),
+        ):
             break
     expect_end(stream)
 
@@ -82,8 +94,7 @@ def test_too_many_settings(stream):
     expect_end(stream)
 
 
-@pytest.mark.parametrize("what", [frame(PING, payload=b"12345678"), settings()],
-                         ids=["ping", "settings"])
+@pytest.mark.parametrize("what", [frame(PING, payload=b"12345678"), settings()], ids=["ping", "settings"])
 def test_unread_acknowledgments(stream, what):
     """Each frame requires an acknowledgment. More than 1,000 unsent ones close the connection."""
     send(stream, what * 100000)
@@ -93,12 +104,17 @@ def test_unread_acknowledgments(stream, what):
 def test_responses_read_byte_by_byte(shared, stream):
     """Responses of 1 MB go into windows of one byte. Once five are queued, which is more than a connection may have, its
     further calls must wait."""
+
     def get(calls):
         stream.sendall(b"".join(http2.call(call, RANGE, b"\x0a\x05large") for call in calls))
 
     def responses_until_ping():
         stream.sendall(frame(PING, payload=b"12345678"))
-        return [call for kind, _, call, _ in itertools.takewhile(lambda found: found[0] != PING, received) if kind == HEADERS]
+        return [
+            call
+            for kind, _, call, _ in itertools.takewhile(lambda found: found[0] != PING, received)
+            if kind == HEADERS
+        ]
 
     shared.etcdctl("put", "large", stdin="v" * 1000000)
     stream.sendall(settings((INITIAL_WINDOW_SIZE, 1)))

@@ -4,7 +4,7 @@
 import threading
 
 from harness.cluster import wait_for
-from harness.peer.join import REJECTION, JoinClient, request_join, has_joined, add_member_slot
+from harness.peer.join import REJECTION, JoinClient, add_member_slot, has_joined, request_join
 
 
 def trickle(joiners, ended):
@@ -21,8 +21,9 @@ def trickle(joiners, ended):
 
 def test_slow_requests_do_not_block_joining(cluster):
     node, _ = add_member_slot(cluster, "token")
-    joiners = [JoinClient(member, "app", cluster.pki)
-              for member in cluster.nodes if member is not node for _ in range(4)]
+    joiners = [
+        JoinClient(member, "app", cluster.pki) for member in cluster.nodes if member is not node for _ in range(4)
+    ]
     ended = threading.Event()
     thread = threading.Thread(target=trickle, args=(joiners, ended))
     thread.start()
@@ -39,8 +40,16 @@ def test_slow_requests_do_not_block_joining(cluster):
 def test_tokens_cannot_be_guessed(cluster):
     node, token = add_member_slot(cluster, "token")
     member = cluster.nodes[0]
-    guesses = [b"", token[:-1], token + b"0", token[::-1], token.swapcase(), b"\0" * 32,
-               b"0" * 4000, *(b"%032x" % guess for guess in range(20))]
+    guesses = [
+        b"",
+        token[:-1],
+        token + b"0",
+        token[::-1],
+        token.swapcase(),
+        b"\0" * 32,
+        b"0" * 4000,
+        *(b"%032x" % guess for guess in range(20)),
+    ]
     for guess in guesses:
         assert request_join(member, node, guess)[REJECTION]
     intruder = JoinClient(member, "app", cluster.pki)  # the right token, and another's certificate

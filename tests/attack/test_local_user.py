@@ -34,8 +34,12 @@ def open_to_all():
 
 def as_other_user(*command):
     # Avoid user=: Python would fork, and gRPC's fork handlers can crash this process.
-    return subprocess.run(["setpriv", f"--reuid={OTHER_UID}", f"--regid={OTHER_UID}", "--clear-groups", *command],
-                          check=False, capture_output=True, timeout=WAIT_TIMEOUT_S)
+    return subprocess.run(
+        ["setpriv", f"--reuid={OTHER_UID}", f"--regid={OTHER_UID}", "--clear-groups", *command],
+        check=False,
+        capture_output=True,
+        timeout=WAIT_TIMEOUT_S,
+    )
 
 
 def test_files_of_a_node_are_its_own(open_to_all):

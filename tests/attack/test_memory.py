@@ -87,7 +87,8 @@ def test_unread_responses(node, record_property):
     check_others(node)
     with node.channel() as channel:  # a client that reads its responses is served once memory is available
         response = rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=LONG_TIMEOUT_S)
+            rpc_pb2.RangeRequest(key=b"k", range_end=b"l"), timeout=LONG_TIMEOUT_S
+        )
         assert response.count == 20
     held = most_mib(node) - before
     record_property("figures", f"{held} MiB for 1800 MiB of responses")

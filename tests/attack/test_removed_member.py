@@ -27,7 +27,7 @@ def backup_cluster(tmp_path):
 def encrypted_for(backup_cluster):
     """Returns the key ID of each full backup, oldest first."""
     paths = sorted(backup_cluster.target.glob("*/full/*.sra"), key=lambda path: path.name)
-    return [path.read_bytes()[HEADER + 1:HEADER + 9] for path in paths]
+    return [path.read_bytes()[HEADER + 1 : HEADER + 9] for path in paths]
 
 
 def test_a_removed_member_cannot_open_later_backups(backup_cluster):
@@ -40,12 +40,13 @@ def test_a_removed_member_cannot_open_later_backups(backup_cluster):
     cluster.strongroom("member", "remove", gone.name, "--force")
     assert gone.wait_exit() == 3
     left = [node for node in cluster.nodes if node is not gone]
-    wait_for(lambda: any("rotated the backup secret" in node.log() for node in left),
-             "other keys")
+    wait_for(lambda: any("rotated the backup secret" in node.log() for node in left), "other keys")
     cluster.put("after", "2", nodes=left)
     cluster.strongroom("backup", "create", nodes=left)
-    listed = wait_for(lambda: len(found := backup_cluster.list()) >= 2 and found[-1]["test_passed"] and found,
-                      "another snapshot, and its restore test")
+    listed = wait_for(
+        lambda: len(found := backup_cluster.list()) >= 2 and found[-1]["test_passed"] and found,
+        "another snapshot, and its restore test",
+    )
     keys = encrypted_for(backup_cluster)
     assert len(keys) >= 2 and keys[0] != keys[-1], listed
 
@@ -64,8 +65,12 @@ def signer(backed_up):
 
 def sign_again(node, manifest, sequence, revision):
     """Forges a manifest with the disk and master key of a removed member."""
-    return subprocess.run([BUILD / "tests" / "attack" / "sign_again", node.config_path, manifest,
-                           str(sequence), str(revision)], check=True, capture_output=True, text=True)
+    return subprocess.run(
+        [BUILD / "tests" / "attack" / "sign_again", node.config_path, manifest, str(sequence), str(revision)],
+        check=True,
+        capture_output=True,
+        text=True,
+    )
 
 
 def test_a_removed_member_cannot_sign_later_backups(backed_up, tmp_path):
@@ -88,6 +93,7 @@ def test_a_removed_member_cannot_sign_later_backups(backed_up, tmp_path):
 
     def manifests():
         return sorted(backed_up.target.glob("*/full/*.srm"))
+
     wait_for(lambda: len(manifests()) >= 2, "a snapshot by the new key")
     sign_again(gone, manifests()[0], 99, after + 1000)
 

@@ -32,13 +32,23 @@ def test_no_sequence_of_calls_reads_or_destroys_a_record(tmp_path, thief, record
         search.run(200 if SOAK else ROUNDS)
     assert set(search.calls) == set(SERVED)
     assert len(search.successes) > len(SERVED) / 3, "most requests are invalid"
-    record_property("figures", f"{search.calls.total()} calls of {len(search.calls)} methods, "
-                               f"{search.successes.total()} successful calls of {len(search.successes)} methods")
+    record_property(
+        "figures",
+        f"{search.calls.total()} calls of {len(search.calls)} methods, "
+        f"{search.successes.total()} successful calls of {len(search.successes)} methods",
+    )
 
 
-@pytest.mark.parametrize("rule, thief, violation", [
-    ("root", "root", "read"), ("grants", "root", "read|learned"), ("indexes", "officer", "learned from the index"),
-    ("replicas", "officer", "removed a replica"), ("history", "officer", "destroyed a version")])
+@pytest.mark.parametrize(
+    "rule, thief, violation",
+    [
+        ("root", "root", "read"),
+        ("grants", "root", "read|learned"),
+        ("indexes", "officer", "learned from the index"),
+        ("replicas", "officer", "removed a replica"),
+        ("history", "officer", "destroyed a version"),
+    ],
+)
 def test_the_search_finds_each_rule_that_is_removed(tmp_path, rule, thief, violation):
     with searching(tmp_path, thief, thief, rule) as search, pytest.raises(Violation, match=f"^{thief} ({violation})"):
         search.run(5 * ROUNDS)  # it usually stops in the first

@@ -43,19 +43,52 @@ class Issuer:
     def _openssl(self, *words):
         subprocess.run(["openssl", *words], cwd=self.dir, check=True, capture_output=True)
 
-    def make(self, file, name, dns=(), begins="20200101000000Z", ends="20400101000000Z",
-             usage="clientAuth,serverAuth"):
+    def make(self, file, name, dns=(), begins="20200101000000Z", ends="20400101000000Z", usage="clientAuth,serverAuth"):
         """file.crt and file.key, for the common name name; returns their paths."""
         names = ",".join(f"DNS:{one}" for one in dns)
         (self.dir / "extensions").write_text(
-            (f"subjectAltName={names}\n" if dns else "") + f"extendedKeyUsage={usage}\n")
-        self._openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-                      "-nodes", "-utf8", "-keyout", f"{file}.key", "-subj", f"/CN={name}",
-                      "-config", "ca.cnf", "-out", f"{file}.csr")
-        self._openssl("ca", "-batch", "-utf8", "-notext", "-config", "ca.cnf",
-                      "-cert", self.pki.path("ca.crt"), "-keyfile", self.pki.path("ca.key"),
-                      "-startdate", begins, "-enddate", ends, "-extfile", "extensions",
-                      "-in", f"{file}.csr", "-out", f"{file}.crt")
+            (f"subjectAltName={names}\n" if dns else "") + f"extendedKeyUsage={usage}\n"
+        )
+        self._openssl(
+            "req",
+            "-new",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-utf8",
+            "-keyout",
+            f"{file}.key",
+            "-subj",
+            f"/CN={name}",
+            "-config",
+            "ca.cnf",
+            "-out",
+            f"{file}.csr",
+        )
+        self._openssl(
+            "ca",
+            "-batch",
+            "-utf8",
+            "-notext",
+            "-config",
+            "ca.cnf",
+            "-cert",
+            self.pki.path("ca.crt"),
+            "-keyfile",
+            self.pki.path("ca.key"),
+            "-startdate",
+            begins,
+            "-enddate",
+            ends,
+            "-extfile",
+            "extensions",
+            "-in",
+            f"{file}.csr",
+            "-out",
+            f"{file}.crt",
+        )
         return str(self.dir / f"{file}.crt"), str(self.dir / f"{file}.key")
 
 
@@ -65,8 +98,9 @@ def port_of(node, port):
 
 def dial(node, port, source="127.0.0.1"):
     """Opens a TCP connection. A node treats each source address in 127.0.0.0/8 as a separate machine."""
-    return socket.create_connection((node.address, port_of(node, port)), timeout=WAIT_TIMEOUT_S,
-                                    source_address=(source, 0))
+    return socket.create_connection(
+        (node.address, port_of(node, port)), timeout=WAIT_TIMEOUT_S, source_address=(source, 0)
+    )
 
 
 def tls_connect(cluster, port, certificate=None, node=None, source="127.0.0.1"):
@@ -77,8 +111,7 @@ def tls_connect(cluster, port, certificate=None, node=None, source="127.0.0.1"):
         context.load_cert_chain(*certificate)
     if ALPN[port]:
         context.set_alpn_protocols(list(ALPN[port]))
-    return context.wrap_socket(dial(node or cluster.nodes[0], port, source),
-                               server_hostname="localhost")
+    return context.wrap_socket(dial(node or cluster.nodes[0], port, source), server_hostname="localhost")
 
 
 def listen(stream):

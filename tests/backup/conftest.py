@@ -49,6 +49,7 @@ def server_of(tmp_path_factory):
             raise skipped[name]
         started[name].wait_ready()
         return started[name]
+
     try:
         for name in "SeaweedFS", "Minio", "Rclone":
             started[name] = getattr(servers, name)(tmp_path_factory.mktemp(name))
@@ -65,10 +66,12 @@ def server_of(tmp_path_factory):
 @pytest.fixture(scope="session")
 def new_s3(ceph):
     """new_s3(directory): a target with a prefix in an empty bucket."""
+
     def make(directory):
         bucket = f"bucket-{next(bucket_numbers)}"
         ceph.client().make_bucket(bucket)
         return S3Target(ceph, bucket, directory)
+
     return make
 
 
@@ -89,14 +92,15 @@ def locked(ceph, tmp_path):
 def role(ceph):
     """Creates a role that the test user may assume and that allows all S3 actions."""
     client = ceph.client()
-    trust = ('{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":'
-             '{"AWS":["arn:aws:iam:::user/strongroom"]},"Action":["sts:AssumeRole"]}]}')
-    policy = ('{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*",'
-              '"Resource":"arn:aws:s3:::*"}]}')
-    for query in ({"Action": "CreateRole", "RoleName": "uploader", "Path": "/",
-                   "AssumeRolePolicyDocument": trust},
-                  {"Action": "PutRolePolicy", "RoleName": "uploader", "PolicyName": "all",
-                   "PolicyDocument": policy}):
+    trust = (
+        '{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":'
+        '{"AWS":["arn:aws:iam:::user/strongroom"]},"Action":["sts:AssumeRole"]}]}'
+    )
+    policy = '{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"arn:aws:s3:::*"}]}'
+    for query in (
+        {"Action": "CreateRole", "RoleName": "uploader", "Path": "/", "AssumeRolePolicyDocument": trust},
+        {"Action": "PutRolePolicy", "RoleName": "uploader", "PolicyName": "all", "PolicyDocument": policy},
+    ):
         response = client.call("POST", "/", query)
         assert response.status == 200, response.body
     return "uploader"

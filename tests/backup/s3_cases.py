@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Test cases for an S3 target on a real server over TLS, verified with independent clients. test_s3.py runs them on
 Ceph and test_swift.py on OpenStack Swift. The cases for all kinds of targets are in cloud/test_conformance.py."""
+
 import concurrent.futures
 import time
 
@@ -10,8 +11,8 @@ from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY
 from harness.backup.proxy import Faults, error
 from harness.backup.target import MIB, noise
 
-
 # ---- Uploads and downloads ----
+
 
 def test_independent_client(s3):
     """s3cmd lists and fetches what was put, and what s3cmd puts is read."""
@@ -49,19 +50,29 @@ def test_lists_in_pages(s3):
 def test_settings_of_objects(s3):
     """Uses a storage class that the server supports, and checksums, which it ignores."""
     for name, size in (("small", 1000), ("large", 6 * MIB)):
-        outcome = s3.put(name, noise(size), storage_class="STANDARD", checksum_sha256=1,
-                         part_bytes=5 * MIB)
+        outcome = s3.put(name, noise(size), storage_class="STANDARD", checksum_sha256=1, part_bytes=5 * MIB)
         assert outcome.status == "OK" and s3.stored(name) == noise(size)
 
 
 def test_settings_that_this_server_lacks(s3):
     """The headers for server-side encryption are sent and signed."""
-    wanted = {"x-amz-server-side-encryption": "aws:kms", "x-amz-storage-class": "GLACIER_IR",
-              "x-amz-server-side-encryption-aws-kms-key-id": "arn:aws:kms:eu-1:1:key/a-b"}
+    wanted = {
+        "x-amz-server-side-encryption": "aws:kms",
+        "x-amz-storage-class": "GLACIER_IR",
+        "x-amz-server-side-encryption-aws-kms-key-id": "arn:aws:kms:eu-1:1:key/a-b",
+    }
     with Faults(s3.ceph, lambda request: error(501, "NotImplemented")) as faults:
         for size in (1, 6 * MIB):
-            s3.put("a", noise(size), endpoint=faults.endpoint, part_bytes=5 * MIB, replace=1, sse=2,
-                   sse_kms_key="arn:aws:kms:eu-1:1:key/a-b", storage_class="GLACIER_IR")
+            s3.put(
+                "a",
+                noise(size),
+                endpoint=faults.endpoint,
+                part_bytes=5 * MIB,
+                replace=1,
+                sse=2,
+                sse_kms_key="arn:aws:kms:eu-1:1:key/a-b",
+                storage_class="GLACIER_IR",
+            )
     # Each request is retried without the ACL, in case that is the unsupported feature.
     assert [request.method for request in faults.seen] == ["PUT", "PUT", "POST", "POST"]
     for request in faults.seen:
@@ -71,32 +82,36 @@ def test_settings_that_this_server_lacks(s3):
 
 # ---- Credentials ----
 
+
 def test_credentials_of_a_file(s3):
-    path = s3.file("credentials", f"""
+    path = s3.file(
+        "credentials",
+        f"""
 [default]
 aws_access_key_id = unknown
 aws_secret_access_key = nothing
 [backup]
 aws_access_key_id={ACCESS_KEY}
 aws_secret_access_key = {SECRET_KEY}
-""".encode())
+""".encode(),
+    )
     path.chmod(0o600)
-    assert s3.run("probe", environment={}, credentials_file=path,
-                  profile="backup").status == "OK"
+    assert s3.run("probe", environment={}, credentials_file=path, profile="backup").status == "OK"
     assert s3.run("probe", environment={}, credentials_file=path).status == "REJECTED"
-    assert s3.run("probe", environment={}, credentials_file=path,
-                  profile="other").status == "REJECTED"
+    assert s3.run("probe", environment={}, credentials_file=path, profile="other").status == "REJECTED"
     path.chmod(0o644)
     outcome = s3.run("probe", environment={}, credentials_file=path, profile="backup")
     assert outcome.status == "REJECTED" and "chmod 0600" in outcome.message
 
 
 def test_credentials_of_a_command(s3):
-    text = (f'{{"Version": 1, "AccessKeyId": "{ACCESS_KEY}", "SecretAccessKey": "'
-            + SECRET_KEY.replace("/", "\\/") + '", "Expiration": "2099-01-01T00:00:00Z"}')
+    text = (
+        f'{{"Version": 1, "AccessKeyId": "{ACCESS_KEY}", "SecretAccessKey": "'
+        + SECRET_KEY.replace("/", "\\/")
+        + '", "Expiration": "2099-01-01T00:00:00Z"}'
+    )
     path = s3.file("response", text.encode())
-    assert s3.run("probe", environment={},
-                  credentials_command=f"cat {path}").status == "OK"
+    assert s3.run("probe", environment={}, credentials_command=f"cat {path}").status == "OK"
     outcome = s3.run("probe", environment={}, credentials_command=f"cat {path}; exit 3")
     assert outcome.status == "REJECTED" and "exit code 3" in outcome.message
 
@@ -106,8 +121,7 @@ def test_credentials_nowhere(s3):
     assert outcome.status == "REJECTED" and "AWS_ACCESS_KEY_ID" in outcome.message
 
 
-@pytest.mark.parametrize("changed", [
-    {"AWS_SECRET_ACCESS_KEY": "wrong"}, {"AWS_ACCESS_KEY_ID": "NOBODYKNOWSTHISONE"}])
+@pytest.mark.parametrize("changed", [{"AWS_SECRET_ACCESS_KEY": "wrong"}, {"AWS_ACCESS_KEY_ID": "NOBODYKNOWSTHISONE"}])
 def test_wrong_credentials(s3, changed):
     outcome = s3.put("a", b"x", environment={**s3.environment, **changed}, replace=1)
     assert outcome.status == "REJECTED"
@@ -140,14 +154,14 @@ def test_a_session_that_has_expired(s3, role):
     assert expired["AWS_SESSION_TOKEN"] not in outcome.text
     good = session_environment(s3.client.assume_role(role))
     for name, keys in (("first", expired), ("second", good)):
-        s3.file(name, "\n".join(f"{key.lower()} = {value}" for key, value in keys.items())
-                .encode())
+        s3.file(name, "\n".join(f"{key.lower()} = {value}" for key, value in keys.items()).encode())
     command = f"cd {s3.dir}; test -e used && cat second || {{ touch used; cat first; }}"
     outcome = s3.put("a", b"x", environment={}, credentials_command=command)
     assert outcome.status == "OK" and outcome.retries == 1
 
 
 # ---- Residency ----
+
 
 def test_residency(s3):
     allowed = f"eu-west-9,{REGION}"
@@ -159,6 +173,7 @@ def test_residency(s3):
 
 
 # ---- Misconfiguration and cleanup ----
+
 
 def test_an_untrusted_server_certificate(s3):
     outcome = s3.run("probe", ca_file="/etc/ssl/certs/ca-certificates.crt")
@@ -183,9 +198,11 @@ def test_the_bucket_owner_reads_uploads_of_another_account(ceph, s3):
     ceph.add_user("owner", "OWNERACCESSKEY000001", SECRET_KEY)
     owner = ceph.client("OWNERACCESSKEY000001")
     owner.make_bucket("owned")
-    policy = ('{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":'
-              '{"AWS":["arn:aws:iam:::user/strongroom"]},"Action":["s3:*"],'
-              '"Resource":["arn:aws:s3:::owned","arn:aws:s3:::owned/*"]}]}')
+    policy = (
+        '{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":'
+        '{"AWS":["arn:aws:iam:::user/strongroom"]},"Action":["s3:*"],'
+        '"Resource":["arn:aws:s3:::owned","arn:aws:s3:::owned/*"]}]}'
+    )
     assert owner.call("PUT", "/owned", {"policy": ""}, policy.encode()).status in (200, 204)
     for name, size in (("small", 100), ("parts", 6 * MIB)):
         outcome = s3.put(name, noise(size), url="s3://owned", part_bytes=5 * MIB)
@@ -201,7 +218,6 @@ def test_a_quota_that_is_reached(ceph, s3):
     client = ceph.client("SMALLACCESSKEY000001")
     client.make_bucket("small")
     environment = {**s3.environment, "AWS_ACCESS_KEY_ID": "SMALLACCESSKEY000001"}
-    outcome = s3.put("a", noise(11 * MIB), url="s3://small/x", environment=environment,
-                     part_bytes=5 * MIB)
+    outcome = s3.put("a", noise(11 * MIB), url="s3://small/x", environment=environment, part_bytes=5 * MIB)
     assert outcome.status == "NO_SPACE", outcome.text
     assert client.uploads("small") == [] and client.keys("small") == []

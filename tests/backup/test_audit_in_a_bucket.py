@@ -22,9 +22,24 @@ def test_the_audit_log_is_restored_from_a_bucket(new_s3, tmp_path):
         fleet.wait_backed_up(cluster.revision())
         fleet.destroy()
         del cluster.nodes[1:]
-        cluster.strongroom("backup", "restore", "--from", s3.url, "--endpoint", s3.ceph.endpoint, "--region", REGION,
-                           "--ca-file", s3.ceph.ca, "--credentials-file", tmp_path / "credentials",
-                           "--recovery-key", fleet.recovery_key, "--config", cluster.nodes[0].config_path)
+        cluster.strongroom(
+            "backup",
+            "restore",
+            "--from",
+            s3.url,
+            "--endpoint",
+            s3.ceph.endpoint,
+            "--region",
+            REGION,
+            "--ca-file",
+            s3.ceph.ca,
+            "--credentials-file",
+            tmp_path / "credentials",
+            "--recovery-key",
+            fleet.recovery_key,
+            "--config",
+            cluster.nodes[0].config_path,
+        )
         cluster.start()
         chaos.check(cluster, cluster.nodes[0])
         assert verify(cluster, "--anchor", head)

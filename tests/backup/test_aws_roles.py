@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Temporary credentials from AWS roles. STS is moto's; the metadata services are strict imitations."""
+
 import datetime
 import json
 import subprocess
@@ -17,8 +18,15 @@ ROLES = "/latest/meta-data/iam/security-credentials/"
 
 def credentials(number):
     expiry = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(hours=1)
-    return json.dumps({"Code": "Success", "AccessKeyId": f"KEY{number}", "SecretAccessKey": "never-shown",
-                       "Token": f"session-{number}", "Expiration": expiry.strftime("%Y-%m-%dT%H:%M:%SZ")}).encode()
+    return json.dumps(
+        {
+            "Code": "Success",
+            "AccessKeyId": f"KEY{number}",
+            "SecretAccessKey": "never-shown",
+            "Token": f"session-{number}",
+            "Expiration": expiry.strftime("%Y-%m-%dT%H:%M:%SZ"),
+        }
+    ).encode()
 
 
 def put_with(tmp_path, environment, expired=()):
@@ -33,8 +41,18 @@ def put_with(tmp_path, environment, expired=()):
 
     (tmp_path / "object").write_bytes(b"content")
     with serving(response) as endpoint:
-        outcome = outcome_of(start_tool("s3://bucket/prefix", "put", "name", tmp_path / "object", endpoint=endpoint,
-                                        region="eu-west-2", max_attempts=2, environment=environment))
+        outcome = outcome_of(
+            start_tool(
+                "s3://bucket/prefix",
+                "put",
+                "name",
+                tmp_path / "object",
+                endpoint=endpoint,
+                region="eu-west-2",
+                max_attempts=2,
+                environment=environment,
+            )
+        )
     assert "never-shown" not in outcome.text
     return outcome, seen
 
@@ -53,20 +71,32 @@ def test_an_instance_role_is_renewed_when_it_has_expired(tmp_path):
         return (200, {}, b"backups\n") if path == ROLES else (404, {}, b"")
 
     with serving(metadata) as endpoint:
-        outcome, seen = put_with(tmp_path, {"AWS_EC2_METADATA_SERVICE_ENDPOINT": endpoint + "/",
-                                            "AWS_EC2_METADATA_DISABLED": ""}, expired=["KEY0"])
+        outcome, seen = put_with(
+            tmp_path,
+            {"AWS_EC2_METADATA_SERVICE_ENDPOINT": endpoint + "/", "AWS_EC2_METADATA_DISABLED": ""},
+            expired=["KEY0"],
+        )
     assert outcome.status == "OK" and (seen[0], seen[-1]) == (("KEY0", "session-0"), ("KEY1", "session-1"))
 
 
 @pytest.mark.parametrize("token, status", [("pod-token\n", "OK"), ("another", "REJECTED"), ("two\nlines", "INVALID")])
 def test_container_credentials(tmp_path, token, status):
     def agent(method, path, query, body, headers):
-        return (200, {}, credentials(1)) if (path, headers["Authorization"]) == ("/v1/credentials", "pod-token") else (403, {}, b"")
+        return (
+            (200, {}, credentials(1))
+            if (path, headers["Authorization"]) == ("/v1/credentials", "pod-token")
+            else (403, {}, b"")
+        )
 
     (tmp_path / "token").write_text(token)
     with serving(agent) as endpoint:
-        outcome, seen = put_with(tmp_path, {"AWS_CONTAINER_CREDENTIALS_FULL_URI": endpoint + "/v1/credentials",
-                                            "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": str(tmp_path / "token")})
+        outcome, seen = put_with(
+            tmp_path,
+            {
+                "AWS_CONTAINER_CREDENTIALS_FULL_URI": endpoint + "/v1/credentials",
+                "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": str(tmp_path / "token"),
+            },
+        )
     assert outcome.status == status and set(seen) == ({("KEY1", "session-1")} if status == "OK" else set())
 
 
@@ -78,17 +108,30 @@ def test_a_token_is_not_sent_to_another_host_without_tls(tmp_path):
 def test_web_identity(tmp_path):
     port, log = free_port(), tmp_path / "moto.log"
     (tmp_path / "token").write_text("header.claims.signature\n")
-    with open(log, "wb") as output, subprocess.Popen(
+    with (
+        open(log, "wb") as output,
+        subprocess.Popen(
             [servers.install("moto=5.1.22", "moto_server"), "-H", "127.0.0.1", "-p", str(port)],
-            stdout=output, stderr=output, preexec_fn=exit_with_parent) as moto:
+            stdout=output,
+            stderr=output,
+            preexec_fn=exit_with_parent,
+        ) as moto,
+    ):
         try:
             wait_for(lambda: "Running on" in log.read_text(), "moto to start")
-            outcome, seen = put_with(tmp_path, {
-                "AWS_WEB_IDENTITY_TOKEN_FILE": str(tmp_path / "token"), "AWS_ENDPOINT_URL_STS": f"http://127.0.0.1:{port}",
-                "AWS_ROLE_ARN": "arn:aws:iam::123456789012:role/backups"})
+            outcome, seen = put_with(
+                tmp_path,
+                {
+                    "AWS_WEB_IDENTITY_TOKEN_FILE": str(tmp_path / "token"),
+                    "AWS_ENDPOINT_URL_STS": f"http://127.0.0.1:{port}",
+                    "AWS_ROLE_ARN": "arn:aws:iam::123456789012:role/backups",
+                },
+            )
         finally:
             moto.kill()
-    assert outcome.status == "OK" and all(key.startswith("ASIA") and len(token) > 100 for key, token in seen), outcome.text
+    assert outcome.status == "OK" and all(key.startswith("ASIA") and len(token) > 100 for key, token in seen), (
+        outcome.text
+    )
 
 
 def test_credentials_are_renewed_before_the_server_rejects_them():
@@ -103,6 +146,13 @@ def test_credentials_are_renewed_before_the_server_rejects_them():
         return 503, {"Retry-After": "10"}, b""  # the shortest interval between two renewals
 
     with serving(agent) as uri, serving(respond) as endpoint:
-        outcome_of(start_tool("s3://bucket", "list", endpoint=endpoint, max_attempts=2,
-                              environment={"AWS_CONTAINER_CREDENTIALS_FULL_URI": uri}))
+        outcome_of(
+            start_tool(
+                "s3://bucket",
+                "list",
+                endpoint=endpoint,
+                max_attempts=2,
+                environment={"AWS_CONTAINER_CREDENTIALS_FULL_URI": uri},
+            )
+        )
     assert seen == ["session-0", "session-1"]

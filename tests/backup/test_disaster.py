@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the disaster runbook: all three zones are lost under load, and the cluster is restored from a bucket and a
 recovery key."""
+
 import datetime
 import re
 import subprocess
@@ -12,7 +13,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.backup.ceph import REGION
 from harness.backup.fleet import Fleet, Journal, records_of
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster
 from harness.failover import REVISION_BUMP
 from harness.runbook import Runbook
 
@@ -46,10 +47,12 @@ class Disaster:
             journal.join()
         self.last_revision = max(journal.acknowledged)[0]
         self.objects = {name: content for name, content in fleet.objects().items() if is_backup(name)}
-        self.cluster_id, = {self.part(name, 0) for name in self.objects}
-        self.manifests = [content for name, content in sorted(
-            self.objects.items(), key=lambda one: self.part(one[0], 2))
-            if name.endswith(".srm")]
+        (self.cluster_id,) = {self.part(name, 0) for name in self.objects}
+        self.manifests = [
+            content
+            for name, content in sorted(self.objects.items(), key=lambda one: self.part(one[0], 2))
+            if name.endswith(".srm")
+        ]
 
     def part(self, name, number):
         """0: cluster, 1: kind, 2: file."""
@@ -73,8 +76,9 @@ def number_in(pattern, text):
 def read_as_of(node, revision):
     """Returns the error for a read at this revision."""
     with node.channel() as channel, pytest.raises(grpc.RpcError) as rejected:
-        rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k/0/1", revision=revision),
-                                           timeout=WAIT_TIMEOUT_S)
+        rpc_pb2_grpc.KVStub(channel).Range(
+            rpc_pb2.RangeRequest(key=b"k/0/1", revision=revision), timeout=WAIT_TIMEOUT_S
+        )
     return rejected.value.details()
 
 
@@ -82,18 +86,39 @@ def run_backup_command(disaster, command, *options):
     """Runs a backup subcommand with only the recovery key and credentials, without the old configuration."""
     ceph = disaster.fleet.s3.ceph
     done = subprocess.run(
-        [STRONGROOM, "backup", command, "--from", disaster.fleet.s3.url, "--endpoint", ceph.endpoint,
-         "--region", REGION, "--ca-file", ceph.ca,
-         "--credentials-file", disaster.fleet.path / "credentials",
-         "--recovery-key", disaster.spare_key, "--cluster", disaster.cluster_id, *options],
-        capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S, check=False)
+        [
+            STRONGROOM,
+            "backup",
+            command,
+            "--from",
+            disaster.fleet.s3.url,
+            "--endpoint",
+            ceph.endpoint,
+            "--region",
+            REGION,
+            "--ca-file",
+            ceph.ca,
+            "--credentials-file",
+            disaster.fleet.path / "credentials",
+            "--recovery-key",
+            disaster.spare_key,
+            "--cluster",
+            disaster.cluster_id,
+            *options,
+        ],
+        capture_output=True,
+        text=True,
+        timeout=2 * WAIT_TIMEOUT_S,
+        check=False,
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
 
 def restore_at(disaster, node, place, at):
-    output = run_backup_command(disaster, "restore", "--rehearsal", "--config", node.config_path, "--to", place,
-                                "--at", str(at))
+    output = run_backup_command(
+        disaster, "restore", "--rehearsal", "--config", node.config_path, "--to", place, "--at", str(at)
+    )
     node.data_dir = place
     node.write_config()
     node.start()
@@ -119,8 +144,15 @@ def test_the_runbook(disaster, record_property):
                 cluster.strongroom("member", "wait", node.name)
                 cluster.nodes.append(node)
 
-    book = Runbook(cluster, "disaster", first, CONFIG=first.config_path, RECOVERY_KEY=fleet.recovery_key,
-                   FROM=fleet.s3.url, NAME=first.name)
+    book = Runbook(
+        cluster,
+        "disaster",
+        first,
+        CONFIG=first.config_path,
+        RECOVERY_KEY=fleet.recovery_key,
+        FROM=fleet.s3.url,
+        NAME=first.name,
+    )
     book.run(look)
     assert not fleet.recovery_key.exists()
 
@@ -132,8 +164,11 @@ def test_the_runbook(disaster, record_property):
     assert any(bytes.fromhex(state_hash.group(1)) in manifest for manifest in disaster.manifests)
     lost = [entry for entry in journal.acknowledged if entry[0] > restored]
     age = disaster.end - min((journal.acknowledged_at[entry[0]] for entry in lost), default=disaster.end)
-    record_property("figures", f"{len(journal.acknowledged)} writes promised, the last {len(lost)} lost, "
-                               f"the first of these {age:.1f} s before the end")
+    record_property(
+        "figures",
+        f"{len(journal.acknowledged)} writes promised, the last {len(lost)} lost, "
+        f"the first of these {age:.1f} s before the end",
+    )
 
     # Revisions that the restore lost cannot be mistaken for new ones.
     for revision in (restored + 1, max(restored + 1, disaster.last_revision)):
@@ -149,8 +184,11 @@ def test_the_runbook(disaster, record_property):
     assert cluster.get("after", nodes=others) == "1"
     now = fleet.objects()
     assert {name: now.get(name) for name in disaster.objects} == disaster.objects
-    assert any(disaster.part(name, 0) != disaster.cluster_id and disaster.part(name, 1) == "full"
-               for name in now if is_backup(name))
+    assert any(
+        disaster.part(name, 0) != disaster.cluster_id and disaster.part(name, 1) == "full"
+        for name in now
+        if is_backup(name)
+    )
 
 
 def test_point_in_time_restore(disaster, tmp_path):
@@ -159,8 +197,7 @@ def test_point_in_time_restore(disaster, tmp_path):
     node = apart.nodes[0]
     try:
         when = disaster.quiet_time.strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3] + "Z"
-        for at, revision in ((disaster.middle_revision, disaster.middle_revision),
-                             (when, disaster.quiet_revision)):
+        for at, revision in ((disaster.middle_revision, disaster.middle_revision), (when, disaster.quiet_revision)):
             assert restore_at(disaster, node, tmp_path / f"data-{revision}", at) == revision
             found_at, records = records_of(node)
             assert found_at > revision + REVISION_BUMP
@@ -185,11 +222,13 @@ def test_the_journal_sees_what_is_wrong():
     journal.compare(4, {b"a": (4, b"3"), b"b": (3, b"2")})
     journal.compare(5, {b"a": (4, b"3")})
     journal.compare(5, {b"a": (6, b"9")})
-    for revision, records in ((4, {b"a": (4, b"3")}),  # lost
-                              (4, {b"a": (2, b"1"), b"b": (3, b"2")}),  # stale
-                              (4, {b"a": (4, b"1"), b"b": (3, b"2")}),  # wrong value
-                              (4, {b"a": (5, b"3"), b"b": (3, b"2")}),  # at another revision
-                              (5, {b"a": (4, b"3"), b"b": (3, b"2")}),  # deleted
-                              (5, {b"a": (4, b"3"), b"c": (6, b"1")})):  # never written
+    for revision, records in (
+        (4, {b"a": (4, b"3")}),  # lost
+        (4, {b"a": (2, b"1"), b"b": (3, b"2")}),  # stale
+        (4, {b"a": (4, b"1"), b"b": (3, b"2")}),  # wrong value
+        (4, {b"a": (5, b"3"), b"b": (3, b"2")}),  # at another revision
+        (5, {b"a": (4, b"3"), b"b": (3, b"2")}),  # deleted
+        (5, {b"a": (4, b"3"), b"c": (6, b"1")}),
+    ):  # never written
         with pytest.raises(AssertionError, match="was acknowledged"):
             journal.compare(revision, records)

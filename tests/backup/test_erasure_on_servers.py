@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A complete erasure leaves no version of the old keys on real S3 servers, and backups still restore."""
+
 import base64
 import hashlib
 import itertools
@@ -32,6 +33,7 @@ def fleet_on(server_of, tmp_path):
         del fleet.cluster.nodes[1:]
         made.append(fleet)
         return fleet
+
     yield make
     for fleet in made:
         fleet.cluster.close()
@@ -39,8 +41,13 @@ def fleet_on(server_of, tmp_path):
 
 def set_versioning(s3, state):
     body = f"<VersioningConfiguration><Status>{state}</Status></VersioningConfiguration>".encode()
-    response = s3.client.call("PUT", f"/{s3.bucket}", {"versioning": ""}, body,
-                            {"content-md5": base64.b64encode(hashlib.md5(body).digest()).decode()})
+    response = s3.client.call(
+        "PUT",
+        f"/{s3.bucket}",
+        {"versioning": ""},
+        body,
+        {"content-md5": base64.b64encode(hashlib.md5(body).digest()).decode()},
+    )
     assert response.status == 200, response.body
 
 
@@ -53,10 +60,15 @@ def readable(fleet, known=()):
     keys of objects whose version "null" is requested even if the server does not list it."""
     s3, found = fleet.s3, Investigator(fleet.recovery_key)
     listed = s3.client.call("GET", f"/{s3.bucket}", {"versions": ""}).body.decode()
-    versions = [(re.search("<Key>(.*?)<", entry)[1], {"versionId": re.search("<VersionId>(.*?)<", entry)[1]})
-                for entry in re.findall("<Version>.*?</Version>", listed, re.DOTALL)]
-    for key, query in [*versions, *((key, {"versionId": "null"}) for key in known),
-                       *((key, {}) for key in s3.client.keys(s3.bucket))]:
+    versions = [
+        (re.search("<Key>(.*?)<", entry)[1], {"versionId": re.search("<VersionId>(.*?)<", entry)[1]})
+        for entry in re.findall("<Version>.*?</Version>", listed, re.DOTALL)
+    ]
+    for key, query in [
+        *versions,
+        *((key, {"versionId": "null"}) for key in known),
+        *((key, {}) for key in s3.client.keys(s3.bucket)),
+    ]:
         response = s3.client.call("GET", f"/{s3.bucket}/{key}", query)
         if response.status == 200:
             found.read_object(key, response.body)
@@ -72,8 +84,19 @@ def start_with_people(fleet):
 def restore(fleet, revision):
     [node] = fleet.cluster.nodes
     fleet.destroy()
-    fleet.cluster.strongroom("backup", "restore", "--target", "far", "--recovery-key", fleet.recovery_key,
-                             "--config", node.config_path, "--at", str(revision), "--new-policy")
+    fleet.cluster.strongroom(
+        "backup",
+        "restore",
+        "--target",
+        "far",
+        "--recovery-key",
+        fleet.recovery_key,
+        "--config",
+        node.config_path,
+        "--at",
+        str(revision),
+        "--new-policy",
+    )
     node.backup = None
     start_with_subjects(fleet.cluster)
     return records(node)
@@ -107,8 +130,10 @@ def test_an_erasure_stays_open_until_the_server_shows_that_no_version_is_left(fl
     [node] = fleet.cluster.nodes
     faulty = {}  # keyed by a substring of the query
     set_versioning(fleet.s3, "Enabled")
-    with Faults(fleet.s3.ceph, lambda request: next(
-            (fault for word, fault in list(faulty.items()) if word in request.query), None)) as proxy:
+    with Faults(
+        fleet.s3.ceph,
+        lambda request: next((fault for word, fault in list(faulty.items()) if word in request.query), None),
+    ) as proxy:
         node.backup["targets"][0]["endpoint"] = proxy.endpoint
         start_with_people(fleet)
         for key in key_objects(fleet.s3):
@@ -143,8 +168,9 @@ def test_a_successor_deletes_all_versions_of_the_old_keys_and_no_locked_backup(f
     old = node.stored_cluster_id()
     fleet.destroy()
     locked = {key for key in fleet.s3.client.keys(fleet.s3.bucket) if f"{old}/" in key}
-    cluster.strongroom("backup", "restore", "--target", "far", "--recovery-key", fleet.recovery_key,
-                       "--config", node.config_path)
+    cluster.strongroom(
+        "backup", "restore", "--target", "far", "--recovery-key", fleet.recovery_key, "--config", node.config_path
+    )
     for key in key_objects(fleet.s3):  # hide them behind a delete marker
         assert fleet.s3.client.call("DELETE", f"/{fleet.s3.bucket}/{key}").status == 204
     cluster.start()
@@ -173,9 +199,17 @@ def test_minio_accepts_the_documented_actions(server_of):
     actions = re.findall(r"`(s3:\w+)`", "".join(re.findall(r"^ +\|.*", page, re.MULTILINE)))
     client = server_of("Minio").client()
     client.make_bucket("policy")
-    policy = {"Version": "2012-10-17", "Statement": [{
-        "Effect": "Deny", "Principal": {"AWS": ["*"]}, "Action": actions,
-        "Resource": ["arn:aws:s3:::policy", "arn:aws:s3:::policy/*"]}]}
+    policy = {
+        "Version": "2012-10-17",
+        "Statement": [
+            {
+                "Effect": "Deny",
+                "Principal": {"AWS": ["*"]},
+                "Action": actions,
+                "Resource": ["arn:aws:s3:::policy", "arn:aws:s3:::policy/*"],
+            }
+        ],
+    }
     response = client.call("PUT", "/policy", {"policy": ""}, json.dumps(policy).encode())
     assert len(actions) > 10 and response.status == 204, response.body
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests an S3 target under faults: incomplete objects never appear, transient errors are retried, and permanent
 errors get a clear message."""
+
 import random
 import signal
 import time
@@ -25,6 +26,7 @@ def once(matches, fault):
 
     def plan(request):
         return left.pop() if left and matches(request) else None
+
     return plan
 
 
@@ -54,19 +56,32 @@ def put_in_parts(s3, size=5 * MIB * 2 + 99, **settings):
 
 # ---- Error responses ----
 
-@pytest.mark.parametrize("response", [
-    error(500, "InternalError"), error(503, "SlowDown"), error(502, ""), error(429, ""),
-    error(400, "RequestTimeout"), error(409, "OperationAborted")])
+
+@pytest.mark.parametrize(
+    "response",
+    [
+        error(500, "InternalError"),
+        error(503, "SlowDown"),
+        error(502, ""),
+        error(429, ""),
+        error(400, "RequestTimeout"),
+        error(409, "OperationAborted"),
+    ],
+)
 def test_transient_errors(s3, faults, response):
     faults.plan = once(is_part(2), response)
     outcome = put_in_parts(s3)
     assert outcome.status == "OK" and outcome.retries == 1
 
 
-@pytest.mark.parametrize("matches", [
-    lambda request: request.method == "HEAD",
-    lambda request: request.query == "uploads=",
-    lambda request: request.query.startswith("uploadId=")])
+@pytest.mark.parametrize(
+    "matches",
+    [
+        lambda request: request.method == "HEAD",
+        lambda request: request.query == "uploads=",
+        lambda request: request.query.startswith("uploadId="),
+    ],
+)
 def test_every_request_is_tried_again(s3, faults, matches):
     faults.plan = once(matches, error(503, "SlowDown"))
     outcome = put_in_parts(s3)
@@ -79,6 +94,7 @@ def test_retry_after(s3, faults):
     def plan(request):
         times.append(time.monotonic())
         return error(503, "SlowDown", Retry_After=2) if len(times) == 1 else None
+
     faults.plan = plan
     assert s3.run("list").status == "OK"
     assert times[1] - times[0] >= 2
@@ -100,10 +116,17 @@ def test_an_error_in_a_200_response(s3, faults):
     assert outcome.status == "OK" and outcome.retries == 1
 
 
-@pytest.mark.parametrize("response,status", [
-    (error(507, "InsufficientStorage"), "NO_SPACE"), (error(403, "QuotaExceeded"), "NO_SPACE"),
-    (error(403, "RequestTimeTooSkewed"), "REJECTED"), (error(400, "ExpiredToken"), "REJECTED"),
-    (error(301, "PermanentRedirect"), "REJECTED"), (error(501, "NotImplemented"), "FORMAT")])
+@pytest.mark.parametrize(
+    "response,status",
+    [
+        (error(507, "InsufficientStorage"), "NO_SPACE"),
+        (error(403, "QuotaExceeded"), "NO_SPACE"),
+        (error(403, "RequestTimeTooSkewed"), "REJECTED"),
+        (error(400, "ExpiredToken"), "REJECTED"),
+        (error(301, "PermanentRedirect"), "REJECTED"),
+        (error(501, "NotImplemented"), "FORMAT"),
+    ],
+)
 def test_errors_that_need_an_operator(s3, faults, response, status):
     faults.plan = lambda request: response if is_part(1)(request) else None
     outcome = put_in_parts(s3)
@@ -115,11 +138,13 @@ def test_a_non_s3_response(s3, faults):
     faults.plan = lambda request: Fault(response=(200, {}, b"<html><p>Log in to the hotel</html>"))
     assert s3.run("list").status == "FORMAT"
     faults.plan = lambda request: Fault(
-        response=(200, {}, b'<!DOCTYPE x [<!ENTITY a "b">]><ListBucketResult>&a;</ListBucketResult>'))
+        response=(200, {}, b'<!DOCTYPE x [<!ENTITY a "b">]><ListBucketResult>&a;</ListBucketResult>')
+    )
     assert s3.run("list").status == "FORMAT"
 
 
 # ---- Connections that break ----
+
 
 def test_a_request_that_is_cut(s3, faults):
     chance = random.Random(3)
@@ -148,12 +173,13 @@ def test_a_download_goes_on_where_it_broke(s3, faults):
     def plan(request):
         at = next(cuts, None) if request.method == "GET" else None
         return Fault(cut_response_at=at) if at else None
+
     faults.plan = plan
     outcome, data = s3.get("a")
     assert outcome.status == "OK" and outcome.retries == 6
     assert data == content and outcome.received == len(content)
     outcome, data = s3.get("a", 1 * MIB, 1 * MIB)
-    assert outcome.status == "OK" and data == content[1 * MIB:2 * MIB]
+    assert outcome.status == "OK" and data == content[1 * MIB : 2 * MIB]
 
 
 def test_a_download_that_is_replaced(s3, faults):
@@ -167,6 +193,7 @@ def test_a_download_that_is_replaced(s3, faults):
         if request.method == "GET":
             s3.client.call("PUT", f"/{s3.bucket}/{s3.key('a')}", body=b"z" * 2 * MIB)
         return None
+
     faults.plan = plan
     assert s3.get("a")[0].status == "CORRUPT"
 
@@ -183,6 +210,7 @@ def test_bytes_that_are_altered(s3, faults):
 
 
 # ---- Servers that are slow, or gone ----
+
 
 def test_a_silent_server(s3, faults):
     faults.plan = once(is_part(1), Fault(stall=True))
@@ -211,8 +239,10 @@ def test_a_server_that_is_gone(s3, faults):
 
 # ---- Cancellation ----
 
-@pytest.mark.parametrize("fault", [
-    Fault(stall=True), Fault(bytes_per_second=1 * MIB), error(503, "SlowDown", Retry_After=60)])
+
+@pytest.mark.parametrize(
+    "fault", [Fault(stall=True), Fault(bytes_per_second=1 * MIB), error(503, "SlowDown", Retry_After=60)]
+)
 def test_cancel(s3, faults, fault):
     """Cancellation interrupts every kind of wait and leaves no partial upload."""
     faults.plan = lambda request: fault if is_put(request) else None
@@ -243,12 +273,14 @@ def test_a_proxy_in_between(s3, tmp_path):
 
 # ---- Server restart (must run last) ----
 
+
 def test_a_server_that_goes_and_comes_back(s3):
     """The gateway is killed and restarted during an upload. This runs last because Ceph then waits for the killed
     gateway whenever a bucket is created."""
     with Faults(s3.ceph, lambda request: Fault(bytes_per_second=8 * MIB)) as slow:
-        process = s3.start("put", "a", s3.file("put", noise(12 * MIB)), part_bytes=5 * MIB,
-                           endpoint=slow.endpoint, max_attempts=20)
+        process = s3.start(
+            "put", "a", s3.file("put", noise(12 * MIB)), part_bytes=5 * MIB, endpoint=slow.endpoint, max_attempts=20
+        )
         wait_for(lambda: any(is_part(2)(request) for request in list(slow.seen)), "the second part")
         s3.ceph.kill_gateway()
         s3.ceph.start_gateway()

@@ -58,8 +58,18 @@ def fleet(locked, bucket, tmp_path):
 
 
 def restore(fleet, *options):
-    return fleet.cluster.strongroom("backup", "restore", "--target", "far", "--recovery-key", fleet.recovery_key,
-                                    "--config", fleet.cluster.nodes[0].config_path, *options, check=False)
+    return fleet.cluster.strongroom(
+        "backup",
+        "restore",
+        "--target",
+        "far",
+        "--recovery-key",
+        fleet.recovery_key,
+        "--config",
+        fleet.cluster.nodes[0].config_path,
+        *options,
+        check=False,
+    )
 
 
 def test_announcements_are_locked_and_a_hidden_one_is_a_loss(fleet, bucket):
@@ -100,7 +110,9 @@ def test_hidden_backups_are_a_loss_only_if_they_are_later(fleet, bucket):
 
 def test_credentials_that_may_not_list_versions_cause_only_a_warning(fleet, locked):
     fleet.destroy()
-    with Faults(locked.ceph, lambda request: error(403, "AccessDenied") if "versions=" in request.query else None) as proxy:
+    with Faults(
+        locked.ceph, lambda request: error(403, "AccessDenied") if "versions=" in request.query else None
+    ) as proxy:
         done = restore(fleet, "--endpoint", proxy.endpoint)
     assert done.returncode == 0 and "cannot check whether delete markers" in done.stderr, done.stdout + done.stderr
 
@@ -112,8 +124,16 @@ def test_a_promotion_lists_hidden_backups_as_a_loss(locked, bucket, tmp_path):
     with contextlib.closing(Site(tmp_path, standbys=1)) as site:
         cluster, (voter, standby) = site.cluster, site.nodes
         for node in voter, standby:
-            node.backup["targets"] = [{"name": "far", "url": locked.url, "endpoint": locked.ceph.endpoint, "region": REGION,
-                                       "ca_file": locked.ceph.ca, "credentials_file": credentials}]
+            node.backup["targets"] = [
+                {
+                    "name": "far",
+                    "url": locked.url,
+                    "endpoint": locked.ceph.endpoint,
+                    "region": REGION,
+                    "ca_file": locked.ceph.ca,
+                    "credentials_file": credentials,
+                }
+            ]
             node.write_config()
         cluster.start()
         run(cluster, "user add leaver --no-password")
@@ -129,8 +149,10 @@ def test_a_promotion_lists_hidden_backups_as_a_loss(locked, bucket, tmp_path):
         markers = bucket.hide(bucket.keys(".sr") - earlier)
         standby.start()
         failover.wait_leaderless([standby])
-        wait_for(lambda: "running cluster" not in (failover.promote(cluster, "--dry-run")["obstacle"] or ""),
-                 "the last heartbeat to time out")
+        wait_for(
+            lambda: "running cluster" not in (failover.promote(cluster, "--dry-run")["obstacle"] or ""),
+            "the last heartbeat to time out",
+        )
         rejected = cluster.strongroom("cluster", "promote", client="failover", check=False)
         assert digest_of(rejected, UNREADABLE_BACKUPS) and "behind a delete marker" in rejected.stdout
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests an S3 target while its credential provider, proxy, or gateway fails. All servers are scripted."""
+
 import ssl
 import urllib.parse
 
@@ -19,8 +20,14 @@ def error(status, code):
 
 
 def session(key):
-    return 200, {}, (f"<Result><Credentials><AccessKeyId>{key}</AccessKeyId><SecretAccessKey>secret</SecretAccessKey>"
-                     "<SessionToken>token</SessionToken></Credentials></Result>").encode()
+    return (
+        200,
+        {},
+        (
+            f"<Result><Credentials><AccessKeyId>{key}</AccessKeyId><SecretAccessKey>secret</SecretAccessKey>"
+            "<SessionToken>token</SessionToken></Credentials></Result>"
+        ).encode(),
+    )
 
 
 def role(key):
@@ -43,8 +50,14 @@ def accepting(key):
 
 def run(respond, *arguments, environment=KEYS, **settings):
     with serving(respond) as endpoint:
-        return outcome_of(start_tool("s3://bucket", *arguments, environment=environment,
-                                     **{"endpoint": endpoint, "max_attempts": 3, **settings}))
+        return outcome_of(
+            start_tool(
+                "s3://bucket",
+                *arguments,
+                environment=environment,
+                **{"endpoint": endpoint, "max_attempts": 3, **settings},
+            )
+        )
 
 
 def instance(endpoint):
@@ -54,11 +67,15 @@ def instance(endpoint):
 @pytest.fixture
 def web_identity(tmp_path):
     (tmp_path / "token").write_text("first")
-    return lambda endpoint: {"AWS_WEB_IDENTITY_TOKEN_FILE": str(tmp_path / "token"), "AWS_ROLE_ARN": "role",
-                             "AWS_ENDPOINT_URL_STS": endpoint}
+    return lambda endpoint: {
+        "AWS_WEB_IDENTITY_TOKEN_FILE": str(tmp_path / "token"),
+        "AWS_ROLE_ARN": "role",
+        "AWS_ENDPOINT_URL_STS": endpoint,
+    }
 
 
 # ---- An outage is not a deleted object: a restore and a verification skip those ----
+
 
 @pytest.mark.parametrize("http_status, status", [(429, "AGAIN"), (404, "REJECTED")])
 def test_missing_credentials_are_not_a_missing_object(http_status, status):
@@ -66,14 +83,26 @@ def test_missing_credentials_are_not_a_missing_object(http_status, status):
         assert run(in_turn(EMPTY), "head", "a", environment=instance(metadata)).status == status
 
 
-@pytest.mark.parametrize("response, status", [
-    (error(404, "NoSuchKey"), "NOT_FOUND"), (error(404, "NoSuchBucket"), "REJECTED"), ((404, {}, b"no route"), "REJECTED")])
+@pytest.mark.parametrize(
+    "response, status",
+    [
+        (error(404, "NoSuchKey"), "NOT_FOUND"),
+        (error(404, "NoSuchBucket"), "REJECTED"),
+        ((404, {}, b"no route"), "REJECTED"),
+    ],
+)
 def test_a_missing_bucket_is_not_a_missing_object(tmp_path, response, status):
     assert run(in_turn(response), "get", "a", tmp_path / "got").status == status
 
 
-@pytest.mark.parametrize("page", [b"<html><body>Back soon</body></html>", b"<ListAllMyBucketsResult/>",
-                                  b"<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"])
+@pytest.mark.parametrize(
+    "page",
+    [
+        b"<html><body>Back soon</body></html>",
+        b"<ListAllMyBucketsResult/>",
+        b"<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>",
+    ],
+)
 def test_another_document_is_not_an_empty_listing(page):
     assert run(in_turn((200, {}, page)), "list").status == "FORMAT"
 
@@ -81,14 +110,21 @@ def test_another_document_is_not_an_empty_listing(page):
 VERSIONS = 200, {}, b"<ListVersionsResult><Version><Key>a</Key><VersionId>1</VersionId></Version></ListVersionsResult>"
 
 
-@pytest.mark.parametrize("responses, status", [
-    ([VERSIONS, (204, {}, b"")], "OK"), ([VERSIONS, error(403, "AccessDenied")], "REJECTED"),
-    ([error(503, "SlowDown")], "AGAIN"), ([error(501, "NotImplemented")], "NOT_FOUND")])
+@pytest.mark.parametrize(
+    "responses, status",
+    [
+        ([VERSIONS, (204, {}, b"")], "OK"),
+        ([VERSIONS, error(403, "AccessDenied")], "REJECTED"),
+        ([error(503, "SlowDown")], "AGAIN"),
+        ([error(501, "NotImplemented")], "NOT_FOUND"),
+    ],
+)
 def test_a_hidden_version_that_stays_is_not_reported_as_gone(responses, status):
     assert run(in_turn((404, {}, b""), *responses), "remove", "a", max_attempts=1).status == status
 
 
 # ---- Credential providers ----
+
 
 def test_throttled_instance_metadata_is_retried():
     with serving(in_turn((429, {}, b""), (200, {}, b"token"), (200, {}, b"name"), role("new"))) as metadata:
@@ -103,7 +139,9 @@ def test_an_outage_of_sts_is_retried(web_identity, before, outage):
 
 
 @pytest.mark.parametrize("command", ["list", "head"])
-@pytest.mark.parametrize("http_status, code, status", [(400, "InvalidIdentityToken", "REJECTED"), (500, "InternalFailure", "AGAIN")])
+@pytest.mark.parametrize(
+    "http_status, code, status", [(400, "InvalidIdentityToken", "REJECTED"), (500, "InternalFailure", "AGAIN")]
+)
 def test_a_failed_renewal_names_its_cause(web_identity, command, http_status, code, status):
     with serving(in_turn(session("old"), error(http_status, code))) as sts:
         outcome = run(accepting("new"), command, "a", environment=web_identity(sts), max_attempts=2)
@@ -136,17 +174,26 @@ def test_an_upload_outlives_its_session_and_its_token_file(web_identity, tmp_pat
 
 
 def test_the_precedence_of_providers(web_identity, tmp_path):
-    with serving(in_turn(role("container"))) as agent, serving(in_turn(session("web"))) as sts, \
-            serving(in_turn((200, {}, b"token"), (200, {}, b"name"), role("machine"))) as metadata:
+    with (
+        serving(in_turn(role("container"))) as agent,
+        serving(in_turn(session("web"))) as sts,
+        serving(in_turn((200, {}, b"token"), (200, {}, b"name"), role("machine"))) as metadata,
+    ):
         environment = {}
-        for key, more in [("machine", instance(metadata)), ("container", {"AWS_CONTAINER_CREDENTIALS_FULL_URI": agent}),
-                          ("web", web_identity(sts)), ("static", KEYS)]:
+        for key, more in [
+            ("machine", instance(metadata)),
+            ("container", {"AWS_CONTAINER_CREDENTIALS_FULL_URI": agent}),
+            ("web", web_identity(sts)),
+            ("static", KEYS),
+        ]:
             environment.update(more)
             assert run(accepting(key), "list", environment=environment).status == "OK", key
         # A provider that fails does not fall back to another identity.
         (tmp_path / "token").unlink()
-        for outcome in (run(in_turn(EMPTY), "list", environment=environment, credentials_file=tmp_path / "none"),
-                        run(in_turn(EMPTY), "list", environment={**environment, "AWS_ACCESS_KEY_ID": ""})):
+        for outcome in (
+            run(in_turn(EMPTY), "list", environment=environment, credentials_file=tmp_path / "none"),
+            run(in_turn(EMPTY), "list", environment={**environment, "AWS_ACCESS_KEY_ID": ""}),
+        ):
             assert outcome.status != "OK" and outcome.requests == 0
 
 
@@ -161,6 +208,7 @@ def test_sts_is_verified_with_the_ca_file(web_identity, tmp_path):
 
 # ---- The proxy ----
 
+
 def probe_through_proxy(environment, endpoint="https://127.0.0.1:1", **settings):
     """Returns the outcome and the requests at a proxy that responds with 404."""
     seen = []
@@ -170,8 +218,17 @@ def probe_through_proxy(environment, endpoint="https://127.0.0.1:1", **settings)
         return 404, {}, b""
 
     with serving(respond) as proxy:
-        return outcome_of(start_tool("s3://bucket", "probe", endpoint=endpoint, proxy=proxy, max_attempts=1,
-                                     environment={"no_proxy": "none", **environment}, **settings)), seen
+        return outcome_of(
+            start_tool(
+                "s3://bucket",
+                "probe",
+                endpoint=endpoint,
+                proxy=proxy,
+                max_attempts=1,
+                environment={"no_proxy": "none", **environment},
+                **settings,
+            )
+        ), seen
 
 
 def test_a_response_of_the_proxy_is_not_the_servers():
@@ -182,7 +239,10 @@ def test_a_response_of_the_proxy_is_not_the_servers():
 def test_the_environment_neither_bypasses_nor_adds_a_proxy(web_identity):
     assert probe_through_proxy({**KEYS, "no_proxy": "*"})[1] == ["CONNECT 127.0.0.1:1"]
     assert probe_through_proxy({**web_identity("https://127.0.0.1:2"), "no_proxy": "*"})[1] == ["CONNECT 127.0.0.1:2"]
-    assert run(in_turn(EMPTY), "list", environment={**KEYS, "http_proxy": "http://127.0.0.1:1", "no_proxy": "none"}).status == "OK"
+    assert (
+        run(in_turn(EMPTY), "list", environment={**KEYS, "http_proxy": "http://127.0.0.1:1", "no_proxy": "none"}).status
+        == "OK"
+    )
 
 
 def test_the_proxy_sees_no_token(web_identity):
@@ -200,16 +260,21 @@ def test_default_endpoints(web_identity, region, domain):
 
 # ---- Transfers ----
 
+
 def cut(content, length, **headers):
     return 200, {"Content-Length": str(length), **headers}, [content]
 
 
-@pytest.mark.parametrize("rest, status", [
-    ((206, {"Content-Range": "bytes 2-3/4", "ETag": "1"}, b"cd"), "OK"),
-    ((206, {"Content-Range": "bytes 2-3/4", "ETag": "2"}, b"xy"), "CORRUPT"),
-    ((206, {"Content-Range": "bytes 2-3/4", "ETag": "1"}, b"cde"), "FORMAT"),
-    ((206, {"Content-Range": "bytes 2-2/4", "ETag": "1"}, b"c"), "FORMAT"),
-    ((200, {"ETag": "1"}, b"abcd"), "FORMAT")])
+@pytest.mark.parametrize(
+    "rest, status",
+    [
+        ((206, {"Content-Range": "bytes 2-3/4", "ETag": "1"}, b"cd"), "OK"),
+        ((206, {"Content-Range": "bytes 2-3/4", "ETag": "2"}, b"xy"), "CORRUPT"),
+        ((206, {"Content-Range": "bytes 2-3/4", "ETag": "1"}, b"cde"), "FORMAT"),
+        ((206, {"Content-Range": "bytes 2-2/4", "ETag": "1"}, b"c"), "FORMAT"),
+        ((200, {"ETag": "1"}, b"abcd"), "FORMAT"),
+    ],
+)
 def test_a_resumed_download_accepts_only_the_rest_of_its_object(tmp_path, rest, status):
     assert run(in_turn(cut(b"ab", 4, ETag="1"), rest), "get", "a", tmp_path / "got").status == status
     got = (tmp_path / "got").read_bytes()
@@ -234,9 +299,13 @@ def test_an_upload_whose_completion_was_not_acknowledged(tmp_path, replace, lost
 
 def test_versions_on_later_pages_are_removed():
     removed = []
-    more = b"<IsTruncated>true</IsTruncated><NextKeyMarker>a</NextKeyMarker><NextVersionIdMarker>1</NextVersionIdMarker>"
-    pages = {"prefix=a&versions=": VERSIONS[2].replace(b"<Version>", more + b"<Version>"),
-             "key-marker=a&prefix=a&version-id-marker=1&versions=": VERSIONS[2].replace(b"1", b"2")}
+    more = (
+        b"<IsTruncated>true</IsTruncated><NextKeyMarker>a</NextKeyMarker><NextVersionIdMarker>1</NextVersionIdMarker>"
+    )
+    pages = {
+        "prefix=a&versions=": VERSIONS[2].replace(b"<Version>", more + b"<Version>"),
+        "key-marker=a&prefix=a&version-id-marker=1&versions=": VERSIONS[2].replace(b"1", b"2"),
+    }
 
     def respond(method, path, query, body):
         if method == "DELETE":
@@ -248,4 +317,4 @@ def test_versions_on_later_pages_are_removed():
 
 def test_a_legal_hold_is_a_lock_without_end():
     outcome = run(in_turn((200, {"x-amz-object-lock-legal-hold": "ON"}, b"")), "head", "a")
-    assert outcome.objects[0].retain_until_ms == 2 ** 64 - 1
+    assert outcome.objects[0].retain_until_ms == 2**64 - 1

@@ -22,4 +22,6 @@ def test_only_a_bucket_in_another_listed_region_is_proof(s3, tmp_path, region, r
         Report(cluster).expect("standbys", "not verifiable", "no backup is known to be in another region")
         cluster.apply_policy({"backup.allowed_regions": ["home", REGION]})
         report = Report(cluster)
-        assert report.sections["standbys"]["result"] == result and f"Target far, in {REGION}," in report.conclusion("standbys")
+        assert report.sections["standbys"]["result"] == result and f"Target far, in {REGION}," in report.conclusion(
+            "standbys"
+        )

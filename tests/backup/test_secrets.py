@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that planted secrets appear in no backup, file, or output in any common encoding, and that ciphertext looks
 random."""
+
 import base64
 import collections
 import json
@@ -34,8 +35,10 @@ def fill(node):
     values += [hexadecimal(chance, 300_000) for _ in range(4)]  # spans many archive chunks
     with node.channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
-        calls = [stub.Put.future(rpc_pb2.PutRequest(key=NAME + b"-%d" % i, value=value), timeout=WAIT_TIMEOUT_S)
-                 for i, value in enumerate(values)]
+        calls = [
+            stub.Put.future(rpc_pb2.PutRequest(key=NAME + b"-%d" % i, value=value), timeout=WAIT_TIMEOUT_S)
+            for i, value in enumerate(values)
+        ]
         revision = max(call.result().header.revision for call in calls)
         stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=NAME + b"-1"), timeout=WAIT_TIMEOUT_S)
     return revision + 1, sum(map(len, values))
@@ -55,21 +58,22 @@ def writings(secret):
 def entropy(data):
     """Returns the entropy in bits per byte."""
     size = len(data)
-    return -sum(count / size * math.log2(count / size)
-                for count in collections.Counter(data).values())
+    return -sum(count / size * math.log2(count / size) for count in collections.Counter(data).values())
 
 
 def windows(data):
     """Returns only complete blocks; a short remainder is statistically weaker."""
-    return [data[at:at + WINDOW] for at in range(0, len(data) - WINDOW + 1, WINDOW)]
+    return [data[at : at + WINDOW] for at in range(0, len(data) - WINDOW + 1, WINDOW)]
 
 
 def hexadecimal_sectors(data):
     """One in 16 random bytes is a hexadecimal digit; in the planted values, every byte is."""
     digits = b"0123456789abcdef"
-    return [at for at in range(0, len(data), SECTOR)
-            if len(data[at:at + SECTOR].translate(None, digits)) < SECTOR // 2
-            and len(data) - at >= SECTOR]
+    return [
+        at
+        for at in range(0, len(data), SECTOR)
+        if len(data[at : at + SECTOR].translate(None, digits)) < SECTOR // 2 and len(data) - at >= SECTOR
+    ]
 
 
 def without_padding(data):
@@ -83,9 +87,9 @@ def sealed(archive):
     pieces = b""
     last = False
     while not last:
-        word = int.from_bytes(archive[at:at + 4], "big")
-        last, size = bool(word >> 31), word & 0x7fffffff
-        pieces += archive[at + 4:at + 4 + size]
+        word = int.from_bytes(archive[at : at + 4], "big")
+        last, size = bool(word >> 31), word & 0x7FFFFFFF
+        pieces += archive[at + 4 : at + 4 + size]
         at += 4 + size + 16
     assert at == len(archive)
     return pieces
@@ -101,8 +105,11 @@ class Planted:
         revision, self.value_bytes = fill(cluster.nodes[0])
         fleet.wait_backed_up(revision)
         cluster.strongroom("backup", "create")
-        self.output = "".join(cluster.strongroom("backup", word, *form).stdout
-                            for word in ("list", "status") for form in ((), ("--json",)))
+        self.output = "".join(
+            cluster.strongroom("backup", word, *form).stdout
+            for word in ("list", "status")
+            for form in ((), ("--json",))
+        )
         for node in cluster.nodes:
             for page in ("metrics", "status"):
                 url = f"http://127.0.0.1:{node.admin_port}/{page}"
@@ -134,17 +141,23 @@ def planted(new_s3, tmp_path_factory):
 def test_nothing_that_was_planted_is_found(planted):
     fleet = planted.fleet
     private = fleet.recovery_key.read_text().split()[1].encode()
-    secrets = [NAME, NAME[8:18], VALUE, VALUE[:9], SECRET_KEY.encode(), SECRET_KEY[:16].encode(),
-               private, base64.b64decode(private)[:32].hex().encode(),
-               *(node.master_key_path.read_bytes().strip() for node in fleet.cluster.nodes)]
+    secrets = [
+        NAME,
+        NAME[8:18],
+        VALUE,
+        VALUE[:9],
+        SECRET_KEY.encode(),
+        SECRET_KEY[:16].encode(),
+        private,
+        base64.b64decode(private)[:32].hex().encode(),
+        *(node.master_key_path.read_bytes().strip() for node in fleet.cluster.nodes),
+    ]
     needles = {writing for secret in secrets for writing in writings(secret)}
-    needles |= {bytes.fromhex(secret.decode()) for secret in secrets
-                if re.fullmatch(rb"[0-9a-f]{64}", secret)}
+    needles |= {bytes.fromhex(secret.decode()) for secret in secrets if re.fullmatch(rb"[0-9a-f]{64}", secret)}
     places = {**planted.objects, "output": planted.output.encode()}
     places |= {f"the name {name}": name.encode() for name in planted.objects}
     places |= dict(planted.files())
-    found = [(name, needle) for name, content in places.items() for needle in needles
-             if needle in content]
+    found = [(name, needle) for name, content in places.items() for needle in needles if needle in content]
     assert found == []
     # Positive control: the searched data is not empty, and the search finds known content.
     assert sum(name.endswith(".seg") for name in places) >= 3
@@ -155,8 +168,7 @@ def test_nothing_that_was_planted_is_found(planted):
 
 
 def test_archives_are_noise(planted):
-    archives = {name: sealed(content) for name, content in planted.objects.items()
-                if name.endswith(".sra")}
+    archives = {name: sealed(content) for name, content in planted.objects.items() if name.endswith(".sra")}
     assert {name.split("/")[-2] for name in archives} == {"full", "incremental"}
     largest = max(map(len, archives.values()))
     assert largest > planted.value_bytes * 0.4  # four bits of entropy per byte
@@ -168,8 +180,7 @@ def test_archives_are_noise(planted):
 
 def test_log_segments_are_noise(planted):
     for node in planted.fleet.cluster.nodes:
-        content = b"".join(path.read_bytes().rstrip(b"\0") for path in
-                           sorted((node.data_dir / "log").glob("*.seg")))
+        content = b"".join(path.read_bytes().rstrip(b"\0") for path in sorted((node.data_dir / "log").glob("*.seg")))
         assert hexadecimal_sectors(content) == []
     looked_at = windows(without_padding(content))  # frames begin at sectors
     assert len(looked_at) * WINDOW > planted.value_bytes * 0.9

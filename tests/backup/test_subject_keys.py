@@ -33,7 +33,9 @@ def investigate(fleet):
 def heartbeats(fleet):
     """The names of all versions and delete markers of the current cluster's heartbeats."""
     listed = fleet.s3.ceph.client().call("GET", f"/{fleet.s3.bucket}", {"versions": ""})
-    return [key for key in listed.values("Key") if "heartbeats/" in key and f"-{fleet.nodes[0].stored_cluster_id()}-" in key]
+    return [
+        key for key in listed.values("Key") if "heartbeats/" in key and f"-{fleet.nodes[0].stored_cluster_id()}-" in key
+    ]
 
 
 def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
@@ -62,8 +64,18 @@ def test_locked_backups_stay_and_the_key_goes(fleet, tmp_path):
     assert erase(cluster, "person/2/")["complete"]
     assert investigate(fleet).keys == set()
     fleet.destroy()
-    cluster.strongroom("backup", "restore", "--target", "far", "--recovery-key", fleet.recovery_key,
-                       "--config", node.config_path, "--at", str(revision))
+    cluster.strongroom(
+        "backup",
+        "restore",
+        "--target",
+        "far",
+        "--recovery-key",
+        fleet.recovery_key,
+        "--config",
+        node.config_path,
+        "--at",
+        str(revision),
+    )
 
     # Without that location backups continue, and the status reports the problem before any erasure.
     del target["subject_keys_url"]

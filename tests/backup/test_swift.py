@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the cases of s3_cases.py on OpenStack Swift, so that the target code does not depend on one server."""
+
 import itertools
 
 import pytest
-from backup import s3_cases
 
-from harness.backup import swift as swift_server
-from harness.backup import target
+from backup import s3_cases
+from harness.backup import swift as swift_server, target
 
 # Cases that Swift does not support or that cannot be set up on it.
 LACKS = {

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests a node that backs up to a real S3 server under faults: it keeps serving, reports the failure, and catches
 up. Pruning removes expired backups in a safe order and never locked ones."""
+
 import itertools
 import json
 import random
@@ -34,24 +35,39 @@ class BackupNode:
         self.write_credentials()
         self.cluster = Cluster(path, 1)
         self.node = self.cluster.nodes[0]
-        subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", path / "recovery.pub"],
-                       check=True, capture_output=True)
+        subprocess.run(
+            [STRONGROOM, "key", "generate", "recovery", "--out", path / "recovery.pub"], check=True, capture_output=True
+        )
         self.configure()
         self.cluster.start()
         wait_for(lambda: self.backed_up() and self.backed_up("vault"), "the first full backups")
 
     def configure(self):
-        common = {"region": REGION, "ca_file": self.ceph.ca, "credentials_file": self.credentials,
-                  "part_bytes": 5 * MIB}
+        common = {
+            "region": REGION,
+            "ca_file": self.ceph.ca,
+            "credentials_file": self.credentials,
+            "part_bytes": 5 * MIB,
+        }
         self.node.backup = {
-            "recovery_keys": [self.path / "recovery.pub"], "full_interval": "1d", "jitter": "0",
-            "incremental_interval": "200ms", "claim_timeout": "2s",
+            "recovery_keys": [self.path / "recovery.pub"],
+            "full_interval": "1d",
+            "jitter": "0",
+            "incremental_interval": "200ms",
+            "claim_timeout": "2s",
             "retention": {"last": 1, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0},
             "targets": [
-                {"name": "far", "url": "s3://far/db", "endpoint": self.faults.endpoint, **common,
-                 "max_attempts": 2},
-                {"name": "vault", "url": "s3://vault/db", "endpoint": self.ceph.endpoint, **common,
-                 "object_lock_mode": "governance", "object_lock_days": 1}]}
+                {"name": "far", "url": "s3://far/db", "endpoint": self.faults.endpoint, **common, "max_attempts": 2},
+                {
+                    "name": "vault",
+                    "url": "s3://vault/db",
+                    "endpoint": self.ceph.endpoint,
+                    **common,
+                    "object_lock_mode": "governance",
+                    "object_lock_days": 1,
+                },
+            ],
+        }
         self.node.write_config()
 
     def close(self):
@@ -66,7 +82,8 @@ class BackupNode:
         self.credentials.touch(0o600)
         self.credentials.write_text(
             f"[default]\naws_access_key_id = {access_key}\naws_secret_access_key = {secret_key}\n"
-            + (f"aws_session_token = {token}\n" if token else ""))
+            + (f"aws_session_token = {token}\n" if token else "")
+        )
 
     def restart(self):
         self.node.kill()
@@ -100,8 +117,7 @@ class BackupNode:
         with urllib.request.urlopen(url, timeout=WAIT_TIMEOUT_S) as response:
             page = response.read().decode()
         labels = f'{{target="far",type="{kind}",reason="{reason}"}} '
-        line = next(line for line in page.splitlines()
-                    if line.startswith("strongroom_backup_failures_total" + labels))
+        line = next(line for line in page.splitlines() if line.startswith("strongroom_backup_failures_total" + labels))
         return float(line.rpartition(" ")[2])
 
     def objects(self, bucket):
@@ -144,11 +160,16 @@ def survives(backups, reason, harm, cure):
 
 # ---- Faults ----
 
-@pytest.mark.parametrize("reason,fault", [
-    ("overloaded", error(500, "InternalError")),
-    ("overloaded", error(503, "SlowDown", Retry_After=1)),
-    ("rejected", error(403, "AccessDenied")),
-    ("network", Fault(cut_request_at=100))])
+
+@pytest.mark.parametrize(
+    "reason,fault",
+    [
+        ("overloaded", error(500, "InternalError")),
+        ("overloaded", error(503, "SlowDown", Retry_After=1)),
+        ("rejected", error(403, "AccessDenied")),
+        ("network", Fault(cut_request_at=100)),
+    ],
+)
 def test_backups_recover_from_a_fault(backups, reason, fault):
     def plan(request):
         return fault if request.method == "PUT" else None
@@ -158,12 +179,14 @@ def test_backups_recover_from_a_fault(backups, reason, fault):
 
     def cure():
         backups.faults.plan = lambda request: None
+
     survives(backups, reason, harm, cure)
 
 
 def test_the_server_is_gone(backups):
     def cure():
         backups.faults = Faults(backups.ceph, port=backups.faults.port)
+
     survives(backups, "network", lambda: backups.faults.close(), cure)
 
 
@@ -173,6 +196,7 @@ def test_the_target_is_full(backups):
 
     def cure():
         backups.ceph.set_quota("node", 0)
+
     before = backups.failures("full")
     harm()
     try:
@@ -204,14 +228,16 @@ def test_an_interrupted_full_backup(backups):
     chance = random.Random(5)
     with backups.node.channel() as channel:
         for i in range(7):
-            rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(
-                key=f"large-{i}".encode(), value=chance.randbytes(1_000_000)), timeout=WAIT_TIMEOUT_S)
+            rpc_pb2_grpc.KVStub(channel).Put(
+                rpc_pb2.PutRequest(key=f"large-{i}".encode(), value=chance.randbytes(1_000_000)), timeout=WAIT_TIMEOUT_S
+            )
     left = [chance.randrange(1, 5 * MIB) for _ in range(4)]
 
     def plan(request):
         if "/full/" in request.path and "partNumber=" in request.query and left:
             return Fault(cut_request_at=left.pop() % request.size)
         return None
+
     before = backups.failures("network", "full")
     backups.faults.plan = plan
     made = backups.catalog()
@@ -222,6 +248,7 @@ def test_an_interrupted_full_backup(backups):
 
 
 # ---- Pruning ----
+
 
 def sequences(names):
     return sorted({int(name.partition("-")[0]) for name in names})
@@ -240,6 +267,7 @@ def wait_pruned(backups):
     def two_are_left():
         kept = backups.catalog()
         return len(kept) == 2 and kept[0] == before and sequences(backups.objects("far")) == kept
+
     wait_for(two_are_left, "the others to be gone")
 
 
@@ -247,8 +275,11 @@ def test_expired_backups_are_pruned(backups):
     wait_pruned(backups)
     backups.faults.seen.clear()
     wait_pruned(backups)
-    gone = [request.path.rpartition("/")[2] for request in backups.faults.seen
-            if request.method == "DELETE" and "/full/" in request.path]
+    gone = [
+        request.path.rpartition("/")[2]
+        for request in backups.faults.seen
+        if request.method == "DELETE" and "/full/" in request.path
+    ]
     assert [name[-4:] for name in gone] == [".srm", ".sra"]
     assert gone[0][:-4] == gone[1][:-4]
     locked = backups.catalog("vault")  # each is stored and in the catalog
@@ -263,14 +294,13 @@ def test_a_manifest_is_deleted_before_its_archive(backups):
     wait_for(lambda: newest_is_tested(backups), "a restore test of the newest")
 
     def plan(request):
-        return error(403, "AccessDenied") \
-            if request.method == "DELETE" and request.path.endswith(".srm") else None
+        return error(403, "AccessDenied") if request.method == "DELETE" and request.path.endswith(".srm") else None
+
     backups.faults.plan = plan
     backups.faults.seen.clear()
     backups.cluster.strongroom("backup", "create")
     wait_for(lambda: any(map(plan, list(backups.faults.seen))), "a manifest to be removed")
     backups.faults.plan = lambda request: None
     assert old not in backups.catalog()
-    assert [name[-4:] for name in backups.objects("far") if sequences([name]) == [old]] \
-        == [".sra", ".srm"]
+    assert [name[-4:] for name in backups.objects("far") if sequences([name]) == [old]] == [".sra", ".srm"]
     wait_pruned(backups)

@@ -16,7 +16,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 from harness import messages  # pylint: disable=wrong-import-position
 
 CREDENTIALS = grpc.ssl_channel_credentials(
-    *(pathlib.Path(sys.argv[2], name).read_bytes() for name in ("ca.crt", "jobs.key", "jobs.crt")))
+    *(pathlib.Path(sys.argv[2], name).read_bytes() for name in ("ca.crt", "jobs.key", "jobs.crt"))
+)
 CHANNELS = [grpc.secure_channel(f"ipv4:{address}", CREDENTIALS) for address in sys.argv[3:]]
 ALL = {"key": b"jobs/k", "range_end": b"jobs/l"}
 
@@ -26,8 +27,21 @@ def call(method, request):
 
 
 def put_thousand(prefix, lease=0):
-    call("KV/Txn", messages.TxnRequest(success=[{"request_txn": {"success": [
-        {"request_put": {"key": b"%s/%d/%d" % (prefix, i, j), "lease": lease}} for j in range(50)]}} for i in range(20)]))
+    call(
+        "KV/Txn",
+        messages.TxnRequest(
+            success=[
+                {
+                    "request_txn": {
+                        "success": [
+                            {"request_put": {"key": b"%s/%d/%d" % (prefix, i, j), "lease": lease}} for j in range(50)
+                        ]
+                    }
+                }
+                for i in range(20)
+            ]
+        ),
+    )
 
 
 def fill():
@@ -48,8 +62,13 @@ def repeat(method, request, count):
 
 def scans():
     fill()
-    repeat("KV/Txn", messages.TxnRequest(compare=[{**ALL, "result": "GREATER", "version": 0}],
-                                         success=[{"request_put": {"key": b"jobs/a"}}]), 200)
+    repeat(
+        "KV/Txn",
+        messages.TxnRequest(
+            compare=[{**ALL, "result": "GREATER", "version": 0}], success=[{"request_put": {"key": b"jobs/a"}}]
+        ),
+        200,
+    )
 
 
 def lists():
@@ -72,8 +91,13 @@ def large_puts():
 
 def audit():
     keys = [b"jobs/%d" % i + b"x" * 32000 for i in range(20)]
-    repeat("KV/Txn", messages.TxnRequest(success=[
-        {"request_delete_range": {"key": key + b"a", "range_end": key + b"b"}} for key in keys]), 16)
+    repeat(
+        "KV/Txn",
+        messages.TxnRequest(
+            success=[{"request_delete_range": {"key": key + b"a", "range_end": key + b"b"}} for key in keys]
+        ),
+        16,
+    )
 
 
 def leases():
@@ -82,6 +106,7 @@ def leases():
 
 def expiry():
     """300,000 keys expire at once."""
+
     def renew():
         while not filled.wait(0.3):
             yield from (messages.LeaseKeepAliveRequest(ID=lease).SerializeToString() for lease in range(1, 301))

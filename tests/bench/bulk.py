@@ -10,12 +10,15 @@ from postgres import Postgres
 from records import PER_SUBJECT, VALUE_BYTES
 
 NODE_MIB = 256
-EXPORTED, REVERTED = 10 ** 6, 10 ** 5
+EXPORTED, REVERTED = 10**6, 10**5
 
 
 def shape_of(options, count):
-    return {"keys": max(int(count * options.scale) // PER_SUBJECT, 4) * PER_SUBJECT, "per_subject": PER_SUBJECT,
-            "value_bytes": VALUE_BYTES}
+    return {
+        "keys": max(int(count * options.scale) // PER_SUBJECT, 4) * PER_SUBJECT,
+        "per_subject": PER_SUBJECT,
+        "value_bytes": VALUE_BYTES,
+    }
 
 
 def put_all(cluster, shape):
@@ -38,8 +41,18 @@ def measure_command(cluster, count, *words):
     peak_file = cluster.dir / "peak"
     node_mib, started = cluster.memory_mib(1), time.monotonic()
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        command = pool.submit(run, "time", "-f%M", "-o", peak_file, cluster.tool, "--endpoints", cluster.address(1),
-                              *cluster.credentials, *words)
+        command = pool.submit(
+            run,
+            "time",
+            "-f%M",
+            "-o",
+            peak_file,
+            cluster.tool,
+            "--endpoints",
+            cluster.address(1),
+            *cluster.credentials,
+            *words,
+        )
         while concurrent.futures.wait([command], timeout=0.01).not_done:
             node_mib = max(node_mib, cluster.memory_mib(1))
     seconds, output = time.monotonic() - started, command.result()
@@ -58,7 +71,10 @@ def export(cluster, options):
     """Both systems send the records over TLS to a client, which writes and syncs a file."""
     count, path = fill(cluster, options), cluster.dir / "export"
     if isinstance(cluster, Postgres):
-        result = {**measure_sql(cluster, count, rf"\copy records TO '{path}'", rf"\! sync '{path}'"), "note": "`COPY TO`"}
+        result = {
+            **measure_sql(cluster, count, rf"\copy records TO '{path}'", rf"\! sync '{path}'"),
+            "note": "`COPY TO`",
+        }
         expected = count
     else:
         result, _ = measure_command(cluster, count, "export", "person/", "--file", path)
@@ -75,7 +91,10 @@ def revert(cluster, options):
     shape, path = shape_of(options, REVERTED), cluster.dir / "earlier"
     count = shape["keys"]
     if isinstance(cluster, Postgres):
-        cluster.sql(rf"\copy (SELECT * FROM records LIMIT {count}) TO '{path}'", "CREATE TABLE loaded (LIKE records INCLUDING ALL)")
+        cluster.sql(
+            rf"\copy (SELECT * FROM records LIMIT {count}) TO '{path}'",
+            "CREATE TABLE loaded (LIKE records INCLUDING ALL)",
+        )
         result = measure_sql(cluster, count, rf"\copy loaded FROM '{path}'")
         require(cluster.sql("SELECT count(*) FROM loaded", "DROP TABLE loaded") == str(count), "rows are missing")
         return {**result, "note": "`COPY FROM`"}
@@ -83,6 +102,8 @@ def revert(cluster, options):
     words = "revert", "person/", "--min-revision", first, "--max-revision", put_all(cluster, shape), "--json"
     time.sleep(options.settle)
     result, output = measure_command(cluster, count, *words)
-    require(json.loads(output)["rewritten"] == count == json.loads(cluster.call(*words, "--dry-run"))["unchanged"],
-            "a record was not reverted")
+    require(
+        json.loads(output)["rewritten"] == count == json.loads(cluster.call(*words, "--dry-run"))["unchanged"],
+        "a record was not reverted",
+    )
     return result

@@ -38,8 +38,14 @@ def require(condition, what):
 
 
 def run(*command, codes=(0,), **options):
-    done = subprocess.run([str(word) for word in command], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          check=False, **options)
+    done = subprocess.run(
+        [str(word) for word in command],
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        check=False,
+        **options,
+    )
     require(done.returncode in codes, f"{' '.join(done.args[:3])}: {(done.stderr or done.stdout).strip()[-600:]}")
     return done.stdout
 
@@ -70,7 +76,9 @@ def evict_from_cache(path, pid):
                 begin, end = (int(address, 16) for address in line.split()[0].split("-"))
                 for at in range(begin, min(end, begin + size), 1 << 30):
                     vector = (ctypes.c_size_t * 2)(at, min(1 << 30, end - at))
-                    result = libc.syscall(process_madvise, process.fileno(), vector, ctypes.c_size_t(1), madv_pageout, 0)
+                    result = libc.syscall(
+                        process_madvise, process.fileno(), vector, ctypes.c_size_t(1), madv_pageout, 0
+                    )
                     require(result != -1, f"process_madvise: {os.strerror(ctypes.get_errno())}")
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         with mmap.mmap(file.fileno(), size, access=mmap.ACCESS_COPY) as mapped:
@@ -91,12 +99,18 @@ class Load:
     """A running load generator. Each keyword is one of its options."""
 
     def __init__(self, cluster, op, nodes=None, user="root", **options):
-        words = [*load_words(op, **options), "--endpoints", ",".join(map(cluster.address, nodes or cluster.voters)),
-                 *cluster.credentials_of(user)]
+        words = [
+            *load_words(op, **options),
+            "--endpoints",
+            ",".join(map(cluster.address, nodes or cluster.voters)),
+            *cluster.credentials_of(user),
+        ]
         if "rate" in options and os.geteuid() == 0:  # or it could not keep its rate on a saturated machine
             words = ["nice", "-n", -10, *words]
         self.op = op
-        self.process = subprocess.Popen(list(map(str, words)), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(
+            list(map(str, words)), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+        )
 
     def __enter__(self):
         return self
@@ -109,8 +123,10 @@ class Load:
         output, errors = self.process.communicate(timeout=timeout)
         require(self.process.returncode == 0, f"{self.op}: {errors.strip()}")
         result = {**json.loads(output.splitlines()[-1]), "stderr": errors}
-        require(result["calls"] > 0 and (may_fail or result["errors"] + result["rejected"] == 0),
-                f"{self.op}: {result['errors']} calls failed and {result['rejected']} were rejected: {errors.strip()}")
+        require(
+            result["calls"] > 0 and (may_fail or result["errors"] + result["rejected"] == 0),
+            f"{self.op}: {result['errors']} calls failed and {result['rejected']} were rejected: {errors.strip()}",
+        )
         return result
 
 
@@ -130,8 +146,14 @@ class Cluster:
         self.filled = {}  # for the rows
 
     def credentials_of(self, user):
-        return ["--cacert", self.operator / "ca.crt", "--cert", self.operator / f"{user}.crt",
-                "--key", self.operator / f"{user}.key"]
+        return [
+            "--cacert",
+            self.operator / "ca.crt",
+            "--cert",
+            self.operator / f"{user}.crt",
+            "--key",
+            self.operator / f"{user}.key",
+        ]
 
     def address(self, i, port=CLIENT):
         return f"127.0.0.{i}:{self.port + 10 * i + port}"
@@ -145,8 +167,17 @@ class Cluster:
     def create(self):
         nodes = [f"--node=n{i},z{i},127.0.0.{i}" for i in (*VOTERS, NEW, RESTORED)]
         # All connections come from 127.0.0.1, and etcd requires a peer's address in its certificate.
-        run(self.tool, "cluster", "init", "--name=bench", f"--out={self.dir}", *nodes, "--service=127.0.0.1",
-            f"--backup=file://{self.dir}/backups", *self.init_options)
+        run(
+            self.tool,
+            "cluster",
+            "init",
+            "--name=bench",
+            f"--out={self.dir}",
+            *nodes,
+            "--service=127.0.0.1",
+            f"--backup=file://{self.dir}/backups",
+            *self.init_options,
+        )
         (self.dir / "backups").mkdir()
 
     def start(self):
@@ -158,12 +189,18 @@ class Cluster:
     def start_node(self, i, wrapper=()):
         command = [*wrapper, *self.command(i)]
         if self.delays_us:
-            command = [DELAY, *self.delays_us, *self.address(i, PEER).split(":"),
-                       self.peer_listen_address(i).split(":")[1], *command]
+            command = [
+                DELAY,
+                *self.delays_us,
+                *self.address(i, PEER).split(":"),
+                self.peer_listen_address(i).split(":")[1],
+                *command,
+            ]
         with open(self.dir / f"n{i}" / "log", "ab") as log:
             # A node must not outlive this program, even if that is killed while the node is paused.
-            self.processes[i] = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *map(str, command)],
-                                                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.processes[i] = subprocess.Popen(
+                ["setpriv", "--pdeathsig", "KILL", *map(str, command)], stdin=subprocess.DEVNULL, stdout=log, stderr=log
+            )
 
     def kill_node(self, i):
         process = self.processes.pop(i)
@@ -212,13 +249,14 @@ class Cluster:
     def wait_until_serving(self, nodes=None):
         """Waits until a linearizable read succeeds on each node."""
         for i in nodes or self.voters:
-            self.retry(lambda node=i: self.load("count", [node], first_key=10 ** 12, stride=0, calls=1))
+            self.retry(lambda node=i: self.load("count", [node], first_key=10**12, stride=0, calls=1))
 
     def leader_first(self):
         def attempt():
             leaders = [i for i in self.voters if self.load("status", [i], calls=1)["is_leader"]]
             require(len(leaders) == 1, "there is no leader")
             return sorted(self.voters, key=lambda i: i not in leaders)
+
         return self.retry(attempt)
 
     def cpu_s(self):
@@ -253,39 +291,77 @@ class Etcd(Cluster):
 
     def identity(self, i):
         members = {NEW: (*VOTERS, NEW), RESTORED: (RESTORED,)}.get(i, VOTERS)
-        return ["--name", f"n{i}", "--data-dir", self.data(i),
-                "--initial-advertise-peer-urls", f"https://{self.address(i, PEER)}",
-                "--initial-cluster", ",".join(f"n{j}=https://{self.address(j, PEER)}" for j in members)]
+        return [
+            "--name",
+            f"n{i}",
+            "--data-dir",
+            self.data(i),
+            "--initial-advertise-peer-urls",
+            f"https://{self.address(i, PEER)}",
+            "--initial-cluster",
+            ",".join(f"n{j}=https://{self.address(j, PEER)}" for j in members),
+        ]
 
     def command(self, i):
         tls = self.dir / f"n{i}" / "tls"
-        words = [self.program, *self.identity(i), "--initial-cluster-state", "existing" if i == NEW else "new",
-                 "--listen-client-urls", f"https://{self.address(i)}",
-                 "--advertise-client-urls", f"https://{self.address(i)}",
-                 "--listen-peer-urls", f"https://{self.peer_listen_address(i)}",
-                 "--quota-backend-bytes", 64 << 30, "--logger", "zap", "--log-level", "error"]
+        words = [
+            self.program,
+            *self.identity(i),
+            "--initial-cluster-state",
+            "existing" if i == NEW else "new",
+            "--listen-client-urls",
+            f"https://{self.address(i)}",
+            "--advertise-client-urls",
+            f"https://{self.address(i)}",
+            "--listen-peer-urls",
+            f"https://{self.peer_listen_address(i)}",
+            "--quota-backend-bytes",
+            64 << 30,
+            "--logger",
+            "zap",
+            "--log-level",
+            "error",
+        ]
         if self.has_http_port:
             words += ["--listen-client-http-urls", f"https://{self.address(i, ADMIN)}"]
         for side in ("--", "--peer-"):
-            words += [f"{side}client-cert-auth", f"{side}trusted-ca-file", tls / "ca.crt",
-                      f"{side}cert-file", tls / "node.crt", f"{side}key-file", tls / "node.key"]
+            words += [
+                f"{side}client-cert-auth",
+                f"{side}trusted-ca-file",
+                tls / "ca.crt",
+                f"{side}cert-file",
+                tls / "node.crt",
+                f"{side}key-file",
+                tls / "node.key",
+            ]
         return words
 
     def etcdctl(self, node, *words):
         environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCDCTL_")}
-        return run("etcdctl", *words, "--endpoints", f"https://{self.address(node)}", *self.credentials, env=environment)
+        return run(
+            "etcdctl", *words, "--endpoints", f"https://{self.address(node)}", *self.credentials, env=environment
+        )
 
     def back_up(self):
         self.etcdctl(self.leader_first()[-1], "snapshot", "save", self.dir / "backups" / "snapshot")
 
     def restorer(self):
-        return [go_program("etcdutl", "go.etcd.io/etcd/etcdutl/v3"), "snapshot", "restore",
-                self.dir / "backups" / "snapshot", *self.identity(RESTORED)]
+        return [
+            go_program("etcdutl", "go.etcd.io/etcd/etcdutl/v3"),
+            "snapshot",
+            "restore",
+            self.dir / "backups" / "snapshot",
+            *self.identity(RESTORED),
+        ]
 
     def add_member(self):
         """Returns the member's ID. etcd rejects a change for five seconds after a peer has connected."""
-        return self.retry(lambda: self.etcdctl(1, "member", "add", f"n{NEW}", "--learner", "--peer-urls",
-                                               f"https://{self.address(NEW, PEER)}"), 0.5).split()[1]
+        return self.retry(
+            lambda: self.etcdctl(
+                1, "member", "add", f"n{NEW}", "--learner", "--peer-urls", f"https://{self.address(NEW, PEER)}"
+            ),
+            0.5,
+        ).split()[1]
 
     def wait_until_voter(self, member):
         leader = self.leader_first()[0]
@@ -356,7 +432,11 @@ class Strongroom(Cluster):
         super().start()
         # The load runs as root, which needs a grant for protected keys. Unlike a declaration, these calls work in older builds too.
         if self.init_options and "records" not in self.call("role", "list"):
-            for line in ("role add records", "role grant-permission records readwrite person/ --prefix", "user grant-role root records"):
+            for line in (
+                "role add records",
+                "role grant-permission records readwrite person/ --prefix",
+                "user grant-role root records",
+            ):
                 self.call(*line.split())
         if self.backups:  # a new cluster starts with a full backup
             self.retry(lambda: require(json.loads(self.call("backup", "list", "--json")), "there is no backup"), 0.2)
@@ -402,13 +482,34 @@ class Strongroom(Cluster):
         self.call("backup", "create")
 
     def restorer(self):
-        return [self.tool, "backup", "restore", "--from", f"file://{self.dir}/backups", "--recovery-key",
-                self.operator / "recovery.key", "--config", self.configure(RESTORED), "--new-policy",
-                "--rehearsal"]  # the measured cluster keeps running
+        return [
+            self.tool,
+            "backup",
+            "restore",
+            "--from",
+            f"file://{self.dir}/backups",
+            "--recovery-key",
+            self.operator / "recovery.key",
+            "--config",
+            self.configure(RESTORED),
+            "--new-policy",
+            "--rehearsal",
+        ]  # the measured cluster keeps running
 
     def add_member(self):
-        self.call("member", "add", f"n{NEW}", "--zone", f"z{NEW}", "--peer-address", self.address(NEW, PEER),
-                  "--client-url", f"https://{self.address(NEW)}", "--token-file", self.dir / f"n{NEW}" / "token")
+        self.call(
+            "member",
+            "add",
+            f"n{NEW}",
+            "--zone",
+            f"z{NEW}",
+            "--peer-address",
+            self.address(NEW, PEER),
+            "--client-url",
+            f"https://{self.address(NEW)}",
+            "--token-file",
+            self.dir / f"n{NEW}" / "token",
+        )
         return f"n{NEW}"
 
     def wait_until_voter(self, member):

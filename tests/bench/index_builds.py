@@ -40,8 +40,11 @@ def build_rate(cluster, count, seconds_max):
         time.sleep(0.25)
     seconds, done = time.monotonic() - started, index["records"]
     require(done > 0 and (index["state"] == "building" or done == count), "the index lacks records")
-    return {"value": done / seconds, "cpu_us": (cluster.cpu_s() - cpu_s) * 1e6 / done,
-            "note": f"the first {done:,} records" if done < count else ""}
+    return {
+        "value": done / seconds,
+        "cpu_us": (cluster.cpu_s() - cpu_s) * 1e6 / done,
+        "note": f"the first {done:,} records" if done < count else "",
+    }
 
 
 def idle_build(cluster, options):
@@ -66,5 +69,9 @@ def latency_during_build(cluster, options, **load):
     time.sleep(options.settle)
     rates = cluster.filled.setdefault(("rates", load["clients"]), [])
     rates.append(during["calls"] / normal["calls"])
-    return {"value": during["p99_ms"] / normal["p99_ms"], "note": (
-        f"{statistics.median(rates):.0%} of their rate; builds {(last['records'] - first['records']) / during['seconds']:,.0f}/s")}
+    return {
+        "value": during["p99_ms"] / normal["p99_ms"],
+        "note": (
+            f"{statistics.median(rates):.0%} of their rate; builds {(last['records'] - first['records']) / during['seconds']:,.0f}/s"
+        ),
+    }

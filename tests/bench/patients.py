@@ -17,9 +17,11 @@ PATIENTS_PER_S = 50  # converts --seconds to a number of patients
 def copy_patients(cluster, clients, shape):
     """Returns the seconds that @clients instances of psql take."""
     rows = run(*cluster.row_printer(**shape)).splitlines(keepends=True)
-    transactions = [f"BEGIN; INSERT INTO audit (operation, subject) VALUES ('load', '{rows[at].split()[0]}');\n"
-                    f"COPY records FROM STDIN;\n{''.join(rows[at:at + RESOURCES])}\\.\nCOMMIT;\n"
-                    for at in range(0, len(rows), RESOURCES)]
+    transactions = [
+        f"BEGIN; INSERT INTO audit (operation, subject) VALUES ('load', '{rows[at].split()[0]}');\n"
+        f"COPY records FROM STDIN;\n{''.join(rows[at : at + RESOURCES])}\\.\nCOMMIT;\n"
+        for at in range(0, len(rows), RESOURCES)
+    ]
     scripts = [cluster.dir / f"patients-{i}.sql" for i in range(clients)]
     for i, script in enumerate(scripts):
         script.write_text("".join(transactions[i::clients]))

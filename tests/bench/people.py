@@ -19,14 +19,17 @@ from index_builds import build_rate, drop_index
 from postgres import Postgres
 from scale import identifier
 
-SUBJECTS, PER_SUBJECT, VALUE_BYTES = 10 ** 6, 2, 800
+SUBJECTS, PER_SUBJECT, VALUE_BYTES = 10**6, 2, 800
 SMALL_NODE_MIB = 512
 
 
 def fill(cluster, options):
     """Writes the records on first use, and returns the load generator's options for them."""
-    shape = {"keys": max(int(SUBJECTS * options.scale), 500) * PER_SUBJECT, "per_subject": PER_SUBJECT,
-             "value_bytes": VALUE_BYTES}
+    shape = {
+        "keys": max(int(SUBJECTS * options.scale), 500) * PER_SUBJECT,
+        "per_subject": PER_SUBJECT,
+        "value_bytes": VALUE_BYTES,
+    }
     marker = cluster.dir / f"filled-{shape['keys']}"
     if marker.exists():
         return shape
@@ -39,7 +42,13 @@ def fill(cluster, options):
         cluster.sql("VACUUM ANALYZE records", "CHECKPOINT")
     else:
         for first in range(0, shape["keys"], 100_000):  # one run could time out
-            cluster.load("fill", clients=4, per_call=128, first_key=first, **{**shape, "keys": min(100_000, shape["keys"] - first)})
+            cluster.load(
+                "fill",
+                clients=4,
+                per_call=128,
+                first_key=first,
+                **{**shape, "keys": min(100_000, shape["keys"] - first)},
+            )
     marker.touch()
     time.sleep(options.settle)
     return shape
@@ -76,7 +85,10 @@ def check_indexes(cluster, node, shape):
     look_up(cluster, node, shape, 200)
     if not isinstance(cluster, Postgres):
         listed = cluster.call("index", "list", "--json", "--endpoints", cluster.address(node))
-        require([json.loads(line)["records"] for line in listed.splitlines()] == [shape["keys"]] * 2, "an index is incomplete")
+        require(
+            [json.loads(line)["records"] for line in listed.splitlines()] == [shape["keys"]] * 2,
+            "an index is incomplete",
+        )
 
 
 def disk_writes(directory):
@@ -116,6 +128,7 @@ def memory_limit(mib):
 
 
 # ---- The rows ----
+
 
 def ensure_backup(cluster, options):
     fill(cluster, options)
@@ -175,8 +188,18 @@ def restore_test(cluster, options):
     prepare_backup(cluster, options)
     result, started = {}, time.monotonic()
     with measure_cost(cluster, result):
-        run(cluster.tool, "backup", "test", "--from", f"file://{cluster.dir}/backups", "--no-upload",
-            "--recovery-key", cluster.operator / "recovery.key", "--work", cluster.dir)
+        run(
+            cluster.tool,
+            "backup",
+            "test",
+            "--from",
+            f"file://{cluster.dir}/backups",
+            "--no-upload",
+            "--recovery-key",
+            cluster.operator / "recovery.key",
+            "--work",
+            cluster.dir,
+        )
     return {**result, "value": time.monotonic() - started}
 
 

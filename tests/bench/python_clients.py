@@ -22,8 +22,14 @@ def interpreter(library):
     python = directory / "bin" / "python"
     if not python.exists():
         run(sys.executable, "-m", "venv", directory)
-    run(python, "-m", "pip", "install", ROOT / "client" / "python" if library == OURS else f"{library}=={OTHERS[library]}",
-        env={**os.environ, "STRONGROOM_STATIC_LIBRARY": str(BUILD / "client" / "lib" / "libstrongroom.a")})
+    run(
+        python,
+        "-m",
+        "pip",
+        "install",
+        ROOT / "client" / "python" if library == OURS else f"{library}=={OTHERS[library]}",
+        env={**os.environ, "STRONGROOM_STATIC_LIBRARY": str(BUILD / "client" / "lib" / "libstrongroom.a")},
+    )
     return python
 
 
@@ -35,8 +41,11 @@ def without_tls(cluster, target):
         with socket.socket() as probe:
             require(probe.connect_ex(("127.0.0.1", int(address.split(":")[1]))) == 0, "the proxy is not listening")
 
-    with subprocess.Popen([cluster.tool, "proxy", "--listen", address, "--endpoints", f"https://{target}",
-                           *cluster.credentials], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as proxy:
+    with subprocess.Popen(
+        [cluster.tool, "proxy", "--listen", address, "--endpoints", f"https://{target}", *cluster.credentials],
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+    ) as proxy:
         try:
             cluster.retry(is_listening)
             yield address
@@ -52,8 +61,17 @@ def python_calls(cluster, options, op):
     leader, results = cluster.address(cluster.leader_first()[0]), {}
     for library, python in pythons.items():
         with without_tls(cluster, leader) if library == "etcd-client-py" else contextlib.nullcontext(leader) as address:
-            results[library] = json.loads(run(python, ROOT / "tests" / "bench" / "python_load.py", library, op,
-                                              options.seconds, address, cluster.operator))
+            results[library] = json.loads(
+                run(
+                    python,
+                    ROOT / "tests" / "bench" / "python_load.py",
+                    library,
+                    op,
+                    options.seconds,
+                    address,
+                    cluster.operator,
+                )
+            )
     ours = results.pop(OURS)
     others = ", ".join(f"{name} {one['rate']:,.0f}/s ({one['cpu_us']:.0f} µs)" for name, one in results.items())
     advantage = ours["rate"] / max(one["rate"] for one in results.values())

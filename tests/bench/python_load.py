@@ -23,18 +23,24 @@ def connect():
     """Returns an asynchronous context manager of a client, and the type of its keys and values."""
     if library == "strongroom":
         import strongroom
-        return strongroom.AsyncClient(f"https://{address}", ca=ca, certificate=certificate, private_key=key,
-                                      only_endpoints=True), str.encode
+
+        return strongroom.AsyncClient(
+            f"https://{address}", ca=ca, certificate=certificate, private_key=key, only_endpoints=True
+        ), str.encode
     if library == "etcd-client-py":
         import etcd_client
+
         return etcd_client.Client([f"http://{address}"]).connect(), str.encode
     import grpc
+
     credentials = grpc.ssl_channel_credentials(*(path.read_bytes() for path in (ca, key, certificate)))
     grpc.aio.insecure_channel = lambda target, **options: grpc.aio.secure_channel(target, credentials, **options)
     if library == "aetcd":
         import aetcd
+
         return aetcd.Client(host, int(port)), str.encode
     import etcetra
+
     return etcetra.EtcdClient(etcetra.HostPortPair(host, int(port))).connect(), str
 
 
@@ -58,8 +64,12 @@ async def main():
         await asyncio.gather(*(client.put(name, value) for client, name, value in tasks))
         started, cpu_s = time.monotonic(), time.process_time()
         calls = sum(await asyncio.gather(*(repeat(*task, started + float(seconds)) for task in tasks)))
-        print(json.dumps({"rate": calls / (time.monotonic() - started),
-                          "cpu_us": (time.process_time() - cpu_s) * 1e6 / calls}), flush=True)
+        print(
+            json.dumps(
+                {"rate": calls / (time.monotonic() - started), "cpu_us": (time.process_time() - cpu_s) * 1e6 / calls}
+            ),
+            flush=True,
+        )
 
 
 asyncio.run(main())

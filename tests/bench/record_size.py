@@ -29,12 +29,24 @@ def resources():
         SYNTHEA.mkdir()
         (SYNTHEA / "pom.xml").write_text(POM)
         run("mvn", "-B", "-q", "dependency:build-classpath", "-Dmdep.outputFile=classpath", cwd=SYNTHEA)
-        run("java", "-cp", (SYNTHEA / "classpath").read_text(), "App", *"-s 1 -cs 1 -r 20240101 -e 20240101 -p 60".split(),
-            "--exporter.fhir.bulk_data=true", "--exporter.baseDirectory=out", cwd=SYNTHEA)
+        run(
+            "java",
+            "-cp",
+            (SYNTHEA / "classpath").read_text(),
+            "App",
+            *"-s 1 -cs 1 -r 20240101 -e 20240101 -p 60".split(),
+            "--exporter.fhir.bulk_data=true",
+            "--exporter.baseDirectory=out",
+            cwd=SYNTHEA,
+        )
         (SYNTHEA / "out" / "fhir").rename(SYNTHEA / "fhir")
-    return sorted((patient[1], f"person/{patient[1]}/{path.stem}/{json.loads(line)['id']}", line)
-                  for path in (SYNTHEA / "fhir").iterdir() if path.stem not in NOT_CLINICAL
-                  for line in path.read_text().splitlines() if (patient := re.search(r'"Patient/([-\w]+)"', line)))
+    return sorted(
+        (patient[1], f"person/{patient[1]}/{path.stem}/{json.loads(line)['id']}", line)
+        for path in (SYNTHEA / "fhir").iterdir()
+        if path.stem not in NOT_CLINICAL
+        for line in path.read_text().splitlines()
+        if (patient := re.search(r'"Patient/([-\w]+)"', line))
+    )
 
 
 def add_dictionary(cluster, samples):
@@ -56,10 +68,15 @@ def load(cluster, options):
     add_dictionary(cluster, [value for patient, _, value in everything if patient in training])
     others = sorted({key: value for patient, key, value in everything if patient not in training}.items())
     records = dict(random.Random(1).sample(others, min(int(RECORDS * options.scale), len(others))))
-    (cluster.dir / "records").write_text("".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in records.items()))
+    (cluster.dir / "records").write_text(
+        "".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in records.items())
+    )
     cluster.call("import", cluster.dir / "records")
     exported = map(json.loads, cluster.call("export").splitlines())
-    require({one["key"]: one["value"] for one in exported if "key" in one} == records, "the records differ from their source")
+    require(
+        {one["key"]: one["value"] for one in exported if "key" in one} == records,
+        "the records differ from their source",
+    )
     time.sleep(options.settle)
     cluster.back_up()  # this also waits for a flush
     return [len(value.encode()) for value in records.values()]
@@ -71,5 +88,7 @@ def record_bytes(cluster, options, place):
     sizes = cluster.filled["sizes"]
     archives = (cluster.dir / "backups").rglob("*.sra")
     total = cluster.database_bytes() if place == "node" else max(path.stat().st_size for path in archives)
-    return {"value": total / len(sizes),
-            "note": f"{len(sizes):,} values: median {statistics.median(sizes):,.0f} B, mean {statistics.mean(sizes):,.0f} B"}
+    return {
+        "value": total / len(sizes),
+        "note": f"{len(sizes):,} values: median {statistics.median(sizes):,.0f} B, mean {statistics.mean(sizes):,.0f} B",
+    }

@@ -21,10 +21,22 @@ def call_etcd_api(cluster, options, op, clients, shape, user="care", **load):
         time.sleep(options.settle)
     revision, cpu_s = cluster.load("get", calls=1, **shape)["revision"], cluster.cpu_s()
     commits = is_ours and cluster.commits()
-    result = cluster.load(op, nodes, user=user if is_ours else "root", clients=clients,
-                          milliseconds=options.seconds * 1000, **shape, **load)
-    return {**result, "value": result["calls"] / result["seconds"], "writes": result["revision"] - revision,
-            "cpu_us": (cluster.cpu_s() - cpu_s) * 1e6 / result["calls"], "commits": is_ours and cluster.commits() - commits}
+    result = cluster.load(
+        op,
+        nodes,
+        user=user if is_ours else "root",
+        clients=clients,
+        milliseconds=options.seconds * 1000,
+        **shape,
+        **load,
+    )
+    return {
+        **result,
+        "value": result["calls"] / result["seconds"],
+        "writes": result["revision"] - revision,
+        "cpu_us": (cluster.cpu_s() - cpu_s) * 1e6 / result["calls"],
+        "commits": is_ours and cluster.commits() - commits,
+    }
 
 
 def call_postgres(cluster, options, op, clients, shape):
@@ -35,15 +47,21 @@ def call_postgres(cluster, options, op, clients, shape):
 
 
 def records_shape(options):
-    return {"keys": max(int(SUBJECTS * options.scale), 20) * PER_SUBJECT, "per_subject": PER_SUBJECT,
-            "end_users": END_USERS, "value_bytes": VALUE_BYTES}
+    return {
+        "keys": max(int(SUBJECTS * options.scale), 20) * PER_SUBJECT,
+        "per_subject": PER_SUBJECT,
+        "end_users": END_USERS,
+        "value_bytes": VALUE_BYTES,
+    }
 
 
 def records(cluster, options, op, clients, **caller):
     shape = records_shape(options)
     audits = isinstance(cluster, (Strongroom, Postgres))
     entries = audits and cluster.audit_entries()
-    result = (call_postgres if isinstance(cluster, Postgres) else call_etcd_api)(cluster, options, op, clients, shape, **caller)
+    result = (call_postgres if isinstance(cluster, Postgres) else call_etcd_api)(
+        cluster, options, op, clients, shape, **caller
+    )
     require(not audits or cluster.audit_entries() - entries >= result["calls"], "a call was not audited")
     # The mix is random, and a few updates conflict.
     require(result["writes"] >= 0.7 * WRITES_PER_CALL[op] * result["calls"] - 20, "too few records were written")

@@ -24,7 +24,7 @@ INK, BETTER, WORSE = "#777f89", "#169c78", "#d9730d"
 def machine():
     model = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-    return f"{os.cpu_count()} × {model[1] if model else 'unknown CPU'}, {memory / 2 ** 30:.0f} GiB"
+    return f"{os.cpu_count()} × {model[1] if model else 'unknown CPU'}, {memory / 2**30:.0f} GiB"
 
 
 def number(value):
@@ -35,8 +35,11 @@ def ratios(name, result, other, field="value"):
     """Returns, for each pass, how many times better we are than @other."""
     pairs = zip(result["passes"].get(OURS, []), result["passes"].get(other, []))
     is_rate = field == "value" and ROWS[name].unit.endswith("/s")
-    return [(ours[field] / theirs[field]) ** (1 if is_rate else -1) for ours, theirs in pairs
-            if ours.get(field) and theirs.get(field)]
+    return [
+        (ours[field] / theirs[field]) ** (1 if is_rate else -1)
+        for ours, theirs in pairs
+        if ours.get(field) and theirs.get(field)
+    ]
 
 
 def figure_cell(name, result, system):
@@ -67,16 +70,25 @@ def table_cells(results, compared):
     """Returns the descriptions of the runs, and the rows of cells, starting with the header."""
     others = [system for system in compared if any(system in each["passes"] for each in results.values())]
     systems = [*others, OURS]
-    timed = [system for system in systems
-             if any("cpu_us" in one for each in results.values() for one in each["passes"].get(system, []))]
+    timed = [
+        system
+        for system in systems
+        if any("cpu_us" in one for each in results.values() for one in each["passes"].get(system, []))
+    ]
     head = ["work", *systems, *(f"advantage over {other}" for other in others), f"CPU time: {' / '.join(timed)}"]
     lines = [head + ["CPU advantage over before"] * ("before" in others)]
     for name in filter(results.get, ROWS):
         result = results[name]
-        lines.append([f"{ROWS[name].title} (`{name}`)", *(figure_cell(name, result, system) for system in systems),
-                      *(ratio_cell(ratios(name, result, other)) for other in others), cpu_cell(result, timed)]
-                     + [ratio_cell(ratios(name, result, "before", "cpu_us"))] * ("before" in others))
-    lines = lines if timed else [cells[:len(head) - 1] for cells in lines]
+        lines.append(
+            [
+                f"{ROWS[name].title} (`{name}`)",
+                *(figure_cell(name, result, system) for system in systems),
+                *(ratio_cell(ratios(name, result, other)) for other in others),
+                cpu_cell(result, timed),
+            ]
+            + [ratio_cell(ratios(name, result, "before", "cpu_us"))] * ("before" in others)
+        )
+    lines = lines if timed else [cells[: len(head) - 1] for cells in lines]
     runs = dict.fromkeys(result["about"] for result in results.values())
     about = [run for run in runs if not any(other.endswith(", " + run) for other in runs)]  # some rows have no etcd
     return about, lines
@@ -90,8 +102,11 @@ def table(results, compared=(*PEERS, "before")):
 
 def advantages(results, peer):
     """Returns the median advantage over @peer, by the name of the row."""
-    return {name: statistics.median(values) for name in filter(results.get, ROWS)
-            if (values := ratios(name, results[name], peer))}
+    return {
+        name: statistics.median(values)
+        for name in filter(results.get, ROWS)
+        if (values := ratios(name, results[name], peer))
+    }
 
 
 def chart(results):
@@ -111,42 +126,57 @@ def chart(results):
     def text(x, y, words, anchor):
         return f'<text x="{x:.1f}" y="{y}" text-anchor="{anchor}">{html.escape(words)}</text>'
 
-    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="880" height="{bottom + 10}" viewBox="0 0 880 {bottom + 10}" '
-             f'font-family="DejaVu Sans, sans-serif" font-size="13" fill="{INK}">',
-             text((left + right) / 2, 20, "Strongroom's advantage (logarithmic; below 1, the other system wins)", "middle")]
+    parts = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="880" height="{bottom + 10}" viewBox="0 0 880 {bottom + 10}" '
+        f'font-family="DejaVu Sans, sans-serif" font-size="13" fill="{INK}">',
+        text((left + right) / 2, 20, "Strongroom's advantage (logarithmic; below 1, the other system wins)", "middle"),
+    ]
     for mark in (0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30, 100, 300, 1000):
         if low <= mark <= high:
-            parts += [f'<path d="M{x_of(mark):.1f} {top - 4}V{bottom}" stroke="{INK}" '
-                      f'stroke-opacity="{1 if mark == 1 else 0.25}"/>', text(x_of(mark), top - 10, f"{mark:g}×", "middle")]
+            parts += [
+                f'<path d="M{x_of(mark):.1f} {top - 4}V{bottom}" stroke="{INK}" '
+                f'stroke-opacity="{1 if mark == 1 else 0.25}"/>',
+                text(x_of(mark), top - 10, f"{mark:g}×", "middle"),
+            ]
     for i, (ratio, title) in enumerate(bars):
         if ratio is None:
             parts.append(f'<g font-weight="bold">{text(left - 10, top + step * i + 15, title, "end")}</g>')
             continue
         y, (begin, end) = top + step * i, sorted((x_of(1), x_of(ratio)))
-        parts += [text(left - 10, y + 15, title, "end"),
-                  f'<rect x="{begin:.1f}" y="{y + 3}" width="{end - begin:.1f}" height="15" '
-                  f'fill="{BETTER if ratio >= 1 else WORSE}"/>',
-                  text(end + 6, y + 15, f"{ratio:.2f}" if ratio < 2 else f"{ratio:.{ratio < 20:d}f}", "start")]
+        parts += [
+            text(left - 10, y + 15, title, "end"),
+            f'<rect x="{begin:.1f}" y="{y + 3}" width="{end - begin:.1f}" height="15" '
+            f'fill="{BETTER if ratio >= 1 else WORSE}"/>',
+            text(end + 6, y + 15, f"{ratio:.2f}" if ratio < 2 else f"{ratio:.{ratio < 20:d}f}", "start"),
+        ]
     return "\n".join([*parts, "</svg>\n"])
 
 
 def summary(results, peer):
     """States the range of the advantage in the records workload, and names each row that @peer wins."""
     found = advantages(results, peer)
-    many, one = ([ratio for name, ratio in found.items() if ROWS[name].arguments["clients"] == count] for count in (64, 1))
+    many, one = (
+        [ratio for name, ratio in found.items() if ROWS[name].arguments["clients"] == count] for count in (64, 1)
+    )
     lost = "; ".join(f"{ROWS[name].title} ({1 / ratio:.2f} times)" for name, ratio in found.items() if ratio < 1)
     return textwrap.fill(
         f"- Strongroom serves {min(many):.1f} to {max(many):.1f} times the rate of {peer} with 64 clients, and "
         f"{min(one):.1f} to {max(one):.1f} times with one. "
-        + (f"**{peer} is faster** for: {lost}." if lost else f"{peer} wins no row."), 140, subsequent_indent="  ",
-        break_on_hyphens=False)
+        + (f"**{peer} is faster** for: {lost}." if lost else f"{peer} wins no row."),
+        140,
+        subsequent_indent="  ",
+        break_on_hyphens=False,
+    )
 
 
 def replace(path, marker, text):
     """Replaces the text between two markers, unless that would lose a row. Returns whether it did."""
     before, old, after = re.split(f"<!-- /?{marker} -->\n", path.read_text())
     if missing := [name for name in ROWS if f"(`{name}`)" in old and f"(`{name}`)" not in text]:
-        print(f"{path.name}: keeping the table '{marker}', because {len(missing)} of its rows have no result", file=sys.stderr)
+        print(
+            f"{path.name}: keeping the table '{marker}', because {len(missing)} of its rows have no result",
+            file=sys.stderr,
+        )
         return False
     path.write_text(f"{before}<!-- {marker} -->\n{text}\n<!-- /{marker} -->\n{after}")
     return True

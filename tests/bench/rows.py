@@ -29,26 +29,47 @@ from tokens import token_gets
 KB, MB = 1 << 10, 1 << 20
 RECORD = 2 * KB
 # The options of each group's clusters.
-GROUPS = {"records": {"subjects": True, "backups": "scheduled"}, "erasure": {"subjects": True, "backups": "on request"},
-          "indexes": {"subjects": True, "backups": "scheduled"}, "blobs": {},
-          "tokens": {"subjects": True, "backups": "scheduled"},
-          "patients": {"subjects": True, "backups": "scheduled"},
-          "people": {"subjects": True, "voters": (1,), "backups": "on request"},
-          "bulk": {"subjects": True, "voters": (1,), "settings": {"memory_limit_bytes": NODE_MIB * MB}},
-          "audit": {"subjects": True, "voters": (1,)},
-          "fhir": {"subjects": True, "voters": (1,), "backups": "on request"},
-          "small": {}, "python": {}, "shares": {},
-          "large": {"backups": "on request"}, "cloud": {"delays_us": (2000, 500)}, "overload": {},
-          "steady": {"backups": "scheduled"}, "steady-2k": {"backups": "scheduled"}}
+GROUPS = {
+    "records": {"subjects": True, "backups": "scheduled"},
+    "erasure": {"subjects": True, "backups": "on request"},
+    "indexes": {"subjects": True, "backups": "scheduled"},
+    "blobs": {},
+    "tokens": {"subjects": True, "backups": "scheduled"},
+    "patients": {"subjects": True, "backups": "scheduled"},
+    "people": {"subjects": True, "voters": (1,), "backups": "on request"},
+    "bulk": {"subjects": True, "voters": (1,), "settings": {"memory_limit_bytes": NODE_MIB * MB}},
+    "audit": {"subjects": True, "voters": (1,)},
+    "fhir": {"subjects": True, "voters": (1,), "backups": "on request"},
+    "small": {},
+    "python": {},
+    "shares": {},
+    "large": {"backups": "on request"},
+    "cloud": {"delays_us": (2000, 500)},
+    "overload": {},
+    "steady": {"backups": "scheduled"},
+    "steady-2k": {"backups": "scheduled"},
+}
 SCALE_GROUPS = {"erasure", "audit", "fhir"}  # compared only with an older build
 # The groups that have a table of their own, and what that compares them with.
-OWN_TABLES = {"indexes": ("PostgreSQL", "before"), "patients": ("PostgreSQL", "before"), "people": ("PostgreSQL", "before"),
-              "bulk": ("PostgreSQL",), "blobs": ("before",), "tokens": ()}
-BUILD_LOADS = {"build-p99-light": ("100 per second", {"clients": 8, "rate": 100}), "build-p99-1": ("1 client", {"clients": 1}),
-               "build-p99": ("64 clients", {"clients": 64})}
+OWN_TABLES = {
+    "indexes": ("PostgreSQL", "before"),
+    "patients": ("PostgreSQL", "before"),
+    "people": ("PostgreSQL", "before"),
+    "bulk": ("PostgreSQL",),
+    "blobs": ("before",),
+    "tokens": (),
+}
+BUILD_LOADS = {
+    "build-p99-light": ("100 per second", {"clients": 8, "rate": 100}),
+    "build-p99-1": ("1 client", {"clients": 1}),
+    "build-p99": ("64 clients", {"clients": 64}),
+}
 # The rows that a system does not run.
-OMITTED = {"etcd": {"get-at", "shares"}, "before": {"get-at", "shares", "people-small", *BUILD_LOADS},
-           "PostgreSQL": {"people-small", "people-test", "people-rotation", "people-member", "build", *BUILD_LOADS}}
+OMITTED = {
+    "etcd": {"get-at", "shares"},
+    "before": {"get-at", "shares", "people-small", *BUILD_LOADS},
+    "PostgreSQL": {"people-small", "people-test", "people-rotation", "people-member", "build", *BUILD_LOADS},
+}
 LARGE_KEYS, HISTORY_EVENTS = 534_000, 150_000
 STEADY_RATE, COMPACTION_INTERVAL_S = 6000, 15
 
@@ -74,7 +95,7 @@ def fill(cluster, keys):
 
 def key_space(cluster, options, size):
     """Returns the load generator's options for the keys with values of @size, which are written on first use."""
-    keys = {"first_key": size * 10 ** 6, "keys": scaled(options, min(50_000, 100 * MB // size)), "value_bytes": size}
+    keys = {"first_key": size * 10**6, "keys": scaled(options, min(50_000, 100 * MB // size)), "value_bytes": size}
     if size not in cluster.filled:
         cluster.filled[size] = fill(cluster, keys)
         time.sleep(options.settle)
@@ -97,8 +118,11 @@ def measured(cluster, op, nodes, **load):
     """Runs the load generator. The value is calls per second."""
     before = cluster.cpu_s()
     result = cluster.load(op, nodes, **load)
-    return {**result, "value": result["calls"] / result["seconds"],
-            "cpu_us": (cluster.cpu_s() - before) * 1e6 / result["calls"]}
+    return {
+        **result,
+        "value": result["calls"] / result["seconds"],
+        "cpu_us": (cluster.cpu_s() - before) * 1e6 / result["calls"],
+    }
 
 
 def timed(cluster, action):
@@ -108,15 +132,18 @@ def timed(cluster, action):
 
 
 def current_revision(cluster):
-    return cluster.load("count", first_key=10 ** 12, stride=0, calls=1)["revision"]
+    return cluster.load("count", first_key=10**12, stride=0, calls=1)["revision"]
 
 
 # ---- Single keys ----
 
+
 def puts(cluster, options, size, clients):
     keys = key_space(cluster, options, size)
     before = current_revision(cluster)
-    result = measured(cluster, "put", cluster.leader_first(), clients=clients, milliseconds=options.seconds * 1000, **keys)
+    result = measured(
+        cluster, "put", cluster.leader_first(), clients=clients, milliseconds=options.seconds * 1000, **keys
+    )
     require(current_revision(cluster) - before == result["calls"], "the revision does not match the number of puts")
     return result
 
@@ -180,7 +207,12 @@ def blobs(cluster, options, verb):
 def get_by_time(cluster, options):
     """Alternates `strongroom get --at` with `--revision`, for the time at which this row first ran."""
     key_space(cluster, options, 256)
-    command = [BUILD / "cli" / "strongroom", "--endpoints", ",".join(map(cluster.address, VOTERS)), *cluster.credentials]
+    command = [
+        BUILD / "cli" / "strongroom",
+        "--endpoints",
+        ",".join(map(cluster.address, VOTERS)),
+        *cluster.credentials,
+    ]
     if "time" not in cluster.filled:
         run(*command, "put", "timed", "then")
         cluster.filled["time"] = json.loads(run(*command, "history", "timed", "--json"))
@@ -198,6 +230,7 @@ def get_by_time(cluster, options):
 
 # ---- The large set ----
 
+
 def database_size(cluster, options):
     keys = large_set(cluster, options)["keys"]
     size = None
@@ -210,8 +243,9 @@ def database_size(cluster, options):
 def uncompressed_size(cluster, options):
     if cluster.name != "Strongroom":
         return database_size(cluster, options)
-    plain = Strongroom("plain", cluster.dir.with_name("plain"), options.port_base + 300,
-                       settings={"storage.compression_min_bytes": 0})
+    plain = Strongroom(
+        "plain", cluster.dir.with_name("plain"), options.port_base + 300, settings={"storage.compression_min_bytes": 0}
+    )
     try:
         plain.start()
         return database_size(plain, options)
@@ -251,8 +285,9 @@ def resuming_watchers(cluster, options):
     if "last events" not in cluster.filled:
         cluster.filled["last events"] = fill(cluster, {**history, "keys": 64, "value_bytes": RECORD})
         time.sleep(options.settle)
-    result = measured(cluster, "watch", warm_leader(cluster), clients=64, per_call=10, events=11, value_bytes=RECORD,
-                      **history)
+    result = measured(
+        cluster, "watch", warm_leader(cluster), clients=64, per_call=10, events=11, value_bytes=RECORD, **history
+    )
     return {**result, "value": result["seconds"] * 1000, "cpu_us": result["cpu_us"] * result["calls"]}
 
 
@@ -280,8 +315,9 @@ def backup(cluster, options):
     warm_all(cluster, options)
     result = timed(cluster, cluster.back_up)
     # A running cluster keeps replacing its heartbeats, so those files may be gone when they are read.
-    cluster.filled["backup"] = [path for path in (cluster.dir / "backups").rglob("*")
-                                if path.is_file() and "heartbeats" not in path.parts]
+    cluster.filled["backup"] = [
+        path for path in (cluster.dir / "backups").rglob("*") if path.is_file() and "heartbeats" not in path.parts
+    ]
     return {**result, "note": f"{sum(path.stat().st_size for path in cluster.filled['backup']) / 1e6:,.0f} MB"}
 
 
@@ -334,6 +370,7 @@ def restart(cluster, options):
 
 # ---- Sustained load ----
 
+
 def overload(cluster, options):
     """Offers twice the peak rate, while another client renews ten leases with a TTL of 3 s."""
     keys = key_space(cluster, options, RECORD)
@@ -341,17 +378,32 @@ def overload(cluster, options):
     peak = measured(cluster, "put", nodes, clients=256, milliseconds=options.seconds * 4000, **keys)
     cluster.load("grant", keys=10, ttl=3)
     with Load(cluster, "renew", clients=30, connections=3, keys=10, rate=10) as renewals:
-        result = measured(cluster, "put", nodes, may_fail=True, clients=30_000, connections=30, rate=2 * peak["value"],
-                          milliseconds=options.seconds * 8000, **keys)
+        result = measured(
+            cluster,
+            "put",
+            nodes,
+            may_fail=True,
+            clients=30_000,
+            connections=30,
+            rate=2 * peak["value"],
+            milliseconds=options.seconds * 8000,
+            **keys,
+        )
         renewals.process.terminate()
         renewals.result(may_fail=True)
     leases = cluster.load("renew", keys=10, calls=10)
     applied = current_revision(cluster) - peak["revision"]
-    require(result["calls"] <= applied <= result["calls"] + result["errors"], "a rejected put was applied, or one is lost")
-    return {**result, "note": (
-        f"{result['value'] / peak['value']:.0%} of its peak, p99 {result['p99_ms']:,.0f} ms; {result['rejected']:,} "
-        f"rejected (p99 {result['rejected_p99_ms']:,.0f} ms), {result['errors']:,} failed; "
-        f"{leases['term'] - peak['term']} elections, {leases['lost_leases']} leases lost")}
+    require(
+        result["calls"] <= applied <= result["calls"] + result["errors"], "a rejected put was applied, or one is lost"
+    )
+    return {
+        **result,
+        "note": (
+            f"{result['value'] / peak['value']:.0%} of its peak, p99 {result['p99_ms']:,.0f} ms; {result['rejected']:,} "
+            f"rejected (p99 {result['rejected_p99_ms']:,.0f} ms), {result['errors']:,} failed; "
+            f"{leases['term'] - peak['term']} elections, {leases['lost_leases']} leases lost"
+        ),
+    }
 
 
 def steady(cluster, options, size):
@@ -365,8 +417,12 @@ def steady(cluster, options, size):
         return timed(cluster, cluster.back_up)["value"]
 
     cpu_s = cluster.cpu_s()
-    with Load(cluster, "put", clients=30_000, connections=30, rate=STEADY_RATE, milliseconds=seconds * 1000,
-              **keys) as load, concurrent.futures.ThreadPoolExecutor() as pool:
+    with (
+        Load(
+            cluster, "put", clients=30_000, connections=30, rate=STEADY_RATE, milliseconds=seconds * 1000, **keys
+        ) as load,
+        concurrent.futures.ThreadPoolExecutor() as pool,
+    ):
         backed_up = pool.submit(back_up)
         for due in range(COMPACTION_INTERVAL_S, int(seconds), COMPACTION_INTERVAL_S):
             time.sleep(max(started + due - time.monotonic(), 0))
@@ -375,11 +431,17 @@ def steady(cluster, options, size):
         cpu_s, lag = cluster.cpu_s() - cpu_s, cluster.compaction_lag()
     # The load generator can end just before the last calls are due.
     unsent = max(int(STEADY_RATE * (seconds - 0.1)) - result["calls"] - result["errors"] - result["rejected"], 0)
-    return {**result, "value": result["p99_ms"], "cpu_us": cpu_s * 1e6 / result["calls"], "note": (
-        f"{result['errors'] + result['rejected'] + unsent:,} calls failed in {seconds:g} s, slowest "
-        f"{max(result['slowest_ms']):,} ms; backup {backed_up.result():.1f} s; "
-        f"database {cluster.database_bytes() / 1e6:,.0f} MB"
-        + ("" if lag is None else f"; compaction {lag / STEADY_RATE:.0f} s behind"))}
+    return {
+        **result,
+        "value": result["p99_ms"],
+        "cpu_us": cpu_s * 1e6 / result["calls"],
+        "note": (
+            f"{result['errors'] + result['rejected'] + unsent:,} calls failed in {seconds:g} s, slowest "
+            f"{max(result['slowest_ms']):,} ms; backup {backed_up.result():.1f} s; "
+            f"database {cluster.database_bytes() / 1e6:,.0f} MB"
+            + ("" if lag is None else f"; compaction {lag / STEADY_RATE:.0f} s behind")
+        ),
+    }
 
 
 def row(group, title, unit, function, once=False, **arguments):
@@ -387,22 +449,39 @@ def row(group, title, unit, function, once=False, **arguments):
 
 
 ROWS = {
-    **{f"record-{op}{suffix}": row("records", f"{title}, {who}", "/s", records, op=op, clients=clients)
-       for op, title in (("get", "audited get"), ("list", "audited list of 50"), ("mix", "90 % audited get, 10 % put"),
-                         ("put", "put"), ("update", "read-modify-write"))
-       for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
+    **{
+        f"record-{op}{suffix}": row("records", f"{title}, {who}", "/s", records, op=op, clients=clients)
+        for op, title in (
+            ("get", "audited get"),
+            ("list", "audited list of 50"),
+            ("mix", "90 % audited get, 10 % put"),
+            ("put", "put"),
+            ("update", "read-modify-write"),
+        )
+        for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))
+    },
     "token-get": row("tokens", "audited get with an RS256 token of 1 KB, 64 clients", "/s", token_gets, clients=64),
-    **{f"index-{op}{suffix}": row("indexes", f"{title}, {who}", "/s", indexed, op=op, clients=clients)
-       for op, title in (("find", "audited unique lookup"), ("put", "indexed put"), ("change", "put that changes the indexed value"))
-       for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))},
+    **{
+        f"index-{op}{suffix}": row("indexes", f"{title}, {who}", "/s", indexed, op=op, clients=clients)
+        for op, title in (
+            ("find", "audited unique lookup"),
+            ("put", "indexed put"),
+            ("change", "put that changes the indexed value"),
+        )
+        for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))
+    },
     "build": row("indexes", "online index build on an idle cluster, records", "/s", idle_build, once=True),
-    **{name: row("indexes", f"p99 of audited gets during a build, {who}", "times normal", latency_during_build, **load)
-       for name, (who, load) in BUILD_LOADS.items()},
+    **{
+        name: row("indexes", f"p99 of audited gets during a build, {who}", "times normal", latency_during_build, **load)
+        for name, (who, load) in BUILD_LOADS.items()
+    },
     "patient-1": row("patients", "a patient of 250 resources, 1 client", "/s", patients, clients=1),
     "patient": row("patients", "a patient of 250 resources, 4 clients", "/s", patients, clients=4),
     "people-backup": row("people", "full backup", "s", people.backup, once=True),
     "people-restore": row("people", "restore, until a lookup succeeds", "s", people.restore, once=True),
-    "people-small": row("people", f"the same with {people.SMALL_NODE_MIB} MiB", "s", people.restore_on_small_node, once=True),
+    "people-small": row(
+        "people", f"the same with {people.SMALL_NODE_MIB} MiB", "s", people.restore_on_small_node, once=True
+    ),
     "people-test": row("people", "`backup test`", "s", people.restore_test, once=True),
     "people-member": row("people", "new member, until a lookup succeeds", "s", people.new_member, once=True),
     "people-rotation": row("people", "data key rotation", "s", people.rotation, once=True),
@@ -412,12 +491,23 @@ ROWS = {
     "export": row("bulk", "export of 1 million records", "/s", export, once=True),
     "revert": row("bulk", "revert of 100,000 of them", "/s", revert, once=True),
     "erase-10k": row("erasure", "written for one erasure, 10,000 subjects", "MB", erasure_bytes, subjects=10_000),
-    "erase-1m": row("erasure", "written for one erasure, 1 million subjects", "MB", erasure_bytes, subjects=10 ** 6),
-    "erase-p99": row("erasure", "p99 of other calls during one erasure per second, 1 million subjects", "times normal",
-                     erasure_latency, subjects=10 ** 6),
-    **{name: row("audit", f"`{command}`, 10 million entries", "ms", audit_search, once=True, command=command)
-       for name, command in (("search-key", "audit search --key"), ("search-subject", "audit search --prefix"),
-                             ("search-end-user", "audit search --on-behalf-of"), ("export-subject", "export --subject"))},
+    "erase-1m": row("erasure", "written for one erasure, 1 million subjects", "MB", erasure_bytes, subjects=10**6),
+    "erase-p99": row(
+        "erasure",
+        "p99 of other calls during one erasure per second, 1 million subjects",
+        "times normal",
+        erasure_latency,
+        subjects=10**6,
+    ),
+    **{
+        name: row("audit", f"`{command}`, 10 million entries", "ms", audit_search, once=True, command=command)
+        for name, command in (
+            ("search-key", "audit search --key"),
+            ("search-subject", "audit search --prefix"),
+            ("search-end-user", "audit search --on-behalf-of"),
+            ("export-subject", "export --subject"),
+        )
+    },
     "search-since": row("audit", "`audit search --since`, 10 million entries", "ms", audit_since, once=True),
     "fhir-node": row("fhir", "a FHIR record on a node", "B", record_bytes, once=True, place="node"),
     "fhir-backup": row("fhir", "a FHIR record in a full backup", "B", record_bytes, once=True, place="backup"),
@@ -455,7 +545,9 @@ ROWS = {
     "restart": row("large", "restart after kill -9 with 1.09 GB", "s", restart, once=True),
     "cold": row("large", "get with a cold page cache, 64 clients", "/s", cold_gets),
     "overload": row("overload", "puts at twice the peak rate", "/s", overload, once=True),
-    "shares": row("shares", "put of 256 B, 64 clients, during the worst attack by another user", "/s", under_attack, once=True),
+    "shares": row(
+        "shares", "put of 256 B, 64 clients, during the worst attack by another user", "/s", under_attack, once=True
+    ),
     "steady": row("steady", "p99 at 6,000 puts/s of 256 B", "ms", steady, once=True, size=256),
     "steady-2k": row("steady-2k", "p99 at 6,000 puts/s of 2 KB", "ms", steady, once=True, size=RECORD),
 }

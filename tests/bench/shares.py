@@ -7,7 +7,15 @@ import time
 
 from clusters import ROOT, VOTERS, Load, require, run
 
-ATTACKS = ("scans", "lists", "watchers", "large-puts", "audit", "leases", "expiry")  # the last one outlasts its attacker
+ATTACKS = (
+    "scans",
+    "lists",
+    "watchers",
+    "large-puts",
+    "audit",
+    "leases",
+    "expiry",
+)  # the last one outlasts its attacker
 
 
 def add_user(cluster, name, prefix):
@@ -20,6 +28,7 @@ def add_user(cluster, name, prefix):
 
 def under_attack(cluster, options):
     """The value is the rate during the attack that leaves the least of the rate just before it. No put may fail."""
+
     def puts(seconds):
         result = cluster.load("put", user="care", clients=64, keys=50_000, milliseconds=seconds * 1000)
         return result["calls"] / result["seconds"]
@@ -37,8 +46,14 @@ def under_attack(cluster, options):
     with Load(cluster, "put", user="flood", clients=4000, keys=50_000, milliseconds=600_000):
         results["small-puts"] = measure("small-puts", alone)
     for name in ATTACKS:
-        command = ["/usr/bin/python3", "-B", ROOT / "tests" / "bench" / "attacker.py", name, cluster.operator,
-                   *map(cluster.address, VOTERS)]
+        command = [
+            "/usr/bin/python3",
+            "-B",
+            ROOT / "tests" / "bench" / "attacker.py",
+            name,
+            cluster.operator,
+            *map(cluster.address, VOTERS),
+        ]
         alone = puts(options.seconds)
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as attacker:
             try:
@@ -49,5 +64,8 @@ def under_attack(cluster, options):
                 attacker.kill()
         time.sleep(options.settle / 2)
     _, rate, alone = min(results.values())
-    return {"value": rate, "note": f"{alone:,.0f}/s without it; 0 failed; kept " +
-            ", ".join(f"{kept:.0%} ({name})" for name, (kept, _, _) in results.items())}
+    return {
+        "value": rate,
+        "note": f"{alone:,.0f}/s without it; 0 failed; kept "
+        + ", ".join(f"{kept:.0%} ({name})" for name, (kept, _, _) in results.items()),
+    }

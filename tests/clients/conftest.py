@@ -21,11 +21,18 @@ def guarded(tmp_path_factory):
         cluster.start()
         cluster.pki.client("named")
         cluster.pki.client("root")
-        for command in ("user add root:only-for-tests", "user grant-role root root", "role add service",
-                        "role grant-permission service readwrite /service/ --prefix",
-                        "role grant-permission service readwrite /locks/ --prefix",
-                        "user add service:only-for-tests", "user grant-role service service",
-                        "user add named --no-password", "user grant-role named service", "auth enable"):
+        for command in (
+            "user add root:only-for-tests",
+            "user grant-role root root",
+            "role add service",
+            "role grant-permission service readwrite /service/ --prefix",
+            "role grant-permission service readwrite /locks/ --prefix",
+            "user add service:only-for-tests",
+            "user grant-role service service",
+            "user add named --no-password",
+            "user grant-role named service",
+            "auth enable",
+        ):
             cluster.etcdctl(*command.split())
         cluster.caller = "root"
         yield cluster

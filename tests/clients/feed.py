@@ -35,12 +35,19 @@ def start(cluster, retained=PATTERN):
 
 def settings(cluster):
     """Returns the arguments of a Python client."""
-    return {"endpoints": cluster.endpoints(), "ca": cluster.pki.path("ca.crt"), "certificate": cluster.pki.path("app.crt"),
-            "private_key": cluster.pki.path("app.key"), "timeout": WAIT_TIMEOUT_S}
+    return {
+        "endpoints": cluster.endpoints(),
+        "ca": cluster.pki.path("ca.crt"),
+        "certificate": cluster.pki.path("app.crt"),
+        "private_key": cluster.pki.path("app.key"),
+        "timeout": WAIT_TIMEOUT_S,
+    }
 
 
 def confirm_erasure(cluster, subject, wait_s=WAIT_TIMEOUT_S):
-    cluster.strongroom("pending", "confirm", subject, "--yes", "--reason", "checked", "--wait", str(wait_s), client="root")
+    cluster.strongroom(
+        "pending", "confirm", subject, "--yes", "--reason", "checked", "--wait", str(wait_s), client="root"
+    )
 
 
 def purge(cluster, key):
@@ -54,8 +61,12 @@ def compact(cluster, client):
     client.put("other", "")
     revision = client.put("other", "")
     send(cluster.wait_leader(), messages.CompactionRequest(revision=revision))
-    wait_for(lambda: all(metric(node, "compaction_progress_revision") >= revision for node in cluster.nodes if node.is_running()),
-             "the compaction")
+    wait_for(
+        lambda: all(
+            metric(node, "compaction_progress_revision") >= revision for node in cluster.nodes if node.is_running()
+        ),
+        "the compaction",
+    )
     return revision
 
 

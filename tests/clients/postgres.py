@@ -45,12 +45,37 @@ def single_server():
     with tempfile.TemporaryDirectory(prefix="sr-postgres-") as directory:
         if os.geteuid() == 0:
             shutil.chown(directory, "postgres", "postgres")
-        subprocess.run([*as_server_user(), programs / "initdb", "--no-sync", "--no-locale", "--auth=trust",
-                        "--username=postgres", directory], cwd="/", check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(
+            [
+                *as_server_user(),
+                programs / "initdb",
+                "--no-sync",
+                "--no-locale",
+                "--auth=trust",
+                "--username=postgres",
+                directory,
+            ],
+            cwd="/",
+            check=True,
+            stdout=subprocess.DEVNULL,
+        )
         address = f"host={directory} port=5432 user=postgres"
-        with subprocess.Popen([*as_server_user(), programs / "postgres", "-D", directory, "-k", directory, "--port=5432",
-                               "--listen_addresses=", "--fsync=off", "--shared_buffers=16MB", "--log_min_messages=fatal"],
-                              cwd="/") as server:
+        with subprocess.Popen(
+            [
+                *as_server_user(),
+                programs / "postgres",
+                "-D",
+                directory,
+                "-k",
+                directory,
+                "--port=5432",
+                "--listen_addresses=",
+                "--fsync=off",
+                "--shared_buffers=16MB",
+                "--log_min_messages=fatal",
+            ],
+            cwd="/",
+        ) as server:
             try:
                 wait_for(lambda: subprocess.call([programs / "pg_isready", "-qd", address]) == 0, "PostgreSQL to start")
                 yield address
@@ -81,37 +106,53 @@ class Postgres:
         for file in ("ca.crt", "app.crt", "app.key"):
             (self.dir / file).write_bytes(cluster.pki.read(file))
         (self.dir / "app.key").chmod(0o600)
-        return {"hosts": [f"127.0.0.1:{node.client_port}" for node in cluster.nodes],
-                "protocol": "https", "cacert": self.dir / "ca.crt", "cert": self.dir / "app.crt",
-                "key": self.dir / "app.key"}
+        return {
+            "hosts": [f"127.0.0.1:{node.client_port}" for node in cluster.nodes],
+            "protocol": "https",
+            "cacert": self.dir / "ca.crt",
+            "cert": self.dir / "app.crt",
+            "key": self.dir / "app.key",
+        }
 
     def config(self, store):
         return {
-            "scope": self.dir.parent.name, "name": self.name,
-            "restapi": {"listen": f"127.0.0.1:{self.rest_port}",
-                        "connect_address": f"127.0.0.1:{self.rest_port}"},
+            "scope": self.dir.parent.name,
+            "name": self.name,
+            "restapi": {"listen": f"127.0.0.1:{self.rest_port}", "connect_address": f"127.0.0.1:{self.rest_port}"},
             "etcd3": store,
             "bootstrap": {
-                "dcs": {"ttl": TTL_S, "loop_wait": 2, "retry_timeout": 9,
-                        "postgresql": {"use_pg_rewind": True}},
-                "initdb": [{"encoding": "UTF8"}, "data-checksums"]},
+                "dcs": {"ttl": TTL_S, "loop_wait": 2, "retry_timeout": 9, "postgresql": {"use_pg_rewind": True}},
+                "initdb": [{"encoding": "UTF8"}, "data-checksums"],
+            },
             "postgresql": {
-                "listen": f"127.0.0.1:{self.port}", "connect_address": f"127.0.0.1:{self.port}",
-                "data_dir": self.dir / "data", "bin_dir": BINARIES[-1].parent,
+                "listen": f"127.0.0.1:{self.port}",
+                "connect_address": f"127.0.0.1:{self.port}",
+                "data_dir": self.dir / "data",
+                "bin_dir": BINARIES[-1].parent,
                 "pgpass": self.dir / "pgpass",
-                "parameters": {"unix_socket_directories": self.dir, "fsync": "off",
-                               "shared_buffers": "16MB"},
-                "pg_hba": ["local all all trust", "host all all 127.0.0.1/32 md5",
-                           "host replication replicator 127.0.0.1/32 md5"],
+                "parameters": {"unix_socket_directories": self.dir, "fsync": "off", "shared_buffers": "16MB"},
+                "pg_hba": [
+                    "local all all trust",
+                    "host all all 127.0.0.1/32 md5",
+                    "host replication replicator 127.0.0.1/32 md5",
+                ],
                 "authentication": {
                     "superuser": {"username": "postgres", "password": PASSWORD},
-                    "replication": {"username": "replicator", "password": PASSWORD}}}}
+                    "replication": {"username": "replicator", "password": PASSWORD},
+                },
+            },
+        }
 
     def start(self):
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
-                [*as_server_user(), "patroni", self.dir / "patroni.yml"], cwd=self.dir, stdin=subprocess.DEVNULL,
-                stdout=log, stderr=log, start_new_session=True)
+                [*as_server_user(), "patroni", self.dir / "patroni.yml"],
+                cwd=self.dir,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            )
 
     def kill(self):
         """Simulates machine loss by killing Patroni and all PostgreSQL processes."""
@@ -134,8 +175,9 @@ class Postgres:
     def state(self):
         """Returns Patroni's status for this server, or {} if it does not respond."""
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{self.rest_port}/patroni",
-                                        timeout=ATTEMPT_TIMEOUT_S) as response:
+            with urllib.request.urlopen(
+                f"http://127.0.0.1:{self.rest_port}/patroni", timeout=ATTEMPT_TIMEOUT_S
+            ) as response:
                 return json.load(response)
         except OSError:
             return {}
@@ -153,12 +195,17 @@ class Postgres:
 
     def sql(self, text):
         return subprocess.run(
-            ["psql", "-h", "127.0.0.1", "-p", str(self.port), "-U", "postgres", "-At", "-c", text,
-             "postgres"], env={**os.environ, "PGPASSWORD": PASSWORD}, capture_output=True, text=True,
-            check=True, timeout=WAIT_TIMEOUT_S).stdout.strip()
+            ["psql", "-h", "127.0.0.1", "-p", str(self.port), "-U", "postgres", "-At", "-c", text, "postgres"],
+            env={**os.environ, "PGPASSWORD": PASSWORD},
+            capture_output=True,
+            text=True,
+            check=True,
+            timeout=WAIT_TIMEOUT_S,
+        ).stdout.strip()
 
     def wait_follows(self, leader):
         def follows():
             count = leader.sql("select count(*) from pg_stat_replication where state = 'streaming'")
             return self.state().get("role") in ("replica", "standby") and int(count) >= 1
+
         wait_for(follows, f"{self.name} to follow {leader.name}")

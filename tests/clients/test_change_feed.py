@@ -30,8 +30,15 @@ class Failed(Exception):
 
 
 def failure_of(message):
-    return Failed("COMPACTED" if "compacted" in message else "REPLACED" if "takeover" in message else
-                  "INVALID" if "pattern" in message else message)
+    return Failed(
+        "COMPACTED"
+        if "compacted" in message
+        else "REPLACED"
+        if "takeover" in message
+        else "INVALID"
+        if "pattern" in message
+        else message
+    )
 
 
 def change_of(line):
@@ -41,15 +48,28 @@ def change_of(line):
 
 # ---- Each of these reads one page. All but the command limit it to two changes. ----
 
+
 def with_c(store, keys, position, after):
-    output = subprocess.run([BUILD / "tests/library/api_changes", keys, str(after), "2"], input=position, check=True,
-                            stdout=subprocess.PIPE, env=store.cluster.environment(), timeout=WAIT_TIMEOUT_S).stdout
+    output = subprocess.run(
+        [BUILD / "tests/library/api_changes", keys, str(after), "2"],
+        input=position,
+        check=True,
+        stdout=subprocess.PIPE,
+        env=store.cluster.environment(),
+        timeout=WAIT_TIMEOUT_S,
+    ).stdout
     text, _, position = output.partition(b"\n\n")
     if not position:
         raise Failed(text.decode())
     first, *lines = text.decode().splitlines()
-    return Page([Change(TYPES[int(kind)], int(revision), *texts, int(before))
-                 for kind, revision, *texts, before in (line.split(",") for line in lines)], position, *map(int, first.split()))
+    return Page(
+        [
+            Change(TYPES[int(kind)], int(revision), *texts, int(before))
+            for kind, revision, *texts, before in (line.split(",") for line in lines)
+        ],
+        position,
+        *map(int, first.split()),
+    )
 
 
 def python_page(store, call):
@@ -57,10 +77,26 @@ def python_page(store, call):
         page = call()
     except store.package.Error as error:
         raise Failed(type(error).__name__.upper()) from error
-    assert all(one.version is None or (one.version.time, one.version.author) == (one.time, "app") for one in page.changes)
-    return Page([Change(one.type.name.lower(), one.revision, one.key.decode(), one.subject.decode(),
-                        one.version.record.value.decode() if one.version else "", one.before_revision) for one in page.changes],
-                page.position, page.more, page.retained, page.complete_revision)
+    assert all(
+        one.version is None or (one.version.time, one.version.author) == (one.time, "app") for one in page.changes
+    )
+    return Page(
+        [
+            Change(
+                one.type.name.lower(),
+                one.revision,
+                one.key.decode(),
+                one.subject.decode(),
+                one.version.record.value.decode() if one.version else "",
+                one.before_revision,
+            )
+            for one in page.changes
+        ],
+        page.position,
+        page.more,
+        page.retained,
+        page.complete_revision,
+    )
 
 
 def with_python(store, keys, position, after):
@@ -71,6 +107,7 @@ def with_asyncio(store, keys, position, after):
     async def call():
         async with store.package.AsyncClient(**feed.settings(store.cluster)) as client:
             return await client.changes(keys, position, after_revision=after, page_size=2)
+
     return python_page(store, lambda: asyncio.run(call()))
 
 
@@ -78,18 +115,47 @@ def with_json(store, keys, position, after):
     def text(message, name):
         return base64.b64decode(message.get(name, "")).decode()
 
-    request = {"key": b"person/", "range_end": b"person0", "pattern": keys if "*" in keys else "", "position": position,
-               "after_revision": after, "limit": 2}
-    with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", store.cluster.nodes[0].client_port, timeout=WAIT_TIMEOUT_S,
-                                                        context=store.cluster.tls_context(alpn=("http/1.1",)))) as connection:
-        connection.request("POST", "/v3/strongroom/history/changes", json.dumps(request, default=lambda data: base64.b64encode(data).decode()))
+    request = {
+        "key": b"person/",
+        "range_end": b"person0",
+        "pattern": keys if "*" in keys else "",
+        "position": position,
+        "after_revision": after,
+        "limit": 2,
+    }
+    with contextlib.closing(
+        http.client.HTTPSConnection(
+            "127.0.0.1",
+            store.cluster.nodes[0].client_port,
+            timeout=WAIT_TIMEOUT_S,
+            context=store.cluster.tls_context(alpn=("http/1.1",)),
+        )
+    ) as connection:
+        connection.request(
+            "POST",
+            "/v3/strongroom/history/changes",
+            json.dumps(request, default=lambda data: base64.b64encode(data).decode()),
+        )
         page = json.load(connection.getresponse())
     if "message" in page:
         raise failure_of(page["message"])
-    return Page([Change(one["type"].lower(), int(one["revision"]), text(one, "key"), text(one, "subject"),
-                        text(one.get("version", {}).get("kv", {}), "value"), int(one.get("before_revision", 0)))
-                 for one in page.get("changes", [])],
-                base64.b64decode(page["position"]), page.get("more"), page.get("retained"), int(page.get("complete_revision", 0)))
+    return Page(
+        [
+            Change(
+                one["type"].lower(),
+                int(one["revision"]),
+                text(one, "key"),
+                text(one, "subject"),
+                text(one.get("version", {}).get("kv", {}), "value"),
+                int(one.get("before_revision", 0)),
+            )
+            for one in page.get("changes", [])
+        ],
+        base64.b64decode(page["position"]),
+        page.get("more"),
+        page.get("retained"),
+        int(page.get("complete_revision", 0)),
+    )
 
 
 def with_command(store, keys, position, after):
@@ -97,15 +163,22 @@ def with_command(store, keys, position, after):
     cursor.unlink(missing_ok=True)
     if position:
         cursor.write_text(position.hex())
-    done = store.cluster.strongroom("changes", keys, "--cursor", cursor, *(["--after-revision", str(after)] if after else []), check=False)
+    done = store.cluster.strongroom(
+        "changes", keys, "--cursor", cursor, *(["--after-revision", str(after)] if after else []), check=False
+    )
     if done.returncode != 0:
         failure = failure_of(done.stderr)
         assert (done.returncode == 6) == (str(failure) != "INVALID") and done.stdout == "", done.stderr
         raise failure
     *lines, last = map(json.loads, done.stdout.splitlines())
     assert last["type"] == "current" and (position or after or lines.pop(0) == {"type": "start"})
-    return Page([change_of(line) for line in lines],
-                bytes.fromhex(cursor.read_text()), False, "no retention" not in done.stderr, last["revision"])
+    return Page(
+        [change_of(line) for line in lines],
+        bytes.fromhex(cursor.read_text()),
+        False,
+        "no retention" not in done.stderr,
+        last["revision"],
+    )
 
 
 READERS = [with_c, with_python, with_asyncio, with_json, with_command]
@@ -154,8 +227,15 @@ def changed_store(directory, strongroom, keys):
             expect("put", key="person/e/plan", value="corrected")
             feed.purge(cluster, "person/e/plan")
             expect("purge", key="person/e/plan", before_revision=corrected)
-            yield types.SimpleNamespace(cluster=cluster, client=client, package=strongroom, seen=seen, positions=positions,
-                                        expected=expected, revision=feed.compact(cluster, client))
+            yield types.SimpleNamespace(
+                cluster=cluster,
+                client=client,
+                package=strongroom,
+                seen=seen,
+                positions=positions,
+                expected=expected,
+                revision=feed.compact(cluster, client),
+            )
 
 
 @pytest.fixture(scope="module")
@@ -175,8 +255,10 @@ def other_position(tmp_path_factory):
 @each_reader
 def test_a_feed_starts_with_the_current_records(store, reader):
     page = read(reader, store)
-    assert page.changes == [Change("put", store.revision, f"person/{name}/plan", value=value)
-                            for name, value in (("a", "walk"), ("c", "rest"), ("e", "corrected"))]
+    assert page.changes == [
+        Change("put", store.revision, f"person/{name}/plan", value=value)
+        for name, value in (("a", "walk"), ("c", "rest"), ("e", "corrected"))
+    ]
     assert page.retained and page.complete_revision == store.revision
     assert read(reader, store, position=page.position).changes == []
     by_prefix = read(reader, store, "person/")
@@ -191,8 +273,12 @@ def test_a_feed_resumes_from_retained_history(store, reader):
 
 @each_reader
 def test_the_errors_are_distinct(store, other_position, reader):
-    for keys, position, code in (("person/", store.positions["person/"], "COMPACTED"), (PATTERN, other_position, "REPLACED"),
-                                 ("person/", store.positions[PATTERN], "INVALID"), ("person/*", b"", "INVALID")):
+    for keys, position, code in (
+        ("person/", store.positions["person/"], "COMPACTED"),
+        (PATTERN, other_position, "REPLACED"),
+        ("person/", store.positions[PATTERN], "INVALID"),
+        ("person/*", b"", "INVALID"),
+    ):
         with pytest.raises(Failed, match=f"^{code}$"):
             read(reader, store, keys, position)
 
@@ -205,7 +291,18 @@ def test_a_retention_of_some_records_keeps_the_changes_of_their_subjects(tmp_pat
 
 def test_the_cursor_advances_only_after_the_output(store, tmp_path):
     (cursor := tmp_path / "cursor").write_text(store.positions[PATTERN].hex())
-    output = run("sh", "-c", '! "$@" >/dev/full', "sh", STRONGROOM, "changes", PATTERN, "--cursor", cursor, env=store.cluster.environment())
+    output = run(
+        "sh",
+        "-c",
+        '! "$@" >/dev/full',
+        "sh",
+        STRONGROOM,
+        "changes",
+        PATTERN,
+        "--cursor",
+        cursor,
+        env=store.cluster.environment(),
+    )
     assert "write the changes" in output.stderr and cursor.read_text() == store.positions[PATTERN].hex()
     for text in "", "no digits":
         cursor.write_text(text)
@@ -229,6 +326,7 @@ def test_the_command_follows_through_a_restart(one_node, tmp_path):
 
 
 # ---- Two regions ----
+
 
 @pytest.fixture
 def regions(tmp_path):
@@ -254,8 +352,13 @@ def test_a_feed_continues_through_a_switchover_and_back(regions, strongroom):
         *_, unlisted = [put_plan(store, name, "rest") for name in "abc"]
         listing, current = with_python(store, PATTERN, b"", 0), read(with_python, store)
         expected = []
-        with Command(cluster).start("changes", PATTERN, "--after-revision", str(unlisted.revision), "--follow", "--interval", "1") as follower:
-            for region, [voter], subject in ("secondary", cluster.secondary, "person/a/"), ("primary", cluster.primary, "person/b/"):
+        with Command(cluster).start(
+            "changes", PATTERN, "--after-revision", str(unlisted.revision), "--follow", "--interval", "1"
+        ) as follower:
+            for region, [voter], subject in (
+                ("secondary", cluster.secondary, "person/a/"),
+                ("primary", cluster.primary, "person/b/"),
+            ):
                 expected.append(put_plan(store, "c", f"before the move to {region}"))
                 store.client.erase(subject, "requested")
                 expected.append(Change("hide", cluster.revision(), subject=subject))

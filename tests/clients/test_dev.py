@@ -23,8 +23,13 @@ def is_gone(pid):
 
 def test_leases_and_users_work_once_it_is_ready(tmp_path, record_property):
     with dev_node(tmp_path) as (_, info):
-        for command in ("lease grant 60", "user add root --no-password", "user grant-role root root",
-                        "auth enable", "put a b"):
+        for command in (
+            "lease grant 60",
+            "user add root --no-password",
+            "user grant-role root root",
+            "auth enable",
+            "put a b",
+        ):
             run("etcdctl", *command.split(), env=info["environment"])
         run(STRONGROOM, "status", "--wait-timeout", "30", env=info["environment"])
         urllib.request.urlopen(info["admin_url"] + "/readyz").close()
@@ -38,15 +43,27 @@ def test_options_for_audit_subjects_and_users():
         strongroom audit search --user nurse --operation range
         strongroom erase person/1/ --reason test --yes; nurse get person/1/a || echo "exit code $?"
     """
-    printed = run(STRONGROOM, "dev", "--audit-reads=person/", "--subjects=person/*/", "--user=nurse=person/", "--",
-                  "sh", "-ec", script, env={"PATH": f"{os.path.dirname(STRONGROOM)}:{os.environ['PATH']}"}).stdout
+    printed = run(
+        STRONGROOM,
+        "dev",
+        "--audit-reads=person/",
+        "--subjects=person/*/",
+        "--user=nurse=person/",
+        "--",
+        "sh",
+        "-ec",
+        script,
+        env={"PATH": f"{os.path.dirname(STRONGROOM)}:{os.environ['PATH']}"},
+    ).stdout
     for part in ("penicillin", "permission denied", "read person/1/a", "exit code 3"):
         assert part in printed
 
 
 @pytest.mark.parametrize("options", [["--grace-period=0"], [], ["--user=nurse=person/"]])
 def test_an_index_is_dropped_and_a_person_is_erased_without_waiting(options):
-    as_officer = 'strongroom pending confirm "$1" --reason checked --yes --cert "$keys/officer.crt" --key "$keys/officer.key"'
+    as_officer = (
+        'strongroom pending confirm "$1" --reason checked --yes --cert "$keys/officer.crt" --key "$keys/officer.key"'
+    )
     script = f"""
         keys=$STRONGROOM_DEV_DIR
         confirm() {{ {"true" if "--grace-period=0" in options else as_officer}; }}
@@ -57,13 +74,24 @@ def test_an_index_is_dropped_and_a_person_is_erased_without_waiting(options):
         strongroom erase person/1/ --reason test --yes; confirm person/1/
         strongroom put person/1/b "a subject that is only hidden would reject this"
     """
-    run(STRONGROOM, "dev", "--subjects=person/*/", *options, "--", "sh", "-ec", script,
-        env={"PATH": f"{os.path.dirname(STRONGROOM)}:{os.environ['PATH']}"})
+    run(
+        STRONGROOM,
+        "dev",
+        "--subjects=person/*/",
+        *options,
+        "--",
+        "sh",
+        "-ec",
+        script,
+        env={"PATH": f"{os.path.dirname(STRONGROOM)}:{os.environ['PATH']}"},
+    )
 
 
 def test_a_node_in_a_container_has_a_known_directory_and_is_reachable_from_outside(tmp_path):
     with dev_node(tmp_path, 0, "--all-interfaces", "--dir", tmp_path / "dev") as (_, info):
-        socket.create_connection(("127.0.0.2", int(info["environment"]["STRONGROOM_ENDPOINTS"].rpartition(":")[2]))).close()
+        socket.create_connection(
+            ("127.0.0.2", int(info["environment"]["STRONGROOM_ENDPOINTS"].rpartition(":")[2]))
+        ).close()
         assert "does not exist yet" in run(STRONGROOM, "dev", "--dir", tmp_path / "dev", "--", "true", code=1).stderr
         assert (tmp_path / "dev/root.key").exists()
     assert "any host" in run(STRONGROOM, "dev", "--all-interfaces", "--plaintext", code=2).stderr
@@ -85,7 +113,7 @@ def test_a_bad_option_is_rejected(option):
 
 
 def test_a_shell_takes_what_it_prints(tmp_path):
-    odd = tmp_path / "it's \"$odd\": \\ #é"
+    odd = tmp_path / 'it\'s "$odd": \\ #é'
     odd.mkdir()
     env = {"TMPDIR": odd, "ETCDCTL_USER": "of:another-cluster", "STRONGROOM_PROFILE": "production"}
     with running(STRONGROOM, "dev", env=env) as process:
@@ -127,8 +155,9 @@ def test_a_port_is_given_once(tmp_path):
 
 def test_a_command_runs_as_it_would_without(tmp_path):
     script = "cat; umask; ulimit -Hc; ls /proc/self/fd; exec grep -E 'Sig(Blk|Ign)' /proc/self/status"
-    done = run(STRONGROOM, "dev", "--", "bash", "-c", "etcdctl put a b;" + script, input="in\n",
-               env={"TMPDIR": tmp_path})
+    done = run(
+        STRONGROOM, "dev", "--", "bash", "-c", "etcdctl put a b;" + script, input="in\n", env={"TMPDIR": tmp_path}
+    )
     assert (done.stdout, done.stderr) == ("OK\n" + run("bash", "-c", script, input="in\n").stdout, "")
     assert not list(tmp_path.iterdir())
 

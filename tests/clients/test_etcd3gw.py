@@ -15,9 +15,15 @@ etcd3gw = pytest.importorskip("etcd3gw.client")
 def client(guarded):
     pki = guarded.pki
     client = etcd3gw.Etcd3Client(
-        host="127.0.0.1", port=guarded.nodes[0].client_port, protocol="https",
-        ca_cert=pki.path("ca.crt"), cert_cert=pki.path("named.crt"), cert_key=pki.path("named.key"),
-        timeout=WAIT_TIMEOUT_S, api_path="/v3/")
+        host="127.0.0.1",
+        port=guarded.nodes[0].client_port,
+        protocol="https",
+        ca_cert=pki.path("ca.crt"),
+        cert_cert=pki.path("named.crt"),
+        cert_key=pki.path("named.key"),
+        timeout=WAIT_TIMEOUT_S,
+        api_path="/v3/",
+    )
     client.session.trust_env = False  # otherwise REQUESTS_CA_BUNDLE overrides the test CA
     return client
 

@@ -18,12 +18,23 @@ SUITES = {"3.4": "bookworm", "3.5": "trixie"}
 def fetch(suite, directory):
     (directory / "lists" / "partial").mkdir(parents=True)
     (directory / "sources.list").write_text(
-        "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] "
-        f"http://deb.debian.org/debian {suite} main\n")
-    apt = ["apt-get", "-qq", *(f"-o{option}" for option in (
-        f"Dir::Etc::SourceList={directory}/sources.list", "Dir::Etc::SourceParts=-",
-        f"Dir::State::Lists={directory}/lists", "Dir::State::Status=/dev/null", f"Dir::Cache={directory}",
-        "Acquire::Languages=none"))]
+        f"deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian {suite} main\n"
+    )
+    apt = [
+        "apt-get",
+        "-qq",
+        *(
+            f"-o{option}"
+            for option in (
+                f"Dir::Etc::SourceList={directory}/sources.list",
+                "Dir::Etc::SourceParts=-",
+                f"Dir::State::Lists={directory}/lists",
+                "Dir::State::Status=/dev/null",
+                f"Dir::Cache={directory}",
+                "Acquire::Languages=none",
+            )
+        ),
+    ]
     for command in (["update"], ["download", "etcd-client"]):
         done = subprocess.run(apt + command, cwd=directory, capture_output=True, text=True, env=USER)
         if done.returncode != 0:
@@ -39,9 +50,22 @@ def is_release(program, release):
 class Etcdctl:
     def __init__(self, program, cluster):
         pki = cluster.pki
-        self.command = ["timeout", "--foreground", str(WAIT_TIMEOUT_S), program, "--endpoints", cluster.endpoints(),
-                        f"--dial-timeout={WAIT_TIMEOUT_S}s", f"--command-timeout={WAIT_TIMEOUT_S}s",
-                        "--cacert", pki.path("ca.crt"), "--cert", pki.path("app.crt"), "--key", pki.path("app.key")]
+        self.command = [
+            "timeout",
+            "--foreground",
+            str(WAIT_TIMEOUT_S),
+            program,
+            "--endpoints",
+            cluster.endpoints(),
+            f"--dial-timeout={WAIT_TIMEOUT_S}s",
+            f"--command-timeout={WAIT_TIMEOUT_S}s",
+            "--cacert",
+            pki.path("ca.crt"),
+            "--cert",
+            pki.path("app.crt"),
+            "--key",
+            pki.path("app.key"),
+        ]
 
     def line(self, words, user="service"):
         return [*self.command, f"--user={user}:only-for-tests", *words.split()]

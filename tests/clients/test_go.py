@@ -32,17 +32,35 @@ with client.open_blob("from-go/blob") as reader:
 
 def test_go_module(tmp_path):
     run(STRONGROOM, "dev", "--", STRONGROOM, "changes", "person/*/", "--cursor", tmp_path / "cursor")
-    output = run(STRONGROOM, "dev", "--audit", "--subjects", "person/*/", "--", sys.executable, "-c", PROGRAM,
-                 go.program("go-tests"), STRONGROOM, cwd=ROOT / "client" / "go",
-                 env={"PYTHONPATH": python.package(), "STRONGROOM_ACROSS_LANGUAGES": "yes",
-                      "STRONGROOM_OTHER_POSITION": (tmp_path / "cursor").read_text()}).stdout
+    output = run(
+        STRONGROOM,
+        "dev",
+        "--audit",
+        "--subjects",
+        "person/*/",
+        "--",
+        sys.executable,
+        "-c",
+        PROGRAM,
+        go.program("go-tests"),
+        STRONGROOM,
+        cwd=ROOT / "client" / "go",
+        env={
+            "PYTHONPATH": python.package(),
+            "STRONGROOM_ACROSS_LANGUAGES": "yes",
+            "STRONGROOM_OTHER_POSITION": (tmp_path / "cursor").read_text(),
+        },
+    ).stdout
     assert "--- SKIP" not in output
 
 
 def test_go_get_needs_only_the_path_in_go_mod(tmp_path):
     """Publishes the module to a proxy in a directory. The version is a digest, because Go caches it forever."""
     go.program("go-tests")
-    path, files = "example.org/strongroom/client/go", {file.name: file.read_text() for file in (ROOT / "client/go").glob("*.*")}
+    path, files = (
+        "example.org/strongroom/client/go",
+        {file.name: file.read_text() for file in (ROOT / "client/go").glob("*.*")},
+    )
     files["go.mod"] = re.sub(r"(?m)^module .*", f"module {path}", files["go.mod"])
     version = f"v0.0.{zlib.crc32(repr(sorted(files.items())).encode())}"
     (versions := tmp_path / "proxy" / path / "@v").mkdir(parents=True)
@@ -54,8 +72,9 @@ def test_go_get_needs_only_the_path_in_go_mod(tmp_path):
             archive.writestr(f"{path}@{version}/{name}", text)
     (app := tmp_path / "app").mkdir()
     (app / "app.go").write_text(f'package app\nimport "{path}"\nvar New = strongroom.New\n')
-    cache, root = subprocess.check_output(["go", "env", "GOMODCACHE", "GOROOT"], cwd=ROOT / "client/go", env=USER,
-                                          text=True).splitlines()
+    cache, root = subprocess.check_output(
+        ["go", "env", "GOMODCACHE", "GOROOT"], cwd=ROOT / "client/go", env=USER, text=True
+    ).splitlines()
     env = {**USER, "GOPROXY": f"file://{tmp_path}/proxy,file://{cache}/cache/download", "GOSUMDB": "off"}
     for words in (["mod", "init", "app"], ["get", path], ["build", *go.QUICKLY]):
         subprocess.run([f"{root}/bin/go", *words], cwd=app, env=env, check=True)

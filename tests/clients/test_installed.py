@@ -36,8 +36,16 @@ def test_the_tour(tmp_path):
     (tmp_path / "build" / "release").symlink_to(BUILD)
     # The commands come as if they were typed, so the shell that the tour starts reads the rest.
     # `timeout` ends its whole process group, with what a failure has left running.
-    output = run("timeout", "100", "sh", "-c", "bash || kill 0", input="\n".join(blocks_of(TOUR, "sh")) + "\n",
-               cwd=tmp_path, env={"HOME": tmp_path, "SHELLOPTS": "errexit:pipefail"}).stdout
+    output = run(
+        "timeout",
+        "100",
+        "sh",
+        "-c",
+        "bash || kill 0",
+        input="\n".join(blocks_of(TOUR, "sh")) + "\n",
+        cwd=tmp_path,
+        env={"HOME": tmp_path, "SHELLOPTS": "errexit:pipefail"},
+    ).stdout
     for line in "\n".join(blocks_of(TOUR, "text")).splitlines():
         assert line in output
         output = output.partition(line)[2]
@@ -60,9 +68,12 @@ def test_static_link(shell):
 
 
 def test_cmake_package(shell, tmp_path):
-    (tmp_path / "CMakeLists.txt").write_text(blocks_of(TOUR, "cmake")[0] + """
+    (tmp_path / "CMakeLists.txt").write_text(
+        blocks_of(TOUR, "cmake")[0]
+        + """
         add_executable(static app.c)
-        target_link_libraries(static PRIVATE strongroom::static)""")
+        target_link_libraries(static PRIVATE strongroom::static)"""
+    )
     shell("cmake -G Ninja -B out . && cmake --build out")
     assert "[libstrongroom.so.0]" in shell("readelf -d out/app")
     assert "libstrongroom" not in shell("readelf -d out/static")
@@ -71,13 +82,16 @@ def test_cmake_package(shell, tmp_path):
 
 @pytest.mark.parametrize("compiler", ["cc -std=c99", "clang++ -x c++ -std=c++11"])
 def test_header_and_versions(shell, tmp_path, compiler):
-    (tmp_path / "version.c").write_text(r"""#include <strongroom.h>
+    (tmp_path / "version.c").write_text(
+        r"""#include <strongroom.h>
         #include <stdio.h>
         int main(void)
         {
             printf("%d.%d.%d %s\n", STRONGROOM_VERSION_MAJOR, STRONGROOM_VERSION_MINOR,
                    STRONGROOM_VERSION_PATCH, strongroom_version());
-        }""" + "\n")
+        }"""
+        + "\n"
+    )
     shell(f"{compiler} -pedantic -Wall -Wextra -Werror version.c $(pkg-config --cflags --libs strongroom)")
     version = re.search(r"project\(strongroom VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
     assert shell("LD_LIBRARY_PATH=$PREFIX/lib ./a.out; pkg-config --modversion strongroom").split() == 3 * [version]

@@ -38,6 +38,21 @@ def test_queries_futures_and_resources(tmp_path):
     (tmp_path / "Fragments.java").write_text(FRAGMENTS % "".join(blocks("java")[1:]))
     java.compile_into(tmp_path, tmp_path / "Fragments.java", ROOT / "tests/clients/java/Checks.java")
     script = '''"$0" index create n --keys numbered/ --field '$.n' --allow-empty && exec "$@"'''
-    done = run(STRONGROOM, "dev", "--audit", "--subjects", "person/*/", "--", "sh", "-c", script, STRONGROOM,
-               tool("java"), *java.QUICKLY, "-cp", f"{tmp_path}:{java.class_path()}", "Checks")
+    done = run(
+        STRONGROOM,
+        "dev",
+        "--audit",
+        "--subjects",
+        "person/*/",
+        "--",
+        "sh",
+        "-c",
+        script,
+        STRONGROOM,
+        tool("java"),
+        *java.QUICKLY,
+        "-cp",
+        f"{tmp_path}:{java.class_path()}",
+        "Checks",
+    )
     assert 'Exception in thread "strongroom-loop"' not in done.stderr, done.stderr

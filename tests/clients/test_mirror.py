@@ -29,8 +29,17 @@ class Mirror:
     """The example's process, and a connection to its database."""
 
     def __init__(self, cluster, address, keys):
-        self.command = [sys.executable, python.SOURCE / "examples" / "mirror.py", keys, "--database", address,
-                        "--interval", "0.02", "--page-size", "3"]
+        self.command = [
+            sys.executable,
+            python.SOURCE / "examples" / "mirror.py",
+            keys,
+            "--database",
+            address,
+            "--interval",
+            "0.02",
+            "--page-size",
+            "3",
+        ]
         self.environment = {**cluster.environment(), "PYTHONPATH": python.package()}
         self.database = psycopg2.connect(address)
         self.database.autocommit = True
@@ -68,6 +77,7 @@ class Mirror:
             assert self.process.poll() is None, "the mirror has failed"
             with contextlib.suppress(psycopg2.errors.UndefinedTable):
                 return self.sql(query)[0][0]
+
         self.run()
         wait_for(is_true, query)
 
@@ -84,7 +94,10 @@ class Mirror:
 
     def check(self, people, restarts):
         self.catch_up(people.client)
-        copy = {bytes(key): (bytes(value), revision) for key, value, revision in self.sql("SELECT key, value, mod_revision FROM records")}
+        copy = {
+            bytes(key): (bytes(value), revision)
+            for key, value, revision in self.sql("SELECT key, value, mod_revision FROM records")
+        }
         assert copy and copy == people.records()
         assert not [key for key in copy if key.decode().startswith((*people.erased, *people.hidden))]
         assert self.sql("SELECT restarts FROM feed") == [(restarts,)]
@@ -115,7 +128,9 @@ class People:
         return destination[-1]
 
     def any_key(self):
-        return self.chance.choice([one.key.decode() for one in self.client.list("person/") if not one.key.endswith(b"/0")])
+        return self.chance.choice(
+            [one.key.decode() for one in self.client.list("person/") if not one.key.endswith(b"/0")]
+        )
 
     def admit(self):
         """The transaction is larger than a page, and one key is too long for an index of PostgreSQL. Record 0 is never
@@ -155,8 +170,14 @@ class People:
         feed.compact(self.cluster, self.client)
 
     def shuffled_operations(self):
-        operations = [self.purge_corrected, self.purge_deleted, self.hide, self.erase, self.compact,
-                      *[self.update, self.update, self.delete, self.cancel] * 2]
+        operations = [
+            self.purge_corrected,
+            self.purge_deleted,
+            self.hide,
+            self.erase,
+            self.compact,
+            *[self.update, self.update, self.delete, self.cancel] * 2,
+        ]
         return self.chance.sample(operations, len(operations))
 
 
@@ -180,7 +201,10 @@ def server():
 def mirrored(cluster, strongroom, server, keys):
     feed.start(cluster)
     chance = random.Random(int(os.environ.get("STRONGROOM_MIRROR_SEED", "1")))
-    with contextlib.closing(People(cluster, strongroom, chance)) as people, contextlib.closing(Mirror(cluster, server, keys)) as mirror:
+    with (
+        contextlib.closing(People(cluster, strongroom, chance)) as people,
+        contextlib.closing(Mirror(cluster, server, keys)) as mirror,
+    ):
         mirror.sql("DROP TABLE IF EXISTS feed, records")
         yield mirror, people, chance
 

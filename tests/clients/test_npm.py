@@ -19,8 +19,14 @@ def installed(tmp_path_factory):
         pytest.skip("npm is not installed")
     directory = tmp_path_factory.mktemp("npm") / "client"
     shutil.copytree(SOURCE, directory, ignore=shutil.ignore_patterns("node_modules"))
-    result = subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"],
-                            cwd=directory, capture_output=True, text=True, timeout=LONG_TIMEOUT_S, env=USER)
+    result = subprocess.run(
+        ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"],
+        cwd=directory,
+        capture_output=True,
+        text=True,
+        timeout=LONG_TIMEOUT_S,
+        env=USER,
+    )
     assert result.returncode == 0, result.stderr
     return directory
 
@@ -28,8 +34,19 @@ def installed(tmp_path_factory):
 def test_npm_etcd3(guarded, installed):
     pki = guarded.pki
     for node in guarded.nodes:
-        result = subprocess.run([user_program("node"), "client.js", node.endpoint, pki.path("ca.crt"),
-                                 pki.path("app.crt"), pki.path("app.key")],
-                                cwd=installed, capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
+        result = subprocess.run(
+            [
+                user_program("node"),
+                "client.js",
+                node.endpoint,
+                pki.path("ca.crt"),
+                pki.path("app.crt"),
+                pki.path("app.key"),
+            ],
+            cwd=installed,
+            capture_output=True,
+            text=True,
+            timeout=WAIT_TIMEOUT_S,
+        )
         assert result.returncode == 0, result.stderr
         assert result.stdout == "ok\n"

@@ -48,7 +48,9 @@ def cluster(tmp_path_factory):
     directory = tmp_path_factory.mktemp("patients")
     (directory / "backups").mkdir()
     with contextlib.chdir(directory), contextlib.ExitStack() as stack:
-        made = Initialized(stack, "--subjects=person/*/", "--audit-reads=person/", f"--backup=file://{directory}/backups")
+        made = Initialized(
+            stack, "--subjects=person/*/", "--audit-reads=person/", f"--backup=file://{directory}/backups"
+        )
         output(run("cert", "create-client", "app", "--dir=r/operator"))
         made.start_all()
         wait_for(lambda: made.root("user", "list").returncode == 0, "the cluster")
@@ -63,8 +65,14 @@ def url(cluster, node=1):
 
 
 def connect(strongroom, cluster, node=1):
-    return strongroom.Client(url(cluster, node), only_endpoints=True, ca=CA, certificate=f"{APP}.crt",
-                             private_key=f"{APP}.key", timeout=WAIT_TIMEOUT_S)
+    return strongroom.Client(
+        url(cluster, node),
+        only_endpoints=True,
+        ca=CA,
+        certificate=f"{APP}.crt",
+        private_key=f"{APP}.key",
+        timeout=WAIT_TIMEOUT_S,
+    )
 
 
 @pytest.fixture
@@ -91,10 +99,17 @@ def patient(*numbers):
 
 def observation(chooser, size, code="8867-4"):
     time = "20%02d-%02d-%02dT10:%02d:%02dZ" % tuple(chooser.randint(1, most) for most in (26, 12, 28, 59, 59))
-    text = json.dumps({"resourceType": "Observation", "status": "final", "effectiveDateTime": time,
-                       "code": {"coding": [{"system": "http://loinc.org", "code": code}]},
-                       "component": [{"value": chooser.randrange(999), "unit": "kg"} for _ in range(8)], "note": ""})
-    return text[:-2] + chooser.randbytes(size).hex()[:max(size - len(text), 0)] + '"}'
+    text = json.dumps(
+        {
+            "resourceType": "Observation",
+            "status": "final",
+            "effectiveDateTime": time,
+            "code": {"coding": [{"system": "http://loinc.org", "code": code}]},
+            "component": [{"value": chooser.randrange(999), "unit": "kg"} for _ in range(8)],
+            "note": "",
+        }
+    )
+    return text[:-2] + chooser.randbytes(size).hex()[: max(size - len(text), 0)] + '"}'
 
 
 def new_id(chooser):
@@ -106,21 +121,26 @@ def keys(records):
 
 
 def newest_first(client, person, **query):
-    return [json.loads(record.value)["effectiveDateTime"]
-            for record in client.find("observed", all=True, prefix=person, descending=True, **query)]
+    return [
+        json.loads(record.value)["effectiveDateTime"]
+        for record in client.find("observed", all=True, prefix=person, descending=True, **query)
+    ]
 
 
 def load(client, txn, number, count):
     """Writes a patient whose resources have a median of 824 bytes. Returns the subject, and the times of observations."""
     chooser = random.Random(number)
     person = f"person/{new_id(chooser)}/"
-    records = {f"{person}Observation/{new_id(chooser)}": observation(chooser, int(824 * chooser.lognormvariate(0, 1.2)))
-               for _ in range(count - 1)}
+    records = {
+        f"{person}Observation/{new_id(chooser)}": observation(chooser, int(824 * chooser.lognormvariate(0, 1.2)))
+        for _ in range(count - 1)
+    }
     times = [json.loads(value)["effectiveDateTime"] for value in records.values()]
     records[person + "Patient"] = patient(number)
     written = client.transaction([txn.version(person + "Patient") == 0], itertools.starmap(txn.put, records.items()))
     assert {record.key.decode(): (record.value.decode(), record.mod_revision) for record in client.list(person)} == {
-        key: (value, written.revision) for key, value in records.items()}
+        key: (value, written.revision) for key, value in records.items()
+    }
     return person, sorted(times, reverse=True)
 
 
@@ -134,7 +154,8 @@ def test_patients_are_loaded_corrected_merged_held_and_erased(strongroom, cluste
     txn, errors = strongroom.txn, strongroom.errors
     # Synthea's patients have a median of 247 resources, and up to 1,116.
     (ada, times), (alias, more_times), (bo, _), *_ = [
-        load(client, txn, f"900{i}", count) for i, count in enumerate((1116, 247, 520, 130, 40))]
+        load(client, txn, f"900{i}", count) for i, count in enumerate((1116, 247, 520, 130, 40))
+    ]
     stored = client.count("person/")
     with pytest.raises(errors.Duplicate):
         client.transaction([], [txn.put("person/new/note", "{}"), txn.put("person/new/Patient", patient("1", "9000"))])
@@ -142,7 +163,9 @@ def test_patients_are_loaded_corrected_merged_held_and_erased(strongroom, cluste
 
     [seen] = client.find("nhs", "9000")
     for number, is_first in (("9100", True), ("9200", False)):
-        saved = client.transaction([txn.mod_revision(seen.key) == seen.mod_revision], [txn.put(seen.key, patient(number))])
+        saved = client.transaction(
+            [txn.mod_revision(seen.key) == seen.mod_revision], [txn.put(seen.key, patient(number))]
+        )
         assert saved.succeeded == is_first
     assert [keys(client.find("nhs", number)) for number in ("9000", "9100", "9200")] == [[], [ada + "Patient"], []]
 
@@ -177,7 +200,10 @@ def test_patients_are_loaded_corrected_merged_held_and_erased(strongroom, cluste
     compact(cluster, client.put("person/new/Patient", patient("9002")))
     assert newest_first(client, ada) == sorted(times + more_times, reverse=True)
     assert [change.record.value.decode() for change in client.history(ada + "Patient")] == [
-        patient("9100", "9001"), patient("9100"), patient("9000")]
+        patient("9100", "9001"),
+        patient("9100"),
+        patient("9000"),
+    ]
     for name, (_, data) in letters.items():
         with client.open_blob(ada + name) as letter:
             assert letter.read() == data
@@ -186,8 +212,17 @@ def test_patients_are_loaded_corrected_merged_held_and_erased(strongroom, cluste
 
 
 def etcdctl(cluster, *words, stem=APP, code=0):
-    return dev_node.run("etcdctl", f"--endpoints={url(cluster)}", f"--cacert={CA}", f"--cert={stem}.crt", f"--key={stem}.key",
-                        f"--dial-timeout={WAIT_TIMEOUT_S}s", f"--command-timeout={WAIT_TIMEOUT_S}s", *words, code=code)
+    return dev_node.run(
+        "etcdctl",
+        f"--endpoints={url(cluster)}",
+        f"--cacert={CA}",
+        f"--cert={stem}.crt",
+        f"--key={stem}.key",
+        f"--dial-timeout={WAIT_TIMEOUT_S}s",
+        f"--command-timeout={WAIT_TIMEOUT_S}s",
+        *words,
+        code=code,
+    )
 
 
 def compact(cluster, revision):
@@ -206,7 +241,9 @@ def test_etcdctl_and_json_maintain_an_index_with_one_audit_entry(cluster):
         post(cluster, "kv/put", {"key": b64("person/other/Patient"), "value": b64(patient("7001"))})
     assert "unique index" in json.load(rejected.value)["message"]
     post(cluster, "kv/put", {"key": b64(key), "value": b64(patient("7002"))})
-    assert [kv["key"] for kv in post(cluster, "strongroom/index/find", {"index": "nhs", "values": ["7002"]})["kvs"]] == [b64(key)]
+    assert [
+        kv["key"] for kv in post(cluster, "strongroom/index/find", {"index": "nhs", "values": ["7002"]})["kvs"]
+    ] == [b64(key)]
     etcdctl(cluster, "del", key)
     output(cluster.call(APP, "find", "nhs", "--from=7001", "--to=7003"), 3)
 
@@ -221,7 +258,9 @@ def test_an_index_reveals_nothing_of_an_erased_person(cluster, client):
     for name in ("erased", "deleted"):
         erase(cluster, client, f"person/{name}/")
     assert keys(client.find("code", "asthma")) == ["person/kept/Condition"]
-    changes = [change for change in lines(cluster.root("history", "", "--prefix", "--json")) if change["mod_revision"] > start]
+    changes = [
+        change for change in lines(cluster.root("history", "", "--prefix", "--json")) if change["mod_revision"] > start
+    ]
     assert all(change["deleted"] and change["key"].endswith("/Condition") for change in changes)
     log = cluster.root("audit", "search", "--json").stdout
     assert "person/erased/Condition" in log and "asthma" not in log
@@ -238,18 +277,30 @@ def test_the_largest_transaction(strongroom, cluster):
         assert client.transaction([txn.version(key) == version for key in names], itertools.starmap(txn.put, records))
 
     def by_json(records, version):
-        body = {"compare": [{"key": b64(key), "target": "VERSION", "result": "EQUAL", "version": version} for key in names],
-                "success": [{"request_put": {"key": b64(key), "value": b64(value)}} for key, value in records]}
-        first, repeated = (post(cluster, "kv/txn", body, node, **{"strongroom-request-id": "1" * 32}) for node in (2, 3))
+        body = {
+            "compare": [{"key": b64(key), "target": "VERSION", "result": "EQUAL", "version": version} for key in names],
+            "success": [{"request_put": {"key": b64(key), "value": b64(value)}} for key, value in records],
+        }
+        first, repeated = (
+            post(cluster, "kv/txn", body, node, **{"strongroom-request-id": "1" * 32}) for node in (2, 3)
+        )
         assert first["responses"] == repeated["responses"] and len(first["responses"]) == len(names)
 
     def by_command(records, version):
-        pathlib.Path("txn").write_text("".join([*(f"if version {key} = {version}\n" for key in names),
-                                                *(f"put {key} {json.dumps(value)}\n" for key, value in records)]))
+        pathlib.Path("txn").write_text(
+            "".join(
+                [
+                    *(f"if version {key} = {version}\n" for key in names),
+                    *(f"put {key} {json.dumps(value)}\n" for key, value in records),
+                ]
+            )
+        )
         output(cluster.call(APP, "txn", "--file=txn"))
 
-    with connect(strongroom, cluster) as client, \
-            client.watch(person, prefix=True, previous=True, idle_timeout=WAIT_TIMEOUT_S) as events:
+    with (
+        connect(strongroom, cluster) as client,
+        client.watch(person, prefix=True, previous=True, idle_timeout=WAIT_TIMEOUT_S) as events,
+    ):
         for version, write in enumerate((by_python, by_json, by_command)):
             values = [observation(chooser, size, f"v{version}") for _ in names]
             write(zip(names, values), version)
@@ -257,8 +308,12 @@ def test_the_largest_transaction(strongroom, cluster):
             assert [record.value.decode() for record in seen] == values and len({one.mod_revision for one in seen}) == 1
         assert not keys(client.find("code", start="v0", end="v2"))
     assert sorted(output(cluster.call(APP, "find", "code", "v2", "--keys-only")).split()) == names
-    assert cluster.root("audit", "search", "--key", names[-1], "--json").stdout.count(
-        json.dumps({"use": "put", "key": names[-1]}, separators=(",", ":"))) == 3
+    assert (
+        cluster.root("audit", "search", "--key", names[-1], "--json").stdout.count(
+            json.dumps({"use": "put", "key": names[-1]}, separators=(",", ":"))
+        )
+        == 3
+    )
     history = lines(cluster.root("history", person, "--prefix", "--limit=30", "--json"))
     assert [change.get("author") for change in history] == ["app"] * 30
 
@@ -267,7 +322,12 @@ def test_the_largest_transaction(strongroom, cluster):
         return max(target[kind].get("revision", 0) for kind in ("full", "incremental"))
 
     wait_for(lambda: backed_up() >= seen[0].mod_revision, "a backup")
-    restore_test = ["backup", "test", f"--from=file://{pathlib.Path.cwd()}/backups", "--recovery-key=r/operator/recovery.key"]
+    restore_test = [
+        "backup",
+        "test",
+        f"--from=file://{pathlib.Path.cwd()}/backups",
+        "--recovery-key=r/operator/recovery.key",
+    ]
     output(run(*restore_test))
     output(cluster.root("backup", "create"))
     output(run(*restore_test))

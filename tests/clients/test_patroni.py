@@ -24,8 +24,7 @@ def directory():
 
 @pytest.fixture
 def servers(guarded, directory):
-    pair = [postgres.Postgres(directory, name, guarded, "service", "only-for-tests")
-            for name in ("pg1", "pg2")]
+    pair = [postgres.Postgres(directory, name, guarded, "service", "only-for-tests") for name in ("pg1", "pg2")]
     try:
         yield pair
     finally:
@@ -76,6 +75,7 @@ def test_a_lost_lease_does_not_demote(guarded, servers):
     def lease():
         found = guarded.etcdctl_json("get", f"/service/{server.dir.parent.name}/leader")
         return found.get("kvs", [{}])[0].get("lease")
+
     lost = wait_for(lease, "the key of the leader")
     started = server.sql("select pg_postmaster_start_time()")
     guarded.etcdctl("lease", "revoke", f"{lost:x}")

@@ -18,8 +18,16 @@ from harness.dev_node import run, running
 @pytest.fixture(scope="module")
 def dev(tmp_path_factory):
     """The environment of a node whose user nurse may use care/."""
-    with running(STRONGROOM, "dev", "--plaintext", "--port=0", "--user=nurse=care/", "--json", limit_s=LONG_TIMEOUT_S,
-                 env={"TMPDIR": tmp_path_factory.mktemp("dev")}) as process:
+    with running(
+        STRONGROOM,
+        "dev",
+        "--plaintext",
+        "--port=0",
+        "--user=nurse=care/",
+        "--json",
+        limit_s=LONG_TIMEOUT_S,
+        env={"TMPDIR": tmp_path_factory.mktemp("dev")},
+    ) as process:
         yield json.loads(process.stdout.readline())["environment"]
 
 
@@ -60,7 +68,9 @@ def test_etcd3gw_uses_a_development_node(dev):
 
 
 def test_the_development_proxy_ends_with_its_command():
-    url = run(STRONGROOM, "dev", "--plaintext", "--", "sh", "-ec", 'etcdctl put a 1 >&2; echo "$ETCDCTL_ENDPOINTS"').stdout
+    url = run(
+        STRONGROOM, "dev", "--plaintext", "--", "sh", "-ec", 'etcdctl put a 1 >&2; echo "$ETCDCTL_ENDPOINTS"'
+    ).stdout
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(("127.0.0.1", port_of(url.strip())))
 
@@ -101,7 +111,10 @@ def test_it_verifies_the_node(dev, tmp_path):
 def test_it_limits_connections(dev):
     with proxy(dev, "--listen=127.0.0.1:0", "--max-connections=1") as url:
         address = ("127.0.0.1", port_of(url))
-        with socket.create_connection(address, WAIT_TIMEOUT_S) as first, socket.create_connection(address, WAIT_TIMEOUT_S) as second:
+        with (
+            socket.create_connection(address, WAIT_TIMEOUT_S) as first,
+            socket.create_connection(address, WAIT_TIMEOUT_S) as second,
+        ):
             first.sendall(b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n")
             assert second.recv(1) == b""
             assert first.recv(12) == b"HTTP/1.1 200"

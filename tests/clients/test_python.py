@@ -24,14 +24,38 @@ from harness.runbook import blocks_of
 
 def run_tests(directory, tests, **env):
     build = pathlib.Path(os.environ.get("STRONGROOM_LIBRARY_BUILD", BUILD)).resolve()
-    env = {**os.environ, **env, "PYTHONPATH": python.package(build), "STRONGROOM_COMMAND": STRONGROOM, "TMPDIR": directory,
-           "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_PLUGINS": "strongroom.testing", "PYTHONMALLOC": "malloc",
-           # The interpreter does not free everything at exit.
-           "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"}
-    subprocess.run([python.interpreter(build, directory), "-B", "-X", "dev", "-m", "pytest", "-qs",
-                    "-p", "no:cacheprovider", "--tb=short",
-                    "-W", "error::pytest.PytestUnraisableExceptionWarning", python.SOURCE / "tests" / tests],
-                   env=env, check=True, timeout=LONG_TIMEOUT_S)
+    env = {
+        **os.environ,
+        **env,
+        "PYTHONPATH": python.package(build),
+        "STRONGROOM_COMMAND": STRONGROOM,
+        "TMPDIR": directory,
+        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+        "PYTEST_PLUGINS": "strongroom.testing",
+        "PYTHONMALLOC": "malloc",
+        # The interpreter does not free everything at exit.
+        "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0",
+    }
+    subprocess.run(
+        [
+            python.interpreter(build, directory),
+            "-B",
+            "-X",
+            "dev",
+            "-m",
+            "pytest",
+            "-qs",
+            "-p",
+            "no:cacheprovider",
+            "--tb=short",
+            "-W",
+            "error::pytest.PytestUnraisableExceptionWarning",
+            python.SOURCE / "tests" / tests,
+        ],
+        env=env,
+        check=True,
+        timeout=LONG_TIMEOUT_S,
+    )
 
 
 def test_against_strongroom(tmp_path):
@@ -46,8 +70,22 @@ def test_against_etcd(tmp_path):
 def test_the_readme():
     program = "\n".join(blocks_of(python.SOURCE / "README.md", "python"))
     [index] = re.findall(r"strongroom (index create .*)", (python.SOURCE / "README.md").read_text())
-    output = run(STRONGROOM, "dev", "--audit", "--subjects", "person/*/", "--", "sh", "-c", f'"$0" {index} >&2 && "$@"',
-                 STRONGROOM, sys.executable, "-c", program, env={"PYTHONPATH": python.package()}).stdout
+    output = run(
+        STRONGROOM,
+        "dev",
+        "--audit",
+        "--subjects",
+        "person/*/",
+        "--",
+        "sh",
+        "-c",
+        f'"$0" {index} >&2 && "$@"',
+        STRONGROOM,
+        sys.executable,
+        "-c",
+        program,
+        env={"PYTHONPATH": python.package()},
+    ).stdout
     assert output.splitlines() == blocks_of(python.SOURCE / "README.md", "text")[0].splitlines()
 
 
@@ -63,12 +101,28 @@ def test_a_source_distribution_builds_without_the_libraries_of_the_server(tmp_pa
         shutil.copytree(ROOT / folder, source / folder)
     for name in ("CMakeLists.txt", "LICENSE"):
         shutil.copy(ROOT / name, source)
-    run(sys.executable, "-m", "build", "--no-isolation", "--outdir", tmp_path, source / "client" / "python", env=env,
-        cwd=tmp_path)
+    run(
+        sys.executable,
+        "-m",
+        "build",
+        "--no-isolation",
+        "--outdir",
+        tmp_path,
+        source / "client" / "python",
+        env=env,
+        cwd=tmp_path,
+    )
     (wheel,) = tmp_path.glob("strongroom-*-cp311-abi3-*.whl")
     zipfile.ZipFile(wheel).extractall(tmp_path / "site")
-    run(STRONGROOM, "dev", "--", sys.executable, "-c", "import strongroom; strongroom.Client().put('k', 'v')",
-        env={"PYTHONPATH": tmp_path / "site"})
+    run(
+        STRONGROOM,
+        "dev",
+        "--",
+        sys.executable,
+        "-c",
+        "import strongroom; strongroom.Client().put('k', 'v')",
+        env={"PYTHONPATH": tmp_path / "site"},
+    )
 
 
 GREENLETS = """
@@ -104,8 +158,14 @@ with client.watch("k", idle_timeout=60) as events:
 """
 
 
-@pytest.mark.parametrize("patch", ["import gevent as green, gevent.monkey; gevent.monkey.patch_all()",
-                                   "import eventlet as green; green.monkey_patch()"], ids=["gevent", "eventlet"])
+@pytest.mark.parametrize(
+    "patch",
+    [
+        "import gevent as green, gevent.monkey; gevent.monkey.patch_all()",
+        "import eventlet as green; green.monkey_patch()",
+    ],
+    ids=["gevent", "eventlet"],
+)
 def test_greenlets(patch):
     run(STRONGROOM, "dev", "--", sys.executable, "-c", patch + GREENLETS, env={"PYTHONPATH": python.package()})
 
@@ -126,7 +186,19 @@ def test_the_same_extension_serves_a_later_python():
 def test_a_free_threaded_python_keeps_the_gil_off(tmp_path):
     free = conda.install("python-freethreading=3.14", "python")
     package = shutil.copytree(python.SOURCE / "src" / "strongroom", tmp_path / "strongroom")
-    run("cc", "-shared", "-fPIC", "-o", package / "_native.so", *python.SOURCE.glob("native/*.c"), f"-I{ROOT}/client/lib",
-        f"-I{free.parents[1]}/include/python3.14t", BUILD / "client" / "lib" / "libstrongroom.a", "-lnghttp2", "-lssl",
-        "-lcrypto", "-lprotobuf-c")
+    run(
+        "cc",
+        "-shared",
+        "-fPIC",
+        "-o",
+        package / "_native.so",
+        *python.SOURCE.glob("native/*.c"),
+        f"-I{ROOT}/client/lib",
+        f"-I{free.parents[1]}/include/python3.14t",
+        BUILD / "client" / "lib" / "libstrongroom.a",
+        "-lnghttp2",
+        "-lssl",
+        "-lcrypto",
+        "-lprotobuf-c",
+    )
     assert run(STRONGROOM, "dev", "--", free, "-c", THREADS, env={"PYTHONPATH": tmp_path}).stdout == "False\n"

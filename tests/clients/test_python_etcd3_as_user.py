@@ -13,9 +13,16 @@ from harness.cluster import WAIT_TIMEOUT_S
 @pytest.fixture(params=range(3))
 def client(guarded, request):
     pki = guarded.pki
-    with etcd3.client("localhost", guarded.nodes[request.param].client_port, ca_cert=pki.path("ca.crt"),
-                      cert_cert=pki.path("app.crt"), cert_key=pki.path("app.key"), user="service",
-                      password="only-for-tests", timeout=WAIT_TIMEOUT_S) as client:
+    with etcd3.client(
+        "localhost",
+        guarded.nodes[request.param].client_port,
+        ca_cert=pki.path("ca.crt"),
+        cert_cert=pki.path("app.crt"),
+        cert_key=pki.path("app.key"),
+        user="service",
+        password="only-for-tests",
+        timeout=WAIT_TIMEOUT_S,
+    ) as client:
         yield client
 
 

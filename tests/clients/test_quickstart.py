@@ -11,8 +11,7 @@ import urllib.request
 
 from harness.cluster import ROOT, STRONGROOM, is_free, wait_for
 from harness.dev_node import caller_at, run
-from harness.quickstart import location as location
-from harness.quickstart import QUICKSTART
+from harness.quickstart import QUICKSTART, location as location
 from harness.runbook import blocks_of
 
 
@@ -30,9 +29,12 @@ def test_up_runs_the_whole_product(location):
     assert caller_at(consoles[0])["roles"] == ["privacy", "privacy-officer"] and caller_at(consoles[1])["administrator"]
 
     as_administrator = re.search("Act as an administrator: +(.*)", printed)[1]
-    commands = printed.split("Use it:\n")[1].split("\n\n")[0] + f"""
+    commands = (
+        printed.split("Use it:\n")[1].split("\n\n")[0]
+        + f"""
         {as_administrator}
         strongroom auth status; strongroom erase status; strongroom audit search --prefix person/ --operation range"""
+    )
     printed = run("bash", "-ec", commands, env={"STRONGROOM_USER": "of-another-cluster"}).stdout
     for part in ("penicillin", "authentication is on", "person/*/", "read person/4711/allergies"):
         assert part in printed
@@ -55,7 +57,9 @@ def test_up_runs_the_whole_product(location):
 def test_plain_is_only_the_store(location):
     directory, _, options = location
     assert "recovery key" not in run(QUICKSTART, "--plain", "--nodes", "1", *options).stdout
-    assert not re.search("auth:|audit|backup|erasure", (directory / "policy.yaml").read_text().replace(str(directory), ""))
+    assert not re.search(
+        "auth:|audit|backup|erasure", (directory / "policy.yaml").read_text().replace(str(directory), "")
+    )
 
 
 def test_a_node_that_starts_slowly_is_not_taken_for_dead(location, tmp_path):
@@ -70,7 +74,9 @@ def test_a_node_that_starts_slowly_is_not_taken_for_dead(location, tmp_path):
 def test_a_node_that_exits_is_reported(location, tmp_path):
     _, _, options = location
     (tmp_path / "setsid").symlink_to("/bin/false")
-    failed = run(QUICKSTART, "--plain", "--nodes", "1", *options, code=1, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
+    failed = run(
+        QUICKSTART, "--plain", "--nodes", "1", *options, code=1, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    )
     assert "n1 has exited" in failed.stderr
 
 
@@ -92,15 +98,25 @@ def test_an_admin_port_that_resets_connections_is_polled_again(location, tmp_pat
         [[ $1 != GET* || -e ${BASH_ENV%/*}/done ]] || while builtin printf x; do :; done
         builtin printf "$@"
     }""")
-    run(QUICKSTART, "--plain", "--nodes", "1", *options,
-        env={"PATH": f"{tmp_path}:{os.environ['PATH']}", "BASH_ENV": str(tmp_path / "environment")})
+    run(
+        QUICKSTART,
+        "--plain",
+        "--nodes",
+        "1",
+        *options,
+        env={"PATH": f"{tmp_path}:{os.environ['PATH']}", "BASH_ENV": str(tmp_path / "environment")},
+    )
 
 
 def test_a_command_that_fails_silently_is_named(location, tmp_path):
     _, _, options = location
     (tmp_path / "mv").symlink_to("/bin/false")
-    failed = run(QUICKSTART, "--plain", "--nodes", "1", *options, code=1, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"})
-    assert re.search(r"^quickstart: stopped at line \d+ of quickstart: `mv .*` exited with code 1; fix the cause", failed.stderr)
+    failed = run(
+        QUICKSTART, "--plain", "--nodes", "1", *options, code=1, env={"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    )
+    assert re.search(
+        r"^quickstart: stopped at line \d+ of quickstart: `mv .*` exited with code 1; fix the cause", failed.stderr
+    )
     run(QUICKSTART, "--plain", "--nodes", "1", *options)
 
 
@@ -112,7 +128,10 @@ def test_the_tour_passes_its_checks_and_leaves_nothing(location):
 
     def without_numbers(text):
         return re.sub(r"\b[0-9a-f]{10,16}\b|\d+", "N", text.strip())
+
     remaining = iter(without_numbers(printed).splitlines())  # each search consumes it, which checks the order
     for line in without_numbers(blocks_of(ROOT / "README.md", "text")[0]).splitlines():
-        assert line.strip() in ("", "...") or line in remaining, f"the README has {line!r}, but the tour printed:\n{printed}"
+        assert line.strip() in ("", "...") or line in remaining, (
+            f"the README has {line!r}, but the tour printed:\n{printed}"
+        )
     assert not directory.exists() and is_free(base)

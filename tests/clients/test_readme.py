@@ -20,12 +20,19 @@ EXAMPLES = ROOT / "docs/examples.md"
 START, USE, TOUR, TESTS, BENCHMARK = blocks_of(README, "sh")
 
 
-def test_the_quickstart(location):  # noqa: F811
+def test_the_quickstart(location):
     directory, _, options = location
-    script = (START + " " + shlex.join(map(str, options)) + "\n"
-              + re.sub(r"deploy/quickstart \w+", lambda found: f"{found[0]} --dir {shlex.quote(str(directory))}", USE))
+    script = (
+        START
+        + " "
+        + shlex.join(map(str, options))
+        + "\n"
+        + re.sub(r"deploy/quickstart \w+", lambda found: f"{found[0]} --dir {shlex.quote(str(directory))}", USE)
+    )
     # A node that a busy machine pauses is rightly reported as down.
-    printed = run("bash", "-ec", script.replace("strongroom status", "strongroom status --wait-timeout 30"), cwd=ROOT).stdout
+    printed = run(
+        "bash", "-ec", script.replace("strongroom status", "strongroom status --wait-timeout 30"), cwd=ROOT
+    ).stdout
     assert "person/4711/allergy\npenicillin\n" in printed and not directory.exists()
 
 
@@ -38,12 +45,20 @@ def test_other_scripts_run_the_remaining_commands():
 
 def test_the_benchmark(tmp_path):
     """The second run keeps the rows of the first."""
-    shorter = (f" --scale 0.002 --seconds 0.1 --passes 1 --settle 0 --etcd etcd --dir {tmp_path} --port-base 11100"
-               f" --json {tmp_path}/saved.json --rows ")
+    shorter = (
+        f" --scale 0.002 --seconds 0.1 --passes 1 --settle 0 --etcd etcd --dir {tmp_path} --port-base 11100"
+        f" --json {tmp_path}/saved.json --rows "
+    )
     for rows in ("pages resume backup", "put record-list-1 record-update-1 search-end-user search-since", ""):
         table = run("bash", "-ec", BENCHMARK + shorter + rows, cwd=ROOT).stdout
     assert re.findall(r"\(`([\w-]+)`\) \|.*\*\*[\d.]+\*\*", table) == [
-        "record-list-1", "record-update-1", "put", "pages", "resume", "backup"]
+        "record-list-1",
+        "record-update-1",
+        "put",
+        "pages",
+        "resume",
+        "backup",
+    ]
     assert "finds 500" in table and "finds 600" in table
 
 
@@ -60,7 +75,12 @@ def test_the_load_generator_of_the_benchmark_rejects_wrong_results():
         load --op watch --first-key 1 --per-call 5 --revision 1 --events 4"""
     printed = run(STRONGROOM, "dev", "--", "sh", "-c", script, BUILD / "tests/bench/strongroom-load").stdout
     assert [line.strip() for line in printed.splitlines()] == [
-        "the count", "an unexpected key", "the number of keys", "an unexpected value", "too many events"]
+        "the count",
+        "an unexpected key",
+        "the number of keys",
+        "an unexpected value",
+        "too many events",
+    ]
 
 
 @pytest.mark.parametrize("language", ["go", "python"])
@@ -77,12 +97,27 @@ def test_the_examples_with_clients_for_etcd(tmp_path, language):
 
 
 def test_the_example_with_the_python_library():
-    done = run(STRONGROOM, "dev", "--", sys.executable, "-c", blocks_of(EXAMPLES, "python")[0], env={"PYTHONPATH": python.package()})
+    done = run(
+        STRONGROOM,
+        "dev",
+        "--",
+        sys.executable,
+        "-c",
+        blocks_of(EXAMPLES, "python")[0],
+        env={"PYTHONPATH": python.package()},
+    )
     assert done.stdout == blocks_of(EXAMPLES, "text")[0] + "\n"
 
 
-@pytest.mark.parametrize("language, guide", [("ts", "client/typescript/README.md"), ("java", "client/java/README.md"),
-                                             ("csharp", "client/dotnet/README.md"), ("c", "docs/client.md")])
+@pytest.mark.parametrize(
+    "language, guide",
+    [
+        ("ts", "client/typescript/README.md"),
+        ("java", "client/java/README.md"),
+        ("csharp", "client/dotnet/README.md"),
+        ("c", "docs/client.md"),
+    ],
+)
 def test_the_other_examples_are_those_of_the_guides(language, guide):
     """The tests of each library run the first program of its guide, and compare the output."""
     code, output = (blocks_of(ROOT / guide, kind)[0] for kind in (language, "text"))

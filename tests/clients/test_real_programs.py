@@ -13,10 +13,12 @@ import urllib.request
 
 from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 from harness.external.conda import install
-from harness.initialized import Initialized  # noqa: F401
-from harness.initialized import openssl  # noqa: F401
-from harness.initialized import run  # noqa: F401
-from harness.initialized import stack as stack
+from harness.initialized import (
+    Initialized,
+    openssl,
+    run,
+    stack as stack,
+)
 from harness.runbook import blocks
 
 # The programs have a loopback port with a certificate of their own making.
@@ -30,7 +32,9 @@ class Store(Initialized):
             self.page_ports[4] = free_port()
             self.start(4)
         self.start_all()
-        self.endpoints = ",".join(f"https://127.0.0.{i}:{self.ports['2379']}" for i in range(1, len(self.processes) + 1))
+        self.endpoints = ",".join(
+            f"https://127.0.0.{i}:{self.ports['2379']}" for i in range(1, len(self.processes) + 1)
+        )
 
     def do(self, line):
         words = line.replace("records/", "r/").split()[1:]
@@ -40,8 +44,9 @@ class Store(Initialized):
 
     def spawn(self, name, *command):
         with open(f"{name}.log", "w") as log:
-            process = self.stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log,
-                                                                env={**os.environ, "HOME": os.getcwd()}))
+            process = self.stack.enter_context(
+                subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, "HOME": os.getcwd()})
+            )
         self.stack.callback(process.kill)
         return process
 
@@ -57,7 +62,9 @@ class Store(Initialized):
 
 def request(url, body=None, headers=None, accepted=()):
     """The JSON of a successful response, or None. An HTTP status in `accepted` counts as success."""
-    call = urllib.request.Request(url, body and json.dumps(body).encode(), {"Content-Type": "application/json", **(headers or {})})
+    call = urllib.request.Request(
+        url, body and json.dumps(body).encode(), {"Content-Type": "application/json", **(headers or {})}
+    )
     try:
         with urllib.request.urlopen(call, timeout=10, context=UNVERIFIED) as response:
             return json.loads(response.read() or '{"empty": true}')
@@ -77,12 +84,24 @@ def start_kube_apiserver(program, store):
         store.do(line)
     openssl("ecparam -genkey -name prime256v1 -noout -out accounts.key")
     pathlib.Path("tokens").write_text("only-for-tests,admin,1,system:masters\n")
-    store.spawn("apiserver", program, f"--etcd-servers={store.endpoints}", "--etcd-cafile=r/operator/ca.crt",
-                "--etcd-certfile=r/operator/kube-apiserver.crt", "--etcd-keyfile=r/operator/kube-apiserver.key",
-                "--etcd-compaction-interval=2s", "--bind-address=127.0.0.1", "--advertise-address=192.0.2.1",
-                f"--secure-port={port}", "--cert-dir=certs", "--token-auth-file=tokens", "--service-account-issuer=https://test",
-                "--service-account-key-file=accounts.key", "--service-account-signing-key-file=accounts.key",
-                "--service-cluster-ip-range=10.201.0.0/24")
+    store.spawn(
+        "apiserver",
+        program,
+        f"--etcd-servers={store.endpoints}",
+        "--etcd-cafile=r/operator/ca.crt",
+        "--etcd-certfile=r/operator/kube-apiserver.crt",
+        "--etcd-keyfile=r/operator/kube-apiserver.key",
+        "--etcd-compaction-interval=2s",
+        "--bind-address=127.0.0.1",
+        "--advertise-address=192.0.2.1",
+        f"--secure-port={port}",
+        "--cert-dir=certs",
+        "--token-auth-file=tokens",
+        "--service-account-issuer=https://test",
+        "--service-account-key-file=accounts.key",
+        "--service-account-signing-key-file=accounts.key",
+        "--service-cluster-ip-range=10.201.0.0/24",
+    )
     # It exits if a startup hook loses its connection to the store, so wait until they have finished.
     ready = urllib.request.Request(f"https://127.0.0.1:{port}/readyz", headers=KUBERNETES_ADMIN)
 
@@ -95,16 +114,22 @@ def start_kube_apiserver(program, store):
 
 
 def create(url, name):  # 409: an earlier attempt has succeeded
-    wait_for(lambda: request(url, {"metadata": {"name": name}}, KUBERNETES_ADMIN, accepted=[409]), f"{name} to be created",
-             2 * WAIT_TIMEOUT_S)
+    wait_for(
+        lambda: request(url, {"metadata": {"name": name}}, KUBERNETES_ADMIN, accepted=[409]),
+        f"{name} to be created",
+        2 * WAIT_TIMEOUT_S,
+    )
 
 
 def open_watch(url, query=""):
-    return urllib.request.urlopen(urllib.request.Request(f"{url}?watch=1{query}", headers=KUBERNETES_ADMIN),
-                                  timeout=WAIT_TIMEOUT_S, context=UNVERIFIED)
+    return urllib.request.urlopen(
+        urllib.request.Request(f"{url}?watch=1{query}", headers=KUBERNETES_ADMIN),
+        timeout=WAIT_TIMEOUT_S,
+        context=UNVERIFIED,
+    )
 
 
-def test_kube_apiserver(stack):  # noqa: F811
+def test_kube_apiserver(stack):
     program = install("kubernetes-server=1.34", "kube-apiserver")
     store = Store(stack)
     url = start_kube_apiserver(program, store)
@@ -116,7 +141,7 @@ def test_kube_apiserver(stack):  # noqa: F811
     wait_for(lambda: "compacted" in store.root("get", "compact_rev_key", "--revision", "1").stderr, "a compaction")
 
 
-def test_kube_apiserver_survives_a_promotion(stack):  # noqa: F811
+def test_kube_apiserver_survives_a_promotion(stack):
     program = install("kubernetes-server=1.34", "kube-apiserver")
     store = Store(stack, has_standby=True)
     url, standby = start_kube_apiserver(program, store), ("--endpoints", store.endpoints.split(",")[3])
@@ -127,8 +152,15 @@ def test_kube_apiserver_survives_a_promotion(stack):  # noqa: F811
         return [item["metadata"]["name"] for item in found["items"]], found["metadata"]["resourceVersion"]
 
     create(url, "before")
-    wait_for(lambda: store.root("get", "/registry/configmaps/default/before", "--stale", "--json", *standby,
-                                REGION="secondary").returncode == 0, "replication")
+    wait_for(
+        lambda: (
+            store.root(
+                "get", "/registry/configmaps/default/before", "--stale", "--json", *standby, REGION="secondary"
+            ).returncode
+            == 0
+        ),
+        "replication",
+    )
     store.processes["n4"].kill()
     create(url, "lost")
     wait_for(lambda: cached()[0] == ["before", "lost"], "the cache")
@@ -150,25 +182,46 @@ def test_kube_apiserver_survives_a_promotion(stack):  # noqa: F811
         assert json.loads(resumed.readline())["object"]["code"] == 410
 
 
-def test_vault_in_ha_mode(stack):  # noqa: F811
+def test_vault_in_ha_mode(stack):
     program = install("vault=2.0.1", "vault")
     store = Store(stack)
-    for line in ("cert create-client vault --dir r/operator", "user add vault --no-password", "role add vault",
-                 "role grant-permission vault readwrite /vault/ --prefix", "user grant-role vault vault"):
+    for line in (
+        "cert create-client vault --dir r/operator",
+        "user add vault --no-password",
+        "role add vault",
+        "role grant-permission vault readwrite /vault/ --prefix",
+        "user grant-role vault vault",
+    ):
         store.do(f"strongroom {line}")
     servers = {}
     for name in "ab":
         address, cluster_address = (f"127.0.0.1:{free_port()}" for _ in range(2))
-        pathlib.Path(f"{name}.json").write_text(json.dumps({
-            "storage": {"etcd": {"address": store.endpoints, "ha_enabled": "true", "lock_timeout": "3s",
-                                 "tls_ca_file": "r/operator/ca.crt", "tls_cert_file": "r/operator/vault.crt",
-                                 "tls_key_file": "r/operator/vault.key"}},
-            "listener": {"tcp": {"address": address, "cluster_address": cluster_address, "tls_disable": True}},
-            "api_addr": f"http://{address}", "cluster_addr": f"https://{cluster_address}", "disable_mlock": True}))
+        pathlib.Path(f"{name}.json").write_text(
+            json.dumps(
+                {
+                    "storage": {
+                        "etcd": {
+                            "address": store.endpoints,
+                            "ha_enabled": "true",
+                            "lock_timeout": "3s",
+                            "tls_ca_file": "r/operator/ca.crt",
+                            "tls_cert_file": "r/operator/vault.crt",
+                            "tls_key_file": "r/operator/vault.key",
+                        }
+                    },
+                    "listener": {"tcp": {"address": address, "cluster_address": cluster_address, "tls_disable": True}},
+                    "api_addr": f"http://{address}",
+                    "cluster_addr": f"https://{cluster_address}",
+                    "disable_mlock": True,
+                }
+            )
+        )
         servers[f"http://{address}/v1/"] = store.spawn(name, program, "server", "-config", f"{name}.json")
     first = next(iter(servers))
     wait_for(lambda: request(first + "sys/seal-status"), "Vault to start")
-    secrets = wait_for(lambda: request(first + "sys/init", {"secret_shares": 1, "secret_threshold": 1}), "Vault's initialization")
+    secrets = wait_for(
+        lambda: request(first + "sys/init", {"secret_shares": 1, "secret_threshold": 1}), "Vault's initialization"
+    )
     for url in servers:
         wait_for(lambda url=url: request(url + "sys/unseal", {"key": secrets["keys"][0]}), "Vault to be unsealed")
 

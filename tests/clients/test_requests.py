@@ -39,8 +39,13 @@ def proxy(cluster):
 @pytest.fixture
 def root(cluster, strongroom):
     path = cluster.pki.path
-    with strongroom.Client(cluster.endpoints(), ca=path("ca.crt"), certificate=path("root.crt"),
-                           private_key=path("root.key"), timeout=WAIT_TIMEOUT_S) as client:
+    with strongroom.Client(
+        cluster.endpoints(),
+        ca=path("ca.crt"),
+        certificate=path("root.crt"),
+        private_key=path("root.key"),
+        timeout=WAIT_TIMEOUT_S,
+    ) as client:
         yield client
 
 
@@ -83,8 +88,9 @@ def test_a_write_is_canceled_just_after_its_own_timeout(strongroom, proxy):
                 await asyncio.wait([put.send(None)])  # the call has its result, and the coroutine has not seen it
                 with pytest.raises(asyncio.CancelledError):
                     put.throw(asyncio.CancelledError())
-            await asyncio.to_thread(wait_for, lambda: any(CANCEL in request.metadata for request in proxy.requests),
-                                    "the cancellation")
+            await asyncio.to_thread(
+                wait_for, lambda: any(CANCEL in request.metadata for request in proxy.requests), "the cancellation"
+            )
 
     proxy.on_response = lose_response
     with strongroom.on_behalf_of("ann", purpose="care"), strongroom.interrupted_writes() as writes:
@@ -113,15 +119,24 @@ def use_records(strongroom, client):
 
 def use_leases(strongroom, client, proxy):
     with client.lease(2):
-        wait_for(lambda: any(request.path.endswith("KeepAlive") for request in proxy.requests) or not client.grant(2),
-                 "a renewal")
+        wait_for(
+            lambda: any(request.path.endswith("KeepAlive") for request in proxy.requests) or not client.grant(2),
+            "a renewal",
+        )
     client.put("care/2/k", "", lease=(lease := client.grant(600)))
     client.renew(lease)
     client.revoke(lease)
-    with pytest.raises(ZeroDivisionError), client.lock("care/2/lock", ttl=600), client.create_blob("care/2/b") as writer:
+    with (
+        pytest.raises(ZeroDivisionError),
+        client.lock("care/2/lock", ttl=600),
+        client.create_blob("care/2/b") as writer,
+    ):
         assert client.leader("care/2/lock")
         for options in ({"wait": False}, {"timeout": 0.3}):
-            with pytest.raises((strongroom.errors.Unavailable, TimeoutError)), client.lock("care/2/lock", ttl=600, **options):
+            with (
+                pytest.raises((strongroom.errors.Unavailable, TimeoutError)),
+                client.lock("care/2/lock", ttl=600, **options),
+            ):
                 pass
         writer.write(bytes(1 << 20))
         raise ZeroDivisionError
@@ -138,7 +153,11 @@ def test_every_request_names_the_end_user_who_caused_it(strongroom, proxy, root)
         with strongroom.on_behalf_of("ann", purpose="care"):
             use_records(strongroom, client)
             use_leases(strongroom, client, proxy)
-            records, changes, lock = client.list("care/1/"), client.history("care/1/n"), client.lock("care/2/l", ttl=600)
+            records, changes, lock = (
+                client.list("care/1/"),
+                client.history("care/1/n"),
+                client.lock("care/2/l", ttl=600),
+            )
         with strongroom.on_behalf_of("bo", purpose="care"), lock:
             assert list(records) and list(changes)
         wait_for(lambda: root.count("care/2/") == 0 or others(proxy), "the cleanup")
@@ -147,8 +166,11 @@ def test_every_request_names_the_end_user_who_caused_it(strongroom, proxy, root)
 
 def others(proxy):
     """Returns the methods, except for probes, that were not called for ann."""
-    return {request.path for request in proxy.requests if request.metadata.get("on-behalf-of") != "ann"
-            and not request.path.endswith(("Status", "MemberList"))}
+    return {
+        request.path
+        for request in proxy.requests
+        if request.metadata.get("on-behalf-of") != "ann" and not request.path.endswith(("Status", "MemberList"))
+    }
 
 
 def test_records_that_exceed_the_memory_for_a_response(cluster, root, tmp_path):
@@ -184,11 +206,15 @@ def test_an_export_continues_after_an_unreadable_record(cluster, strongroom, pro
         root.transaction([], [strongroom.txn.put(key, "corrupt" if key == keys[bad] else "intact") for key in part])
     with root.create_blob(f"{subject}a-blob") as letter:
         letter.write(b"corrupt")
-    proxy.on_response = lambda _, message, context: b"corrupt" in message and context.abort(grpc.StatusCode.DATA_LOSS, "bad")
-    done = cluster.strongroom("export", subject, "--file", tmp_path / "out", "--endpoints", proxy.tls_endpoint, *STATED, check=False)
+    proxy.on_response = lambda _, message, context: (
+        b"corrupt" in message and context.abort(grpc.StatusCode.DATA_LOSS, "bad")
+    )
+    done = cluster.strongroom(
+        "export", subject, "--file", tmp_path / "out", "--endpoints", proxy.tls_endpoint, *STATED, check=False
+    )
     assert done.returncode == 1 and f"cannot read {keys[bad]}" in done.stderr, done.stderr
     lines = list(map(json.loads, (tmp_path / "out").read_text().splitlines()))
-    assert [line["key"] for line in lines if line.get("value") == "intact"] == keys[:bad] + keys[bad + 1:]
+    assert [line["key"] for line in lines if line.get("value") == "intact"] == keys[:bad] + keys[bad + 1 :]
     assert [line["key"] for line in lines if line.get("type") == "unreadable"] == [f"{subject}a-blob", keys[bad]]
 
 
@@ -202,5 +228,7 @@ def test_the_export_of_a_subject_fails_if_its_summary_counts_unreadable_versions
         return forward(request)
 
     proxy.forward = count_one
-    done = cluster.strongroom("export", "--subject", "care/none/", "--no-audit", "--endpoints", proxy.tls_endpoint, *STATED, check=False)
+    done = cluster.strongroom(
+        "export", "--subject", "care/none/", "--no-audit", "--endpoints", proxy.tls_endpoint, *STATED, check=False
+    )
     assert done.returncode == 1 and "1 could not be read" in done.stderr, done.stderr

@@ -11,15 +11,24 @@ from harness.cluster import ROOT, WAIT_TIMEOUT_S
 def start(tmp_path, body):
     script = tmp_path / "example"
     script.write_text(f'. "{ROOT}/deploy/script.bash"\n{body}\n')
-    return subprocess.Popen(["bash", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    return subprocess.Popen(
+        ["bash", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    )
 
 
-@pytest.mark.parametrize("body, code, message", [
-    ('secret=x; step() { grep -q "$secret" /dev/null; }; step', 1, '`grep -q "$secret" /dev/null` exited with code 1; fix the cause'),
-    ("remedy=retry; yes | true", 141, "the pipeline that ends with `true` was ended by SIGPIPE; retry"),
-    ("exec 3> >(true); while :; do echo x >&3; done", 1, "`echo x 1>&3` exited with code 1"),
-    ("with_progress true false", 1, "exited with code 1"),
-])
+@pytest.mark.parametrize(
+    "body, code, message",
+    [
+        (
+            'secret=x; step() { grep -q "$secret" /dev/null; }; step',
+            1,
+            '`grep -q "$secret" /dev/null` exited with code 1; fix the cause',
+        ),
+        ("remedy=retry; yes | true", 141, "the pipeline that ends with `true` was ended by SIGPIPE; retry"),
+        ("exec 3> >(true); while :; do echo x >&3; done", 1, "`echo x 1>&3` exited with code 1"),
+        ("with_progress true false", 1, "exited with code 1"),
+    ],
+)
 def test_a_script_that_stops_reports_why(tmp_path, body, code, message):
     script = start(tmp_path, body)
     _, errors = script.communicate(timeout=WAIT_TIMEOUT_S)
@@ -52,5 +61,7 @@ def test_a_reader_that_stops_early_is_no_failure_to_explain(tmp_path):
 
 def test_a_script_finds_its_support_through_a_symbolic_link(tmp_path):
     (tmp_path / "link").symlink_to(ROOT / "deploy/quickstart")
-    done = subprocess.run([tmp_path / "link", "down", "--dir", tmp_path / "none"], capture_output=True, text=True, check=True)
+    done = subprocess.run(
+        [tmp_path / "link", "down", "--dir", tmp_path / "none"], capture_output=True, text=True, check=True
+    )
     assert done.stderr == ""

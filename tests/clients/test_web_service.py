@@ -22,8 +22,10 @@ from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster, free_port, 
 from harness.dev_node import running
 from harness.library import python
 
-SERVERS = {"uvicorn": "uvicorn --no-access-log --port {}",
-           "gunicorn": "gunicorn --preload -w 2 --timeout 0 -k uvicorn.workers.UvicornWorker -b 127.0.0.1:{}"}
+SERVERS = {
+    "uvicorn": "uvicorn --no-access-log --port {}",
+    "gunicorn": "gunicorn --preload -w 2 --timeout 0 -k uvicorn.workers.UvicornWorker -b 127.0.0.1:{}",
+}
 USERS = {"p0": "Zoë", "p1": "李雷", "p2": "dr-jones", "p3": "Ольга"}  # each cares for one person
 
 
@@ -31,11 +33,20 @@ USERS = {"p0": "Zoë", "p1": "李雷", "p2": "dr-jones", "p3": "Ольга"}  # 
 def service(request, tmp_path_factory):
     with contextlib.closing(Cluster(tmp_path_factory.mktemp("web"), 3)) as cluster:
         audited.start_requiring_attribution(cluster, "care")
-        cluster.strongroom(*"index create care-number --keys care/*/number --field $.number --unique --allow-empty".split(), client="root")
+        cluster.strongroom(
+            *"index create care-number --keys care/*/number --field $.number --unique --allow-empty".split(),
+            client="root",
+        )
         port = free_port()
         env = {**cluster.environment(), "PYTHONPATH": f"{python.package()}:{python.SOURCE / 'examples'}"}
-        with running(sys.executable, "-m", *SERVERS[request.param].format(port).split(), "care:app", env=env,
-                     limit_s=LONG_TIMEOUT_S) as server:
+        with running(
+            sys.executable,
+            "-m",
+            *SERVERS[request.param].format(port).split(),
+            "care:app",
+            env=env,
+            limit_s=LONG_TIMEOUT_S,
+        ) as server:
             try:
                 wait_for(lambda: is_listening(port), "the service")
                 yield cluster, port
@@ -50,9 +61,17 @@ def is_listening(port):
 
 def start(port, user, method, path, body=None, **headers):
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=WAIT_TIMEOUT_S)
-    connection.request(method, path, json.dumps(body) if isinstance(body, dict) else body, {
-        "X-User": urllib.parse.quote(user), "X-Request-ID": urllib.parse.quote(user), "Content-Type": "application/json",
-        **headers})
+    connection.request(
+        method,
+        path,
+        json.dumps(body) if isinstance(body, dict) else body,
+        {
+            "X-User": urllib.parse.quote(user),
+            "X-Request-ID": urllib.parse.quote(user),
+            "Content-Type": "application/json",
+            **headers,
+        },
+    )
     return contextlib.closing(connection)
 
 
@@ -98,8 +117,12 @@ def test_each_route(service):
 
 
 def abort_requests(port, person, stopped, chooser):
-    requests = [("GET", "download")] * 3 + [("GET", "changes"), ("GET", "notes"), ("POST", "notes", {"text": "n" * 9000}),
-                                            ("PUT", "letters/scan", b"truncated")]
+    requests = [("GET", "download")] * 3 + [
+        ("GET", "changes"),
+        ("GET", "notes"),
+        ("POST", "notes", {"text": "n" * 9000}),
+        ("PUT", "letters/scan", b"truncated"),
+    ]
     while not stopped.is_set():
         method, path, *body = chooser.choice(requests)
         arguments = port, USERS[person], method, f"/people/{person}/{path}", *body
@@ -126,12 +149,20 @@ def test_aborted_requests_while_leaders_are_killed(service):
 
     def wait_for_progress():
         marks = {person: len(codes) for person, codes in outcomes.items()}
-        wait_for(lambda: any(job.done() for job in jobs) or
-                 all(codes[marks[person]:].count("OK") >= 15 for person, codes in outcomes.items()), "saved summaries")
+        wait_for(
+            lambda: (
+                any(job.done() for job in jobs)
+                or all(codes[marks[person] :].count("OK") >= 15 for person, codes in outcomes.items())
+            ),
+            "saved summaries",
+        )
 
     with concurrent.futures.ThreadPoolExecutor(2 * len(USERS)) as pool:
-        jobs = [pool.submit(job, port, person, stopped, random.Random(f"{seed}{person}"), *more)
-                for person in USERS for job, *more in ([abort_requests], [save_summaries, outcomes[person]])]
+        jobs = [
+            pool.submit(job, port, person, stopped, random.Random(f"{seed}{person}"), *more)
+            for person in USERS
+            for job, *more in ([abort_requests], [save_summaries, outcomes[person]])
+        ]
         try:
             for loses_quorum in (False, True):
                 wait_for_progress()
@@ -153,7 +184,8 @@ def test_aborted_requests_while_leaders_are_killed(service):
         history = cluster.strongroom("history", f"care/{person}/summary", "--values", "--json", client="root").stdout
         saved = [int(json.loads(line)["value"]) for line in reversed(history.splitlines())]
         assert [number for number in saved if codes[number] != "OUTCOME_UNKNOWN"] == [
-            number for number, code in enumerate(codes) if code == "OK"]
+            number for number, code in enumerate(codes) if code == "OK"
+        ]
     entries = audited.search(cluster, "--user", "app", client="root")
     assert {"put", "txn", "range"} <= {entry["operation"] for entry in entries}
     for entry in entries:

@@ -9,10 +9,10 @@ import pytest
 
 pytest.register_assert_rewrite("conformance.scenarios", "conformance.store")
 
-from conformance.driver import Client, Driver  # noqa: E402
-from conformance.proxy import Proxy  # noqa: E402
-from conformance.store import Store  # noqa: E402
-from harness.cluster import Cluster  # noqa: E402
+from conformance.driver import Client, Driver
+from conformance.proxy import Proxy
+from conformance.store import Store
+from harness.cluster import Cluster
 
 _subjects = itertools.count(1)
 
@@ -48,8 +48,10 @@ def proxy(store):
 def connect(driver, store):
     """A function that opens a client, which is closed after the test."""
     with contextlib.ExitStack() as stack:
+
         def open_client(endpoints, certificate="app", pki=store.cluster.pki, **login):
             return stack.enter_context(contextlib.closing(Client(driver, endpoints, pki.dir, certificate, **login)))
+
         yield open_client
 
 

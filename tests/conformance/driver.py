@@ -16,8 +16,11 @@ from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 def to_json(message):
     """Bytes become base64, and paths become text."""
-    return json.dumps(message, ensure_ascii=False,
-                      default=lambda item: base64.b64encode(item).decode() if isinstance(item, bytes) else os.fspath(item)).encode()
+    return json.dumps(
+        message,
+        ensure_ascii=False,
+        default=lambda item: base64.b64encode(item).decode() if isinstance(item, bytes) else os.fspath(item),
+    ).encode()
 
 
 def _decode_value(fields):
@@ -47,8 +50,9 @@ class Operation:
 
 class Driver(contextlib.AbstractContextManager):
     def __init__(self, program):
-        self.process = subprocess.Popen(program.words, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        env={**os.environ, **program.environment})
+        self.process = subprocess.Popen(
+            program.words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env={**os.environ, **program.environment}
+        )
         self.numbers = itertools.count(1)
         self.running = {}
         self.reader = threading.Thread(target=self._read, daemon=True)
@@ -69,7 +73,9 @@ class Driver(contextlib.AbstractContextManager):
             self.process.kill()  # so that later operations fail at once
             code = self.process.wait()
             for operation in list(self.running.values()):
-                operation.future.set_exception(AssertionError(f"the driver has exited with {code}, or printed an invalid line"))
+                operation.future.set_exception(
+                    AssertionError(f"the driver has exited with {code}, or printed an invalid line")
+                )
 
     def start(self, op, **fields):
         operation = Operation(next(self.numbers))
@@ -86,8 +92,14 @@ class Client:
         """@directory has the CA, and the files of @certificate unless that is None."""
         self.driver, self.name = driver, f"client-{next(driver.numbers)}"
         self.defaults = {"timeout_ms": WAIT_TIMEOUT_S * 1000, "on_behalf_of": "dr-jones", "purpose": "direct-care"}
-        files = {"certificate": directory / f"{certificate}.crt", "private_key": directory / f"{certificate}.key"} if certificate else {}
-        self.opening = driver.start("open", client=self.name, endpoints=endpoints, ca=directory / "ca.crt", **files, **login)
+        files = (
+            {"certificate": directory / f"{certificate}.crt", "private_key": directory / f"{certificate}.key"}
+            if certificate
+            else {}
+        )
+        self.opening = driver.start(
+            "open", client=self.name, endpoints=endpoints, ca=directory / "ca.crt", **files, **login
+        )
 
     def close(self):
         if "result" in self.opening.response():
@@ -113,9 +125,11 @@ class Client:
     def rejected(self, op, **fields):
         """Returns the operation of a write that the cluster always rejects. A library that has abandoned a slow attempt
         rightly reports an unknown outcome, so this repeats the write until that has not happened."""
+
         def attempt():
             operation = self.start(op, **fields)
             return operation.error()["outcome"] != "unknown" and operation
+
         return wait_for(attempt, "a rejection with a known outcome")
 
 

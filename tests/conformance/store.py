@@ -72,8 +72,12 @@ class Store:
         """Returns the status and the body of one JSON call."""
         node = next(node for node in self.nodes if node.is_running())
         context = self.cluster.tls_context(client, alpn=("http/1.1",))
-        with contextlib.closing(http.client.HTTPSConnection(node.address, node.client_port, timeout=WAIT_TIMEOUT_S, context=context)) as web:
-            web.request("GET" if fields is None else "POST", f"/v3/{path}", None if fields is None else to_json(fields), headers)
+        with contextlib.closing(
+            http.client.HTTPSConnection(node.address, node.client_port, timeout=WAIT_TIMEOUT_S, context=context)
+        ) as web:
+            web.request(
+                "GET" if fields is None else "POST", f"/v3/{path}", None if fields is None else to_json(fields), headers
+            )
             response = web.getresponse()
             return response.status, response.read()
 
@@ -84,6 +88,7 @@ class Store:
             status, body = self.send(path, fields, client, headers)
             assert status in (200, http.HTTPStatus.SERVICE_UNAVAILABLE), body
             return status == 200 and [body]
+
         return wait_for(attempt, f"a node to serve {path}")[0]
 
     def call(self, path, client="root", **fields):
@@ -100,9 +105,14 @@ class Store:
 
     def records(self, prefix):
         """Returns the records as a driver must report them."""
-        return [{"key": base64.b64decode(kv["key"]).decode(), "value": base64.b64decode(kv.get("value", "")),
-                 **{name: int(kv[name]) for name in ("create_revision", "mod_revision", "version")}}
-                for kv in self.call("kv/range", **prefix_range(prefix)).get("kvs", [])]
+        return [
+            {
+                "key": base64.b64decode(kv["key"]).decode(),
+                "value": base64.b64decode(kv.get("value", "")),
+                **{name: int(kv[name]) for name in ("create_revision", "mod_revision", "version")},
+            }
+            for kv in self.call("kv/range", **prefix_range(prefix)).get("kvs", [])
+        ]
 
     def values(self, key):
         """Returns the value of each version of @key, oldest first."""
@@ -116,18 +126,28 @@ class Store:
 
     def applied(self, prefix):
         """Returns those of the entries whose writes were executed."""
-        return [entry for entry in self.entries(prefix) if entry["outcome"] == "ok" and entry["operation"] != "repeated"]
+        return [
+            entry for entry in self.entries(prefix) if entry["outcome"] == "ok" and entry["operation"] != "repeated"
+        ]
 
     def check_written_once(self, prefix, revisions):
         """Asserts that the keys with @prefix are those of {key: revision}, and that only that revision has written each."""
         stored = {record["key"]: (record["mod_revision"], record["version"]) for record in self.records(prefix)}
         assert all(version == 1 for _, version in stored.values()), f"a write was applied twice: {stored}"
         assert stored == {key: (revision, 1) for key, revision in revisions.items()}
-        audited = [(use["key"], entry["revision"]) for entry in self.applied(prefix) if entry["operation"] in ("put", "txn")
-                   for use in entry["keys"] if use["use"] == "put"]
+        audited = [
+            (use["key"], entry["revision"])
+            for entry in self.applied(prefix)
+            if entry["operation"] in ("put", "txn")
+            for use in entry["keys"]
+            if use["use"] == "put"
+        ]
         assert sorted(audited) == sorted(revisions.items())
 
 
 def standard(records):
     """Returns a driver's @records without the fields that the protocol does not define."""
-    return [{name: record[name] for name in ("key", "value", "create_revision", "mod_revision", "version")} for record in records]
+    return [
+        {name: record[name] for name in ("key", "value", "create_revision", "mod_revision", "version")}
+        for record in records
+    ]

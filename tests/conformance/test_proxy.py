@@ -13,8 +13,15 @@ from harness.cluster import WAIT_TIMEOUT_S
 def test_http_1(one_node):
     one_node.start()
     context = one_node.tls_context(alpn=("http/1.1",))
-    with Proxy(one_node.nodes) as proxy, contextlib.closing(http.client.HTTPSConnection(
-            proxy.endpoints[0].removeprefix("https://"), timeout=WAIT_TIMEOUT_S, context=context)) as web:
+    with (
+        Proxy(one_node.nodes) as proxy,
+        contextlib.closing(
+            http.client.HTTPSConnection(
+                proxy.endpoints[0].removeprefix("https://"), timeout=WAIT_TIMEOUT_S, context=context
+            )
+        ) as web,
+    ):
+
         def send(*request):
             web.request(*request)
             return web.getresponse().read()

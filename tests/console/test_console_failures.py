@@ -16,7 +16,7 @@ from harness.console.scripts import ADVANCE_CLOCK, LOSE_RESPONSE, RECORD_CALLS
 
 def kill_serving_node(office, browser):
     browser.until(lambda: browser.value("window.release !== null"), "the call")
-    node, = (node for node in office.cluster.nodes if node.console_url == browser.value("servedBy"))
+    (node,) = (node for node in office.cluster.nodes if node.console_url == browser.value("servedBy"))
     node.kill()
     office.cluster.wait_leader()
     browser.value("release()")
@@ -67,7 +67,9 @@ def test_tasks_survive_the_serving_node_and_fail_clearly_without_a_quorum(tmp_pa
         dana.execute_script(RECORD_CALLS)
         dana.press("Legal holds")
         dana.see("inquest-17")
-        frozen, = (node for node in office.cluster.nodes if dana.value("calls.at(-1).url").startswith(node.console_url + "/"))
+        (frozen,) = (
+            node for node in office.cluster.nodes if dana.value("calls.at(-1).url").startswith(node.console_url + "/")
+        )
         frozen.process.send_signal(signal.SIGSTOP)
         dana.press("Compliance report")
         dana.press("Open the report")
@@ -153,8 +155,10 @@ def test_a_person_with_10000_accesses_opens_without_a_scan_of_the_audit_log(tmp_
         noor.press("Older")
         noor.see("Page 2")
         calls = noor.value("calls")
-        searched, counted = ([int(call["body"].get("examined", 0)) for call in calls if call["url"].endswith(method)]
-                             for method in ("search-audit", "count-audit"))
+        searched, counted = (
+            [int(call["body"].get("examined", 0)) for call in calls if call["url"].endswith(method)]
+            for method in ("search-audit", "count-audit")
+        )
         print(f"of over 30,000 entries, the pages have examined {searched}, and the timeline {counted}")
         assert 25 <= max(searched) < 3000 and 10001 <= sum(counted) < 15000
         numbers = [int(entry["number"]) for call in calls for entry in call["body"].get("entries", [])]

@@ -31,14 +31,26 @@ def test_a_person_is_found_by_an_index_and_values_are_read_only_on_request(offic
     office.admit("ada", "9434765919")
     office.put("person/ada/dose", '{"mg":1.50,"batch":12345678901234567890}')
     office.cluster.error("rota", "get person/ada/allergy")
-    office.cluster.call(None, "kv/range", client="app", key=b"person/ada/patient",
-                        headers={"strongroom-end-user-token": office.provider.end_user_token("dr-shah"), "purpose": "referral"})
+    office.cluster.call(
+        None,
+        "kv/range",
+        client="app",
+        key=b"person/ada/patient",
+        headers={"strongroom-end-user-token": office.provider.end_user_token("dr-shah"), "purpose": "referral"},
+    )
     dana = office.sign_in("dana")
     dana.submit("Find", {"Search by": "nhs-number", "Value": "9434765919"})
     dana.press("person/ada/")
-    dana.see(r"Records\s+3\s+4 versions.*Retained until.*Counted from the last change.*Legal holds\s+None.*None in effect")
+    dana.see(
+        r"Records\s+3\s+4 versions.*Retained until.*Counted from the last change.*Legal holds\s+None.*None in effect"
+    )
     rows = [row[1:] for row in dana.rows("Accesses")]
-    assert rows[-1][2].startswith("Build an index") and rows[-2] == ["app", "nurse-amin claimed", "Write patient", "treatment"]
+    assert rows[-1][2].startswith("Build an index") and rows[-2] == [
+        "app",
+        "nurse-amin claimed",
+        "Write patient",
+        "treatment",
+    ]
     assert ["app", "oidc:corp:dr-shah verified", "Read patient", "referral"] in rows
     dana.submit("Filter", {"On behalf of": "dr-jones"})
     assert [row[3:] for row in dana.rows("Accesses")] == [["Read allergy", "ward-round"]]
@@ -53,7 +65,11 @@ def test_a_person_is_found_by_an_index_and_values_are_read_only_on_request(offic
     dana.press("Show", "dose")
     dana.see(r'"mg": 1\.50,\s+"batch": 12345678901234567890')
     last = office.entries("ada", "history.list")[-1]
-    assert (last["user"], last["purpose"], last["keys"]) == (DANA, "inquiry-4", [{"use": "read", "key": "person/ada/dose"}])
+    assert (last["user"], last["purpose"], last["keys"]) == (
+        DANA,
+        "inquiry-4",
+        [{"use": "read", "key": "person/ada/dose"}],
+    )
     dana.press("Close")
     dana.open_person("ada")
     assert ["without the contents" in row[3] for row in dana.rows("Accesses")[:2]] == [False, True]
@@ -63,7 +79,11 @@ def test_each_role_is_offered_only_what_it_may_do(office):
     office.admit("bea", "111")
     noor = office.sign_in("noor")
     assert "You may not read these records" in noor.open_person("bea")
-    assert noor.offers("Request erasure") and not noor.offers("View records") and not noor.offers("Respond to an access request")
+    assert (
+        noor.offers("Request erasure")
+        and not noor.offers("View records")
+        and not noor.offers("Respond to an access request")
+    )
     assert "no records under this ID" in noor.open_person("Bea") and not noor.offers("Request erasure")
     inspector = office.sign_in("inspector")
     assert "ward-round" in inspector.open_person("person/bea/") and not inspector.offers("Place a hold")
@@ -80,21 +100,30 @@ def test_an_access_request_has_the_data_of_the_command_and_a_readable_summary(of
     dana.press("Respond to an access request")
     dana.submit("Prepare the export", {"Your reference for the request": "SAR 17"})
     dana.see(r"The export is complete.*3 current records, and 4 versions")
-    lines = [json.loads(line) for line in dana.download("Download the data file", "access-request-SAR-17.jsonl").read_text().splitlines()]
+    lines = [
+        json.loads(line)
+        for line in dana.download("Download the data file", "access-request-SAR-17.jsonl").read_text().splitlines()
+    ]
     assert dana.download("access-request-SAR-17-document-1.pdf").read_bytes() == scan.read_bytes()
     summary = dana.download("Download the summary", "access-request-SAR-17.html")
-    assert {(entry["user"], entry["purpose"], entry["outcome"]) for entry in office.entries("cai", "subject.export")} == {(DANA, "SAR 17", "admitted")}
+    assert {
+        (entry["user"], entry["purpose"], entry["outcome"]) for entry in office.entries("cai", "subject.export")
+    } == {(DANA, "SAR 17", "admitted")}
 
     office.cluster.strongroom("export", "--subject", "person/cai/", "--no-audit", "--file", tmp_path / "command.jsonl")
     expected = [json.loads(line) for line in (tmp_path / "command.jsonl").read_text().splitlines()]
-    assert lines[:len(expected) - 1] == expected[:-1] and lines[-1]["audit"] == "complete"
+    assert lines[: len(expected) - 1] == expected[:-1] and lines[-1]["audit"] == "complete"
     dana.get(summary.as_uri())
-    dana.see(r"retained until.*Current version.*penicillin.*none.*document-1\.pdf.*dr-jones \(claimed\)\s+ward-round\s+Read\s+1")
+    dana.see(
+        r"retained until.*Current version.*penicillin.*none.*document-1\.pdf.*dr-jones \(claimed\)\s+ward-round\s+Read\s+1"
+    )
 
 
 def test_a_hold_is_released_by_case_and_by_two_people(office):
     def cases():
-        return sorted(hold["case"] for hold in office.cluster.run("root", "hold list") if hold["subject"] == "person/dev/")
+        return sorted(
+            hold["case"] for hold in office.cluster.run("root", "hold list") if hold["subject"] == "person/dev/"
+        )
 
     office.admit("dev")
     dana = office.sign_in("dana")
@@ -110,8 +139,11 @@ def test_a_hold_is_released_by_case_and_by_two_people(office):
     assert cases() == ["claim-3", "inquest-17"]
     approve(office.sign_in("officer"), "inquest closed")
     assert cases() == ["claim-3"]
-    assert [(entry["operation"], entry["user"] or entry["certificate"]) for entry in office.entries("dev", "policy.hold,policy.release_hold,pending")
-            if "dev" in entry["keys"][0]["key"]] == [("policy.hold", DANA)] * 2 + [("policy.release_hold", DANA), ("pending.confirm", "officer")]
+    assert [
+        (entry["operation"], entry["user"] or entry["certificate"])
+        for entry in office.entries("dev", "policy.hold,policy.release_hold,pending")
+        if "dev" in entry["keys"][0]["key"]
+    ] == [("policy.hold", DANA)] * 2 + [("policy.release_hold", DANA), ("pending.confirm", "officer")]
 
 
 def test_an_erasure_is_followed_to_its_certificate(office):
@@ -133,11 +165,17 @@ def test_an_erasure_is_followed_to_its_certificate(office):
     officer.see("Certificate of erasure")
     noor.press("Erasures")
     noor.press("person/eve/")
-    noor.see(rf"Certificate of erasure.*2 current records.*by {DANA}.*request 17.*by officer.*checked.*Completed\s+\d.*Limitations")
+    noor.see(
+        rf"Certificate of erasure.*2 current records.*by {DANA}.*request 17.*by officer.*checked.*Completed\s+\d.*Limitations"
+    )
     places = noor.rows("Copies of the key")
-    assert sorted(row[1] for row in places) == ["n1", "n2", "n3", "remote"] and all(row[2] == "Destroyed" and "UTC" in row[3] for row in places)
-    confirmation, = office.entries("eve", "erasure.confirm")
-    assert f"Entry {confirmation['entry']} of the audit log" in noor.text() and office.erasure_state("eve") == "COMPLETE"
+    assert sorted(row[1] for row in places) == ["n1", "n2", "n3", "remote"] and all(
+        row[2] == "Destroyed" and "UTC" in row[3] for row in places
+    )
+    (confirmation,) = office.entries("eve", "erasure.confirm")
+    assert (
+        f"Entry {confirmation['entry']} of the audit log" in noor.text() and office.erasure_state("eve") == "COMPLETE"
+    )
     assert "kvs" not in office.cluster.call(None, "kv/range", client="app", key=b"person/eve/allergy")
     noor.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": "print"})
     printed = noor.text()
@@ -147,7 +185,9 @@ def test_an_erasure_is_followed_to_its_certificate(office):
     office.put("person/eve/letter", "arrived late")
     noor.open_person("eve")
     noor.press("Open the earlier certificate")
-    noor.see(r"does not cover records that were written afterward.*approved by officer.*Issued by the Strongroom cluster test on \d")
+    noor.see(
+        r"does not cover records that were written afterward.*approved by officer.*Issued by the Strongroom cluster test on \d"
+    )
 
 
 def test_an_erasure_needs_a_current_page_and_can_be_rejected(office):
@@ -199,12 +239,16 @@ def test_the_access_review_shows_readers_emergencies_and_mass_reads(office):
     inspector.see(r"Open now: deputy can read person/ward-1/")
     readers = {row[0]: row[1] for row in inspector.rows("Protected records")}
     assert "app" in readers["person/"] and "reader" in readers["person/"] and "rota" not in readers["person/"]
-    assert [row[1:] for row in inspector.rows("Emergency accesses")[:1]] == [["deputy", "person/ward-1/", "unconscious"]]
+    assert [row[1:] for row in inspector.rows("Emergency accesses")[:1]] == [
+        ["deputy", "person/ward-1/", "unconscious"]
+    ]
     reads = len(search(cluster, "--user", "app", "--reads", client="root"))
     first = inspector.rows("Reads by account")[0]
     assert (first[0].split()[0], first[1], first[3]) == ("app", str(reads), "100")
     assert ("Unusual" in first[0]) == (int(first[2]) >= 100)  # midnight can divide the reads
-    assert re.fullmatch(r"app n3 \d+ Above the limit ", " ".join(inspector.rows("People read or looked up in an hour")[0]))
+    assert re.fullmatch(
+        r"app n3 \d+ Above the limit ", " ".join(inspector.rows("People read or looked up in an hour")[0])
+    )
 
 
 def test_the_report_has_the_results_of_the_command_for_any_period(office):
@@ -215,10 +259,15 @@ def test_the_report_has_the_results_of_the_command_for_any_period(office):
     inspector.see(r"Is the audit log intact\? proved\s+3 of 3 members")
     assert Report(office.cluster, client="root").conclusion("access") in inspector.text()
     day = datetime.datetime.strptime(inspector.see(r"Made\s+(\d+ \w{3})\w? (\d+)").expand(r"\1 \2"), "%d %b %Y").date()
-    assert "Strongroom compliance report" in inspector.download("Download for printing", f"compliance-report-{day}.html").read_text()
+    assert (
+        "Strongroom compliance report"
+        in inspector.download("Download for printing", f"compliance-report-{day}.html").read_text()
+    )
     inspector.submit("Open the report", {"To": "2020-12-31"})
     inspector.see("The period ends before the members' audit log begins")
-    assert {entry["user"] for entry in search(office.cluster, "--operation", "review.report", client="root")} == {"oidc:corp:inspector"}
+    assert {entry["user"] for entry in search(office.cluster, "--operation", "review.report", client="root")} == {
+        "oidc:corp:inspector"
+    }
 
 
 def test_a_decision_applies_only_to_what_its_dialog_has_shown(office):
@@ -226,7 +275,9 @@ def test_a_decision_applies_only_to_what_its_dialog_has_shown(office):
     office.admit("ivy")
     for case in "ab":
         run("root", f"hold place person/ivy/ --case {case} --reason order")
-    first, second = (run("root", f"hold release person/ivy/ --case {case} --reason closed-{case}")[0]["pending_id"] for case in "ab")
+    first, second = (
+        run("root", f"hold release person/ivy/ --case {case} --reason closed-{case}")[0]["pending_id"] for case in "ab"
+    )
     officer = office.sign_in("officer")
     officer.press("Approvals")
     officer.press("Approve", "closed-a")
@@ -269,7 +320,15 @@ def test_a_client_cannot_disguise_its_reads_and_a_slow_export_finishes(office):
     decoys = [{"request_range": {"key": f"person/kim/{name}".encode()}} for name in (*range(20), "patient")]
     office.cluster.call(None, "kv/txn", client="app", success=decoys)
     for target in ("KEY", "VALUE"):
-        office.cluster.call(None, "kv/range", client="app", key=b"person/kim/", range_end=b"person/kim0", keys_only=True, sort_target=target)
+        office.cluster.call(
+            None,
+            "kv/range",
+            client="app",
+            key=b"person/kim/",
+            range_end=b"person/kim0",
+            keys_only=True,
+            sort_target=target,
+        )
     office.cluster.run("deputy", "emergency open person/kim/ --reason fall")
     dana = office.sign_in("dana")
     dana.open_person("kim")

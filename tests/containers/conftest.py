@@ -11,8 +11,14 @@ from containers.sandbox import TOOLS, Sandbox
 from harness.cluster import ROOT
 from harness.runner.environment import USER, user_program
 
-PACKAGES = ["kubernetes-server=1.34", "kubernetes-node=1.34", "kubernetes-client=1.34", "kubernetes-helm=4",
-            "coredns", "docker-compose"]
+PACKAGES = [
+    "kubernetes-server=1.34",
+    "kubernetes-node=1.34",
+    "kubernetes-client=1.34",
+    "kubernetes-helm=4",
+    "coredns",
+    "docker-compose",
+]
 
 
 @pytest.fixture(scope="session")

@@ -12,8 +12,12 @@ CACHE = pathlib.Path(os.environ.get("STRONGROOM_ROOTS", "/var/cache/strongroom-r
 TOOLS = CACHE / "kubernetes"
 HERE = pathlib.Path(__file__).resolve().parent
 IMAGE = "localhost/strongroom:0.10.0"
-ENVIRONMENT = {"PATH": f"{TOOLS}/bin:{STRONGROOM.parent}:/usr/sbin:/usr/bin", "SOURCE": str(ROOT), "IMAGE": IMAGE,
-               "CONTAINERS_CONF": str(ROOT / "deploy/container/containers.conf")}
+ENVIRONMENT = {
+    "PATH": f"{TOOLS}/bin:{STRONGROOM.parent}:/usr/sbin:/usr/bin",
+    "SOURCE": str(ROOT),
+    "IMAGE": IMAGE,
+    "CONTAINERS_CONF": str(ROOT / "deploy/container/containers.conf"),
+}
 WAIT_TIMEOUT_S = 400
 
 
@@ -22,7 +26,9 @@ class Sandbox:
         self.dir = directory
         self.holder = subprocess.Popen(
             ["unshare", "--net", "--pid", "--mount-proc", "--kill-child", "catatonit", "--", "sh", "-c", "echo; cat"],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+        )
         assert self.holder.stdout.readline(), "no namespaces"
         self.run("""ip link set lo up
                     for place in /run /var/lib /var/log; do mount -t tmpfs none $place; done""")
@@ -30,10 +36,23 @@ class Sandbox:
     def attempt(self, script, **variables):
         spaces = f"/proc/{self.holder.pid}/ns"
         return subprocess.run(
-            ["nsenter", f"--net={spaces}/net", f"--mount={spaces}/mnt", f"--pid={spaces}/pid_for_children",
-             "bash", "-euo", "pipefail", "-c", f"cd\n{script}"],
+            [
+                "nsenter",
+                f"--net={spaces}/net",
+                f"--mount={spaces}/mnt",
+                f"--pid={spaces}/pid_for_children",
+                "bash",
+                "-euo",
+                "pipefail",
+                "-c",
+                f"cd\n{script}",
+            ],
             env={**ENVIRONMENT, "HOME": str(self.dir), **variables},
-            input="", capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
+            input="",
+            capture_output=True,
+            text=True,
+            timeout=WAIT_TIMEOUT_S,
+        )
 
     def run(self, script, **variables):
         done = self.attempt(script, **variables)

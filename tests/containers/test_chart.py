@@ -30,10 +30,15 @@ def test_an_empty_list_opens_no_port(tools, sandbox):
 def test_the_web_console_of_the_guide(tools, sandbox):
     values = yaml.safe_load(blocks_of(ROOT / "docs/operations/console-setup.md", "yaml")[-1])
     assert yaml.safe_load(rendered(sandbox, "config", values)["data"]["n1.yaml"])["console"] == {
-        "listen": "0.0.0.0:2383", "urls": values["webConsole"]["urls"],
-        "certificate": "/etc/strongroom/console.crt", "private_key": "/etc/strongroom/console.key"}
+        "listen": "0.0.0.0:2383",
+        "urls": values["webConsole"]["urls"],
+        "certificate": "/etc/strongroom/console.crt",
+        "private_key": "/etc/strongroom/console.key",
+    }
     assert "path: console.key" in sandbox.run(f"{RENDER} -f values.yaml -s templates/members.yaml")
-    assert rendered(sandbox, "web-console", values)["spec"]["ports"] == [{"name": "web-console", "port": 443, "targetPort": "web-console"}]
+    assert rendered(sandbox, "web-console", values)["spec"]["ports"] == [
+        {"name": "web-console", "port": 443, "targetPort": "web-console"}
+    ]
     rule = {"ports": [{"port": 2383}], "from": values["networkPolicy"]["webConsole"]}
     assert rule in rendered(sandbox, "network-policy", values)["spec"]["ingress"]
     assert "2383" not in str(rendered(sandbox, "network-policy", {"webConsole": {"enabled": True}}))
@@ -44,14 +49,18 @@ def test_large_numbers_get_no_exponent(tools, sandbox):
     assert f"max_db_bytes: {1 << 40}" in made["data"]["n1.yaml"]
 
 
-@pytest.mark.parametrize("values", [{"policy": {"client": {"max_txn_ops": 1000}}}, TOKEN_VALUES], ids=["plain", "tokens"])
+@pytest.mark.parametrize(
+    "values", [{"policy": {"client": {"max_txn_ops": 1000}}}, TOKEN_VALUES], ids=["plain", "tokens"]
+)
 def test_the_rendered_files_pass_the_check(tools, sandbox, values):
     """Places the files as the projected volume does."""
     files = rendered(sandbox, "config", values)["data"]
     for name, text in files.items():
         (sandbox.dir / name).write_text(text)
-    nodes = " ".join(f"--node {name},{zone},records-{name}-0.records-members.strongroom.svc"
-                     for name, zone in zip(("n1", "n2", "n3"), "abc"))
+    nodes = " ".join(
+        f"--node {name},{zone},records-{name}-0.records-members.strongroom.svc"
+        for name, zone in zip(("n1", "n2", "n3"), "abc")
+    )
     sandbox.run(f"rm -rf records n1 n2 n3; strongroom cluster init --name records --out records {nodes}")
     for name in "n1", "n2", "n3":
         sandbox.run(f"""
@@ -71,9 +80,14 @@ def test_without_the_console_no_pod_gets_the_administrators_certificate(tools, s
 def projected_files(pod):
     """Returns the source of each token and each listed item that the pod's container sees, by path."""
     volumes = {volume["name"]: volume.get("projected", {}).get("sources", []) for volume in pod["spec"]["volumes"]}
-    return {f"{mount['mountPath']}/{item['path']}": source
-            for mount in pod["spec"]["containers"][0]["volumeMounts"] for entry in volumes.get(mount["name"], [])
-            for source in entry.values() for item in source.get("items", [source]) if "path" in item}
+    return {
+        f"{mount['mountPath']}/{item['path']}": source
+        for mount in pod["spec"]["containers"][0]["volumeMounts"]
+        for entry in volumes.get(mount["name"], [])
+        for source in entry.values()
+        for item in source.get("items", [source])
+        if "path" in item
+    }
 
 
 def test_the_members_get_a_token_for_the_api_server_only_on_request(tools, sandbox):
@@ -95,17 +109,29 @@ def test_the_example_application_matches_the_issuer_and_the_network_policy(tools
     env = {each["name"]: each["value"] for each in spec["containers"][0]["env"]}
     assert projected_files(APPLICATION)[env["STRONGROOM_TOKEN_FILE"]]["audience"] == issuer["audience"]
     assert issuer["rules"][0]["value"] == f"system:serviceaccount:{metadata['namespace']}:{spec['serviceAccountName']}"
-    sources = {rule["ports"][0]["port"]: rule["from"] for rule in rendered(sandbox, "network-policy", TOKEN_VALUES)["spec"]["ingress"]}
-    assert {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": metadata["namespace"]}},
-            "podSelector": {"matchLabels": metadata["labels"]}} in sources[2379]
+    sources = {
+        rule["ports"][0]["port"]: rule["from"]
+        for rule in rendered(sandbox, "network-policy", TOKEN_VALUES)["spec"]["ingress"]
+    }
+    assert {
+        "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": metadata["namespace"]}},
+        "podSelector": {"matchLabels": metadata["labels"]},
+    } in sources[2379]
 
 
 def test_the_members_and_the_console_get_access_to_backup_targets(tools, sandbox):
-    access = {"azureClientId": "00000000-0000-0000-0000-000000000002", "secretName": "keys",
-              "googleServiceAccount": "records@project.iam.gserviceaccount.com"}
-    account = rendered(sandbox, "service-account", {"backupAccess": access, "members": {"n1": {"state": "maintenance"}}})["metadata"]
-    assert account["annotations"] == {"azure.workload.identity/client-id": access["azureClientId"],
-                                      "iam.gke.io/gcp-service-account": access["googleServiceAccount"]}
+    access = {
+        "azureClientId": "00000000-0000-0000-0000-000000000002",
+        "secretName": "keys",
+        "googleServiceAccount": "records@project.iam.gserviceaccount.com",
+    }
+    account = rendered(
+        sandbox, "service-account", {"backupAccess": access, "members": {"n1": {"state": "maintenance"}}}
+    )["metadata"]
+    assert account["annotations"] == {
+        "azure.workload.identity/client-id": access["azureClientId"],
+        "iam.gke.io/gcp-service-account": access["googleServiceAccount"],
+    }
     template = "helm template records $SOURCE/deploy/kubernetes/chart --is-upgrade -f values.yaml"
     objects = list(yaml.safe_load_all(sandbox.run(template)))
     pods = [made["spec"]["template"] for made in objects if made["kind"] in ("StatefulSet", "Deployment")]
@@ -113,10 +139,17 @@ def test_the_members_and_the_console_get_access_to_backup_targets(tools, sandbox
     for pod in pods:
         assert pod["metadata"]["labels"]["azure.workload.identity/use"] == "true"
         assert pod["spec"]["serviceAccountName"] == account["name"]
-        assert {"name": "backup-credentials", "secret": {"secretName": "keys", "defaultMode": 0o440}} in pod["spec"]["volumes"]
-        assert "/etc/backup-credentials" in [mount["mountPath"] for mount in pod["spec"]["containers"][0]["volumeMounts"]]
+        assert {"name": "backup-credentials", "secret": {"secretName": "keys", "defaultMode": 0o440}} in pod["spec"][
+            "volumes"
+        ]
+        assert "/etc/backup-credentials" in [
+            mount["mountPath"] for mount in pod["spec"]["containers"][0]["volumeMounts"]
+        ]
     by_kind = {made["kind"]: made for made in objects}
     assert "serviceAccountName" not in by_kind["Job"]["spec"]["template"]["spec"]  # it runs before the account exists
     assert by_kind["NetworkPolicy"]["spec"]["policyTypes"] == ["Ingress"]  # the metadata services stay reachable
     own = sandbox.run(f"{template} --set serviceAccountName=own")
-    assert "kind: ServiceAccount" not in own and own.count("serviceAccountName") == own.count('serviceAccountName: "own"') == 5
+    assert (
+        "kind: ServiceAccount" not in own
+        and own.count("serviceAccountName") == own.count('serviceAccountName: "own"') == 5
+    )

@@ -27,8 +27,10 @@ def engine(image, sandbox):
 
 def test_the_image_is_small_and_needs_no_privilege(image, engine):
     assert os.path.getsize(image) < 50e6
-    engine.run("podman run -d --name dev --network none --read-only --cap-drop all $IMAGE "
-               "sh -ec 'ulimit -l 0; exec strongroom dev'")
+    engine.run(
+        "podman run -d --name dev --network none --read-only --cap-drop all $IMAGE "
+        "sh -ec 'ulimit -l 0; exec strongroom dev'"
+    )
     engine.wait("podman logs dev | grep STRONGROOM_ENDPOINTS")
     assert "Uid:\t65532" in engine.run("podman exec dev cat /proc/1/status")
     assert engine.run("podman stop -t 60 dev >&2; podman wait dev") == "0"
@@ -49,8 +51,13 @@ def test_a_signal_ends_a_program_without_a_handler(engine):
 def test_three_zones_lose_one_and_keep_their_records(tools, engine):
     engine.run(DOCKER + UP)
     engine.run(DOCKER + COPY)
-    assert engine.run("cd strongroom-operator; strongroom get greeting --endpoints localhost:23792 "
-                      "--cacert ca.crt --cert root.crt --key root.key") == "hello"
+    assert (
+        engine.run(
+            "cd strongroom-operator; strongroom get greeting --endpoints localhost:23792 "
+            "--cacert ca.crt --cert root.crt --key root.key"
+        )
+        == "hello"
+    )
     engine.run(DOCKER + "docker compose kill n1")
     engine.wait(f"{COMMAND} put second record --timeout 60")  # Podman resolves no name just after a kill
     engine.run(DOCKER + "docker compose down; docker compose up --wait")

@@ -50,7 +50,10 @@ def assert_serve(kube, *names):
 
 def test_each_member_has_its_zone_and_only_its_key(kube):
     assert {name: pod["spec"]["nodeName"] for name, pod in pods(kube).items()} == {
-        "n1": "node-a", "n2": "node-b", "n3": "node-c"}
+        "n1": "node-a",
+        "n2": "node-b",
+        "n3": "node-c",
+    }
     seen = kube.run("kubectl exec records-n2-0 -- sh -c 'cat /etc/strongroom/*'")
     assert [name for name in pods(kube) if kube.run(f"cat records/{name}/master.key") in seen] == ["n2"]
     assert "failed to lock" not in kube.run("kubectl logs records-n2-0")
@@ -58,15 +61,19 @@ def test_each_member_has_its_zone_and_only_its_key(kube):
 
 def test_clients_and_prometheus_use_the_name_of_the_service(kube):
     assert kube.wait(f"{COMMAND} get greeting --endpoints records.strongroom.svc:2379") == "hello"
-    scrape = (f"curl -fsS --connect-to ::{addresses(kube).pop()}: --cacert records/operator/ca.crt "
-              "https://records.strongroom.svc:2381/metrics --cert records/operator/{0}.crt --key records/operator/{0}.key")
+    scrape = (
+        f"curl -fsS --connect-to ::{addresses(kube).pop()}: --cacert records/operator/ca.crt "
+        "https://records.strongroom.svc:2381/metrics --cert records/operator/{0}.crt --key records/operator/{0}.key"
+    )
     assert "strongroom_has_leader 1" in kube.run(scrape.format("monitoring/client"))
     assert "unknown ca" in kube.run_failing(scrape.format("root"))  # the admin port has its own CA
 
 
 def test_a_killed_node_comes_back(kube):
     kube.run("kubectl exec records-n1-0 -- sh -c 'kill -KILL -1' || true")
-    kube.wait("kubectl wait --for jsonpath='{.status.containerStatuses[0].lastState.terminated.exitCode}'=137 pod/records-n1-0")
+    kube.wait(
+        "kubectl wait --for jsonpath='{.status.containerStatuses[0].lastState.terminated.exitCode}'=137 pod/records-n1-0"
+    )
     assert_serve(kube, "n1")
 
 
@@ -129,7 +136,8 @@ def test_a_lost_volume_holds_up_drains_until_it_is_rebuilt(kube):
     kube.wait(f"kubectl logs {MEMBERS} --tail 100 | grep 'but a cluster exists'")
     kube.wait("kubectl wait --for jsonpath='{.status.containerStatuses[0].started}'=true pod/records-n2-0")
     assert "disruption budget" in kube.run_failing(
-        "kubectl drain node-a --delete-emptydir-data --dry-run=server --timeout 10s --pod-selector strongroom-member")
+        "kubectl drain node-a --delete-emptydir-data --dry-run=server --timeout 10s --pod-selector strongroom-member"
+    )
     kube.run(REBUILD, NAME="n2")
     assert_serve(kube, "n2")
 
@@ -182,14 +190,21 @@ def test_a_backup_is_enough(kube):
 def test_the_objects_for_cert_manager_fit_its_definitions(kube):
     if user_program("go") is None:
         pytest.skip("the definitions come as a Go module, and Go is not installed")
-    module = json.loads(subprocess.run(["go", "mod", "download", "-json", "github.com/cert-manager/cert-manager@v1.21.3"],
-                                       capture_output=True, env=USER).stdout)
+    module = json.loads(
+        subprocess.run(
+            ["go", "mod", "download", "-json", "github.com/cert-manager/cert-manager@v1.21.3"],
+            capture_output=True,
+            env=USER,
+        ).stdout
+    )
     if "Dir" not in module:
         pytest.skip(f"no Go modules: {module['Error']}")
     kube.run(f"kubectl create -f {module['Dir']}/deploy/crds")
     kube.wait("kubectl wait --for condition=Established crds --all")
     kube.run(ISSUER)
-    check = ("$SOURCE/deploy/kubernetes/render -s templates/certificates.yaml --set certManager.issuerRef.{}=records-ca"
-             "| kubectl create --dry-run=server -f -")
+    check = (
+        "$SOURCE/deploy/kubernetes/render -s templates/certificates.yaml --set certManager.issuerRef.{}=records-ca"
+        "| kubectl create --dry-run=server -f -"
+    )
     assert kube.run(check.format("name")).count("created") == 4
     assert "unknown field" in kube.run_failing(check.format("typo"))

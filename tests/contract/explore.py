@@ -21,21 +21,33 @@ import time
 import hypothesis
 import requests
 import schemathesis
+import valid_requests
 from schemathesis.checks import not_a_server_error
 from schemathesis.core.failures import FailureGroup
 from schemathesis.specs.openapi import checks
-
-import valid_requests
 
 SEED = 1
 CHOICES = random.Random(SEED)
 EXAMPLES = {"application": 8, "administration": 3}  # for each operation
 TIMEOUT_S = 120  # only decides how soon a broken test fails
-CHECKS = [not_a_server_error, checks.status_code_conformance, checks.content_type_conformance,
-          checks.response_headers_conformance, checks.response_schema_conformance]
+CHECKS = [
+    not_a_server_error,
+    checks.status_code_conformance,
+    checks.content_type_conformance,
+    checks.response_headers_conformance,
+    checks.response_schema_conformance,
+]
 # Any values of these fields and headers are valid, and so are those of most booleans.
-FREE = {"value", "sort_order", "sort_target", "Range", "If-Range", "traceparent", "Grpc-Metadata-Strongroom-Strict",
-        "Grpc-Metadata-Strongroom-Retained"}
+FREE = {
+    "value",
+    "sort_order",
+    "sort_target",
+    "Range",
+    "If-Range",
+    "traceparent",
+    "Grpc-Metadata-Strongroom-Strict",
+    "Grpc-Metadata-Strongroom-Retained",
+}
 # With these, the status would depend on the machine's speed.
 TIMED = {"Grpc-Timeout", "Grpc-Metadata-Hasleader"}
 
@@ -49,9 +61,16 @@ class Session(requests.Session):
 
     def send(self, request, **options):
         is_stream = request.path_url in self.streams
-        caller = "officer" if request.path_url.endswith("/confirm") else "root"  # a confirmation needs the second administrator
-        options.update(stream=is_stream, timeout=TIMEOUT_S, proxies={}, verify=os.environ["STRONGROOM_CACERT"],
-                       cert=tuple(f"{os.environ['STRONGROOM_DEV_DIR']}/{caller}.{suffix}" for suffix in ("crt", "key")))
+        caller = (
+            "officer" if request.path_url.endswith("/confirm") else "root"
+        )  # a confirmation needs the second administrator
+        options.update(
+            stream=is_stream,
+            timeout=TIMEOUT_S,
+            proxies={},
+            verify=os.environ["STRONGROOM_CACERT"],
+            cert=tuple(f"{os.environ['STRONGROOM_DEV_DIR']}/{caller}.{suffix}" for suffix in ("crt", "key")),
+        )
         response = super().send(request, **options)
         deadline = time.monotonic() + TIMEOUT_S
         # A change of the membership is rejected until the previous one is complete. A 503 that persists is still reported.
@@ -78,8 +97,13 @@ def generate(operation):
     cases = []
 
     @hypothesis.seed(SEED)
-    @hypothesis.settings(max_examples=EXAMPLES[operation.definition.raw["x-audience"]], database=None, deadline=None,
-                         phases=[hypothesis.Phase.generate], suppress_health_check=list(hypothesis.HealthCheck))
+    @hypothesis.settings(
+        max_examples=EXAMPLES[operation.definition.raw["x-audience"]],
+        database=None,
+        deadline=None,
+        phases=[hypothesis.Phase.generate],
+        suppress_health_check=list(hypothesis.HealthCheck),
+    )
     @hypothesis.given(operation.as_strategy())
     def collect(case):
         cases.append(case)
@@ -147,7 +171,9 @@ def main():
     node = valid_requests.Node(Session(document), os.environ["STRONGROOM_ENDPOINTS"])
     statuses, has_failed = collections.Counter(), False
     for operation in (result.ok() for result in schema.get_all_operations()):
-        if operation.path.removeprefix("/v3/") in valid_requests.OMITTED or operation.path not in (sys.argv[2:] or document["paths"]):
+        if operation.path.removeprefix("/v3/") in valid_requests.OMITTED or operation.path not in (
+            sys.argv[2:] or document["paths"]
+        ):
             continue
         for problem in explore(operation, node, statuses):
             print(f"{operation.label}: {problem}", file=sys.stderr)

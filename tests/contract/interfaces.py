@@ -17,7 +17,13 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 C_TYPES = ROOT / "client/lib/strongroom_types.h"
 # The library allocates these, and never returns an array of them, so a later version can append fields.
-GROWING = {"strongroom_result", "strongroom_status", "strongroom_blob_info", "strongroom_erasure", "strongroom_feed_page"}
+GROWING = {
+    "strongroom_result",
+    "strongroom_status",
+    "strongroom_blob_info",
+    "strongroom_erasure",
+    "strongroom_feed_page",
+}
 
 
 def output(*argv):
@@ -49,7 +55,11 @@ def settings(prefix, section):
 def monitoring():
     """Reads the source, because a node omits the metrics of features that it does not use. Most names precede their description.
     The others are found by their unit, or as the value of a constant."""
-    patterns = (r'"([a-z0-9_]+)",[\s\\]*"[A-Z0-9][^"]*\."', r'"([a-z0-9_]+_(?:total|seconds|ratio))"', r'\[\] = "([a-z]+_[a-z0-9_]+)";')
+    patterns = (
+        r'"([a-z0-9_]+)",[\s\\]*"[A-Z0-9][^"]*\."',
+        r'"([a-z0-9_]+_(?:total|seconds|ratio))"',
+        r'\[\] = "([a-z]+_[a-z0-9_]+)";',
+    )
     for path in (ROOT / "node/admin").glob("*.c"):
         yield from (f"metric {name}" for pattern in patterns for name in re.findall(pattern, path.read_text()))
     yield from (f"alert {name}" for name in re.findall(r"- alert: (\w+)", (ROOT / "deploy/alerts.yaml").read_text()))
@@ -81,11 +91,17 @@ def c_functions():
 
 def facts(build):
     tables = json.loads(output(build / "docs/site/reference_tables"))
-    return {*commands(build / "cli/strongroom"), *commands(build / "node/strongroomd"),
-            *settings("configuration ", tables["configuration"]), *settings("policy ", tables["policy"]),
-            *(f"error {error['reason']} {error['code']}" for error in tables["errors"]),
-            *(f"error {error['reason']} has {error['detail']}" for error in tables["errors"] if error["detail"]),
-            *monitoring(), *c_layout(C_TYPES.read_text()), *c_functions()}
+    return {
+        *commands(build / "cli/strongroom"),
+        *commands(build / "node/strongroomd"),
+        *settings("configuration ", tables["configuration"]),
+        *settings("policy ", tables["policy"]),
+        *(f"error {error['reason']} {error['code']}" for error in tables["errors"]),
+        *(f"error {error['reason']} has {error['detail']}" for error in tables["errors"] if error["detail"]),
+        *monitoring(),
+        *c_layout(C_TYPES.read_text()),
+        *c_functions(),
+    }
 
 
 if __name__ == "__main__":

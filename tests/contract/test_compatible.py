@@ -18,8 +18,20 @@ INCOMPATIBLE = 100  # the exit code of buf
 
 def compare(directory, code=0):
     """Returns the rules that a set of files violates."""
-    done = run(pypi.install("buf-bin==1.75.0") / "bin" / "buf", "breaking", "--against", PUBLIC / "baseline" / f"{directory.name}.binpb",
-               "--config", json.dumps(RULES), "--error-format", "json", "--timeout", "0", cwd=directory, code=code)
+    done = run(
+        pypi.install("buf-bin==1.75.0") / "bin" / "buf",
+        "breaking",
+        "--against",
+        PUBLIC / "baseline" / f"{directory.name}.binpb",
+        "--config",
+        json.dumps(RULES),
+        "--error-format",
+        "json",
+        "--timeout",
+        "0",
+        cwd=directory,
+        code=code,
+    )
     return [json.loads(line)["type"] for line in done.stdout.splitlines()]
 
 
@@ -46,15 +58,18 @@ def test_each_json_path_of_the_baseline_has_the_same_method():
     assert promised - {f"/v3{method.http_path} {method.path[1:]}" for method in DECLARED} == set()
 
 
-@pytest.mark.parametrize("old, new, rule", [
-    ("blob = 100", "blob = 101", "FIELD_NO_DELETE"),
-    ("int64 limit", "int32 limit", "FIELD_SAME_TYPE"),
-    ("bool keys_only", "bool keysOnly", "FIELD_SAME_NAME"),  # the gateway writes this name, and not the JSON name
-    ("blob = 100", 'blob = 100 [json_name = "file"]', "FIELD_SAME_JSON_NAME"),
-    ("DESCEND =", "DESCENDING =", "ENUM_VALUE_SAME_NAME"),
-    ("rpc Txn", "// rpc Txn", "RPC_NO_DELETE"),
-    ('java_package = "', 'java_package = "x.', "FILE_SAME_JAVA_PACKAGE"),
-])
+@pytest.mark.parametrize(
+    "old, new, rule",
+    [
+        ("blob = 100", "blob = 101", "FIELD_NO_DELETE"),
+        ("int64 limit", "int32 limit", "FIELD_SAME_TYPE"),
+        ("bool keys_only", "bool keysOnly", "FIELD_SAME_NAME"),  # the gateway writes this name, and not the JSON name
+        ("blob = 100", 'blob = 100 [json_name = "file"]', "FIELD_SAME_JSON_NAME"),
+        ("DESCEND =", "DESCENDING =", "ENUM_VALUE_SAME_NAME"),
+        ("rpc Txn", "// rpc Txn", "RPC_NO_DELETE"),
+        ('java_package = "', 'java_package = "x.', "FILE_SAME_JAVA_PACKAGE"),
+    ],
+)
 def test_an_incompatible_change_is_rejected(tmp_path, old, new, rule):
     assert rule in compare(changed(tmp_path, old, new), INCOMPATIBLE)
 

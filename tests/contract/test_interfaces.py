@@ -18,7 +18,9 @@ interfaces = types.SimpleNamespace(**runpy.run_path(str(HERE / "interfaces.py"))
 def test_nothing_of_the_last_release_is_removed_or_changed():
     promised = set((HERE / "interfaces.txt").read_text().splitlines())
     counts = collections.Counter(line.split()[0] for line in promised)
-    assert all(counts[kind] > 20 for kind in "command option configuration policy error metric alert c function".split()), counts
+    assert all(
+        counts[kind] > 20 for kind in "command option configuration policy error metric alert c function".split()
+    ), counts
     assert sorted(promised - interfaces.facts(BUILD)) == []
 
 
@@ -28,10 +30,13 @@ def test_the_metrics_of_all_alerts_are_found():
     assert used and {f"metric {name}" for name in used} - set(interfaces.monitoring()) == set()
 
 
-@pytest.mark.parametrize("replacement, is_compatible", [
-    (r"uint64_t added; uint64_t reserved[\1 - 1];", True),
-    (r"uint64_t added; uint64_t reserved[\1];", False),
-])
+@pytest.mark.parametrize(
+    "replacement, is_compatible",
+    [
+        (r"uint64_t added; uint64_t reserved[\1 - 1];", True),
+        (r"uint64_t added; uint64_t reserved[\1];", False),
+    ],
+)
 def test_a_new_c_field_must_take_the_place_of_a_reserved_one(replacement, is_compatible):
     header = interfaces.C_TYPES.read_text()
     changed = re.sub(r"uint64_t reserved\[(\w+)\];", replacement, header)

@@ -30,7 +30,18 @@ def document():
 
 
 def explore(python, tmp_path, *arguments, options=(), code=0):
-    return run(STRONGROOM, "dev", *options, "--", *python, HERE / "explore.py", *arguments, cwd=tmp_path, env={"TMPDIR": tmp_path}, code=code)
+    return run(
+        STRONGROOM,
+        "dev",
+        *options,
+        "--",
+        *python,
+        HERE / "explore.py",
+        *arguments,
+        cwd=tmp_path,
+        env={"TMPDIR": tmp_path},
+        code=code,
+    )
 
 
 def test_the_document_is_valid(python):
@@ -44,7 +55,10 @@ def test_it_describes_every_method(document):
 
 def test_it_has_all_metadata_that_the_server_reads(document):
     read = set(re.findall(r'\{"([\w-]+)", \w+, true\}', (ROOT / "node/rpc/request_headers.c").read_text()))
-    described = {header["name"].lower().removeprefix("grpc-metadata-") for header in document["components"]["parameters"].values()}
+    described = {
+        header["name"].lower().removeprefix("grpc-metadata-")
+        for header in document["components"]["parameters"].values()
+    }
     # A token is a security scheme, and only etcd's own clients send their version.
     assert read - described == {"authorization", "token", "client-api-version"}
     assert described - read == {"grpc-timeout"}

@@ -44,20 +44,45 @@ def test_generated_stubs_write_a_record_and_publish_a_blob(prefix, tmp_path):
 
 
 def test_the_set_for_administration_has_every_method(prefix):
-    paths = {f"/{file.package}.{service.name}/{method.name}"
-             for file in compiled(prefix, "administration") for service in file.service for method in service.method}
+    paths = {
+        f"/{file.package}.{service.name}/{method.name}"
+        for file in compiled(prefix, "administration")
+        for service in file.service
+        for method in service.method
+    }
     assert paths == {method.path for method in DECLARED if not method.path.startswith("/grpc.health.")}
 
 
 def test_applications_get_nothing_of_administration(prefix):
-    administrative = {"PolicyState", "ErasureState", "AuthState", "BackupCatalog", "Membership", "AuthUserAddRequest", "MemberAddRequest"}
+    administrative = {
+        "PolicyState",
+        "ErasureState",
+        "AuthState",
+        "BackupCatalog",
+        "Membership",
+        "AuthUserAddRequest",
+        "MemberAddRequest",
+    }
     assert administrative <= message_names(compiled(prefix, "administration"))
     assert not administrative & message_names(compiled(prefix, "application"))
 
 
 def test_no_internals_are_installed(prefix):
-    assert {path.name for path in (prefix / "include" / "strongroom").iterdir()} == {"application", "administration", "openapi.json"}
-    internal = {"Command", "Envelope", "PolicyChange", "BackupChange", "ErasureChange", "AuditState", "Manifest", "LineageFile"}
+    assert {path.name for path in (prefix / "include" / "strongroom").iterdir()} == {
+        "application",
+        "administration",
+        "openapi.json",
+    }
+    internal = {
+        "Command",
+        "Envelope",
+        "PolicyChange",
+        "BackupChange",
+        "ErasureChange",
+        "AuditState",
+        "Manifest",
+        "LineageFile",
+    }
     assert not internal & message_names(compiled(prefix, "administration"))
 
 
@@ -68,5 +93,7 @@ def test_each_file_has_the_language_options_and_go_has_no_import_cycle(prefix, n
     for file in files.values():
         options = file.options
         assert options.java_package and options.java_multiple_files and options.csharp_namespace and options.go_package
-        imports.add(options.go_package, *{files[other].options.go_package for other in file.dependency} - {options.go_package})
+        imports.add(
+            options.go_package, *{files[other].options.go_package for other in file.dependency} - {options.go_package}
+        )
     imports.prepare()  # raises CycleError

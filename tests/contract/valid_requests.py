@@ -10,27 +10,42 @@ REASON = {"reason": "contract test"}
 INDEX = {"keys": "person/*/Patient", "fields": [{"paths": ["$.name"]}], "allow_empty": True}
 
 OMITTED = {
-    "maintenance/defragment", "strongroom/cluster/drain", "strongroom/node/seal",  # they stop or restart the node
+    "maintenance/defragment",
+    "strongroom/cluster/drain",
+    "strongroom/node/seal",  # they stop or restart the node
     "maintenance/downgrade",  # its only response is 501
 }
 # These get no generated fields, except the harmless ones.
 ONLY_VALID = {
     # As etcd does, these report a missing lease, key, or leader as UNKNOWN, which is 500. Some also wait without limit.
-    "lock/lock", "lock/unlock", "election/campaign", "election/proclaim", "election/leader", "election/observe", "election/resign",
+    "lock/lock",
+    "lock/unlock",
+    "election/campaign",
+    "election/proclaim",
+    "election/leader",
+    "election/observe",
+    "election/resign",
     "strongroom/encryption/rotate",  # the rotation of a data key restarts the node
     "watch",  # some valid requests have no response
-    "maintenance/alarm", "strongroom/policy/apply",  # they could make all later calls fail
+    "maintenance/alarm",
+    "strongroom/policy/apply",  # they could make all later calls fail
 }
 # Only the rejections of these are checked, unless the command line names them.
 NEVER_SUCCEED = {
-    "auth/disable", "kv/compaction", "maintenance/snapshot",  # the policy forbids them, so test_openapi.py also uses a node without one
+    "auth/disable",
+    "kv/compaction",
+    "maintenance/snapshot",  # the policy forbids them, so test_openapi.py also uses a node without one
     "strongroom/encryption/rewrap",  # it needs a new master key
-    "strongroom/policy/add-dictionary", "strongroom/policy/remove-dictionary",  # they need a trained dictionary
+    "strongroom/policy/add-dictionary",
+    "strongroom/policy/remove-dictionary",  # they need a trained dictionary
     # These need other nodes, a backup target, or a takeover.
-    "cluster/member/promote", "strongroom/cluster/member-promote", "strongroom/encryption/rotate",
+    "cluster/member/promote",
+    "strongroom/cluster/member-promote",
+    "strongroom/encryption/rotate",
     *(f"strongroom/failover/{name}" for name in ("read-backups", "detach", "decide", "promote", "attach")),
     *(f"strongroom/backup/{name}" for name in ("create", "remove-target", "record-merge", "discard")),
-    "strongroom/cluster/switchover", "strongroom/erasure/record-wipe",
+    "strongroom/cluster/switchover",
+    "strongroom/erasure/record-wipe",
 }
 
 
@@ -117,9 +132,15 @@ class Node:
 
 def transaction(node):
     key = node.key()
-    return {"compare": [{"key": key, "target": "VERSION", "version": "1"}], "failure": [],
-            "success": [{"request_put": {"key": key, "value": RECORD, "prev_kv": True}}, {"request_range": {"key": key}},
-                        {"request_txn": {"success": [{"request_delete_range": {"key": node.key(), "prev_kv": True}}]}}]}
+    return {
+        "compare": [{"key": key, "target": "VERSION", "version": "1"}],
+        "failure": [],
+        "success": [
+            {"request_put": {"key": key, "value": RECORD, "prev_kv": True}},
+            {"request_range": {"key": key}},
+            {"request_txn": {"success": [{"request_delete_range": {"key": node.key(), "prev_kv": True}}]}},
+        ],
+    }
 
 
 def granted_role(node):
@@ -143,12 +164,12 @@ VALID = {
     "watch": lambda n: {"create_request": PEOPLE},
     "lease/grant": lambda n: {"TTL": "3600"},
     **dict.fromkeys(("lease/keepalive", "lease/revoke", "lease/timetolive"), lambda n: {"ID": n.lease()}),
-
     **dict.fromkeys(("lock/lock", "election/campaign"), lambda n: {"name": b64(n.name()), "lease": n.lease()}),
     "lock/unlock": lambda n: {"key": n.result("lock/lock")["key"]},
-    **dict.fromkeys(("election/proclaim", "election/resign"), lambda n: {"leader": n.result("election/campaign")["leader"]}),
+    **dict.fromkeys(
+        ("election/proclaim", "election/resign"), lambda n: {"leader": n.result("election/campaign")["leader"]}
+    ),
     **dict.fromkeys(("election/leader", "election/observe"), lambda n: {"name": n.sent("election/campaign")["name"]}),
-
     **dict.fromkeys(("auth/authenticate", "auth/user/changepw"), login),
     "auth/user/add": lambda n: {"name": n.name(), "options": {"no_password": True}},
     **dict.fromkeys(("auth/user/get", "strongroom/auth/user-unlock"), lambda n: {"name": "app"}),
@@ -163,7 +184,6 @@ VALID = {
     "auth/role/revoke": lambda n: {"role": n.sent("auth/role/grant")["name"], "key": b64("settings")},
     "strongroom/auth/role-change-rule": lambda n: {"role": n.role(), "rule": {"kind": "REQUIRE_ATTRIBUTION", **PEOPLE}},
     "strongroom/auth/role-rules": lambda n: {"role": n.sent("strongroom/auth/role-change-rule")["role"]},
-
     "strongroom/blob/create": lambda n: {"key": n.key()},
     "strongroom/blob/write": lambda n: {**n.upload(), "data": RECORD},
     "strongroom/blob/abort": Node.upload,
@@ -174,33 +194,50 @@ VALID = {
     "strongroom/index/find": lambda n: {"index": "names", "values": ["Ada"], "all": False, "limit": "3"},
     "strongroom/index/create": lambda n: {**INDEX, "name": n.name(), "keys": "wards/*"},
     "strongroom/index/drop": lambda n: {"name": n.sent("strongroom/index/create")["name"]},
-
     "strongroom/erasure/erase": lambda n: {"subject": b64(n.subject()), **REASON},
-    **dict.fromkeys(("strongroom/erasure/cancel", "strongroom/erasure/confirm"), lambda n: n.sent("strongroom/erasure/erase")),
+    **dict.fromkeys(
+        ("strongroom/erasure/cancel", "strongroom/erasure/confirm"), lambda n: n.sent("strongroom/erasure/erase")
+    ),
     "strongroom/erasure/query": lambda n: {"subject": n.sent("strongroom/erasure/erase")["subject"]},
     "strongroom/review/describe-subject": lambda n: {"subject": b64(n.subject())},
     "strongroom/review/describe-erasure": lambda n: {"subject": n.sent("strongroom/erasure/erase")["subject"]},
     "strongroom/erasure/resolve": lambda n: {"ids": [b64(16 * "a")]},
-    "strongroom/policy/hold": lambda n: {"subject": b64(n.subject()), "case_name": "inquest", "is_prefix": False, **REASON},
+    "strongroom/policy/hold": lambda n: {
+        "subject": b64(n.subject()),
+        "case_name": "inquest",
+        "is_prefix": False,
+        **REASON,
+    },
     "strongroom/policy/release-hold": lambda n: n.sent("strongroom/policy/hold"),
     "strongroom/policy/purge": lambda n: {"key": n.sent("kv/put")["key"], **REASON},
-    "strongroom/policy/set-retention": lambda n: {"subject": b64(n.subject()), "retain_until": "2150-03-14", "remove": False, **REASON},
+    "strongroom/policy/set-retention": lambda n: {
+        "subject": b64(n.subject()),
+        "retain_until": "2150-03-14",
+        "remove": False,
+        **REASON,
+    },
     "strongroom/policy/get-retention": lambda n: {"subject": n.sent("strongroom/policy/set-retention")["subject"]},
     "strongroom/policy/apply": lambda n: {"settings": n.policy()["settings"]},
-    **dict.fromkeys(("strongroom/policy/cancel", "strongroom/policy/confirm"),
-                    lambda n: {"id": n.result("strongroom/policy/release-hold")["pending_id"], **REASON}),
+    **dict.fromkeys(
+        ("strongroom/policy/cancel", "strongroom/policy/confirm"),
+        lambda n: {"id": n.result("strongroom/policy/release-hold")["pending_id"], **REASON},
+    ),
     "strongroom/policy/revoke-identity": lambda n: {"name": n.name(), **REASON},
     "strongroom/policy/reinstate-identity": lambda n: n.sent("strongroom/policy/revoke-identity"),
     "strongroom/policy/open-emergency-access": lambda n: {"subject": b64("person/n1/"), **REASON},
     "strongroom/policy/close-emergency-access": lambda n: {"subject": b64("person/n1/"), **REASON},
-
     "maintenance/transfer-leadership": lambda n: {"targetID": n.call("maintenance/status")["leader"]},
     "strongroom/encryption/rotate": lambda n: {"kind": "archive"},
     "cluster/member/add": lambda n: {"peerURLs": [f"https://{n.peer_address()}"], "isLearner": True},
     "cluster/member/update": lambda n: {"ID": n.learner(), "peerURLs": ["https://127.0.0.1:2"]},
     **dict.fromkeys(("cluster/member/remove", "cluster/member/promote"), lambda n: {"ID": n.learner()}),
-    "strongroom/cluster/member-add":
-        lambda n: {"name": n.name(), "zone": "b", "peer_address": n.peer_address(), "learner": True, "standby": False},
+    "strongroom/cluster/member-add": lambda n: {
+        "name": n.name(),
+        "zone": "b",
+        "peer_address": n.peer_address(),
+        "learner": True,
+        "standby": False,
+    },
     "strongroom/cluster/member-update": lambda n: {"id": n.learner(), "peer_address": "127.0.0.1:2"},
     "strongroom/cluster/member-remove": lambda n: {"id": n.learner()},
 }

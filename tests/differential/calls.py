@@ -12,8 +12,17 @@ KEYS = [b"a", b"a\0", b"ab", b"b", b"b1", b"c", b"d", b"\xff"]
 ENDS = [b"\0", b"b", b"c", b"b\0", b"\xff", b"a"]
 VALUES = [b"", b"1", b"2", b"10", b"\0", b"1" * 100, b"1" * 99 + b"0"]  # the last two are compressed
 LEASES = [7, 1 << 62, -3]
-REVISIONS = {"revision", "min_mod_revision", "max_mod_revision", "min_create_revision",
-             "max_create_revision", "create_revision", "mod_revision", "start_revision", "rev"}
+REVISIONS = {
+    "revision",
+    "min_mod_revision",
+    "max_mod_revision",
+    "min_create_revision",
+    "max_create_revision",
+    "create_revision",
+    "mod_revision",
+    "start_revision",
+    "rev",
+}
 
 
 class Calls:
@@ -46,8 +55,9 @@ class Calls:
 
     def put(self):
         self.written += 1
-        return m.PutRequest(key=self.key(), value=self.random.choice(VALUES), lease=self.lease(),
-                            prev_kv=self.rarely(2))
+        return m.PutRequest(
+            key=self.key(), value=self.random.choice(VALUES), lease=self.lease(), prev_kv=self.rarely(2)
+        )
 
     def put_alone(self):
         """Returns a put for a transaction, which may keep the key's value or lease."""
@@ -64,8 +74,13 @@ class Calls:
         return m.DeleteRangeRequest(key=self.key(), range_end=self.end(), prev_kv=self.rarely(2))
 
     def plain_range(self):
-        request = m.RangeRequest(key=self.key(), range_end=self.end(), keys_only=self.rarely(5),
-                                 count_only=self.rarely(8), serializable=self.rarely(3))
+        request = m.RangeRequest(
+            key=self.key(),
+            range_end=self.end(),
+            keys_only=self.rarely(5),
+            count_only=self.rarely(8),
+            serializable=self.rarely(3),
+        )
         if self.rarely(3):
             request.limit = self.random.randrange(-1, 6)
         if self.rarely(3):
@@ -77,8 +92,7 @@ class Calls:
         if self.rarely(3):
             request.sort_order = self.random.randrange(3)
             request.sort_target = self.random.randrange(5)
-        for name in ["min_mod_revision", "max_mod_revision", "min_create_revision",
-                     "max_create_revision"]:
+        for name in ["min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"]:
             if self.rarely():
                 setattr(request, name, self.revision())
         return request
@@ -86,11 +100,20 @@ class Calls:
     def compare(self):
         target = self.random.randrange(5)
         field = ["version", "create_revision", "mod_revision", "value", "lease"][
-            self.random.randrange(5) if self.rarely(20) else target]
-        expected = {"value": self.random.choice(VALUES), "version": self.random.randrange(4),
-                    "lease": self.lease()}.get(field, self.of(0, self.revision()))
-        return m.Compare(key=self.key(), range_end=self.end() if self.rarely(5) else b"",
-                         target=target, result=self.random.randrange(4), **{field: expected})
+            self.random.randrange(5) if self.rarely(20) else target
+        ]
+        expected = {
+            "value": self.random.choice(VALUES),
+            "version": self.random.randrange(4),
+            "lease": self.lease(),
+        }.get(field, self.of(0, self.revision()))
+        return m.Compare(
+            key=self.key(),
+            range_end=self.end() if self.rarely(5) else b"",
+            target=target,
+            result=self.random.randrange(4),
+            **{field: expected},
+        )
 
     def operation(self, depth):
         kind = self.random.randrange(12)
@@ -107,8 +130,12 @@ class Calls:
     def txn(self, depth=2):
         def operations():
             return [self.operation(depth) for _ in range(self.random.randrange(4))]
-        return m.TxnRequest(compare=[self.compare() for _ in range(self.random.randrange(3))],
-                            success=operations(), failure=operations())
+
+        return m.TxnRequest(
+            compare=[self.compare() for _ in range(self.random.randrange(3))],
+            success=operations(),
+            failure=operations(),
+        )
 
     def compaction(self):
         return m.CompactionRequest(revision=self.revision(), physical=self.rarely(2))
@@ -124,8 +151,7 @@ class Calls:
     # ---- Leases ----
 
     def grant(self):
-        return m.LeaseGrantRequest(ID=self.random.choice(LEASES),
-                                   TTL=self.of(1000, 5000, 9000000001))
+        return m.LeaseGrantRequest(ID=self.random.choice(LEASES), TTL=self.of(1000, 5000, 9000000001))
 
     def revoke(self):
         return m.LeaseRevokeRequest(ID=self.random.choice(LEASES))
@@ -162,16 +188,28 @@ class Calls:
     # ---- Sequences ----
 
     def draw(self, length):
-        kinds = [("Put", self.put_alone, 8), ("Range", self.range, 8), ("Txn", self.txn, 8),
-                 ("DeleteRange", self.delete, 3), ("RangeStream", self.plain_range, 3),
-                 ("Compact", self.compaction, 2), ("Watch", self.watch, 2),
-                 ("HashKV", lambda: m.HashKVRequest(revision=self.of(0, self.revision())), 2)]
-        kinds += [("LeaseGrant", self.grant, 4), ("LeaseRevoke", self.revoke, 2),
-                  ("LeaseTimeToLive", self.time_to_live, 2),
-                  ("LeaseLeases", m.LeaseLeasesRequest, 1), ("Lock", self.lock, 2),
-                  ("Unlock", self.unlock, 1), ("Campaign", self.campaign, 2),
-                  ("Proclaim", self.proclaim, 1), ("Resign", self.resign, 1),
-                  ("Leader", lambda: m.LeaderRequest(name=b"vote"), 1)]
+        kinds = [
+            ("Put", self.put_alone, 8),
+            ("Range", self.range, 8),
+            ("Txn", self.txn, 8),
+            ("DeleteRange", self.delete, 3),
+            ("RangeStream", self.plain_range, 3),
+            ("Compact", self.compaction, 2),
+            ("Watch", self.watch, 2),
+            ("HashKV", lambda: m.HashKVRequest(revision=self.of(0, self.revision())), 2),
+        ]
+        kinds += [
+            ("LeaseGrant", self.grant, 4),
+            ("LeaseRevoke", self.revoke, 2),
+            ("LeaseTimeToLive", self.time_to_live, 2),
+            ("LeaseLeases", m.LeaseLeasesRequest, 1),
+            ("Lock", self.lock, 2),
+            ("Unlock", self.unlock, 1),
+            ("Campaign", self.campaign, 2),
+            ("Proclaim", self.proclaim, 1),
+            ("Resign", self.resign, 1),
+            ("Leader", lambda: m.LeaderRequest(name=b"vote"), 1),
+        ]
         chosen = self.random.choices(kinds, [weight for _, _, weight in kinds], k=length)
         return [(method, make()) for method, make, _ in chosen]
 

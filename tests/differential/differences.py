@@ -25,16 +25,16 @@ def error_of(response):
 
 def deletes_to_the_end(request, ours, theirs):
     return error_of(ours) == DUPLICATE != error_of(theirs) and any(
-        isinstance(part, m.DeleteRangeRequest) and part.range_end == b"\0"
-        for part in parts(request))
+        isinstance(part, m.DeleteRangeRequest) and part.range_end == b"\0" for part in parts(request)
+    )
 
 
 def deletes_what_a_sibling_put(request, ours, theirs):
     return error_of(ours) == DUPLICATE != error_of(theirs) and any(
-        isinstance(part, m.TxnRequest) and
-        sum(operation.HasField("request_txn") for operation in branch) > 1
-        for part in parts(request) for branch in ([part.success, part.failure]
-                                                  if isinstance(part, m.TxnRequest) else []))
+        isinstance(part, m.TxnRequest) and sum(operation.HasField("request_txn") for operation in branch) > 1
+        for part in parts(request)
+        for branch in ([part.success, part.failure] if isinstance(part, m.TxnRequest) else [])
+    )
 
 
 def hashes_nothing(request, ours, theirs):
@@ -43,18 +43,22 @@ def hashes_nothing(request, ours, theirs):
 
 def remembers_a_hash(request, ours, theirs):
     """etcd reports that its hash predates the last compaction."""
-    return isinstance(request, m.HashKVRequest) and not isinstance(theirs, tuple) and (
-        isinstance(ours, tuple) or theirs.compact_revision < ours.compact_revision)
+    return (
+        isinstance(request, m.HashKVRequest)
+        and not isinstance(theirs, tuple)
+        and (isinstance(ours, tuple) or theirs.compact_revision < ours.compact_revision)
+    )
 
 
 PUT_FAILS = {"etcdserver: requested lease not found", "etcdserver: key not found"}
-RANGE_FAILS = {"etcdserver: mvcc: required revision has been compacted",
-               "etcdserver: mvcc: required revision is a future revision"}
+RANGE_FAILS = {
+    "etcdserver: mvcc: required revision has been compacted",
+    "etcdserver: mvcc: required revision is a future revision",
+}
 
 
 def returns_another_error(request, ours, theirs):
-    return (isinstance(request, m.TxnRequest) and error_of(ours) in PUT_FAILS and
-            error_of(theirs) in RANGE_FAILS)
+    return isinstance(request, m.TxnRequest) and error_of(ours) in PUT_FAILS and error_of(theirs) in RANGE_FAILS
 
 
 def without_leases(response):
@@ -64,13 +68,18 @@ def without_leases(response):
 
 def loses_leases(request, ours, theirs):
     return without_leases(ours) == without_leases(theirs) and any(
-        isinstance(part, m.RangeRequest) and part.keys_only for part in parts(request))
+        isinstance(part, m.RangeRequest) and part.keys_only for part in parts(request)
+    )
 
 
-NOT_PERMITTED = {"etcdserver: permission denied", "etcdserver: invalid auth token",
-                 "etcdserver: user name is empty"}
-NOT_VALID = {DUPLICATE, "etcdserver: key is not provided", "etcdserver: key not found",
-             "etcdserver: role name is empty", "etcdserver: permission not given"}
+NOT_PERMITTED = {"etcdserver: permission denied", "etcdserver: invalid auth token", "etcdserver: user name is empty"}
+NOT_VALID = {
+    DUPLICATE,
+    "etcdserver: key is not provided",
+    "etcdserver: key not found",
+    "etcdserver: role name is empty",
+    "etcdserver: permission not given",
+}
 
 
 def checks_permission_first(request, ours, theirs):
@@ -79,10 +88,8 @@ def checks_permission_first(request, ours, theirs):
 
 # Intended differences: the wording in the document, and a predicate that recognizes each.
 MEANT = {
-    "A transaction that puts a key and deletes a range around it with `range_end` `\\0`":
-        deletes_to_the_end,
-    "A transaction with two inner ones, of which the first puts a key and the second deletes it":
-        deletes_what_a_sibling_put,
+    "A transaction that puts a key and deletes a range around it with `range_end` `\\0`": deletes_to_the_end,
+    "A transaction with two inner ones, of which the first puts a key and the second deletes it": deletes_what_a_sibling_put,
     "A transaction in which both a put and a range fail": returns_another_error,
     "Leases in responses with `keys_only`": loses_leases,
     "A request that is neither valid nor permitted": checks_permission_first,

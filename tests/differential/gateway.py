@@ -8,17 +8,28 @@ from google.protobuf import json_format
 
 from harness.cluster import WAIT_TIMEOUT_S
 
-PATHS = {"Range": "kv/range", "Put": "kv/put", "DeleteRange": "kv/deleterange", "Txn": "kv/txn",
-         "Compact": "kv/compaction", "LeaseGrant": "lease/grant", "LeaseRevoke": "lease/revoke",
-         "LeaseTimeToLive": "lease/timetolive", "LeaseLeases": "lease/leases"}
+PATHS = {
+    "Range": "kv/range",
+    "Put": "kv/put",
+    "DeleteRange": "kv/deleterange",
+    "Txn": "kv/txn",
+    "Compact": "kv/compaction",
+    "LeaseGrant": "lease/grant",
+    "LeaseRevoke": "lease/revoke",
+    "LeaseTimeToLive": "lease/timetolive",
+    "LeaseLeases": "lease/leases",
+}
 
 
 class Gateway:
     """tls: an ssl.SSLContext, or None."""
 
     def __init__(self, address, tls=None):
-        self.connection = (http.client.HTTPSConnection(address, context=tls, timeout=WAIT_TIMEOUT_S) if tls
-                           else http.client.HTTPConnection(address, timeout=WAIT_TIMEOUT_S))
+        self.connection = (
+            http.client.HTTPSConnection(address, context=tls, timeout=WAIT_TIMEOUT_S)
+            if tls
+            else http.client.HTTPConnection(address, timeout=WAIT_TIMEOUT_S)
+        )
 
     def send(self, method, request, token=None):
         """Returns the JSON response. For an error, returns only the status, code, and text, because etcd releases

@@ -15,23 +15,46 @@ from harness.cluster import WAIT_TIMEOUT_S, Cluster, free_port, wait_for
 
 # Maps each method to its service and response type.
 METHODS = {
-    "Range": ("KV", m.RangeResponse), "RangeStream": ("KV", m.RangeStreamResponse),
-    "Put": ("KV", m.PutResponse), "DeleteRange": ("KV", m.DeleteRangeResponse),
-    "Txn": ("KV", m.TxnResponse), "Compact": ("KV", m.CompactionResponse),
-    "HashKV": ("Maintenance", m.HashKVResponse), "Status": ("Maintenance", m.StatusResponse),
-    "LeaseGrant": ("Lease", m.LeaseGrantResponse), "LeaseRevoke": ("Lease", m.LeaseRevokeResponse),
+    "Range": ("KV", m.RangeResponse),
+    "RangeStream": ("KV", m.RangeStreamResponse),
+    "Put": ("KV", m.PutResponse),
+    "DeleteRange": ("KV", m.DeleteRangeResponse),
+    "Txn": ("KV", m.TxnResponse),
+    "Compact": ("KV", m.CompactionResponse),
+    "HashKV": ("Maintenance", m.HashKVResponse),
+    "Status": ("Maintenance", m.StatusResponse),
+    "LeaseGrant": ("Lease", m.LeaseGrantResponse),
+    "LeaseRevoke": ("Lease", m.LeaseRevokeResponse),
     "LeaseTimeToLive": ("Lease", m.LeaseTimeToLiveResponse),
     "LeaseLeases": ("Lease", m.LeaseLeasesResponse),
-    "Lock": ("v3lockpb.Lock", m.LockResponse), "Unlock": ("v3lockpb.Lock", m.UnlockResponse),
+    "Lock": ("v3lockpb.Lock", m.LockResponse),
+    "Unlock": ("v3lockpb.Lock", m.UnlockResponse),
     "Campaign": ("v3electionpb.Election", m.CampaignResponse),
     "Proclaim": ("v3electionpb.Election", m.ProclaimResponse),
     "Leader": ("v3electionpb.Election", m.LeaderResponse),
     "Resign": ("v3electionpb.Election", m.ResignResponse),
-    **{name: ("Auth", getattr(m, f"{name if name.startswith('Auth') else 'Auth' + name}Response"))
-       for name in ["AuthEnable", "AuthDisable", "AuthStatus", "Authenticate", "UserAdd", "UserGet",
-                    "UserList", "UserDelete", "UserChangePassword", "UserGrantRole",
-                    "UserRevokeRole", "RoleAdd", "RoleGet", "RoleList", "RoleDelete",
-                    "RoleGrantPermission", "RoleRevokePermission"]},
+    **{
+        name: ("Auth", getattr(m, f"{name if name.startswith('Auth') else 'Auth' + name}Response"))
+        for name in [
+            "AuthEnable",
+            "AuthDisable",
+            "AuthStatus",
+            "Authenticate",
+            "UserAdd",
+            "UserGet",
+            "UserList",
+            "UserDelete",
+            "UserChangePassword",
+            "UserGrantRole",
+            "UserRevokeRole",
+            "RoleAdd",
+            "RoleGet",
+            "RoleList",
+            "RoleDelete",
+            "RoleGrantPermission",
+            "RoleRevokePermission",
+        ]
+    },
 }
 
 
@@ -44,12 +67,12 @@ class Server:
         for method, (service, response) in METHODS.items():
             kind = channel.unary_stream if method == "RangeStream" else channel.unary_unary
             service = service if "." in service else f"etcdserverpb.{service}"
-            self.calls[method] = kind(f"/{service}/{method}",
-                                      lambda request: request.SerializeToString(),
-                                      response.FromString)
-        self.watch = channel.stream_stream("/etcdserverpb.Watch/Watch",
-                                           lambda request: request.SerializeToString(),
-                                           m.WatchResponse.FromString)
+            self.calls[method] = kind(
+                f"/{service}/{method}", lambda request: request.SerializeToString(), response.FromString
+            )
+        self.watch = channel.stream_stream(
+            "/etcdserverpb.Watch/Watch", lambda request: request.SerializeToString(), m.WatchResponse.FromString
+        )
         wait_for(lambda: self.is_ready(), "a server")
         status = self.send("Status", m.StatusRequest())
         self.version = tuple(int(part) for part in re.findall(r"\d+", status.version)[:2])
@@ -85,8 +108,9 @@ class Watch:
     def __init__(self, server, request, token=None):
         self.requests = queue.SimpleQueue()
         self.requests.put(m.WatchRequest(create_request=request))
-        self.call = server.watch(iter(self.requests.get, None), timeout=WAIT_TIMEOUT_S,
-                                 metadata=(("token", token),) if token else None)
+        self.call = server.watch(
+            iter(self.requests.get, None), timeout=WAIT_TIMEOUT_S, metadata=(("token", token),) if token else None
+        )
         created = next(self.call)
         self.found = [(created.created, created.canceled, created.cancel_reason)]
         self.is_over = created.canceled
@@ -98,8 +122,7 @@ class Watch:
             self.found += response.events
             if response.canceled:
                 self.found.append(response.compact_revision)
-            self.is_over = response.canceled or any(
-                event.kv.mod_revision >= last for event in response.events)
+            self.is_over = response.canceled or any(event.kv.mod_revision >= last for event in response.events)
         return self.close()
 
     def close(self):
@@ -113,14 +136,30 @@ class Etcd(Server):
     def __init__(self, directory, program="etcd"):
         port = free_port()
         urls = [f"http://127.0.0.1:{number}" for number in (port, free_port())]
-        command = [program, "--data-dir", f"{directory}/etcd", "--log-level", "error",
-                   "--unsafe-no-fsync", "--bcrypt-cost", "4",
-                   "--listen-client-urls", urls[0], "--advertise-client-urls", urls[0],
-                   "--listen-peer-urls", urls[1], "--initial-advertise-peer-urls", urls[1],
-                   "--initial-cluster", f"default={urls[1]}"]
+        command = [
+            program,
+            "--data-dir",
+            f"{directory}/etcd",
+            "--log-level",
+            "error",
+            "--unsafe-no-fsync",
+            "--bcrypt-cost",
+            "4",
+            "--listen-client-urls",
+            urls[0],
+            "--advertise-client-urls",
+            urls[0],
+            "--listen-peer-urls",
+            urls[1],
+            "--initial-advertise-peer-urls",
+            urls[1],
+            "--initial-cluster",
+            f"default={urls[1]}",
+        ]
         with open(f"{directory}/etcd.log", "wb") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log,
-                                            env={**os.environ, "GOMAXPROCS": "1", "GOGC": "400"})
+            self.process = subprocess.Popen(
+                command, stdout=log, stderr=log, env={**os.environ, "GOMAXPROCS": "1", "GOGC": "400"}
+            )
         super().__init__(grpc.insecure_channel(f"127.0.0.1:{port}"))
         self.gateway = Gateway(f"127.0.0.1:{port}")
 
@@ -164,8 +203,10 @@ class Pair:
     def send(self, method, request, as_json=False, tokens=(None, None)):
         """Returns both servers' responses, as messages or JSON."""
         as_json = as_json and method in PATHS
-        return [(server.gateway if as_json else server).send(method, request, token)
-                for server, token in zip((self.ours, self.theirs), tokens)]
+        return [
+            (server.gateway if as_json else server).send(method, request, token)
+            for server, token in zip((self.ours, self.theirs), tokens)
+        ]
 
     def watch(self, request, tokens=(None, None)):
         return Watch(self.ours, request, tokens[0]), Watch(self.theirs, request, tokens[1])

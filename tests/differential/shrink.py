@@ -21,10 +21,10 @@ def shrink(calls, fails, seconds=60):
 
 def _smaller(calls):
     for i in reversed(range(len(calls))):
-        yield calls[:i] + calls[i + 1:]
+        yield calls[:i] + calls[i + 1 :]
     for i, (*how, request) in enumerate(calls):
         for simpler in _simpler(request):
-            yield calls[:i] + [(*how, simpler)] + calls[i + 1:]
+            yield calls[:i] + [(*how, simpler)] + calls[i + 1 :]
 
 
 def _copy(message):

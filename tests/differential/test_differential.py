@@ -53,8 +53,9 @@ def repeats_as_a_put(pair, method, request):
     key = b"%s/%x" % (request.name, request.lease)
     if not pair.theirs.send("Range", m.RangeRequest(key=key)).kvs:
         return False
-    put = m.PutRequest(key=key, lease=request.lease, ignore_value=method == "Lock",
-                       value=getattr(request, "value", b""))
+    put = m.PutRequest(
+        key=key, lease=request.lease, ignore_value=method == "Lock", value=getattr(request, "value", b"")
+    )
     assert pair.ours.send(method, request).header.revision == pair.theirs.send("Put", put).header.revision
     return True
 
@@ -105,9 +106,11 @@ def test_same_responses(row, pair, record_property):
             calls = shrink(calls, lambda some: difference(pair, some, as_json) is not None)
             method, ours, theirs = difference(pair, calls, as_json) or found
             steps = "\n".join(f"{name} {{ {str(request)} }}" for name, request in calls)
-            pytest.fail(f"STRONGROOM_SEED={seed}: {method} differs {'in JSON ' if as_json else ''}after\n{steps}\n"
-                        f"etcd {pair.theirs.version}:\n{theirs}\nStrongroom:\n{ours}",
-                        pytrace=False)
+            pytest.fail(
+                f"STRONGROOM_SEED={seed}: {method} differs {'in JSON ' if as_json else ''}after\n{steps}\n"
+                f"etcd {pair.theirs.version}:\n{theirs}\nStrongroom:\n{ours}",
+                pytrace=False,
+            )
     record_property("figures", f"{sequences} sequences, {nodes} of our nodes, etcd {pair.theirs.version}")
 
 

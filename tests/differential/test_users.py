@@ -55,8 +55,7 @@ class Users:
 
     def log_in(self, user, password):
         """Returns both responses without the tokens."""
-        responses = self.pair.send("Authenticate",
-                                m.AuthenticateRequest(name=user, password=password))
+        responses = self.pair.send("Authenticate", m.AuthenticateRequest(name=user, password=password))
         if not any(isinstance(response, tuple) for response in responses):
             self.tokens[user] = tuple(response.token for response in responses)
             for response in responses:
@@ -103,7 +102,9 @@ def test_same_rights(pair, record_property):
             calls = shrink(calls, lambda some: difference(pair, some, as_json) is not None)
             what, ours, theirs = difference(pair, calls, as_json) or found
             steps = "\n".join(f"{user}: {name} {{ {str(request)} }}" for user, name, request in calls)
-            pytest.fail(f"STRONGROOM_SEED={seed}: {what} differs after\n{steps}\n"
-                        f"etcd {pair.theirs.version}:\n{theirs}\nStrongroom:\n{ours}",
-                        pytrace=False)
+            pytest.fail(
+                f"STRONGROOM_SEED={seed}: {what} differs after\n{steps}\n"
+                f"etcd {pair.theirs.version}:\n{theirs}\nStrongroom:\n{ours}",
+                pytrace=False,
+            )
     record_property("figures", f"{SEQUENCES} sequences, etcd {pair.theirs.version}")

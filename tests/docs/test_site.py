@@ -86,8 +86,10 @@ def test_every_link_and_anchor_resolves_without_another_host(site):
 
 
 def test_every_document_is_in_the_navigation_and_the_search(site):
-    documents = {re.sub(r"README$", "index", str(path.relative_to(ROOT).with_suffix(""))) + ".html"
-                 for path in (*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"))}
+    documents = {
+        re.sub(r"README$", "index", str(path.relative_to(ROOT).with_suffix(""))) + ".html"
+        for path in (*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"))
+    }
     decisions = {f"docs/decisions/{link}" for link in Page(site / "docs/decisions/index.html").links}
     assert_complete(documents, Page(site / "index.html").links | decisions, 80)
     index = json.loads((site / "search/search_index.json").read_text())
@@ -96,14 +98,21 @@ def test_every_document_is_in_the_navigation_and_the_search(site):
 
 def test_the_links_of_the_packaged_documents_resolve(tmp_path):
     run(ROOT / "deploy/packages/documents", tmp_path)
-    links = {(path, link) for path in tmp_path.rglob("*.md")
-             for link in re.findall(r'(?:\]\(|src=")([^)"#: ]+)[)"#]', path.read_text())}
+    links = {
+        (path, link)
+        for path in tmp_path.rglob("*.md")
+        for link in re.findall(r'(?:\]\(|src=")([^)"#: ]+)[)"#]', path.read_text())
+    }
     assert len(links) > 300 and [(path, link) for path, link in links if not (path.parent / link).exists()] == []
 
 
 def test_the_paths_that_code_and_messages_name_exist():
-    files = [path for folder in ("base", "cli", "client", "deploy", "node", "proto", "storage") for path in (ROOT / folder).rglob("*")
-             if path.is_file()]
+    files = [
+        path
+        for folder in ("base", "cli", "client", "deploy", "node", "proto", "storage")
+        for path in (ROOT / folder).rglob("*")
+        if path.is_file()
+    ]
     named = {name for path in files for name in re.findall(r"\bdocs/[\w/-]+\.md", path.read_text(errors="replace"))}
     assert_complete(named, {str(path.relative_to(ROOT)) for path in ROOT.glob("docs/**/*.md")}, 20)
 
@@ -118,7 +127,11 @@ def test_every_command_has_its_help(site):
         pending += [[*words, name] for name in re.findall(r"^  ([a-z-]+)", "".join(lists), re.M)]
         entry = entries[" ".join(["strongroom", *words]) if words else "Commands"]
         assert_complete(re.findall(r"^  (--[\w-]+)", text, re.M), re.findall(r"--[\w-]+", entry), 0)
-        assert_complete([f"{code}: {meaning}" for code, meaning in re.findall(r"^  (\d)  (.*)", text, re.M)], entry, 0 if words else 8)
+        assert_complete(
+            [f"{code}: {meaning}" for code, meaning in re.findall(r"^  (\d)  (.*)", text, re.M)],
+            entry,
+            0 if words else 8,
+        )
         count += 1
     assert count > 80 and "Exit codes" in entries["strongroomd"]
 
@@ -136,9 +149,14 @@ def test_every_configuration_key_has_an_entry(site):
         return reference(site, page).entries
 
     entries = entries_of("configuration", "node/config/schema.c", "config", 80)
-    assert entries["backup.targets.name"].startswith("text that must be 1 to 63") and "required; reloadable" in entries["backup.targets.name"]
+    assert (
+        entries["backup.targets.name"].startswith("text that must be 1 to 63")
+        and "required; reloadable" in entries["backup.targets.name"]
+    )
     entries = entries_of("policy", "storage/policy/keys.c", "policy", 55)
-    assert entries["storage.history_retention"].startswith("duration, 0 to 366d; default 30d; less weakens How much history")
+    assert entries["storage.history_retention"].startswith(
+        "duration, 0 to 366d; default 30d; less weakens How much history"
+    )
 
 
 def test_every_metric_has_an_entry(site, one_node):
@@ -147,27 +165,41 @@ def test_every_metric_has_an_entry(site, one_node):
     served = re.findall(r"^# TYPE (?:strongroom_)?(\S+)", page(one_node.nodes[0], "metrics"), re.M)
     assert_complete(served, entries, 100)
     # A node omits the metrics of features that it does not use. In the source, each name precedes its description.
-    defined = {name for path in (ROOT / "node/admin").glob("*.c")
-               for name in re.findall(r'"([a-z0-9_]+)",[\s\\]*"[A-Z0-9][^"]*\."', source(path))}
-    assert_complete(defined, {*entries, *(name.removeprefix("etcd_") for name in entries)}, 110)  # a macro adds that prefix
+    defined = {
+        name
+        for path in (ROOT / "node/admin").glob("*.c")
+        for name in re.findall(r'"([a-z0-9_]+)",[\s\\]*"[A-Z0-9][^"]*\."', source(path))
+    }
+    assert_complete(
+        defined, {*entries, *(name.removeprefix("etcd_") for name in entries)}, 110
+    )  # a macro adds that prefix
     assert "grpc_method" in entries["grpc_server_handled_total"]
     assert entries["backup_failures_total"].endswith("counter strongroom_backup_failures_total {target, type, reason}")
 
 
 def test_every_metric_has_a_use(site):
     """An alert, the dashboard, or an operator's guide must use it (decision 0165)."""
-    used = re.findall(r"strongroom_(\w+?)(?:_bucket)?\b", source("deploy/alerts.yaml") + source("deploy/dashboard.json"))
+    used = re.findall(
+        r"strongroom_(\w+?)(?:_bucket)?\b", source("deploy/alerts.yaml") + source("deploy/dashboard.json")
+    )
     used += [name for path in ROOT.glob("docs/operations/*.md") for name in re.findall(r"`(\w+)`", path.read_text())]
-    assert_complete(re.findall(r"(?:counter|gauge|histogram) strongroom_(\w+)", reference(site, "metrics").text), used, 80)
+    assert_complete(
+        re.findall(r"(?:counter|gauge|histogram) strongroom_(\w+)", reference(site, "metrics").text), used, 80
+    )
 
 
 def test_every_alert_error_limit_and_function_has_an_entry(site):
     assert_complete(re.findall(r"- alert: (\w+)", source("deploy/alerts.yaml")), reference(site, "alerts").entries, 50)
     errors = reference(site, "errors").entries
     rows = re.findall(r'X\(\w+,[\s\\]*(\w+),[\s\\]*\w+,[\s\\]*"(.+?)"\)', source("proto/api_error.h"))
-    assert len(rows) > 100 and [text for code, text in rows if text.replace("`", "").replace("\\", "") not in errors[code]] == []
+    assert (
+        len(rows) > 100
+        and [text for code, text in rows if text.replace("`", "").replace("\\", "") not in errors[code]] == []
+    )
     limits = reference(site, "limits").text
-    assert_complete(re.findall(r'#define (\w+) +[^ "]', source("proto/limits.h")), re.findall(r"(\w+) = \d", limits), 100)
+    assert_complete(
+        re.findall(r'#define (\w+) +[^ "]', source("proto/limits.h")), re.findall(r"(\w+) = \d", limits), 100
+    )
     assert "SR_KEY_BYTES_MAX = 32 KiB" in limits
     functions = ", ".join(reference(site, "library").entries).split(", ")
     assert_complete(source("client/lib/strongroom.symbols").split(), functions, 60)
@@ -184,17 +216,22 @@ def test_every_json_call_has_an_entry_and_the_openapi_document_can_be_downloaded
 
 def test_the_build_rejects_broken_links_and_unlisted_pages(tmp_path):
     shutil.copytree(ROOT / "docs/site", tmp_path / "docs/site")
-    (tmp_path / "README.md").write_text("# A\n\n[1](docs/b.md#b) [2](docs/b.md#c) [3](#d) [4](docs/e.c) [5](docs/b.md#generated)\n")
+    (tmp_path / "README.md").write_text(
+        "# A\n\n[1](docs/b.md#b) [2](docs/b.md#c) [3](#d) [4](docs/e.c) [5](docs/b.md#generated)\n"
+    )
     (tmp_path / "docs/b.md").write_text("# B\n")
     (tmp_path / "docs/unlisted.md").write_text("# C\n")
-    script = ("import pages, pathlib; root = pathlib.Path('../..').resolve(); "
-              "print(*pages.stage(root, ['README.md', 'docs/b.md'], {'docs/b.md': '## Generated'}, root / 'out'), sep='\\n')")
+    script = (
+        "import pages, pathlib; root = pathlib.Path('../..').resolve(); "
+        "print(*pages.stage(root, ['README.md', 'docs/b.md'], {'docs/b.md': '## Generated'}, root / 'out'), sep='\\n')"
+    )
     assert run("/usr/bin/python3", "-c", script, cwd=tmp_path / "docs/site").stdout.splitlines() == [
         "docs/unlisted.md: add it to the navigation in docs/site/mkdocs.yml",
         "README.md: broken link docs/b.md#c: docs/b.md has no such heading",
         "README.md: broken link #d: README.md has no such heading",
         "README.md: broken link docs/e.c: docs/e.c does not exist",
-        "README.md: broken link docs/b.md#generated: docs/b.md has no such heading"]
+        "README.md: broken link docs/b.md#generated: docs/b.md has no such heading",
+    ]
 
 
 def test_the_evidence_page_has_every_cited_test(site):
@@ -209,7 +246,7 @@ def test_the_lint_rejects_incomplete_evidence(tmp_path):
         "docs/security.md": "- **It holds,** always.\n- **Untested.**\n- A limit.\n",
         "docs/compliance.md": "- **Empty:** see `test_one`.\n",
         "docs/evidence.toml": 'security.it-holds = ["test_a.py::test_one", "test_a.py::test_two", "test_b.py"]\n'
-                              'security.removed = ["test_a.py"]\ncompliance.empty = []\n',
+        'security.removed = ["test_a.py"]\ncompliance.empty = []\n',
     }.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(text)
@@ -220,4 +257,5 @@ def test_the_lint_rejects_incomplete_evidence(tmp_path):
         "docs/security.md: the promise untested has no tests in docs/evidence.toml",
         "docs/compliance.md: the promise empty has no tests in docs/evidence.toml",
         "docs/compliance.md: move test_one to docs/evidence.toml",
-        "docs/evidence.toml: docs/security.md has no promise removed"]
+        "docs/evidence.toml: docs/security.md has no promise removed",
+    ]

@@ -8,8 +8,11 @@ from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 
 def metric(node, name):
-    return sum(float(line.rpartition(" ")[2]) for line in page(node, "metrics").splitlines()
-               if line.startswith(f"strongroom_{name} "))
+    return sum(
+        float(line.rpartition(" ")[2])
+        for line in page(node, "metrics").splitlines()
+        if line.startswith(f"strongroom_{name} ")
+    )
 
 
 def wait_durable(node):
@@ -20,6 +23,7 @@ def wait_durable(node):
 
 def wait_unready(node, *texts):
     """Waits until /readyz reports a reason that contains all texts. The node must never become ready."""
+
     def reports():
         node.cluster.check_alive()
         try:
@@ -28,6 +32,7 @@ def wait_unready(node, *texts):
             return False
         assert code == 503, f"{node.name} is ready"
         return all(text in page for text in texts)
+
     wait_for(reports, f"{node.name} to report {texts}")
     assert admin(node, "/livez")[0] == 200
     assert "strongroom_bootstrap_pending 1" in admin(node, "/metrics")[1]

@@ -8,8 +8,7 @@ from harness.cluster import LONG_TIMEOUT_S, ROOT
 
 
 def promtool(*words):
-    done = subprocess.run(["promtool", *words], capture_output=True, text=True, timeout=LONG_TIMEOUT_S,
-                          check=False)
+    done = subprocess.run(["promtool", *words], capture_output=True, text=True, timeout=LONG_TIMEOUT_S, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 
 

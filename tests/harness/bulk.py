@@ -21,8 +21,11 @@ def count_op():
 
 def first_op(target):
     """Returns a range request for the first key when all keys are sorted by target."""
-    return rpc_pb2.RequestOp(request_range=rpc_pb2.RangeRequest(
-        **EVERYTHING, limit=1, sort_order=rpc_pb2.RangeRequest.ASCEND, sort_target=target))
+    return rpc_pb2.RequestOp(
+        request_range=rpc_pb2.RangeRequest(
+            **EVERYTHING, limit=1, sort_order=rpc_pb2.RangeRequest.ASCEND, sort_target=target
+        )
+    )
 
 
 def load(kv):

@@ -23,8 +23,15 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("STRONGROOM_BUILD", ROOT / "build" / "release")).resolve()
 STRONGROOMD = BUILD / "node" / "strongroomd"
 STRONGROOM = BUILD / "cli" / "strongroom"
-UNSTABLE_KEYS = ("index_buffer_entries", "log_buffered_io", "log_segment_bytes", "max_db_bytes", "memtable_bytes", "memtable_entries",
-                 "sweep_min_subjects")
+UNSTABLE_KEYS = (
+    "index_buffer_entries",
+    "log_buffered_io",
+    "log_segment_bytes",
+    "max_db_bytes",
+    "memtable_bytes",
+    "memtable_entries",
+    "sweep_min_subjects",
+)
 
 # These only bound how long a failing test takes. A test has a deadline of its own only if that is its subject.
 WAIT_TIMEOUT_S = 60
@@ -93,8 +100,9 @@ class Pki:
         self.make("create-ca")
 
     def make(self, *words):
-        subprocess.run([STRONGROOM, "cert", words[0], "--dir", self.dir, *words[1:]],
-                       check=True, capture_output=True, text=True)
+        subprocess.run(
+            [STRONGROOM, "cert", words[0], "--dir", self.dir, *words[1:]], check=True, capture_output=True, text=True
+        )
 
     def node(self, name, address="127.0.0.1"):
         self.make("create-node", name, "--ip", address, "--dns", "localhost")
@@ -137,7 +145,7 @@ def to_yaml(value, indent=0):
     else:
         for item in value:
             if isinstance(item, dict):
-                lines.append(f"{pad}-" + to_yaml(item, indent + 1)[len(pad) + 1:])
+                lines.append(f"{pad}-" + to_yaml(item, indent + 1)[len(pad) + 1 :])
             else:
                 lines.append(f"{pad}- {item}")
     return "\n".join(lines)
@@ -147,7 +155,10 @@ def is_busy(pid, name):
     """Returns whether a thread with this name is running, or waits for a processor or for the disk."""
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
         for thread in os.listdir(f"/proc/{pid}/task"):
-            with contextlib.suppress(FileNotFoundError, ProcessLookupError), open(f"/proc/{pid}/task/{thread}/stat", "rb") as stat:
+            with (
+                contextlib.suppress(FileNotFoundError, ProcessLookupError),
+                open(f"/proc/{pid}/task/{thread}/stat", "rb") as stat,
+            ):
                 _, found, state = stat.read().partition(f"({name}) ".encode())
                 if found:
                     return state[:1] in (b"R", b"D")
@@ -203,9 +214,11 @@ class Node:
     def config(self):
         """Returns the settings of the node and those of the policy, in one dict."""
         pki = self.cluster.pki
-        tls = {"certificate": pki.path(f"{self.name}.crt"),
-               "private_key": pki.path(f"{self.name}.key"),
-               "ca": pki.path("ca.crt")}
+        tls = {
+            "certificate": pki.path(f"{self.name}.crt"),
+            "private_key": pki.path(f"{self.name}.key"),
+            "ca": pki.path("ca.crt"),
+        }
         master_key = self.master_key or {"file": self.master_key_path}
         # Tests fill logs and disks with repetitive values, and count on their size.
         storage = {"disk_reserve_bytes": 1 << 20, "compression_min_bytes": 0, **self.cluster.storage}
@@ -214,20 +227,28 @@ class Node:
             "name": self.name,
             "data_dir": self.data_dir,
             **self.cluster.top_level,
-            "encryption": nested({**{f"master_key.{key}": value for key, value in master_key.items()},
-                                  **(self.encryption or {})}),
+            "encryption": nested(
+                {**{f"master_key.{key}": value for key, value in master_key.items()}, **(self.encryption or {})}
+            ),
             "cluster": self.cluster_config(),
-            "client": {"listen": f"{self.address}:{self.client_port}", "tls": tls, "threads": 2,
-                       **self.cluster.client},
-            "peer": {"listen": f"{self.address}:{self.peer_port}", "tls": tls,
-                     **({"address_overrides": self.address_overrides} if self.address_overrides else {})},
-            "raft": {"election_timeout": f"{self.cluster.election_timeout_ms}ms",
-                     **{key: value for key, value in storage.items() if key.startswith("log_")}, **self.cluster.raft},
+            "client": {"listen": f"{self.address}:{self.client_port}", "tls": tls, "threads": 2, **self.cluster.client},
+            "peer": {
+                "listen": f"{self.address}:{self.peer_port}",
+                "tls": tls,
+                **({"address_overrides": self.address_overrides} if self.address_overrides else {}),
+            },
+            "raft": {
+                "election_timeout": f"{self.cluster.election_timeout_ms}ms",
+                **{key: value for key, value in storage.items() if key.startswith("log_")},
+                **self.cluster.raft,
+            },
             "admin": {"listen": f"127.0.0.1:{self.admin_port}"},
             "storage": {key: value for key, value in storage.items() if not key.startswith("log_")},
             **({"unstable": unstable} if unstable else {}),
-            "erasure": {**({"subjects": self.subjects} if self.subjects else {}),
-                        "grace_period": "7d" if self.grace_period_ms is None else f"{self.grace_period_ms}ms"},
+            "erasure": {
+                **({"subjects": self.subjects} if self.subjects else {}),
+                "grace_period": "7d" if self.grace_period_ms is None else f"{self.grace_period_ms}ms",
+            },
             **({"backup": self.backup} if self.backup else {}),
             **({"audit": self.audit} if self.audit else {}),
             **({"console": self.console} if self.console else {}),
@@ -242,9 +263,17 @@ class Node:
     def cluster_config(self):
         """Returns the cluster section: all initial members, or only this node and its join settings."""
         nodes = [self] if self.join else [node for node in self.cluster.nodes if not node.join]
-        members = [{"name": node.name, "zone": node.zone, "peer_address": node.peer_address,
-                    "client_urls": [node.endpoint], **({"region": node.region} if node.region else {}),
-                    **({"role": "standby"} if node.standby else {})} for node in nodes]
+        members = [
+            {
+                "name": node.name,
+                "zone": node.zone,
+                "peer_address": node.peer_address,
+                "client_urls": [node.endpoint],
+                **({"region": node.region} if node.region else {}),
+                **({"role": "standby"} if node.standby else {}),
+            }
+            for node in nodes
+        ]
         config = {"name": self.cluster.name, "members": members}
         if self.bootstrap_delay_ms is not None:
             config["bootstrap_delay"] = f"{self.bootstrap_delay_ms}ms"
@@ -267,7 +296,9 @@ class Node:
         if self.policy is not None and self.cluster.has_started:
             for name in {*self.policy, *new}:
                 if self.policy.get(name) != new.get(name):  # values are written as YAML, and may have its quotes
-                    self.cluster.policy_changes[name] = policy.parse(to_yaml({name: new[name]}))[name] if name in new else None
+                    self.cluster.policy_changes[name] = (
+                        policy.parse(to_yaml({name: new[name]}))[name] if name in new else None
+                    )
         self.policy = new
         self.policy_path.write_text(to_yaml(nested(new)) + "\n")
         self.config_path.write_text(to_yaml(own) + "\n")
@@ -279,8 +310,11 @@ class Node:
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 [*self.prefix, self.program or STRONGROOMD, "--config", self.config_path],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=stderr or log,
-                env={**os.environ, **self.environment})
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=stderr or log,
+                env={**os.environ, **self.environment},
+            )
 
     def kill(self):
         """kill -9"""
@@ -318,8 +352,12 @@ class Node:
 
     def run_once(self, *arguments, config=None):
         """Runs strongroomd in the foreground. It is expected to exit immediately."""
-        return subprocess.run([self.program or STRONGROOMD, "--config", config or self.config_path, *arguments],
-                              capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
+        return subprocess.run(
+            [self.program or STRONGROOMD, "--config", config or self.config_path, *arguments],
+            capture_output=True,
+            text=True,
+            timeout=WAIT_TIMEOUT_S,
+        )
 
     def channel(self, **options):
         return self.cluster.channel(self.client_port, host=self.address, **options)
@@ -328,8 +366,7 @@ class Node:
         """The Status of this node, or None."""
         with self.channel() as channel:
             try:
-                return rpc_pb2_grpc.MaintenanceStub(channel).Status(rpc_pb2.StatusRequest(),
-                                                                    timeout=timeout)
+                return rpc_pb2_grpc.MaintenanceStub(channel).Status(rpc_pb2.StatusRequest(), timeout=timeout)
             except grpc.RpcError:
                 return None
 
@@ -337,8 +374,11 @@ class Node:
         """The version of the policy that this node follows; 0 if it does not respond."""
         with self.channel(client=client) as channel:
             try:
-                return messages.PolicyGetResponse.FromString(channel.unary_unary("/strongroom.v1.Policy/Get")(
-                    messages.PolicyGetRequest(local=True).SerializeToString(), timeout=ATTEMPT_TIMEOUT_S)).active_version
+                return messages.PolicyGetResponse.FromString(
+                    channel.unary_unary("/strongroom.v1.Policy/Get")(
+                        messages.PolicyGetRequest(local=True).SerializeToString(), timeout=ATTEMPT_TIMEOUT_S
+                    )
+                ).active_version
             except grpc.RpcError:
                 return 0
 
@@ -350,15 +390,28 @@ class Cluster:
     With standbys, those nodes (self.primary) are in the region "primary". The standbys s1, s2, ... (self.secondary) are
     in the region "secondary" and the zones x, y, and z, which a network must then have too."""
 
-    def __init__(self, directory, size=0, name="test", election_timeout_ms=ELECTION_TIMEOUT_MS, storage=None,
-                 zones=None, network=None, auth=None, client=None, standbys=0):
+    def __init__(
+        self,
+        directory,
+        size=0,
+        name="test",
+        election_timeout_ms=ELECTION_TIMEOUT_MS,
+        storage=None,
+        zones=None,
+        network=None,
+        auth=None,
+        client=None,
+        standbys=0,
+    ):
         assert STRONGROOM.exists(), f"{STRONGROOM} is missing: build first, or set STRONGROOM_BUILD"
         self.top_level = {}  # settings outside the sections
         self.raft = {}
         self.has_started = False
         self.policy_changes = {}  # not applied yet, by dotted names; None: the default
         self.client = client or {}
-        self.storage = storage or {}  # keys of the storage section, UNSTABLE_KEYS, and the log_* keys of the raft section
+        self.storage = (
+            storage or {}
+        )  # keys of the storage section, UNSTABLE_KEYS, and the log_* keys of the raft section
         self.auth = auth or {}
         self.network = network
         self.dir = pathlib.Path(directory)
@@ -430,11 +483,19 @@ class Cluster:
         client = client or self.caller
         pki = pki or self.pki
         credentials = grpc.ssl_channel_credentials(
-            pki.read("ca.crt"), pki.read(f"{client}.key"), pki.read(f"{client}.crt"))
-        return grpc.secure_channel(f"ipv4:{host}:{port}", credentials, options=[
-            ("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1),
-            ("grpc.use_local_subchannel_pool", 1), ("grpc.initial_reconnect_backoff_ms", 50),
-            ("grpc.max_reconnect_backoff_ms", 200)])
+            pki.read("ca.crt"), pki.read(f"{client}.key"), pki.read(f"{client}.crt")
+        )
+        return grpc.secure_channel(
+            f"ipv4:{host}:{port}",
+            credentials,
+            options=[
+                ("grpc.max_receive_message_length", -1),
+                ("grpc.max_send_message_length", -1),
+                ("grpc.use_local_subchannel_pool", 1),
+                ("grpc.initial_reconnect_backoff_ms", 50),
+                ("grpc.max_reconnect_backoff_ms", 200),
+            ],
+        )
 
     def leader(self):
         """Returns the leader if all running nodes agree on it, otherwise None."""
@@ -466,7 +527,9 @@ class Cluster:
         """Whether the node is a standby, according to its own membership. False while it does not respond."""
         if not node.region:
             return False
-        members = json.loads(self.strongroom("member", "list", "--json", nodes=[node], check=False).stdout or "{}").get("members", [])
+        members = json.loads(self.strongroom("member", "list", "--json", nodes=[node], check=False).stdout or "{}").get(
+            "members", []
+        )
         return any(member["name"] == node.name and member.get("role") == "standby" for member in members)
 
     def wait_ready(self):
@@ -476,8 +539,10 @@ class Cluster:
         self.apply_policy()
         for node in self.nodes:
             if node.is_running():
-                wait_for(lambda node=node: readiness.missing(node, ATTEMPT_TIMEOUT_S) is None,
-                         lambda node=node: f"{node.name} to have {readiness.missing(node, ATTEMPT_TIMEOUT_S)}")
+                wait_for(
+                    lambda node=node: readiness.missing(node, ATTEMPT_TIMEOUT_S) is None,
+                    lambda node=node: f"{node.name} to have {readiness.missing(node, ATTEMPT_TIMEOUT_S)}",
+                )
         return leader
 
     def administrators(self):
@@ -508,18 +573,24 @@ class Cluster:
         path = self.dir / "applied.yaml"
         path.write_text(json.dumps(wanted, default=str))
         result = json.loads(self.change_access("policy", "apply", path, "--json", nodes=nodes, client=client).stdout)
-        second = next((name for name in self.administrators() if name != client), None) if "pending_id" in result else None
+        second = (
+            next((name for name in self.administrators() if name != client), None) if "pending_id" in result else None
+        )
         if "pending_id" in result:
             result["version"] += 1  # when the grace period ends
         if second is not None:
-            done = self.change_access("pending", "confirm", str(result["pending_id"]), "--json", nodes=nodes, client=second, check=False)
+            done = self.change_access(
+                "pending", "confirm", str(result["pending_id"]), "--json", nodes=nodes, client=second, check=False
+            )
             is_confirmed = done.returncode == 0 or is_unwitnessed(done)
             assert is_confirmed or "no such action is pending" in done.stderr, done.stderr  # a short one can end first
             result = json.loads(done.stdout) if is_confirmed else result
         if "cluster.administrators" in changes:
             client = next(self.administrators(), None)
         for node in nodes if client else []:
-            wait_for(lambda node=node: node.policy_version(client) >= result["version"], f"{node.name} to follow the policy")
+            wait_for(
+                lambda node=node: node.policy_version(client) >= result["version"], f"{node.name} to follow the policy"
+            )
 
     def followers(self):
         leader = self.wait_leader()
@@ -532,13 +603,30 @@ class Cluster:
 
     def etcdctl_command(self, *arguments, nodes=None, timeout=WAIT_TIMEOUT_S):
         """timeout, in seconds, replaces etcdctl's default deadlines of 2 s to log in and 5 s for the request."""
-        return ["etcdctl", "--endpoints", self.endpoints(nodes), f"--dial-timeout={timeout}s", f"--command-timeout={timeout}s",
-                "--cacert", self.pki.path("ca.crt"), "--cert", self.pki.path(f"{self.caller}.crt"),
-                "--key", self.pki.path(f"{self.caller}.key"), *arguments]
+        return [
+            "etcdctl",
+            "--endpoints",
+            self.endpoints(nodes),
+            f"--dial-timeout={timeout}s",
+            f"--command-timeout={timeout}s",
+            "--cacert",
+            self.pki.path("ca.crt"),
+            "--cert",
+            self.pki.path(f"{self.caller}.crt"),
+            "--key",
+            self.pki.path(f"{self.caller}.key"),
+            *arguments,
+        ]
 
     def etcdctl(self, *arguments, nodes=None, check=True, stdin="", timeout=WAIT_TIMEOUT_S):
-        result = subprocess.run(self.etcdctl_command(*arguments, nodes=nodes, timeout=timeout), input=stdin,
-                                capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S, check=False)
+        result = subprocess.run(
+            self.etcdctl_command(*arguments, nodes=nodes, timeout=timeout),
+            input=stdin,
+            capture_output=True,
+            text=True,
+            timeout=2 * WAIT_TIMEOUT_S,
+            check=False,
+        )
         if nodes is None and "call a voter" in result.stderr:  # etcdctl has picked a standby
             voters = [node for node in self.nodes if node.is_running() and not self.is_standby(node)]
             return self.etcdctl(*arguments, nodes=voters, check=check, stdin=stdin, timeout=timeout)
@@ -563,20 +651,27 @@ class Cluster:
 
     def environment(self, nodes=None, client="app"):
         """Returns the environment for strongroom's network commands and the runbooks."""
-        return {**os.environ,
-                "PATH": f"{STRONGROOM.parent}:{STRONGROOMD.parent}:{os.environ['PATH']}",
-                "STRONGROOM_PROFILES": self.pki.path("no-profiles"),
-                "STRONGROOM_ENDPOINTS": self.endpoints(nodes),
-                "STRONGROOM_CACERT": self.pki.path("ca.crt"),
-                "STRONGROOM_CERT": self.pki.path(f"{client}.crt"),
-                "STRONGROOM_KEY": self.pki.path(f"{client}.key")}
+        return {
+            **os.environ,
+            "PATH": f"{STRONGROOM.parent}:{STRONGROOMD.parent}:{os.environ['PATH']}",
+            "STRONGROOM_PROFILES": self.pki.path("no-profiles"),
+            "STRONGROOM_ENDPOINTS": self.endpoints(nodes),
+            "STRONGROOM_CACERT": self.pki.path("ca.crt"),
+            "STRONGROOM_CERT": self.pki.path(f"{client}.crt"),
+            "STRONGROOM_KEY": self.pki.path(f"{client}.key"),
+        }
 
     def strongroom(self, *arguments, nodes=None, check=True, client="app", env=None):
         """A successful `cluster reload` also applies the changes of the policy."""
         try:
-            result = subprocess.run([STRONGROOM, *arguments], capture_output=True, text=True,
-                                    timeout=WAIT_TIMEOUT_S, check=False,
-                                    env={**self.environment(nodes, client), **(env or {})})
+            result = subprocess.run(
+                [STRONGROOM, *arguments],
+                capture_output=True,
+                text=True,
+                timeout=WAIT_TIMEOUT_S,
+                check=False,
+                env={**self.environment(nodes, client), **(env or {})},
+            )
         except subprocess.TimeoutExpired:
             self.check_alive()  # the likely cause
             raise
@@ -607,32 +702,42 @@ class Cluster:
 
     def findings(self, nodes=None):
         """Returns the findings of `strongroom status` by (name, subject)."""
-        return {(one["name"], one["subject"]): one for one in json.loads(self.status("--json", nodes=nodes))["findings"]}
+        return {
+            (one["name"], one["subject"]): one for one in json.loads(self.status("--json", nodes=nodes))["findings"]
+        }
 
     def wait_revoked(self):
         """Waits until the cluster has recorded the entries of all revocation lists that the nodes have loaded."""
-        wait_for(lambda: all(name != "revocation_local" for name, _ in self.findings()), "the revocations to be recorded")
+        wait_for(
+            lambda: all(name != "revocation_local" for name, _ in self.findings()), "the revocations to be recorded"
+        )
 
     def wait_caught_up(self):
         """Waits until the leader reports that every member is up and has caught up."""
+
         def caught_up():
             status = self.members()
-            return status["epoch"] and all(member["up"] and member["caught_up"]
-                                           for member in status["members"].values())
+            return status["epoch"] and all(
+                member["up"] and member["caught_up"] for member in status["members"].values()
+            )
+
         wait_for(caught_up, "all members to be caught up")
 
     def wait_member(self, name, **fields):
         """Waits until the member has these values in `strongroom member list`, and returns all its fields."""
+
         def matching():
             member = self.members()["members"].get(name, {})  # a lagging node may not list it yet
             return fields.items() <= member.items() and member
+
         return wait_for(matching, f"{name} to have {fields}")
 
     def check_alive(self):
         """Asserts that no started node has exited unexpectedly."""
         for node in self.nodes:
             assert node.process is None or node.is_running(), (
-                f"{node.name} exited with {node.process.returncode}: {last_line(node.log())}\n{node.log()}")
+                f"{node.name} exited with {node.process.returncode}: {last_line(node.log())}\n{node.log()}"
+            )
 
     def still_serves(self):
         """Asserts that a write through each running node can be read from all of them, except for standbys."""

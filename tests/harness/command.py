@@ -10,7 +10,7 @@ import termios
 
 import pytest
 
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster
 
 
 def becomes_readable(file):
@@ -26,8 +26,14 @@ class Terminal:
     def __init__(self, argv, env, cwd=None):
         self.fd, theirs = os.openpty()
         termios.tcsetwinsize(self.fd, (50, 200))
-        self.process = subprocess.Popen(["setsid", "--ctty", "env", "--default-signal", *argv],
-                                        stdin=theirs, stdout=theirs, stderr=theirs, env=env, cwd=cwd)
+        self.process = subprocess.Popen(
+            ["setsid", "--ctty", "env", "--default-signal", *argv],
+            stdin=theirs,
+            stdout=theirs,
+            stderr=theirs,
+            env=env,
+            cwd=cwd,
+        )
         os.close(theirs)
         self.shown = b""
         self.seen = 0
@@ -75,8 +81,15 @@ class Command:
         return {name: value for name, value in env.items() if value is not None}
 
     def run(self, words, code, stdin, env):
-        result = subprocess.run([STRONGROOM, *words], input=stdin, capture_output=True, check=False,
-                                env=self.environment(env), timeout=WAIT_TIMEOUT_S, start_new_session=True)
+        result = subprocess.run(
+            [STRONGROOM, *words],
+            input=stdin,
+            capture_output=True,
+            check=False,
+            env=self.environment(env),
+            timeout=WAIT_TIMEOUT_S,
+            start_new_session=True,
+        )
         assert result.returncode == code, result.stderr
         return result
 
@@ -94,8 +107,14 @@ class Command:
 
     @contextlib.contextmanager
     def start(self, *words):
-        with subprocess.Popen([STRONGROOM, *words], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                              stderr=subprocess.PIPE, bufsize=0, env=self.environment({})) as process:
+        with subprocess.Popen(
+            [STRONGROOM, *words],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            bufsize=0,
+            env=self.environment({}),
+        ) as process:
             try:
                 yield process
             finally:

@@ -18,8 +18,15 @@ def checks(cluster):
 
 def unflushed_entries(node):
     """Returns the number of entries that a stopped node has in its log, but not in its database."""
-    report = node.cluster.strongroom("cluster", "recover", "--report", "--config", node.config_path,
-                                     "--from-dir", f"{node.data_dir}={node.master_key_path}").stdout
+    report = node.cluster.strongroom(
+        "cluster",
+        "recover",
+        "--report",
+        "--config",
+        node.config_path,
+        "--from-dir",
+        f"{node.data_dir}={node.master_key_path}",
+    ).stdout
     log, state = (int(re.search(rf"{part} +up to entry (\d+)", report)[1]) for part in ("log", "state"))
     return log - state
 
@@ -47,21 +54,27 @@ def lose_entries(checked, node):
     wait_for(lambda: metric(node, "durable_index") >= 10, "the initial entries to be durable")
     kill_with_unflushed_entries(checked, node, 2)
     for _ in range(2):
-        subprocess.run([BUILD / "tests" / "harness" / "programs" / "lose_entry", node.config_path, term],
-                       check=True, capture_output=True)
+        subprocess.run(
+            [BUILD / "tests" / "harness" / "programs" / "lose_entry", node.config_path, term],
+            check=True,
+            capture_output=True,
+        )
 
 
 def everything(node):
     """Returns the node's revision and all its records, from a serializable read."""
     with node.channel() as channel:
         response = rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=b"\0", range_end=b"\0", serializable=True), timeout=WAIT_TIMEOUT_S)
+            rpc_pb2.RangeRequest(key=b"\0", range_end=b"\0", serializable=True), timeout=WAIT_TIMEOUT_S
+        )
     return response.header.revision, [
-        (kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version) for kv in response.kvs]
+        (kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version) for kv in response.kvs
+    ]
 
 
 def wait_everything(node):
     """Like everything(), but waits for a node that is restarting, as it does to install a snapshot."""
+
     def read():
         try:
             return everything(node)
@@ -69,12 +82,15 @@ def wait_everything(node):
             if error.code() != grpc.StatusCode.UNAVAILABLE:
                 raise
             return None
+
     return wait_for(read, f"{node.name} to serve a read")
 
 
 def wait_equal(nodes):
     """Waits until all nodes have the same records, including revisions and versions."""
+
     def equal():
         states = [wait_everything(node) for node in nodes]
         return all(state == states[0] for state in states)
+
     wait_for(equal, "all nodes to have the same records")

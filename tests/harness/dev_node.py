@@ -14,18 +14,27 @@ from harness.runner.report import reason_in
 
 def run(*command, code=0, env=None, **options):
     """Runs a command and expects this exit code. env is added to os.environ."""
-    done = subprocess.run(command, capture_output=True, text=True, timeout=LONG_TIMEOUT_S, check=False,
-                          env={**os.environ, **(env or {})}, **options)
-    assert done.returncode == code, (f"exit code {done.returncode}: {reason_in(done.stdout + done.stderr)}\n"
-                                     f"{command}\n{done.stdout}{done.stderr}")
+    done = subprocess.run(
+        command,
+        capture_output=True,
+        text=True,
+        timeout=LONG_TIMEOUT_S,
+        check=False,
+        env={**os.environ, **(env or {})},
+        **options,
+    )
+    assert done.returncode == code, (
+        f"exit code {done.returncode}: {reason_in(done.stdout + done.stderr)}\n{command}\n{done.stdout}{done.stderr}"
+    )
     return done
 
 
 @contextlib.contextmanager
 def running(*command, env=None, limit_s=WAIT_TIMEOUT_S):
     """Yields a process in its own session. It is killed after limit_s, so that no read blocks forever."""
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, start_new_session=True,
-                          env={**os.environ, **(env or {})}) as process:
+    with subprocess.Popen(
+        command, stdout=subprocess.PIPE, text=True, start_new_session=True, env={**os.environ, **(env or {})}
+    ) as process:
         limit = threading.Timer(limit_s, process.kill)
         limit.start()
         try:
@@ -38,8 +47,9 @@ def running(*command, env=None, limit_s=WAIT_TIMEOUT_S):
 @contextlib.contextmanager
 def dev_node(directory, port=0, *words, **options):
     """Yields the process and the JSON that it printed at startup."""
-    with running(STRONGROOM, "dev", "--port", str(port), "-o", "json", *words, env={"TMPDIR": directory},
-                 **options) as process:
+    with running(
+        STRONGROOM, "dev", "--port", str(port), "-o", "json", *words, env={"TMPDIR": directory}, **options
+    ) as process:
         yield process, json.loads(process.stdout.readline())
 
 

@@ -14,8 +14,10 @@ def _rows():
     """Returns (codes, texts, whether the request took effect) for each row of the table, in order."""
     section = DOCUMENT.read_text().split("\n## With etcd's clients\n")[1]
     lines = [line.strip("|").split("|") for line in section.splitlines() if line.startswith("| `")]
-    return [(set(re.findall(r"`(\w+)`", what)), re.findall(r'"([^"]+)"', what), happened.strip())
-            for what, happened, *_ in lines]
+    return [
+        (set(re.findall(r"`(\w+)`", what)), re.findall(r'"([^"]+)"', what), happened.strip())
+        for what, happened, *_ in lines
+    ]
 
 
 ROWS = _rows()
@@ -23,8 +25,14 @@ ROWS = _rows()
 
 def did_it_happen(code, text):
     """Returns "yes", "no", or "unknown" according to the table, or None if it does not list the error."""
-    return next((happened for codes, texts, happened in ROWS
-                 if code in codes and (not texts or any(part in text for part in texts))), None)
+    return next(
+        (
+            happened
+            for codes, texts, happened in ROWS
+            if code in codes and (not texts or any(part in text for part in texts))
+        ),
+        None,
+    )
 
 
 def info_of(error):
@@ -42,8 +50,12 @@ def info_of(error):
 
 def abort(context, code, text, reason, **metadata):
     """Fails a call of a fake server as a node would."""
-    info = messages.ErrorInfo(reason=reason, domain="strongroom", metadata=[{"key": key, "value": value} for key, value in metadata.items()])
-    status = messages.ErrorStatus(code=code.value[0], message=text, details=[{"type_url": INFO_TYPE, "value": info.SerializeToString()}])
+    info = messages.ErrorInfo(
+        reason=reason, domain="strongroom", metadata=[{"key": key, "value": value} for key, value in metadata.items()]
+    )
+    status = messages.ErrorStatus(
+        code=code.value[0], message=text, details=[{"type_url": INFO_TYPE, "value": info.SerializeToString()}]
+    )
     context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString())])
     context.abort(code, text)
 

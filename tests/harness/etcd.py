@@ -17,14 +17,34 @@ class Etcd:
         client, peer = (f"http://127.0.0.1:{port}" for port in (self.port, free_port()))
         with open(f"{directory}.log", "ab") as log:
             self.process = subprocess.Popen(
-                [program, "--name", "e1", "--data-dir", directory,
-                 "--listen-client-urls", f"{client},{also_at}" if also_at else client,
-                 "--advertise-client-urls", client, "--listen-peer-urls", peer,
-                 "--initial-advertise-peer-urls", peer, "--initial-cluster", f"e1={peer}",
-                 "--log-level", "error", *arguments],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        self.channel = grpc.insecure_channel(f"127.0.0.1:{self.port}", options=[
-            ("grpc.max_receive_message_length", -1), ("grpc.initial_reconnect_backoff_ms", 50)])
+                [
+                    program,
+                    "--name",
+                    "e1",
+                    "--data-dir",
+                    directory,
+                    "--listen-client-urls",
+                    f"{client},{also_at}" if also_at else client,
+                    "--advertise-client-urls",
+                    client,
+                    "--listen-peer-urls",
+                    peer,
+                    "--initial-advertise-peer-urls",
+                    peer,
+                    "--initial-cluster",
+                    f"e1={peer}",
+                    "--log-level",
+                    "error",
+                    *arguments,
+                ],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
+        self.channel = grpc.insecure_channel(
+            f"127.0.0.1:{self.port}",
+            options=[("grpc.max_receive_message_length", -1), ("grpc.initial_reconnect_backoff_ms", 50)],
+        )
         wait_for(self.serves, "etcd to serve")
 
     def __enter__(self):
@@ -48,7 +68,12 @@ class Etcd:
 
 def etcdctl(*arguments):
     """Runs etcdctl without TLS options, for a plaintext server or an offline command."""
-    result = subprocess.run(["etcdctl", f"--dial-timeout={WAIT_TIMEOUT_S}s", f"--command-timeout={WAIT_TIMEOUT_S}s", *arguments],
-                            capture_output=True, text=True, check=False, timeout=2 * WAIT_TIMEOUT_S)
+    result = subprocess.run(
+        ["etcdctl", f"--dial-timeout={WAIT_TIMEOUT_S}s", f"--command-timeout={WAIT_TIMEOUT_S}s", *arguments],
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=2 * WAIT_TIMEOUT_S,
+    )
     assert result.returncode == 0, f"etcdctl {arguments}: {result.stderr}"
     return result.stdout

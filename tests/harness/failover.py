@@ -29,8 +29,18 @@ def promote(cluster, *options, nodes=None, client="failover", loss=None):
         options += second_certificate(cluster)
 
     def run(*more, check=True):
-        return cluster.strongroom("cluster", "promote", "--json", "--wait-timeout", str(WAIT_TIMEOUT_S - 5), *options, *more,
-                                  nodes=nodes or cluster.secondary, client=client, check=check)
+        return cluster.strongroom(
+            "cluster",
+            "promote",
+            "--json",
+            "--wait-timeout",
+            str(WAIT_TIMEOUT_S - 5),
+            *options,
+            *more,
+            nodes=nodes or cluster.secondary,
+            client=client,
+            check=check,
+        )
 
     done = run("--accept", digest_of(run(check=False), loss)) if loss else run()
     return json.loads(done.stdout.splitlines()[-1])
@@ -38,8 +48,9 @@ def promote(cluster, *options, nodes=None, client="failover", loss=None):
 
 def rejected_promotion(cluster, *options, nodes=None, client="failover"):
     """Returns the error of a promotion that must fail."""
-    done = cluster.strongroom("cluster", "promote", *options, nodes=nodes or cluster.secondary, client=client,
-                              check=False)
+    done = cluster.strongroom(
+        "cluster", "promote", *options, nodes=nodes or cluster.secondary, client=client, check=False
+    )
     assert done.returncode == 1, done.stdout + done.stderr
     return done.stderr
 
@@ -48,8 +59,11 @@ def step(node, method, timeout=WAIT_TIMEOUT_S, **fields):
     """Calls one method of strongroom.v1.Failover, and returns the node's status."""
     request = getattr(messages, "FailoverStatusRequest" if method == "Status" else "FailoverRequest")(**fields)
     with node.channel(client="failover") as channel:
-        call = channel.unary_unary(f"/strongroom.v1.Failover/{method}", type(request).SerializeToString,
-                                   messages.FailoverStatusResponse.FromString)
+        call = channel.unary_unary(
+            f"/strongroom.v1.Failover/{method}",
+            type(request).SerializeToString,
+            messages.FailoverStatusResponse.FromString,
+        )
         return call(request, timeout=timeout)
 
 
@@ -69,10 +83,15 @@ def wait_leaderless(nodes):
 def sign(pki, name, kind, cluster_id, message, member_id=0):
     """Returns a Signature by the client certificate name, as node/failover/statement.c defines it."""
     text = b"strongroom failover\0" + struct.pack(">BQQ", kind, cluster_id, member_id) + message.SerializeToString()
-    value = subprocess.run(["openssl", "dgst", "-sha256", "-sign", pki.path(f"{name}.key")],
-                           input=hashlib.sha256(text).digest(), capture_output=True, check=True).stdout
-    return messages.Signature(name=name, value=value,
-                              certificates=ssl.PEM_cert_to_DER_cert(pki.read(f"{name}.crt").decode()))
+    value = subprocess.run(
+        ["openssl", "dgst", "-sha256", "-sign", pki.path(f"{name}.key")],
+        input=hashlib.sha256(text).digest(),
+        capture_output=True,
+        check=True,
+    ).stdout
+    return messages.Signature(
+        name=name, value=value, certificates=ssl.PEM_cert_to_DER_cert(pki.read(f"{name}.crt").decode())
+    )
 
 
 def signed(pki, decision, kind, name="failover"):
@@ -89,22 +108,36 @@ def sign_status(pki, status, name):
     status.signature.CopyFrom(sign(pki, name, STATUS, status.header.cluster_id, covered, status.header.member_id))
 
 
-def new_decision(voters, cluster_id=0x5eed):
+def new_decision(voters, cluster_id=0x5EED):
     """Returns an unsigned decision with the first of voters as its source."""
     source = step(voters[0], "Status")
     return messages.Promotion(
-        from_cluster_id=source.header.cluster_id, cluster_id=cluster_id, region=voters[0].region, decided_by="failover",
-        term=source.term + 1_000_000, last_index=source.last_index, last_term=source.last_term,
-        committed_index=source.applied_index, committed_revision=source.revision,
-        store_id=source.store_id, generation_number=source.generation_number + 1, started_ms=STARTED_MS,
-        committed_audit_entry=source.audit_entry, voters=[node.status().header.member_id for node in voters])
+        from_cluster_id=source.header.cluster_id,
+        cluster_id=cluster_id,
+        region=voters[0].region,
+        decided_by="failover",
+        term=source.term + 1_000_000,
+        last_index=source.last_index,
+        last_term=source.last_term,
+        committed_index=source.applied_index,
+        committed_revision=source.revision,
+        store_id=source.store_id,
+        generation_number=source.generation_number + 1,
+        started_ms=STARTED_MS,
+        committed_audit_entry=source.audit_entry,
+        voters=[node.status().header.member_id for node in voters],
+    )
 
 
 def call(node, method, decision, statuses=None, approver=None, timeout=WAIT_TIMEOUT_S, **fields):
     """Makes one call of the command. By default, it is in round 1, with the statuses of all running standbys."""
     pki = node.cluster.pki
-    fields = {"cluster_id": decision.from_cluster_id, "round": 1, **fields,
-              "decision": signed(pki, decision, DECISION if method == "Promote" else PROPOSAL)}
+    fields = {
+        "cluster_id": decision.from_cluster_id,
+        "round": 1,
+        **fields,
+        "decision": signed(pki, decision, DECISION if method == "Promote" else PROPOSAL),
+    }
     if approver:
         fields["approval"] = sign(pki, approver, APPROVAL, decision.from_cluster_id, messages.FailoverRequest(**fields))
     statuses = statuses or [step(one, "Status") for one in node.cluster.secondary if one.is_running()]
@@ -120,10 +153,15 @@ def replicate(cluster, nodes=None):
 
 
 def export_lost(cluster, node, *options):
-    done = cluster.strongroom("node", "export-lost", "--config", node.config_path, *options, client="failover",
-                              nodes=cluster.secondary)
+    done = cluster.strongroom(
+        "node", "export-lost", "--config", node.config_path, *options, client="failover", nodes=cluster.secondary
+    )
     return [json.loads(line) for line in done.stdout.splitlines()]
 
 
 def writes(lines):
-    return [(line["type"], line["key"], line.get("value")) for line in lines if line["type"] != "audit" and line["key"] != "letter"]
+    return [
+        (line["type"], line["key"], line.get("value"))
+        for line in lines
+        if line["type"] != "audit" and line["key"] != "letter"
+    ]

@@ -9,7 +9,7 @@ from harness.runner import environment
 
 environment.isolate()
 
-from harness.cluster import Cluster  # noqa: E402
+from harness.cluster import Cluster
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -4,8 +4,7 @@
 import struct
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = \
-    0, 1, 3, 4, 6, 7, 8, 9
+DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = 0, 1, 3, 4, 6, 7, 8, 9
 END_STREAM, END_HEADERS = 1, 4
 INITIAL_WINDOW_SIZE = 4
 
@@ -25,16 +24,23 @@ def field(name, value):
 
 def request(path):
     """The header block of a gRPC call."""
-    return b"".join(field(name, value) for name, value in (
-        (b":method", b"POST"), (b":scheme", b"https"), (b":path", path), (b":authority", b"x"),
-        (b"content-type", b"application/grpc"), (b"te", b"trailers")))
+    return b"".join(
+        field(name, value)
+        for name, value in (
+            (b":method", b"POST"),
+            (b":scheme", b"https"),
+            (b":path", path),
+            (b":authority", b"x"),
+            (b"content-type", b"application/grpc"),
+            (b"te", b"trailers"),
+        )
+    )
 
 
 def call(stream, path, message):
     """A whole unary call."""
     body = b"\0" + struct.pack(">I", len(message)) + message
-    return (frame(HEADERS, END_HEADERS, stream, request(path)) +
-            frame(DATA, END_STREAM, stream, body))
+    return frame(HEADERS, END_HEADERS, stream, request(path)) + frame(DATA, END_STREAM, stream, body)
 
 
 def frames(data):
@@ -44,8 +50,8 @@ def frames(data):
         kind, flags, stream = struct.unpack(">BBI", data[3:9])
         if len(data) < 9 + size:
             return
-        yield kind, flags, stream, data[9:9 + size]
-        data = data[9 + size:]
+        yield kind, flags, stream, data[9 : 9 + size]
+        data = data[9 + size :]
 
 
 def receive(stream):
@@ -54,6 +60,6 @@ def receive(stream):
     while more := stream.recv(65536):
         data += more
         for found in frames(data):
-            data = data[9 + len(found[3]):]
+            data = data[9 + len(found[3]) :]
             yield found
     raise ConnectionError("the node closed the connection")

@@ -10,7 +10,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, STRONGROOMD, free_port, wait_for
+from harness.cluster import STRONGROOM, STRONGROOMD, WAIT_TIMEOUT_S, free_port, wait_for
 
 NODES = [f"--node=n{i},z{i},127.0.0.{i}" for i in (1, 2, 3)]
 
@@ -64,8 +64,14 @@ class Initialized:
 
     def call(self, stem, *words, **settings):
         endpoints = ",".join(f"127.0.0.{i}:{self.ports['2379']}" for i in (1, 2, 3))
-        settings.update(ENDPOINTS=endpoints, CACERT="r/operator/ca.crt", CERT=f"{stem}.crt", KEY=f"{stem}.key",
-                        TIMEOUT=str(WAIT_TIMEOUT_S), PROFILE="")
+        settings.update(
+            ENDPOINTS=endpoints,
+            CACERT="r/operator/ca.crt",
+            CERT=f"{stem}.crt",
+            KEY=f"{stem}.key",
+            TIMEOUT=str(WAIT_TIMEOUT_S),
+            PROFILE="",
+        )
         return run(*words, env={**os.environ, **{f"STRONGROOM_{name}": value for name, value in settings.items()}})
 
     def root(self, *words, **settings):

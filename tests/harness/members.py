@@ -30,23 +30,31 @@ def epoch(cluster):
 
 
 def add_learner(cluster):
-    return cluster.etcdctl("member", "add", "n9", "--peer-urls=https://127.0.0.1:9", "--learner",
-                           check=False)
+    return cluster.etcdctl("member", "add", "n9", "--peer-urls=https://127.0.0.1:9", "--learner", check=False)
 
 
 def etcdctl_add(cluster, node, *options):
     """Adds the node as a member with etcdctl, and returns its ID."""
-    output = cluster.etcdctl("member", "add", node.name,
-                             f"--peer-urls=https://{node.peer_address}", *options).stdout
+    output = cluster.etcdctl("member", "add", node.name, f"--peer-urls=https://{node.peer_address}", *options).stdout
     return re.search(r"Member +([0-9a-f]+) added to cluster", output).group(1).zfill(16)  # etcdctl omits leading zeros
 
 
 def add(cluster, node, *options):
     """Adds the node as a member with strongroom."""
-    return cluster.strongroom("member", "add", node.name, "--zone", node.zone, "--peer-address",
-                              node.peer_address, "--client-url", node.endpoint,
-                              *(["--region", node.region] if node.region else []),
-                              *(["--standby"] if node.standby else []), *options)
+    return cluster.strongroom(
+        "member",
+        "add",
+        node.name,
+        "--zone",
+        node.zone,
+        "--peer-address",
+        node.peer_address,
+        "--client-url",
+        node.endpoint,
+        *(["--region", node.region] if node.region else []),
+        *(["--standby"] if node.standby else []),
+        *options,
+    )
 
 
 def join_standby(cluster, name, zone):

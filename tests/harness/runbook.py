@@ -4,7 +4,7 @@
 import re
 import subprocess
 
-from harness.cluster import WAIT_TIMEOUT_S, ROOT
+from harness.cluster import ROOT, WAIT_TIMEOUT_S
 
 SYSTEMCTL = re.compile(r"systemctl (start|stop) strongroom")
 
@@ -13,7 +13,7 @@ def blocks_of(path, language):
     """Returns the file's fenced code blocks in that language, in order."""
     found = re.findall(rf"^( *)```{language}\n(.*?)^ *```$", path.read_text(), re.M | re.S)
     assert found, f"{path} has no block of {language}"
-    return ["\n".join(line[len(indent):] for line in body.splitlines()) for indent, body in found]
+    return ["\n".join(line[len(indent) :] for line in body.splitlines()) for indent, body in found]
 
 
 def blocks(name):
@@ -41,9 +41,14 @@ class Runbook:
             node.wait_exit()  # it has already exited
 
     def shell(self, script):
-        result = subprocess.run(["bash", "-euo", "pipefail", "-c", script], check=False,
-                                capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S,
-                                env={**self.cluster.environment(), **self.variables})
+        result = subprocess.run(
+            ["bash", "-euo", "pipefail", "-c", script],
+            check=False,
+            capture_output=True,
+            text=True,
+            timeout=2 * WAIT_TIMEOUT_S,
+            env={**self.cluster.environment(), **self.variables},
+        )
         self.output += result.stdout
         assert result.returncode == 0, f"{self.name}: {script}\n{result.stdout}{result.stderr}"
 

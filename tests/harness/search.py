@@ -70,6 +70,7 @@ def in_memory(pid, needles):
 
 # ---- The keys of a node ----
 
+
 def hkdf(key, label, salt=b""):
     return hmac.digest(hmac.digest(salt, key, "sha256"), label.encode() + b"\1", "sha256")
 

@@ -12,8 +12,7 @@ VALUE_BYTES = 300_000
 # Enough to exceed the roughly 16 MiB that the leader keeps in memory for lagging followers.
 VALUES = 110
 # The smallest possible log and buffers. Writing a megabyte takes at least a quarter of a second.
-STORAGE = {"log_segment_bytes": 65536, "log_retention_bytes": 0, "memtable_entries": 32,
-           "index_buffer_entries": 64}
+STORAGE = {"log_segment_bytes": 65536, "log_retention_bytes": 0, "memtable_entries": 32, "index_buffer_entries": 64}
 
 
 @pytest.fixture
@@ -39,5 +38,4 @@ def fill(cluster, first=0):
     with leader.channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(first, first + VALUES):
-            stub.Put(rpc_pb2.PutRequest(key=f"large/{i:04}".encode(), value=value_of(i)),
-                     timeout=WAIT_TIMEOUT_S)
+            stub.Put(rpc_pb2.PutRequest(key=f"large/{i:04}".encode(), value=value_of(i)), timeout=WAIT_TIMEOUT_S)

@@ -15,12 +15,19 @@ CALL_TIMEOUT_S = 10
 
 def connect(node):
     pki = node.cluster.pki
-    return etcd3.client(host=node.address, port=node.client_port, ca_cert=pki.path("ca.crt"),
-                        cert_cert=pki.path("app.crt"), cert_key=pki.path("app.key"),
-                        timeout=CALL_TIMEOUT_S,
-                        grpc_options=[("grpc.use_local_subchannel_pool", 1),
-                                      ("grpc.initial_reconnect_backoff_ms", 50),
-                                      ("grpc.max_reconnect_backoff_ms", 200)])
+    return etcd3.client(
+        host=node.address,
+        port=node.client_port,
+        ca_cert=pki.path("ca.crt"),
+        cert_cert=pki.path("app.crt"),
+        cert_key=pki.path("app.key"),
+        timeout=CALL_TIMEOUT_S,
+        grpc_options=[
+            ("grpc.use_local_subchannel_pool", 1),
+            ("grpc.initial_reconnect_backoff_ms", 50),
+            ("grpc.max_reconnect_backoff_ms", 200),
+        ],
+    )
 
 
 class RetryingClient:
@@ -63,8 +70,7 @@ class Load:
         self.reads = 0
         self.retries = 0
         self.last = {}  # by key: the last value acknowledged
-        self.threads = [threading.Thread(target=self._run, args=(i, i < writers))
-                        for i in range(writers + readers)]
+        self.threads = [threading.Thread(target=self._run, args=(i, i < writers)) for i in range(writers + readers)]
 
     def __enter__(self):
         for thread in self.threads:

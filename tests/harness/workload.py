@@ -41,10 +41,8 @@ class Workload:
         self.lock = threading.Lock()
         self.channels = [node.channel() for node in cluster.nodes]
         self.stubs = [rpc_pb2_grpc.KVStub(channel) for channel in self.channels]
-        self.threads = [threading.Thread(target=self._guard, args=(self._write, i))
-                        for i in range(writers)]
-        self.threads += [threading.Thread(target=self._guard, args=(self._read, i))
-                         for i in range(readers)]
+        self.threads = [threading.Thread(target=self._guard, args=(self._write, i)) for i in range(writers)]
+        self.threads += [threading.Thread(target=self._guard, args=(self._read, i)) for i in range(readers)]
 
     def __enter__(self):
         for i in range(len(self.current)):
@@ -81,8 +79,8 @@ class Workload:
             register.attempted = value
             try:
                 chooser.choice(self.stubs).Put(
-                    rpc_pb2.PutRequest(key=register.key, value=str(value).encode()),
-                    timeout=self.call_timeout_s)
+                    rpc_pb2.PutRequest(key=register.key, value=str(value).encode()), timeout=self.call_timeout_s
+                )
             except grpc.RpcError as error:
                 self.last_errors[f"writer {writer}"] = (time.time(), error.code(), error.details())
                 self.indeterminate += 1
@@ -97,8 +95,7 @@ class Workload:
         """acknowledged: the last acknowledged value when the read started."""
         value = int(response.kvs[0].value) if response.kvs else 0
         if not acknowledged <= value <= register.attempted:
-            self.violations.append(
-                f"{register.key}: read {value} after {acknowledged} was acknowledged")
+            self.violations.append(f"{register.key}: read {value} after {acknowledged} was acknowledged")
         with self.lock:
             self.reads += 1
 
@@ -109,7 +106,8 @@ class Workload:
             acknowledged = register.acknowledged
             try:
                 response = chooser.choice(self.stubs).Range(
-                    rpc_pb2.RangeRequest(key=register.key), timeout=self.call_timeout_s)
+                    rpc_pb2.RangeRequest(key=register.key), timeout=self.call_timeout_s
+                )
             except grpc.RpcError as error:
                 self.last_errors[f"reader {reader}"] = (time.time(), error.code(), error.details())
                 time.sleep(0.02)
@@ -128,6 +126,7 @@ class Workload:
             except grpc.RpcError:
                 return  # a failed read is not a violation
             self._check_read(register, acknowledged, response)
+
         return check
 
     def wait_writes(self, count):
@@ -142,13 +141,16 @@ class Workload:
         """Checks the final state through one node: no acknowledged write is lost, and no unexpected key exists."""
         with node.channel() as channel:
             response = rpc_pb2_grpc.KVStub(channel).Range(
-                rpc_pb2.RangeRequest(key=b"w", range_end=b"x"), timeout=WAIT_TIMEOUT_S)
+                rpc_pb2.RangeRequest(key=b"w", range_end=b"x"), timeout=WAIT_TIMEOUT_S
+            )
         values = {kv.key: int(kv.value) for kv in response.kvs}
         for register in self.registers:
             value = values.pop(register.key, 0)
             if not register.acknowledged <= value <= register.attempted:
-                self.violations.append(f"{register.key}: holds {value}, acknowledged "
-                                       f"{register.acknowledged}, attempted {register.attempted}")
+                self.violations.append(
+                    f"{register.key}: holds {value}, acknowledged "
+                    f"{register.acknowledged}, attempted {register.attempted}"
+                )
         for key in values:
             self.violations.append(f"{key}: was never written")
         assert self.violations == []

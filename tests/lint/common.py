@@ -43,7 +43,11 @@ def sources(*suffixes, interpreter=None):
 
 def python_sources():
     """Omits the output of make-sync, which must keep the line breaks of its input to pass --check."""
-    return [name for name in sources(".py", ".pyi", interpreter="python3") if name != "client/python/src/strongroom/_sync.py"]
+    return [
+        name
+        for name in sources(".py", ".pyi", interpreter="python3")
+        if name != "client/python/src/strongroom/_sync.py"
+    ]
 
 
 def run(*command, **options):

@@ -27,11 +27,19 @@ class Browser(webdriver.Chrome):
         wait_for(lambda: re.search(pattern, self.value("document.body.innerText"), re.DOTALL), pattern)
 
     def device(self, width, scheme):
-        self.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
+        self.execute_cdp_cmd(
+            "Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]}
+        )
         for _ in range(2):  # the height follows from the width
-            self.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
-                "width": width, "height": self.value("document.body.offsetHeight"), "deviceScaleFactor": 1,
-                "mobile": width < 500})
+            self.execute_cdp_cmd(
+                "Emulation.setDeviceMetricsOverride",
+                {
+                    "width": width,
+                    "height": self.value("document.body.offsetHeight"),
+                    "deviceScaleFactor": 1,
+                    "mobile": width < 500,
+                },
+            )
         assert self.value("document.documentElement.scrollWidth") <= width
         assert self.execute_script(CONTRAST) >= 4.5
 

@@ -9,8 +9,11 @@ def text(x, y, words, size=12, colour="#ccccdc"):
 
 
 def amount(value, unit):
-    scales = {"bytes": [(2**30, " GiB"), (2**20, " MiB"), (1024, " KiB")], "s": [(1, " s"), (1e-3, " ms")],
-              "ops": [(1, "/s")]}.get(unit, [(1, "")])
+    scales = {
+        "bytes": [(2**30, " GiB"), (2**20, " MiB"), (1024, " KiB")],
+        "s": [(1, " s"), (1e-3, " ms")],
+        "ops": [(1, "/s")],
+    }.get(unit, [(1, "")])
     size, name = next((scale for scale in scales if value >= scale[0]), scales[-1])
     return f"{value / size:.3g}{name}"
 
@@ -26,8 +29,9 @@ def draw(panel, lines):
         if panel["type"] == "stat":
             yield text(x + 10, y + 66, amount(points[-1][1], unit), 30)
             return
-        path = " ".join(f"{x + 75 + at * (w - 85):.0f},{y + h - 30 - value / (top or 1) * (h - 72):.0f}"
-                        for at, value in points)
+        path = " ".join(
+            f"{x + 75 + at * (w - 85):.0f},{y + h - 30 - value / (top or 1) * (h - 72):.0f}" for at, value in points
+        )
         yield f'<polyline points="{path}" fill="none" stroke="{colour}" stroke-width="1.5"/>'
         yield text(x + 75 + 70 * i, y + h - 10, name, colour=colour)
     yield text(x + 10, y + 46, amount(top or 1, unit)) + text(x + 10, y + h - 26, 0)
@@ -36,8 +40,14 @@ def draw(panel, lines):
 def sketch(panels):
     """@panels: pairs of a panel and its lines, {legend: [(time from 0 to 1, value)]}."""
     height = 44 + 24 * max(panel["gridPos"]["y"] + panel["gridPos"]["h"] for panel, _ in panels)
-    return "\n".join([
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 1208 {height}" font-family="sans-serif">',
-        '<rect width="100%" height="100%" fill="#111217"/>',
-        text(12, 28, "The dashboard's queries, evaluated by a real Prometheus. Drawn by a test, not by Grafana.", 16),
-        *(part for each in panels for part in draw(*each)), "</svg>\n"])
+    return "\n".join(
+        [
+            f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 1208 {height}" font-family="sans-serif">',
+            '<rect width="100%" height="100%" fill="#111217"/>',
+            text(
+                12, 28, "The dashboard's queries, evaluated by a real Prometheus. Drawn by a test, not by Grafana.", 16
+            ),
+            *(part for each in panels for part in draw(*each)),
+            "</svg>\n",
+        ]
+    )

@@ -16,13 +16,11 @@ from harness.backup.local import BackupCluster
 from harness.cluster import wait_for
 from harness.consistency import lose_entries
 from harness.encryption.authority import in_days
-from harness.faults import disk
-from harness.faults import inject as faults
+from harness.faults import disk, inject as faults
 from harness.runner.soak import soak_only
 from monitoring.watching import Prometheus, light_load, repeating
 
-pytestmark = [soak_only,
-              pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))]
+pytestmark = [soak_only, pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))]
 
 # Each fault is a generator that injects it, yields, and removes it.
 
@@ -64,6 +62,7 @@ def slow(_, node):
         node.disk.freeze()
         time.sleep(0.6)
         node.disk.thaw()
+
     with repeating(stutter, 0.4):
         yield
 
@@ -90,8 +89,15 @@ def expiring(there, node):
     path = pki.dir / f"{node.name}.crt"
     pem = path.read_bytes()
     old = x509.load_pem_x509_certificate(pem)
-    builder = x509.CertificateBuilder(old.issuer, old.subject, old.public_key(), x509.random_serial_number(),
-                                      in_days(-360), in_days(5), list(old.extensions))
+    builder = x509.CertificateBuilder(
+        old.issuer,
+        old.subject,
+        old.public_key(),
+        x509.random_serial_number(),
+        in_days(-360),
+        in_days(5),
+        list(old.extensions),
+    )
     key = serialization.load_pem_private_key(pki.read("ca.key"), None)
     path.write_bytes(builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))
     yield

@@ -38,9 +38,18 @@ def guarded(tmp_path_factory):
 
 
 def test_the_mixin_has_rules_and_dashboard(tmp_path):
-    rules, dashboards = json.loads(subprocess.check_output([
-        "jsonnet", "-J", ROOT / "deploy", "-e", "local m = (import 'mixin.libsonnet') + "
-        "{_config+: {strongroomDocsUrl: 'https://x/'}}; [m.prometheusAlerts, m.grafanaDashboards]"]))
+    rules, dashboards = json.loads(
+        subprocess.check_output(
+            [
+                "jsonnet",
+                "-J",
+                ROOT / "deploy",
+                "-e",
+                "local m = (import 'mixin.libsonnet') + "
+                "{_config+: {strongroomDocsUrl: 'https://x/'}}; [m.prometheusAlerts, m.grafanaDashboards]",
+            ]
+        )
+    )
     assert dashboards == {"strongroom.json": DASHBOARD}
     assert json.dumps(rules).count("https://x/docs/") == len(ALERT_RULES)
     (tmp_path / "rules").write_text(json.dumps(rules))
@@ -49,8 +58,10 @@ def test_the_mixin_has_rules_and_dashboard(tmp_path):
 
 def test_the_dashboard_fits_the_schemas_of_grafana():
     def go(*words, text=""):
-        return subprocess.run(["go", *words], cwd=ROOT / "tests/monitoring/grafana", input=text, text=True,
-                              capture_output=True, env=USER)
+        return subprocess.run(
+            ["go", *words], cwd=ROOT / "tests/monitoring/grafana", input=text, text=True, capture_output=True, env=USER
+        )
+
     if user_program("go") is None or go("mod", "download").returncode != 0:
         pytest.skip("Grafana's SDK needs Go and its modules")
     text = json.dumps(DASHBOARD)
@@ -62,31 +73,52 @@ def test_the_dashboard_fits_the_schemas_of_grafana():
 
 def test_each_port_takes_its_own_ca_only(guarded):
     def gets_in(pki, port):
-        return subprocess.run(["curl", "-sf", "--cacert", guarded.pki.path("ca.crt"), "--cert", pki.path("app.crt"),
-                               "--key", pki.path("app.key"), f"https://127.0.0.1:{port}/livez"], check=False).returncode == 0
+        return (
+            subprocess.run(
+                [
+                    "curl",
+                    "-sf",
+                    "--cacert",
+                    guarded.pki.path("ca.crt"),
+                    "--cert",
+                    pki.path("app.crt"),
+                    "--key",
+                    pki.path("app.key"),
+                    f"https://127.0.0.1:{port}/livez",
+                ],
+                check=False,
+            ).returncode
+            == 0
+        )
+
     node = guarded.nodes[0]
     assert gets_in(guarded.monitoring, node.admin_port) and not gets_in(guarded.monitoring, node.client_port)
     assert gets_in(guarded.pki, node.client_port) and not gets_in(guarded.pki, node.admin_port)
 
 
 def test_each_query_has_data(guarded):
-    tls = {"ca_file": guarded.pki.path("ca.crt"), "cert_file": guarded.monitoring.path("app.crt"),
-           "key_file": guarded.monitoring.path("app.key")}
+    tls = {
+        "ca_file": guarded.pki.path("ca.crt"),
+        "cert_file": guarded.monitoring.path("app.crt"),
+        "key_file": guarded.monitoring.path("app.key"),
+    }
     span, drawn = 45 if PICTURES else 5, []
     with Prometheus(guarded, 1, scheme="https", tls_config=tls) as prometheus, light_load(guarded.nodes[0]):
         prometheus.wait("min(rate(strongroom_puts_total[5s])) > 0")
         time.sleep(span)
         metric, label = DASHBOARD["templating"]["list"][1]["query"].removeprefix("label_values(")[:-1].split(", ")
-        name, = prometheus.get(f"label/{label}/values", **{"match[]": metric})
+        (name,) = prometheus.get(f"label/{label}/values", **{"match[]": metric})
         for panel in DASHBOARD["panels"]:
-            target, = panel["targets"]
+            (target,) = panel["targets"]
             query = target["expr"].replace("$cluster", name).replace("$__rate_interval", "5s")
             query = f"({query}) >= 0"  # NaN is no data
             prometheus.wait(query)
             start, legend = time.time() - span, target.get("legendFormat", "").strip("{}")
             found = prometheus.get("query_range", query=query, start=start, end=start + span, step=1)["result"]
-            lines = {legend and each["metric"][legend]: [((at - start) / span, float(value)) for at, value in each["values"]]
-                     for each in found}
+            lines = {
+                legend and each["metric"][legend]: [((at - start) / span, float(value)) for at, value in each["values"]]
+                for each in found
+            }
             assert len(lines) == len(found) > 0, panel["title"]
             drawn.append((panel, lines))
     (pathlib.Path(PICTURES or guarded.dir) / "dashboard.svg").write_text(sketch(drawn))

@@ -22,7 +22,9 @@ def there(tmp_path_factory):
     try:
         made.cluster.start()
         with light_load(made.nodes[0]):
-            wait_for(lambda: len(json.loads(made.page(made.nodes[0], "history"))) >= (12 if PICTURES else 2), "samples", 200)
+            wait_for(
+                lambda: len(json.loads(made.page(made.nodes[0], "history"))) >= (12 if PICTURES else 2), "samples", 200
+            )
             yield made
     finally:
         made.cluster.close()
@@ -42,10 +44,15 @@ def page(there):
 def test_a_healthy_cluster_for_eyes_and_screen_readers(there, page):
     assert page.value("[...document.querySelectorAll('.curve')].map(path => path.getBBox().width > 0)") == [True] * 3
     version = json.loads(there.page(there.nodes[0], "status"))["version"]
-    page.wait(rf"Healthy\s+Tolerates 1 zone failure(.*{version}, feature){{3}}.*successful restore test\s+\d+ \w+ ago.*82\d days left")
+    page.wait(
+        rf"Healthy\s+Tolerates 1 zone failure(.*{version}, feature){{3}}.*successful restore test\s+\d+ \w+ ago.*82\d days left"
+    )
     page.wait(rf"{there.cluster.wait_leader().name}\s+leader")
-    tree = [(node["role"]["value"], node.get("name", {}).get("value"))
-            for node in page.execute_cdp_cmd("Accessibility.getFullAXTree", {})["nodes"] if not node["ignored"]]
+    tree = [
+        (node["role"]["value"], node.get("name", {}).get("value"))
+        for node in page.execute_cdp_cmd("Accessibility.getFullAXTree", {})["nodes"]
+        if not node["ignored"]
+    ]
     assert {("main", ""), ("status", ""), ("region", "Backups"), ("heading", "Zone b"), ("heading", "n2")} <= set(tree)
     assert ["peak" in name for role, name in tree if role in ("img", "image")] == [True] * 3
     assert page.get_log("browser") == []
@@ -72,8 +79,17 @@ def test_a_cluster_without_backups_is_not_called_healthy(there, page):
 
 def test_a_standby_shows_the_writes_at_risk(there, page):
     status = json.loads(there.page(there.nodes[0], "status"))
-    status["members"].append({**status["members"][0], "name": "s1", "region": "west", "id": "0000000000000051", "role": "standby",
-                              "desired_role": "standby", "lag_ms": 45000})
+    status["members"].append(
+        {
+            **status["members"][0],
+            "name": "s1",
+            "region": "west",
+            "id": "0000000000000051",
+            "role": "standby",
+            "desired_role": "standby",
+            "lag_ms": 45000,
+        }
+    )
     shown = page.execute_script("render(arguments[0], []); return document.body.innerText", status)
     assert "Region west, zone" in shown and re.search(r"Writes at risk\s+the last 45 seconds", shown)
 

@@ -15,9 +15,11 @@ A4_POINTS = (595, 842)
 PRINTABLE_PIXELS = {"width": 680, "height": 1009}  # A4 without the report's margins
 
 
-def test_the_report_fits_a_laptop_screen_and_a4(deployment, tmp_path):  # noqa: F811
+def test_the_report_fits_a_laptop_screen_and_a4(deployment, tmp_path):
     report = tmp_path / "report.html"
-    report.write_text(deployment.cluster.strongroom("audit", "report", "--prefix", "person/", "-o", "html", check=False).stdout)
+    report.write_text(
+        deployment.cluster.strongroom("audit", "report", "--prefix", "person/", "-o", "html", check=False).stdout
+    )
     options = webdriver.ChromeOptions()
     for flag in ("--headless", "--no-sandbox", "--disable-gpu", "--window-size=1280,800"):
         options.add_argument(flag)
@@ -26,7 +28,9 @@ def test_the_report_fits_a_laptop_screen_and_a4(deployment, tmp_path):  # noqa: 
         on_screen = browser.value(EXCESS)
         pdf = base64.b64decode(browser.execute_cdp_cmd("Page.printToPDF", {"preferCSSPageSize": True})["data"])
         browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": "print"})
-        browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {**PRINTABLE_PIXELS, "deviceScaleFactor": 1, "mobile": False})
+        browser.execute_cdp_cmd(
+            "Emulation.setDeviceMetricsOverride", {**PRINTABLE_PIXELS, "deviceScaleFactor": 1, "mobile": False}
+        )
         on_paper = browser.value(EXCESS)
     assert len(on_screen) > 10 and max(on_screen + on_paper) <= 0, (on_screen, on_paper)
     size = re.search(rb"/MediaBox \[0 0 ([\d.]+) ([\d.]+)", pdf).groups()

@@ -22,13 +22,24 @@ class Prometheus(contextlib.AbstractContextManager):
         self.address = f"127.0.0.1:{free_port()}"
         targets = [f"127.0.0.1:{node.admin_port}" for node in cluster.nodes]
         config = cluster.dir / "prometheus.yaml"
-        config.write_text(json.dumps({
-            "global": dict.fromkeys(["scrape_interval", "evaluation_interval"], f"{interval_s}s"),
-            "rule_files": [str(ROOT / "deploy" / "alerts.yaml")],
-            "scrape_configs": [{"job_name": "strongroom", "static_configs": [{"targets": targets}], **job}]}))
-        self.process = subprocess.Popen([
-            "prometheus", f"--config.file={config}", f"--web.listen-address={self.address}",
-            f"--storage.tsdb.path={cluster.dir / 'prometheus'}", "--log.level=warn"])
+        config.write_text(
+            json.dumps(
+                {
+                    "global": dict.fromkeys(["scrape_interval", "evaluation_interval"], f"{interval_s}s"),
+                    "rule_files": [str(ROOT / "deploy" / "alerts.yaml")],
+                    "scrape_configs": [{"job_name": "strongroom", "static_configs": [{"targets": targets}], **job}],
+                }
+            )
+        )
+        self.process = subprocess.Popen(
+            [
+                "prometheus",
+                f"--config.file={config}",
+                f"--web.listen-address={self.address}",
+                f"--storage.tsdb.path={cluster.dir / 'prometheus'}",
+                "--log.level=warn",
+            ]
+        )
 
     def __exit__(self, *_):
         self.process.kill()
@@ -46,6 +57,7 @@ class Prometheus(contextlib.AbstractContextManager):
         def result():
             with contextlib.suppress(OSError):  # it is starting
                 return self.query(expression)
+
         return wait_for(result, expression)
 
 
@@ -57,6 +69,7 @@ def repeating(action, pause_s):
     def run():
         while not stop.wait(pause_s):
             action()
+
     thread = threading.Thread(target=run)
     thread.start()
     try:
@@ -75,6 +88,9 @@ def light_load(node):
 
         def put():
             with contextlib.suppress(grpc.RpcError):
-                stub.Put(rpc_pb2.PutRequest(key=b"load/%d" % (next(numbers) % 100), value=b"x"), timeout=ATTEMPT_TIMEOUT_S)
+                stub.Put(
+                    rpc_pb2.PutRequest(key=b"load/%d" % (next(numbers) % 100), value=b"x"), timeout=ATTEMPT_TIMEOUT_S
+                )
+
         with repeating(put, 0.05):
             yield

@@ -13,7 +13,21 @@ from harness.external.go import program
 def test_go_client(shared, check):
     pki = shared.pki
     result = subprocess.run(
-        [program("client"), "-endpoints", shared.nodes[0].endpoint, "-ca", pki.path("ca.crt"),
-         "-cert", pki.path("app.crt"), "-key", pki.path("app.key"), check],
-        capture_output=True, text=True, timeout=LONG_TIMEOUT_S, check=False)
+        [
+            program("client"),
+            "-endpoints",
+            shared.nodes[0].endpoint,
+            "-ca",
+            pki.path("ca.crt"),
+            "-cert",
+            pki.path("app.crt"),
+            "-key",
+            pki.path("app.key"),
+            check,
+        ],
+        capture_output=True,
+        text=True,
+        timeout=LONG_TIMEOUT_S,
+        check=False,
+    )
     assert (result.stdout, result.returncode) == ("ok\n", 0), result.stderr

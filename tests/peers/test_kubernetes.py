@@ -23,8 +23,12 @@ from harness.external.go import program
 def strongroom(directory, progress_ms):
     with contextlib.closing(Cluster(directory, 1, client={"watch_progress_interval": f"{progress_ms}ms"})) as cluster:
         cluster.start()
-        yield {"Endpoints": [cluster.nodes[0].endpoint], "CA": cluster.pki.path("ca.crt"),
-               "Cert": cluster.pki.path("app.crt"), "Key": cluster.pki.path("app.key")}
+        yield {
+            "Endpoints": [cluster.nodes[0].endpoint],
+            "CA": cluster.pki.path("ca.crt"),
+            "Cert": cluster.pki.path("app.crt"),
+            "Key": cluster.pki.path("app.key"),
+        }
 
 
 def newest_etcd():
@@ -32,19 +36,28 @@ def newest_etcd():
 
     @contextlib.contextmanager
     def start(directory, progress_ms):
-        with Etcd(f"{directory}/etcd", f"--watch-progress-notify-interval={progress_ms}ms",
-                  "--unsafe-no-fsync", "--heartbeat-interval=10", "--election-timeout=100",
-                  program=path) as etcd:
+        with Etcd(
+            f"{directory}/etcd",
+            f"--watch-progress-notify-interval={progress_ms}ms",
+            "--unsafe-no-fsync",
+            "--heartbeat-interval=10",
+            "--election-timeout=100",
+            program=path,
+        ) as etcd:
             yield {"Endpoints": [f"http://127.0.0.1:{etcd.port}"]}
+
     return start
 
 
 def run_tests(start_server, tmp_path, pattern="."):
     """The names of the tests by their result, and the process."""
+
     class Handler(socketserver.StreamRequestHandler):
         def handle(self):
-            with tempfile.TemporaryDirectory(dir=tmp_path) as directory, \
-                    start_server(directory, int(self.rfile.readline())) as server:
+            with (
+                tempfile.TemporaryDirectory(dir=tmp_path) as directory,
+                start_server(directory, int(self.rfile.readline())) as server,
+            ):
                 self.wfile.write(json.dumps(server).encode())
                 self.rfile.read()
 
@@ -52,11 +65,18 @@ def run_tests(start_server, tmp_path, pattern="."):
     name = f"strongroom-test-servers-{os.getpid()}"
     with socketserver.ThreadingUnixStreamServer(f"\0{name}", Handler) as servers:
         threading.Thread(target=servers.serve_forever, daemon=True).start()
-        done = subprocess.run(command, env={**os.environ, "STRONGROOM_SERVERS": f"@{name}"}, text=True,
-                              errors="replace", stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        done = subprocess.run(
+            command,
+            env={**os.environ, "STRONGROOM_SERVERS": f"@{name}"},
+            text=True,
+            errors="replace",
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+        )
         servers.shutdown()
-    return {result: set(re.findall(rf"^ *--- {result}: (\S+)", done.stdout, re.M))
-            for result in ("PASS", "FAIL", "SKIP")}, done
+    return {
+        result: set(re.findall(rf"^ *--- {result}: (\S+)", done.stdout, re.M)) for result in ("PASS", "FAIL", "SKIP")
+    }, done
 
 
 def test_storage_tests_of_kubernetes(tmp_path, record_property):

@@ -14,17 +14,25 @@ from harness.runbook import blocks_of
 # For each guide: the variables that the tests set, and a phrase of each `sh` block.
 BLOCKS = {
     "add-a-node": ("NAME ZONE HOST DIR", ["member add"]),
-    "audit": ("PREFIX SINCE UNTIL MANIFESTS EXPORT FINGERPRINT", ["audit status", "audit search", "audit export", "audit verify"]),
+    "audit": (
+        "PREFIX SINCE UNTIL MANIFESTS EXPORT FINGERPRINT",
+        ["audit status", "audit search", "audit export", "audit verify"],
+    ),
     "certificates": ("DIR", ["cert renew"]),
     "change-address": ("NAME PEER_ADDRESS", ["status", "systemctl stop", "systemctl start", "member update"]),
-    "change-ca": ("NEW NAME CA CERTIFICATE PRIVATE_KEY",
-                  ["create-ca", '>>"$CA"', "reload", "create-node", "create-client", 'cp "$NEW/ca.crt"']),
+    "change-ca": (
+        "NEW NAME CA CERTIFICATE PRIVATE_KEY",
+        ["create-ca", '>>"$CA"', "reload", "create-node", "create-client", 'cp "$NEW/ca.crt"'],
+    ),
     "disaster": ("FROM CONFIG RECOVERY_KEY NAME", ["backup restore", "systemctl start", "member wait", "shred"]),
     "drain": ("NAME", ["member drain", "systemctl start", "move-leader"]),
     "erasure": ("SUBJECT REASON", ["erase --reason"]),
     "install": ("", ["strongroom cluster init "]),
     "keys": ("HOST", ["node rotate-key"]),
-    "lost-quorum": ("CONFIG DATA_DIR MASTER_KEY TAKEOVER_KEY", ["recover --report", "recover --config", "systemctl start"]),
+    "lost-quorum": (
+        "CONFIG DATA_DIR MASTER_KEY TAKEOVER_KEY",
+        ["recover --report", "recover --config", "systemctl start"],
+    ),
     "rebuild": ("CONFIG NAME", ["systemctl stop", "node rebuild", "systemctl start"]),
     "reload": ("", ["cluster reload"]),
     "remove-a-node": ("NAME", ["status", "member remove", "systemctl stop", "status", "backup status"]),
@@ -39,13 +47,32 @@ BLOCKS = {
 # For each guide with commands in its prose: a phrase of each command that the tests run. These commands are consecutive.
 COMMANDS = {
     "bug-report": ["node debug"],
-    "from-etcd": ["snapshot save from-etcd", "import-etcd --from", "systemctl start", "import-etcd --endpoints", "role add",
-                  "grant-role", "snapshot save to-etcd", "snapshot restore"],
+    "from-etcd": [
+        "snapshot save from-etcd",
+        "import-etcd --from",
+        "systemctl start",
+        "import-etcd --endpoints",
+        "role add",
+        "grant-role",
+        "snapshot save to-etcd",
+        "snapshot restore",
+    ],
     "monitoring": ["ssh -N -L"],
     "packages": ["ldd /usr/local"],
     "seal": ["systemctl kill"],
-    "users": ["grant-role root", "role add care", "grant-permission care", "user add billing", "grant-role billing",
-              "auth enable", "auth disable", "billing --no-password", "spiffe:", "unlock NAME", "create-client root"],
+    "users": [
+        "grant-role root",
+        "role add care",
+        "grant-permission care",
+        "user add billing",
+        "grant-role billing",
+        "auth enable",
+        "auth disable",
+        "billing --no-password",
+        "spiffe:",
+        "unlock NAME",
+        "create-client root",
+    ],
 }
 
 
@@ -55,8 +82,9 @@ def path_of(name):
 
 def checked(name, found, phrases):
     """Returns `found`, which must have one text for each phrase, in the same order."""
-    assert len(found) == len(phrases) and all(phrase in text for phrase, text in zip(phrases, found)), \
+    assert len(found) == len(phrases) and all(phrase in text for phrase, text in zip(phrases, found)), (
         f"tests/systems expects {phrases} in {name}.md, which has {found}"
+    )
     return found
 
 
@@ -81,7 +109,7 @@ def commands_in(name):
     """The commands that COMMANDS lists for a guide."""
     found, phrases = all_commands_in(name), COMMANDS[name]
     first = next((number for number, command in enumerate(found) if phrases[0] in command), 0)
-    return checked(name, found[first:first + len(phrases)], phrases)
+    return checked(name, found[first : first + len(phrases)], phrases)
 
 
 def commands_for_alerts(node, url, key_file):

@@ -30,9 +30,17 @@ trap 'find "$own" -depth -type d -delete' EXIT
 
 def sh(script, prefix=(), cwd=ROOT, env=None, timeout_s=2 * LONG_TIMEOUT_S):
     """Its output and errors. It must succeed. A script that downloads packages needs env=USER."""
-    result = subprocess.run([*prefix, "bash", "-euo", "pipefail", "-c", script], cwd=cwd, text=True,
-                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                            timeout=timeout_s, check=False, env=env)
+    result = subprocess.run(
+        [*prefix, "bash", "-euo", "pipefail", "-c", script],
+        cwd=cwd,
+        text=True,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        timeout=timeout_s,
+        check=False,
+        env=env,
+    )
     assert result.returncode == 0, f"{script}\n{result.stdout[-4000:]}"
     return result.stdout
 
@@ -45,8 +53,12 @@ class Machine:
         sh(f"mkdir -p {self.dir}/{{upper,work,root,../shared}}")
         with open(self.dir / "console", "wb") as log:
             self.process = subprocess.Popen(
-                ["unshare", "--mount", "bash", "-ec", BOOT, "-", site.image, f"{site.bridge}-{name[:2]}",
-                 site.bridge], cwd=self.dir, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                ["unshare", "--mount", "bash", "-ec", BOOT, "-", site.image, f"{site.bridge}-{name[:2]}", site.bridge],
+                cwd=self.dir,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
         self.init = self.root = None
 
     def has_booted(self):
@@ -60,10 +72,26 @@ class Machine:
             return False
 
     def run(self, script, user="root", **variables):
-        return sh("cd ~ || cd /\n" + script, [
-            "nsenter", "-a", "-t", self.init, "setpriv", "--reuid", user, "--regid", user, "--init-groups",
-            "--reset-env", "env", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "DEBIAN_FRONTEND=noninteractive",
-            *(f"{key}={value}" for key, value in variables.items())])
+        return sh(
+            "cd ~ || cd /\n" + script,
+            [
+                "nsenter",
+                "-a",
+                "-t",
+                self.init,
+                "setpriv",
+                "--reuid",
+                user,
+                "--regid",
+                user,
+                "--init-groups",
+                "--reset-env",
+                "env",
+                "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin",
+                "DEBIAN_FRONTEND=noninteractive",
+                *(f"{key}={value}" for key, value in variables.items()),
+            ],
+        )
 
     def log(self):
         return self.run("journalctl -u strongroom -n 40 -o cat")
@@ -73,8 +101,21 @@ class Machine:
 
     def close(self):
         if self.process.poll() is None and self.init is not None:
-            subprocess.run(["journalctl", "-D", self.root / "var/log/journal", "-u", "strongroom", "-n", "12",
-                            "-o", "cat", "--no-pager"], check=False)
+            subprocess.run(
+                [
+                    "journalctl",
+                    "-D",
+                    self.root / "var/log/journal",
+                    "-u",
+                    "strongroom",
+                    "-n",
+                    "12",
+                    "-o",
+                    "cat",
+                    "--no-pager",
+                ],
+                check=False,
+            )
             sh(f"kill -{signal.SIGKILL.value} {self.init}")
         self.process.wait()
 
@@ -92,8 +133,15 @@ class Site:
         sh(f"ip link add {self.bridge} up type bridge")
         cleanup.callback(sh, f"ip link del {self.bridge}")
         sh(f"ip address add {self.net}.1/24 dev {self.bridge}")
-        mirror = subprocess.Popen(["systemd-socket-activate", "-l", f"{self.net}.1:80",
-                                   "/lib/systemd/systemd-socket-proxyd", "deb.debian.org:80"])
+        mirror = subprocess.Popen(
+            [
+                "systemd-socket-activate",
+                "-l",
+                f"{self.net}.1:80",
+                "/lib/systemd/systemd-socket-proxyd",
+                "deb.debian.org:80",
+            ]
+        )
         cleanup.callback(mirror.kill)
         self.cleanup = cleanup
         self.operator, *self.nodes = (self.boot(name) for name in NAMES[:4])
@@ -105,22 +153,27 @@ class Site:
         machine = Machine(self, name)
         self.cleanup.callback(machine.close)
         wait_for(machine.has_booted, f"{name} to boot")
-        sh(f"ip address add {machine.address}/24 dev host0; ip link set host0 up",
-           ["nsenter", "-n", "-t", machine.init])
+        sh(
+            f"ip address add {machine.address}/24 dev host0; ip link set host0 up",
+            ["nsenter", "-n", "-t", machine.init],
+        )
         (machine.root / "etc/hosts").write_text(
-            f"127.0.0.1 localhost {machine.run('uname -n')}{self.net}.1 deb.debian.org\n" +
-            "".join(f"{self.address(other)} {other}.example\n" for other in NAMES))
+            f"127.0.0.1 localhost {machine.run('uname -n')}{self.net}.1 deb.debian.org\n"
+            + "".join(f"{self.address(other)} {other}.example\n" for other in NAMES)
+        )
         sh(f"cp build/packages/{self.suite}/*.deb {machine.root}/opt/")
         return machine
 
     def make_image(self):
         new = f"{self.image}.new"
         sh(f"rm -rf --one-file-system {new}; cp -a {self.fresh} {new}")
-        sh("""apt-get update
+        sh(
+            """apt-get update
               DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends openssh-server
               ssh-keygen -t ed25519 -N '' -f /root/.ssh/id_ed25519
               cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
               echo StrictHostKeyChecking accept-new >/root/.ssh/config
               : >/etc/machine-id""",
-           ["unshare", "--pid", "--fork", f"--mount-proc={new}/proc", "chroot", new])
+            ["unshare", "--pid", "--fork", f"--mount-proc={new}/proc", "chroot", new],
+        )
         Path(new).rename(self.image)

@@ -13,16 +13,22 @@ KEY = "/etc/strongroom/master.key"
 DATA = "/var/lib/strongroom"
 TARGET = "/var/backups/strongroom"
 MAKE_DIR = "install -d -m 0700 -o strongroom -g strongroom"
-CLIENT = {"STRONGROOM_ENDPOINTS": "n1.example:2379,n2.example:2379,n3.example:2379",
-          "STRONGROOM_CACERT": "/srv/ca.crt", "STRONGROOM_CERT": "/srv/root.crt", "STRONGROOM_KEY": "/srv/root.key"}
+CLIENT = {
+    "STRONGROOM_ENDPOINTS": "n1.example:2379,n2.example:2379,n3.example:2379",
+    "STRONGROOM_CACERT": "/srv/ca.crt",
+    "STRONGROOM_CERT": "/srv/root.crt",
+    "STRONGROOM_KEY": "/srv/root.key",
+}
 
 
 def enter(commands, node, **variables):
     """systemctl as root, the rest as the service's user, in /srv. Returns the output."""
     variables = {"NAME": node.name, "CONFIG": CONFIG, **CLIENT, **variables}
     groups = itertools.groupby(commands.splitlines(), lambda line: line.startswith("systemctl"))
-    return "".join(node.run("\n".join(["cd /srv", *lines]), "root" if is_root else "strongroom", **variables)
-                   for is_root, lines in groups)
+    return "".join(
+        node.run("\n".join(["cd /srv", *lines]), "root" if is_root else "strongroom", **variables)
+        for is_root, lines in groups
+    )
 
 
 def follow(name, node, before=None, **variables):
@@ -43,7 +49,9 @@ def configure(site, section, text):
         (node.root / POLICY[1:]).write_text(path.read_text())
     output = site.operator.run("strongroom policy apply records/operator/policy.yaml", **CLIENT)
     if pending := re.search(r"strongroom pending confirm \d+", output):
-        site.operator.run(f"{pending[0]} --cert records/operator/officer.crt --key records/operator/officer.key", **CLIENT)
+        site.operator.run(
+            f"{pending[0]} --cert records/operator/officer.crt --key records/operator/officer.key", **CLIENT
+        )
 
 
 def give_login(site, node):
@@ -71,6 +79,13 @@ def join(name, site, node, zone, **variables):
     node.run(f"systemctl stop strongroom; find {DATA} -mindepth 1 -delete; mv {KEY} old.key")
     if variables.get("DEAD") != node.name:
         site.operator.run(f"rm -rf records/{node.name}")
-    site.operator.run("\n".join(blocks(name)), **CLIENT, NAME=node.name, ZONE=zone, HOST=f"{node.name}.example", DIR="records",
-                      **variables)
+    site.operator.run(
+        "\n".join(blocks(name)),
+        **CLIENT,
+        NAME=node.name,
+        ZONE=zone,
+        HOST=f"{node.name}.example",
+        DIR="records",
+        **variables,
+    )
     assert "penicillin" in enter("strongroom get ada", node)

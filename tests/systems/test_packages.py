@@ -16,8 +16,21 @@ from harness.cluster import ROOT, wait_for
 from harness.runbook import blocks_of
 from systems.guides import blocks, commands_for_alerts, commands_in, master_key_drop_ins, tarball_installation
 from systems.machines import Site, sh
-from systems.operating import (CLIENT, CONFIG, DATA, KEY, MAKE_DIR, POLICY, TARGET, configure, enter,
-                               follow, give_login, join, new_machine)
+from systems.operating import (
+    CLIENT,
+    CONFIG,
+    DATA,
+    KEY,
+    MAKE_DIR,
+    POLICY,
+    TARGET,
+    configure,
+    enter,
+    follow,
+    give_login,
+    join,
+    new_machine,
+)
 
 # Runbooks for n2, with the arguments of `follow`.
 ROUTINES = {
@@ -25,8 +38,10 @@ ROUTINES = {
     "drain": {"before": {1: "while systemctl is-active strongroom; do sleep 0.1; done"}},
     "rebuild": {},
     "reload": {},
-    "change-address": {"before": {2: f"sed -i s/0.0.0.0:2380/0.0.0.0:2390/ {CONFIG}"},
-                       "PEER_ADDRESS": "n2.example:2390"},
+    "change-address": {
+        "before": {2: f"sed -i s/0.0.0.0:2380/0.0.0.0:2390/ {CONFIG}"},
+        "PEER_ADDRESS": "n2.example:2390",
+    },
 }
 
 
@@ -61,8 +76,13 @@ def test_the_program_of_the_tour(site):
 def test_upgrade_under_load(site):
     """Installs the same version again."""
     sh(f"cp tests/systems/load.c {site.operator.root}/root")
-    print(site.operator.run("""cc -o load load.c -lstrongroom; strongroom status --wait-timeout 1m
-                               for i in 1 2 3 4; do ./load load$i >count$i 2>&1 & done""", **CLIENT))
+    print(
+        site.operator.run(
+            """cc -o load load.c -lstrongroom; strongroom status --wait-timeout 1m
+                               for i in 1 2 3 4; do ./load load$i >count$i 2>&1 & done""",
+            **CLIENT,
+        )
+    )
     try:
         for node in site.nodes:
             pid = node.unit("MainPID")
@@ -133,14 +153,14 @@ def test_debug_reads_the_journal(site):
 
 
 def test_the_status_page_through_ssh(site):
-    tunnel, = commands_in("monitoring")
+    (tunnel,) = commands_in("monitoring")
     assert "<title>Strongroom" in site.operator.run(f"""{tunnel} >/dev/null 2>&1 & trap "kill $!" EXIT
         timeout 60 bash -c 'until exec 3<>/dev/tcp/127.0.0.1/2382; do sleep 0.1; done
                             printf "GET / HTTP/1.0\\r\\n\\r\\n" >&3; cat <&3'""")
 
 
 def test_runtime_packages(site):
-    command, = commands_in("packages")
+    (command,) = commands_in("packages")
     assert "liblmdb0" in site.operator.run(command.replace("/usr/local", "/usr")).split()
 
 
@@ -160,9 +180,13 @@ def test_keys(site):
         return node.run(script, **CLIENT, NAME="n2", MASTER_KEY=KEY, CONFIG=CONFIG, **variables)
 
     def use(setting, drop_in):
-        run(f"""sed -i '/^encryption:/,+2d' {CONFIG}; printf 'encryption:\\n  master_key:\\n    %s\\n' "$SETTING" >>{CONFIG}
+        run(
+            f"""sed -i '/^encryption:/,+2d' {CONFIG}; printf 'encryption:\\n  master_key:\\n    %s\\n' "$SETTING" >>{CONFIG}
             mkdir -p /etc/systemd/system/strongroom.service.d; echo "$DROP_IN" >$_/key.conf
-            systemctl daemon-reload; {restart}""", SETTING=setting, DROP_IN=drop_in)
+            systemctl daemon-reload; {restart}""",
+            SETTING=setting,
+            DROP_IN=drop_in,
+        )
 
     pid = node.unit("MainPID")
     site.operator.run(blocks("keys")[0], HOST="n2.example")
@@ -172,15 +196,20 @@ def test_keys(site):
 
     run(f"systemd-creds encrypt --name master.key {KEY} /etc/strongroom/master.cred")
     use("credential: master.key", for_credential)
-    run("systemd-run --pipe --wait -p LoadCredentialEncrypted=master.key:/etc/strongroom/master.cred "
-        f"strongroomd --config {CONFIG} --check")
+    run(
+        "systemd-run --pipe --wait -p LoadCredentialEncrypted=master.key:/etc/strongroom/master.cred "
+        f"strongroomd --config {CONFIG} --check"
+    )
 
     pkcs11, module = "/usr/share/strongroom/master-key/pkcs11", "/usr/lib/softhsm/libsofthsm2.so"
-    run(f"""apt-get install -y --no-install-recommends softhsm2 opensc openssl; cd /etc/strongroom; echo 123456 >pin
+    run(
+        f"""apt-get install -y --no-install-recommends softhsm2 opensc openssl; cd /etc/strongroom; echo 123456 >pin
         softhsm2-util --init-token --free --label strongroom --pin 123456 --so-pin 654321
         pkcs11-tool --module {module} --pin 123456 --keypairgen --key-type rsa:2048 --id 01
         {pkcs11} new >master.wrapped; chown -R strongroom /var/lib/softhsm/tokens/*""",
-        PKCS11_MODULE=module, PKCS11_HASH="SHA-1")
+        PKCS11_MODULE=module,
+        PKCS11_HASH="SHA-1",
+    )
     unwrap = f"{pkcs11} open /etc/strongroom/master.wrapped"
     use(f"command: {unwrap} && cat {KEY}", for_token)
     pid = node.unit("MainPID")
@@ -203,8 +232,12 @@ def test_users(site):
     enter(unlock.replace("NAME", "billing"), node)
     enter(f"strongroom user delete billing; {without_password}", node)
     # The policy binds the name root to its key, so the CA alone cannot act as root.
-    site.operator.run(f"mkdir DIR; cp records/operator/ca.* DIR; {certify}\n"
-                      "! strongroom user passwd root --cert DIR/root.crt --key DIR/root.key", **CLIENT, **typed)
+    site.operator.run(
+        f"mkdir DIR; cp records/operator/ca.* DIR; {certify}\n"
+        "! strongroom user passwd root --cert DIR/root.crt --key DIR/root.key",
+        **CLIENT,
+        **typed,
+    )
     enter("strongroom user passwd root", node, **typed)
     enter(f"! {disable}", node, **typed)
 
@@ -212,31 +245,45 @@ def test_users(site):
 def test_directory_target(site):
     first = site.nodes[0]
     words = site.operator.run("cat records/operator/recovery.key")  # the policy's takeover key
-    first.run('umask 077; echo "$LINE" >/srv/paper', "strongroom", LINE=re.search("strongroom-recovery-private.*", words)[0])
+    first.run(
+        'umask 077; echo "$LINE" >/srv/paper', "strongroom", LINE=re.search("strongroom-recovery-private.*", words)[0]
+    )
     first.run(f"{MAKE_DIR} {TARGET}")
     for node in site.nodes:  # the unit makes the directory writable only if it exists at the start
         follow("rolling-restart", node)
     public = site.operator.run("grep ^strongroom-recovery records/operator/recovery.pub").strip()
-    configure(site, "backup",
-              f"{{recovery_keys: [{public}], targets: [{{name: vault, url: 'file://{TARGET}'}}]}}")
+    configure(site, "backup", f"{{recovery_keys: [{public}], targets: [{{name: vault, url: 'file://{TARGET}'}}]}}")
     first.run("timeout 60 strongroom backup create", **CLIENT)
 
 
 def test_audit(site):
     node = site.nodes[0]
     configure(site, "audit", "{enabled: true}")
-    wait_for(lambda: "ward/1" in enter("strongroom put ward/1 x >put; strongroom audit search --prefix ward/ || :", node),
-             "the audit to begin")
+    wait_for(
+        lambda: "ward/1" in enter("strongroom put ward/1 x >put; strongroom audit search --prefix ward/ || :", node),
+        "the audit to begin",
+    )
     signer = re.search(r"SHA256:\w+", enter("strongroom backup create; strongroom backup status", node))[0]
     audited_at = audited.now()
-    follow("audit", node, SINCE=audited_at, UNTIL=audited_at,
-           PREFIX="ward/", MANIFESTS=TARGET, EXPORT="export", FINGERPRINT=signer)
+    follow(
+        "audit",
+        node,
+        SINCE=audited_at,
+        UNTIL=audited_at,
+        PREFIX="ward/",
+        MANIFESTS=TARGET,
+        EXPORT="export",
+        FINGERPRINT=signer,
+    )
 
 
 def test_erasure(site):
     node = site.nodes[0]
-    enter("strongroom role add persons; strongroom role grant-permission persons readwrite person/ --prefix\n"
-          "strongroom user grant-role root persons", node)
+    enter(
+        "strongroom role add persons; strongroom role grant-permission persons readwrite person/ --prefix\n"
+        "strongroom user grant-role root persons",
+        node,
+    )
     configure(site, "erasure", "{subjects: ['person/*/']}")
     enter("strongroom put person/1/notes gout; strongroom backup create", node)
     follow("erasure", node, SUBJECT="person/1/", REASON="requested")
@@ -256,7 +303,7 @@ def test_reload(site):
 
 def test_seal(site):
     seal, unseal = blocks("seal")
-    by_signal, = commands_in("seal")
+    (by_signal,) = commands_in("seal")
 
     def unseal_all(nodes):
         for node in nodes:
@@ -269,8 +316,10 @@ def test_seal(site):
     unseal_all(site.nodes)
     enter(by_signal, site.nodes[1])
     unseal_all(site.nodes[1:2])
-    wait_for(lambda: "healthy" in enter("strongroom status || true", site.nodes[0]).split(),
-             "an interrupted backup to be repeated")
+    wait_for(
+        lambda: "healthy" in enter("strongroom status || true", site.nodes[0]).split(),
+        "an interrupted backup to be repeated",
+    )
 
 
 def test_commands_for_alerts(site):
@@ -284,8 +333,14 @@ def test_disaster(site):
         node.run(f"systemctl stop strongroom; find {DATA} -mindepth 1 -delete")
     first = site.nodes[0]
     # The guide has root restore, so the command must leave its files to the service's user.
-    first.run("\n".join(['cp /srv/paper "$RECOVERY_KEY"', *blocks("disaster")]), **CLIENT,
-              NAME=first.name, CONFIG=CONFIG, FROM=f"file://{TARGET}", RECOVERY_KEY="/root/recovery.key")
+    first.run(
+        "\n".join(['cp /srv/paper "$RECOVERY_KEY"', *blocks("disaster")]),
+        **CLIENT,
+        NAME=first.name,
+        CONFIG=CONFIG,
+        FROM=f"file://{TARGET}",
+        RECOVERY_KEY="/root/recovery.key",
+    )
     assert first.run(f"find {DATA} {TARGET} ! -user strongroom") == ""
     assert "penicillin" in enter("strongroom get ada", first)
 
@@ -319,9 +374,13 @@ def test_from_etcd_and_back(spares, request):
         return command.replace("--cacert … --cert … --key …", login).replace("…", "https://n4.example:2379")
 
     assert "aspirin" in enter(f"{save}\nsystemctl stop etcd\n{from_file}\n{start}\nstrongroom get bob", node, **own)
-    enter("strongroom put bob ibuprofen; umask 077; echo one-long-word >FILE\n"
-          "strongroom user add root --new-password-file FILE\n"
-          "strongroom user grant-role root root; strongroom auth enable", node, **own)
+    enter(
+        "strongroom put bob ibuprofen; umask 077; echo one-long-word >FILE\n"
+        "strongroom user add root --new-password-file FILE\n"
+        "strongroom user grant-role root root; strongroom auth enable",
+        node,
+        **own,
+    )
     for command in (add_role, grant_role):
         enter(filled(f"{command} --endpoints … {login}"), node)
     enter(filled(save_ours), node)
@@ -333,8 +392,7 @@ def test_from_etcd_and_back(spares, request):
             --listen-client-urls https://0.0.0.0:2379 --advertise-client-urls https://n4.example:2379 \
             --cert-file node.crt --key-file node.key""")
     etcdctl = filled(f"etcdctl --endpoints … {login}")
-    enter(f"{etcdctl} user passwd root --interactive=false <FILE\n"
-          f"{etcdctl} auth enable", node)
+    enter(f"{etcdctl} user passwd root --interactive=false <FILE\n{etcdctl} auth enable", node)
     enter(filled(live).replace("etcd1", "n4.example"), node)
     assert "ibuprofen" in enter(f"systemctl stop back\n{start}\nstrongroom get bob", node, **own)
 
@@ -379,8 +437,9 @@ def test_change_ca_and_revoke(site):
 
     def on_nodes(commands, ca=f"{tls}/ca.crt"):
         for node in site.nodes:
-            node.run(commands, **common, NAME=node.name, CA=ca,
-                     CERTIFICATE=f"{tls}/node.crt", PRIVATE_KEY=f"{tls}/node.key")
+            node.run(
+                commands, **common, NAME=node.name, CA=ca, CERTIFICATE=f"{tls}/node.crt", PRIVATE_KEY=f"{tls}/node.key"
+            )
 
     first.run(make, **common)
     on_nodes(trust_both)
@@ -388,15 +447,22 @@ def test_change_ca_and_revoke(site):
     first.run(reload, **common)
     on_nodes(for_node)
     for node in site.nodes:
-        node.run(f"{for_client}; rm $NEW/root.*", **common, NAME="root", CERTIFICATE="/srv/root.crt",
-                 PRIVATE_KEY="/srv/root.key")
+        node.run(
+            f"{for_client}; rm $NEW/root.*",
+            **common,
+            NAME="root",
+            CERTIFICATE="/srv/root.crt",
+            PRIVATE_KEY="/srv/root.key",
+        )
     on_nodes(trust_new)
     site.operator.run(f"! strongroom member list --cacert {pki}/ca.crt", **CLIENT)
 
     revoke, copy, reload = blocks("revoke")
     as_lost = "strongroom member list --cert $LOST --key $PKI/lost.key"
-    first.run(f"strongroom user add lost --no-password; strongroom cert create-client lost --dir $PKI; {as_lost}\n{revoke}",
-              **common)
+    first.run(
+        f"strongroom user add lost --no-password; strongroom cert create-client lost --dir $PKI; {as_lost}\n{revoke}",
+        **common,
+    )
     first.run(rf"{copy}; sed -i '\|tls/ca.crt|a\    crl: {tls}/ca.crl' {CONFIG}", **common)
     first.run(f"{reload}; timeout 30 sh -c 'while {as_lost}; do sleep 1; done'; strongroom member list", **common)
 
@@ -405,8 +471,14 @@ def test_lost_majority(site):
     for node in reversed(site.nodes):  # n1 is last, so that no backup is later than its disk
         node.run("systemctl stop strongroom")
     a_minute_later = f"find {DATA}.old -exec touch -d '2 minutes ago' {{}} +"  # or `cluster recover` lists a loss
-    follow("lost-quorum", site.nodes[0], {0: f"mv {DATA} {DATA}.old; {MAKE_DIR} {DATA}", 1: a_minute_later},
-           DATA_DIR=f"{DATA}.old", MASTER_KEY=KEY, TAKEOVER_KEY="/srv/paper")
+    follow(
+        "lost-quorum",
+        site.nodes[0],
+        {0: f"mv {DATA} {DATA}.old; {MAKE_DIR} {DATA}", 1: a_minute_later},
+        DATA_DIR=f"{DATA}.old",
+        MASTER_KEY=KEY,
+        TAKEOVER_KEY="/srv/paper",
+    )
 
 
 def test_remove_and_purge_keep_records_and_key(site):
@@ -422,17 +494,22 @@ def test_remove_and_purge_keep_records_and_key(site):
 
 def test_a_new_cluster_from_the_tarball(site):
     """Replaces the packages, and installs with --no-start, as the disaster runbook does."""
-    site.operator.run("apt-get install -y /opt/strongroom_*.deb; rm -r records\n" +
-                      re.search("strongroom cluster init .*", blocks("install")[0])[0])
+    site.operator.run(
+        "apt-get install -y /opt/strongroom_*.deb; rm -r records\n"
+        + re.search("strongroom cluster init .*", blocks("install")[0])[0]
+    )
     for node in site.nodes:
         sh(f"tar -xf dist/strongroom-*-linux-x86_64.tar.gz -C {node.root}/opt")
         node.run(f"""apt-get purge -y --autoremove strongroom; userdel strongroom
                      rm -rf {DATA} /etc/strongroom /etc/systemd/system/strongroom.service.d
                      cd /opt/strongroom-*-linux-x86_64; {tarball_installation()}""")
         site.operator.run(f"scp -r records/install.sh records/{node.name} {node.name}.example:")
-        node.run(f"sh install.sh {node.name} --no-start; test -z \"$(ls {DATA})\"")
+        node.run(f'sh install.sh {node.name} --no-start; test -z "$(ls {DATA})"')
         assert (node.unit("UnitFileState"), node.unit("ActiveState")) == ("enabled", "inactive")
         node.run("systemctl start strongroom")
         assert "/opt/strongroom-" in node.run(f"readlink /proc/{node.unit('MainPID')}/exe")
-    assert "penicillin" in site.operator.run("""cp records/operator/{ca.crt,root.*} /srv; strongroom member wait n1
-                                                strongroom put ada penicillin; strongroom get ada""", **CLIENT)
+    assert "penicillin" in site.operator.run(
+        """cp records/operator/{ca.crt,root.*} /srv; strongroom member wait n1
+                                                strongroom put ada penicillin; strongroom get ada""",
+        **CLIENT,
+    )

@@ -27,14 +27,20 @@ class System:
         self.home = root / HOME[1:]
         for directory in (self.home, root / "proc", root / "dev", root / "tmp"):
             directory.mkdir(parents=True, exist_ok=True)
-        sh(f"""tar -xf {DIST}/strongroom-{VERSION}-linux-{cpu}.tar.gz --strip-components 1
-               chown -R 65534:65534 . {root}/tmp; chmod 755 {root}""", cwd=self.home)
+        sh(
+            f"""tar -xf {DIST}/strongroom-{VERSION}-linux-{cpu}.tar.gz --strip-components 1
+               chown -R 65534:65534 . {root}/tmp; chmod 755 {root}""",
+            cwd=self.home,
+        )
 
     def run(self, script):
         inside = shlex.quote(f"set -e; cd; {script}")
-        return sh(f"""ip link set lo up; mount -t proc proc proc; mount --bind /dev dev
+        return sh(
+            f"""ip link set lo up; mount -t proc proc proc; mount --bind /dev dev
                       chroot --userspec 65534:65534 . /usr/bin/env -i PATH=/usr/bin:/bin HOME="{HOME}" sh -c {inside}""",
-                  prefix=["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"], cwd=self.root)
+            prefix=["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"],
+            cwd=self.root,
+        )
 
 
 def debian(suite, directory, cpu="x86_64"):
@@ -83,7 +89,10 @@ def test_a_node_re_executes_itself_when_it_is_sealed(debian_11):
 
 
 def test_busybox_alone(tmp_path):
-    sh("mkdir -p usr/bin; ln -s usr/bin bin; cp /bin/busybox bin/; chroot . /bin/busybox --install -s /usr/bin", cwd=tmp_path)
+    sh(
+        "mkdir -p usr/bin; ln -s usr/bin bin; cp /bin/busybox bin/; chroot . /bin/busybox --install -s /usr/bin",
+        cwd=tmp_path,
+    )
     output = System(tmp_path, "x86_64").run("""
         ln -s "$PWD/bin/strongroom" /tmp/link
         /tmp/link dev -- sh -c '/tmp/link put ada penicillin && /tmp/link get ada'""")
@@ -107,7 +116,9 @@ def test_arm64_under_qemu(tmp_path):
 def test_the_library(tmp_path):
     """On a system with a compiler, but without the development packages."""
     system = debian("trixie", tmp_path)
-    sh(f"chroot {tmp_path} sh -c 'apt-get -qq update; apt-get -qq install --no-install-recommends gcc libc6-dev pkgconf'")
+    sh(
+        f"chroot {tmp_path} sh -c 'apt-get -qq update; apt-get -qq install --no-install-recommends gcc libc6-dev pkgconf'"
+    )
     (system.home / "app.c").write_text(blocks_of(ROOT / "docs/client.md", "c")[0])
     assert "penicillin" in system.run("""
         cc app.c $(PKG_CONFIG_PATH=lib/pkgconfig pkg-config --cflags --libs strongroom)
@@ -121,10 +132,12 @@ def test_the_wheel(suite, tmp_path):
            cp dist/*-cp311-abi3-*.whl {tmp_path}/tmp/""")
     assert not list(tmp_path.glob("usr/lib/*/libprotobuf-c.so*"))
     (system.home / "app.py").write_text(
-        'import strongroom\nwith strongroom.Client() as client:\n'
-        '    client.put("ada", "penicillin")\n    print(client.get("ada").value)\n')
+        "import strongroom\nwith strongroom.Client() as client:\n"
+        '    client.put("ada", "penicillin")\n    print(client.get("ada").value)\n'
+    )
     assert "penicillin" in system.run(
-        "pip install --no-index --target site /tmp/*.whl; bin/strongroom dev -- env PYTHONPATH=site python3 app.py")
+        "pip install --no-index --target site /tmp/*.whl; bin/strongroom dev -- env PYTHONPATH=site python3 app.py"
+    )
 
 
 def test_all_binaries_are_hardened(tmp_path):
@@ -150,6 +163,10 @@ def test_the_checksums_and_the_sbom_cover_every_file():
 def test_a_second_build_gives_the_same_tarball():
     name = f"strongroom-{VERSION}-linux-x86_64"
     roots = os.environ.get("STRONGROOM_ROOTS", "/var/cache/strongroom-roots")
-    sh(f"""export CCACHE_DISABLE=1; deploy/packages/build trixie
+    sh(
+        f"""export CCACHE_DISABLE=1; deploy/packages/build trixie
            deploy/packages/enter trixie 'deploy/packages/tarball x86_64-linux-gnu {name}'
-           cmp dist/{name}.tar.gz {roots}/trixie.build/build/{name}.tar.gz""", env=USER, timeout_s=10 * LONG_TIMEOUT_S)
+           cmp dist/{name}.tar.gz {roots}/trixie.build/build/{name}.tar.gz""",
+        env=USER,
+        timeout_s=10 * LONG_TIMEOUT_S,
+    )

@@ -22,8 +22,10 @@ from harness.members import LEVEL
 from upgrade import previous_release
 
 UNSUPPORTED = "database uses features 0x20 that this version does not support"
-ACCESS = {"users": [{"name": "app", "roles": ["care"]}],
-          "roles": [{"name": "care", "readwrite": ["person/"], "erase": ["person/"]}]}
+ACCESS = {
+    "users": [{"name": "app", "roles": ["care"]}],
+    "roles": [{"name": "care", "readwrite": ["person/"], "erase": ["person/"]}],
+}
 
 
 class Upgrade(Site):
@@ -34,8 +36,13 @@ class Upgrade(Site):
         self.old_build = previous_release.build()
         self.old_command, self.old_daemon = self.old_build / "cli/strongroom", self.old_build / "node/strongroomd"
         self.helm = conda.install("kubernetes-helm=4", "helm")
-        self.policy = {"access": ACCESS, "backup": self.first.backup, "erasure": {"subjects": ["person/*/"]},
-                       "audit": {"read_prefixes": ["person/"]}, "cluster": {"consistency_check_interval": "1s"}}
+        self.policy = {
+            "access": ACCESS,
+            "backup": self.first.backup,
+            "erasure": {"subjects": ["person/*/"]},
+            "audit": {"read_prefixes": ["person/"]},
+            "cluster": {"consistency_check_interval": "1s"},
+        }
         self.cluster.caller = "root"
         for name in "root", "officer":
             self.cluster.pki.client(name)
@@ -51,8 +58,14 @@ class Upgrade(Site):
         self.cluster.wait_ready()
 
     def run_command(self, *words, program=STRONGROOM, client="root", nodes=None, check=True):
-        done = subprocess.run([program, *map(str, words)], env=self.cluster.environment(nodes, client), capture_output=True,
-                              text=True, timeout=2 * WAIT_TIMEOUT_S, check=False)
+        done = subprocess.run(
+            [program, *map(str, words)],
+            env=self.cluster.environment(nodes, client),
+            capture_output=True,
+            text=True,
+            timeout=2 * WAIT_TIMEOUT_S,
+            check=False,
+        )
         assert not check or done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
         return done
 
@@ -60,9 +73,23 @@ class Upgrade(Site):
         return json.loads(self.run_command(*line.split(), "-o", "json", **options).stdout.splitlines()[-1])
 
     def render(self, template, **sections):
-        return yaml.safe_load(subprocess.check_output(
-            [self.helm, "template", "records", ROOT / "deploy/kubernetes/chart", "--is-upgrade", "-f", "-", "-s", f"templates/{template}.yaml"],
-            input=json.dumps({"policy": {**self.policy, **sections}}, default=str), text=True))
+        return yaml.safe_load(
+            subprocess.check_output(
+                [
+                    self.helm,
+                    "template",
+                    "records",
+                    ROOT / "deploy/kubernetes/chart",
+                    "--is-upgrade",
+                    "-f",
+                    "-",
+                    "-s",
+                    f"templates/{template}.yaml",
+                ],
+                input=json.dumps({"policy": {**self.policy, **sections}}, default=str),
+                text=True,
+            )
+        )
 
     def hook(self, sections=None, **options):
         """Runs the command of the chart's policy hook, with the file that its pod would mount."""
@@ -85,7 +112,9 @@ class Upgrade(Site):
 
     def wait_level(self, level):
         for node in self.nodes:
-            wait_for(lambda node=node: self.json("member list", nodes=[node])["feature_level"] == level, f"level {level}")
+            wait_for(
+                lambda node=node: self.json("member list", nodes=[node])["feature_level"] == level, f"level {level}"
+            )
 
     def compare(self, *programs):
         """The leader compares the members' state hashes. The first check that passes may have begun earlier."""
@@ -100,10 +129,29 @@ class Upgrade(Site):
     def load(self):
         """Runs applications with the previous library. No call may fail, or take effect twice."""
         library, keys = self.old_build / "client/lib", ["person/a/load", "person/b/load"]
-        subprocess.run(["cc", "-o", self.path / "load", ROOT / "tests/systems/load.c", f"-I{ROOT}/client/lib", f"-L{library}",
-                        f"-Wl,-rpath,{library}", "-lstrongroom"], check=True)
-        writers = [subprocess.Popen([self.path / "load", key], cwd=self.path, env=self.cluster.environment(), text=True,
-                                    stdout=subprocess.PIPE) for key in keys]
+        subprocess.run(
+            [
+                "cc",
+                "-o",
+                self.path / "load",
+                ROOT / "tests/systems/load.c",
+                f"-I{ROOT}/client/lib",
+                f"-L{library}",
+                f"-Wl,-rpath,{library}",
+                "-lstrongroom",
+            ],
+            check=True,
+        )
+        writers = [
+            subprocess.Popen(
+                [self.path / "load", key],
+                cwd=self.path,
+                env=self.cluster.environment(),
+                text=True,
+                stdout=subprocess.PIPE,
+            )
+            for key in keys
+        ]
         try:
             yield
         finally:
@@ -128,14 +176,40 @@ def issuer(tmp_path):
 
 def issue(pki, name):
     """`cert create-client` rejects a colon in the name, but another CA may not."""
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-noenc", "-subj", f"/CN={name}",
-                    "-CA", "ca.crt", "-CAkey", "ca.key", "-keyout", f"{name}.key", "-out", f"{name}.crt",
-                    "-addext", "basicConstraints=CA:FALSE", "-addext", "extendedKeyUsage=clientAuth"],
-                   cwd=pki.dir, check=True, capture_output=True)
+    subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-noenc",
+            "-subj",
+            f"/CN={name}",
+            "-CA",
+            "ca.crt",
+            "-CAkey",
+            "ca.key",
+            "-keyout",
+            f"{name}.key",
+            "-out",
+            f"{name}.crt",
+            "-addext",
+            "basicConstraints=CA:FALSE",
+            "-addext",
+            "extendedKeyUsage=clientAuth",
+        ],
+        cwd=pki.dir,
+        check=True,
+        capture_output=True,
+    )
 
 
 def change_access(site, node, name):
     """Uses, through one node, the commands whose code level 2 has changed. At level 1, oidc:A:B is an ordinary name."""
+
     def run(line, client="root"):
         return site.json(line, client=client, nodes=[node])
 
@@ -149,7 +223,9 @@ def change_access(site, node, name):
     run(f"pending confirm person/{name}/ --reason checked --yes --wait 0", "officer")
     # An old node proposes this rule, so that each member has to reject and audit it.
     for revoke in False, True:
-        assert ("invalid auth management" if node.program else UPGRADE_INCOMPLETE) in require_verified_end_user(node, "care", revoke)
+        assert ("invalid auth management" if node.program else UPGRADE_INCOMPLETE) in require_verified_end_user(
+            node, "care", revoke
+        )
 
 
 def check_mixed(site, with_issuer, name):
@@ -178,7 +254,9 @@ def rejected_downgrade(site, node):
 
 def test_a_rolling_upgrade_under_load(site, issuer):
     first, second, last = site.nodes
-    with_issuer = {"auth": {"issuers": [issuer.settings(rules=[{"claim": "groups", "value": "care", "roles": ["care"]}])]}}
+    with_issuer = {
+        "auth": {"issuers": [issuer.settings(rules=[{"claim": "groups", "value": "care", "roles": ["care"]}])]}
+    }
     with site.load():
         # The hook has the new image, and runs before any member does.
         assert site.hook(with_issuer, check=False).returncode != 0
@@ -207,8 +285,11 @@ def test_a_rolling_upgrade_under_load(site, issuer):
 def accepts(node, token):
     """The certificate root may not read this key."""
     with node.channel() as channel, contextlib.suppress(grpc.RpcError):
-        return rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"person/a/load"), metadata=[("token", token)],
-                                                  timeout=WAIT_TIMEOUT_S).count
+        return (
+            rpc_pb2_grpc.KVStub(channel)
+            .Range(rpc_pb2.RangeRequest(key=b"person/a/load"), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S)
+            .count
+        )
 
 
 @pytest.mark.parametrize("site", [1], indirect=True)
@@ -221,7 +302,11 @@ def test_each_version_restores_the_backups_of_the_other_at_level_1(site):
         [target] = site.json("backup status", check=False)["targets"]
         return max(target[kind].get("revision", 0) for kind in ("full", "incremental")) >= revision
 
-    steps = [(STRONGROOM, None, held, 1), (site.old_command, site.old_daemon, plain, 1), (STRONGROOM, None, plain, LEVEL)]
+    steps = [
+        (STRONGROOM, None, held, 1),
+        (site.old_command, site.old_daemon, plain, 1),
+        (STRONGROOM, None, plain, LEVEL),
+    ]
     for number, (command, daemon, config, level) in enumerate(steps):
         site.run_command("put", f"person/{number}/notes", "penicillin", client="app")
         revision = site.cluster.revision()

@@ -22,8 +22,14 @@ from fastapi.responses import JSONResponse, StreamingResponse
 
 from strongroom import AsyncClient, Error, Record, errors, interrupted_writes, txn
 
-STATUS = {errors.NotFound: 404, errors.Invalid: 400, errors.Denied: 403, errors.Compacted: 410, errors.Rejected: 409,
-          errors.Duplicate: 409}
+STATUS = {
+    errors.NotFound: 404,
+    errors.Invalid: 400,
+    errors.Denied: 403,
+    errors.Compacted: 410,
+    errors.Rejected: 409,
+    errors.Duplicate: 409,
+}
 app = FastAPI()
 client = AsyncClient()  # each worker process connects on its first call
 
@@ -59,16 +65,23 @@ async def add_note(person: str, text: str = Body(embed=True), store: AsyncClient
 
 
 @app.get("/people/{person}/notes")
-async def newest_notes(person: str, limit: int = Query(20, le=100), cursor: str | None = None,
-                       at: datetime.datetime | None = None, store: AsyncClient = STORE) -> Any:
-    page = store.list(f"care/{person}/record/notes/", limit=limit, descending=True, cursor=cursor,
-                      at=at.astimezone() if at else None)
+async def newest_notes(
+    person: str,
+    limit: int = Query(20, le=100),
+    cursor: str | None = None,
+    at: datetime.datetime | None = None,
+    store: AsyncClient = STORE,
+) -> Any:
+    page = store.list(
+        f"care/{person}/record/notes/", limit=limit, descending=True, cursor=cursor, at=at.astimezone() if at else None
+    )
     return {"notes": [entry_of(record) async for record in page], "cursor": page.cursor}
 
 
 @app.put("/people/{person}/summary")
-async def save_summary(person: str, text: str = Body(embed=True), seconds: float = Query(2, gt=0, le=9),
-                       store: AsyncClient = STORE) -> Any:
+async def save_summary(
+    person: str, text: str = Body(embed=True), seconds: float = Query(2, gt=0, le=9), store: AsyncClient = STORE
+) -> Any:
     """An editor saves while the user types. A save that is canceled cannot overwrite a later one."""
     with interrupted_writes() as writes, contextlib.suppress(TimeoutError):
         async with asyncio.timeout(seconds):
@@ -87,8 +100,11 @@ async def next_plan(person: str, version: int, text: str = Body(embed=True), sto
 
 @app.get("/people/{person}/plan")
 async def plans(person: str, store: AsyncClient = STORE) -> Any:
-    return [{**entry_of(change.record), "time": change.time, "by": change.on_behalf_of}
-            async for change in store.history(f"care/{person}/record/plan") if not change.deleted]
+    return [
+        {**entry_of(change.record), "time": change.time, "by": change.on_behalf_of}
+        async for change in store.history(f"care/{person}/record/plan")
+        if not change.deleted
+    ]
 
 
 @app.get("/people/{person}/download")
@@ -97,6 +113,7 @@ async def download(person: str, store: AsyncClient = STORE) -> Stream:
         async with store.lock(f"care/{person}/download"):
             async for record in store.list(f"care/{person}/record/"):
                 yield json.dumps(entry_of(record)) + "\n"
+
     return Stream(lines(), media_type="application/jsonl")
 
 
@@ -107,6 +124,7 @@ async def changes(person: str, store: AsyncClient = STORE) -> Stream:
             yield ": watching\n"
             async for event in events:
                 yield f"data: {json.dumps(entry_of(event.record))}\n\n"
+
     return Stream(lines(), media_type="text/event-stream")
 
 
@@ -124,6 +142,7 @@ async def get_letter(person: str, name: str, store: AsyncClient = STORE) -> Stre
             yield b""
             while part := await letter.read(1 << 20):
                 yield part
+
     await anext(body := parts())  # opens the letter while the status can still be 404
     return Stream(body, media_type="application/octet-stream")
 

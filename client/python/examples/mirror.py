@@ -69,13 +69,17 @@ def copy_page(client: Client, database: Any, options: argparse.Namespace) -> Fee
             # The copy may have lost writes or erased people, and no feed will name them.
             logging.warning("discarding the copy: %s", error)
             sql.execute("TRUNCATE records")
-            sql.execute("UPDATE feed SET position = '', complete_revision = 0, restarts = array_append(restarts, %s)",
-                        (error.code,))
+            sql.execute(
+                "UPDATE feed SET position = '', complete_revision = 0, restarts = array_append(restarts, %s)",
+                (error.code,),
+            )
             return None
         for change in page.changes:
             apply(sql, change)
         if page.position != position:
-            sql.execute("UPDATE feed SET position = %s, complete_revision = %s", (page.position, page.complete_revision))
+            sql.execute(
+                "UPDATE feed SET position = %s, complete_revision = %s", (page.position, page.complete_revision)
+            )
         return page
 
 

@@ -54,17 +54,25 @@ def test_keys_and_transactions(client):
     with pytest.raises(errors.NotFound) as raised:
         client.put("k", "v", lease=1)
     assert raised.value.code == "NOT_FOUND" and raised.value.hint and raised.value.endpoint
-    for kind, call in ((errors.Invalid, lambda: client.get("")), (TypeError, lambda: client.delete(None, prefix=True)),
-                       (TypeError, lambda: client.transaction([True], [])), (errors.Invalid, lambda: Client("ftp://x")),
-                       (ValueError, lambda: client.put("k", "v", repeat=b"short"))):
+    for kind, call in (
+        (errors.Invalid, lambda: client.get("")),
+        (TypeError, lambda: client.delete(None, prefix=True)),
+        (TypeError, lambda: client.transaction([True], [])),
+        (errors.Invalid, lambda: Client("ftp://x")),
+        (ValueError, lambda: client.put("k", "v", repeat=b"short")),
+    ):
         with pytest.raises(kind):
             call()
 
 
 def test_a_condition_is_never_dropped(client):
     first, second = txn.version("a") == 1, txn.version("b") == 0
-    for mistake in (lambda: first and second, lambda: first or second, lambda: 0 < txn.version("a") < 2,
-                    lambda: client.transaction([txn.put("a", "")], [first])):
+    for mistake in (
+        lambda: first and second,
+        lambda: first or second,
+        lambda: 0 < txn.version("a") < 2,
+        lambda: client.transaction([txn.put("a", "")], [first]),
+    ):
         with pytest.raises(TypeError):
             mistake()
 
@@ -79,7 +87,7 @@ def test_pages(client, descending):
         cursor = None
         for start in range(0, len(keys), limit):
             page = client.list("p/", limit=limit, descending=descending, cursor=cursor)
-            assert [record.key for record in page] == keys[start:start + limit]
+            assert [record.key for record in page] == keys[start : start + limit]
             cursor = page.cursor
             assert cursor is None or re.fullmatch(r"[\w-]+", cursor)
         assert cursor is None
@@ -114,6 +122,7 @@ def test_an_incomplete_page_does_not_look_like_the_last_one(client):
 @pytest.mark.parametrize("kind", ["lock", "lease"])
 def test_an_interruption_at_any_point_stops_the_renewal(client, kind):
     """Python runs a signal handler when it enters a function, and after a function of an extension has returned."""
+
     def interrupt(frame, event, _):
         if frame.f_globals["__name__"].startswith("strongroom") and event in ("call", "c_return"):
             if frame.f_code.co_name == "wait" and event == "call":
@@ -156,7 +165,14 @@ if "libasan" in pathlib.Path("/proc/self/maps").read_text():
 def test_the_child_of_a_fork_has_the_settings_of_its_parent(client):
     if "libtsan" in pathlib.Path("/proc/self/maps").read_text():
         pytest.skip("ThreadSanitizer allows no thread after a fork")
-    subprocess.run([sys.executable, "-W", "ignore::DeprecationWarning", "-c", FORK_WHEN_IDLE + """if True:
+    subprocess.run(
+        [
+            sys.executable,
+            "-W",
+            "ignore::DeprecationWarning",
+            "-c",
+            FORK_WHEN_IDLE
+            + """if True:
         import os, strongroom
         if "STRONGROOM_CACERT" in os.environ:
             directory, os.environ["STRONGROOM_CACERT"] = os.path.split(os.environ["STRONGROOM_CACERT"])
@@ -167,7 +183,10 @@ def test_the_child_of_a_fork_has_the_settings_of_its_parent(client):
         if os.fork() == 0:
             client.put("k", "from the child")
         else:
-            os.wait()"""], check=True)
+            os.wait()""",
+        ],
+        check=True,
+    )
     assert client.get("k").value == b"from the child"
 
 
@@ -282,7 +301,9 @@ def test_asyncio_and_cancellation(client):
     asyncio.run(asyncio.wait_for(main(), 120))
 
 
-LIFETIMES = FORK_WHEN_IDLE + """
+LIFETIMES = (
+    FORK_WHEN_IDLE
+    + """
 import asyncio, contextlib, os, pathlib, sys, time, strongroom
 
 def descriptors():
@@ -322,12 +343,17 @@ with client.watch("k") as events, client.lock("lock") as fence:
 unfinished = client.list("k")
 next(unfinished)
 """
+)
 
 
 def test_garbage_collection_fork_ctrl_c_and_exit(client):
     program = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler); signal.alarm(120)" + LIFETIMES
-    with subprocess.Popen([sys.executable, "-X", "dev", "-W", "ignore::DeprecationWarning", "-c", program],
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen(
+        [sys.executable, "-X", "dev", "-W", "ignore::DeprecationWarning", "-c", program],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    ) as process:
         process.stdout.readline()
         process.send_signal(signal.SIGINT)
         assert (process.communicate()[1], process.returncode) == ("", 0)

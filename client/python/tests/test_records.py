@@ -29,8 +29,12 @@ def test_history_and_erasure(strongroom_client):
     assert (old.record.value, old.size, old.on_behalf_of, old.purpose) == (b"old", 3, "dr-jones", "care")
     assert new.on_behalf_of == ""
     assert list(client.history("care/1/p", oldest_first=True, page_size=1)) == [old, new]
-    for bounds, expected in (({"since": new.time}, new), ({"until": old.time}, old),
-                             ({"min_revision": new.record.mod_revision}, new), ({"max_revision": old.record.mod_revision}, old)):
+    for bounds, expected in (
+        ({"since": new.time}, new),
+        ({"until": old.time}, old),
+        ({"min_revision": new.record.mod_revision}, new),
+        ({"max_revision": old.record.mod_revision}, old),
+    ):
         assert list(client.history("care/1/p", **bounds)) == [expected]
     with pytest.raises(errors.Invalid, match="exceeds"):
         list(client.history("care/1/p", since=new.time, until=old.time))
@@ -66,21 +70,37 @@ def test_lookups(strongroom_client):
     client, keys = strongroom_client, [b"care/%d/%d" % (i % 2, i) for i in range(1001)]  # more than one batch
     with pytest.raises(errors.NotFound):
         list(client.find("n", "1"))
-    subprocess.run([os.environ.get("STRONGROOM_COMMAND", "strongroom"), *"index create n --keys care/ --field $.n --unique --allow-empty".split()],
-                   check=True)
+    subprocess.run(
+        [
+            os.environ.get("STRONGROOM_COMMAND", "strongroom"),
+            *"index create n --keys care/ --field $.n --unique --allow-empty".split(),
+        ],
+        check=True,
+    )
     client.transaction([], [txn.put(key, f'{{"n":{i}}}') for i, key in enumerate(keys)])
     assert [record[:2] for record in client.find("n", all=True, keys_only=True)] == [(key, b"") for key in keys]
     assert list(client.find("n", "7")) == [client.get(keys[7])] and not list(client.find("n", ""))
     with pytest.raises(errors.Duplicate) as raised:
         client.put("care/2/7", '{"n":7}')
-    assert (raised.value.reason, raised.value.outcome, raised.value.details) == ("INDEX_DUPLICATE", "not_applied", {"index": "n"})
+    assert (raised.value.reason, raised.value.outcome, raised.value.details) == (
+        "INDEX_DUPLICATE",
+        "not_applied",
+        {"index": "n"},
+    )
     query = {"start": "5", "end": "11", "prefix": "care/1/", "descending": True, "limit": 2}
     page = client.find("n", **query)
     assert [record.key for record in page] == [keys[9], keys[7]]
     page = client.find("n", **query, cursor=page.cursor)
     assert [record.key for record in page] == [keys[5]] and page.cursor is None
-    for values, options in (([None], {}), (["7\0"], {}), ([], {}), (["7"], {"cursor": "x"}), (["7"], {"limit": 0}),
-                            (["7"], {"end": "8"}), (["7"] * 5, {})):
+    for values, options in (
+        ([None], {}),
+        (["7\0"], {}),
+        ([], {}),
+        (["7"], {"cursor": "x"}),
+        (["7"], {"limit": 0}),
+        (["7"], {"end": "8"}),
+        (["7"] * 5, {}),
+    ):
         with pytest.raises((TypeError, ValueError)):
             list(client.find("n", *values, **options))
     with pytest.raises(ValueError, match="end must not be empty"):
@@ -89,11 +109,19 @@ def test_lookups(strongroom_client):
 
 def test_compound_lookups(strongroom_client):
     client = strongroom_client
-    subprocess.run([os.environ.get("STRONGROOM_COMMAND", "strongroom"),
-                    *"index create coded --keys coded/ --field $.code --time-field $.at --allow-empty".split()], check=True)
+    subprocess.run(
+        [
+            os.environ.get("STRONGROOM_COMMAND", "strongroom"),
+            *"index create coded --keys coded/ --field $.code --time-field $.at --allow-empty".split(),
+        ],
+        check=True,
+    )
     for i, (code, at) in enumerate([("a", "2026-03"), ("a", "2025"), ("b", "2026"), ("a", "2026")]):
         client.put(f"coded/{i}", f'{{"code":"{code}","at":"{at}"}}')
-    assert [record.key for record in client.find("coded", "a", start="2026-01-01", descending=True)] == [b"coded/0", b"coded/3"]
+    assert [record.key for record in client.find("coded", "a", start="2026-01-01", descending=True)] == [
+        b"coded/0",
+        b"coded/3",
+    ]
     assert [record.key for record in client.find("coded", "b", "2026-01-01T01:00:00+01:00")] == [b"coded/2"]
     with pytest.raises(errors.Invalid, match="time"):
         list(client.find("coded", "a", start="yesterday"))
@@ -130,13 +158,15 @@ def test_blobs_are_files(strongroom_client):
         assert isinstance(reader, io.IOBase) and reader.info[:2] == (len(data), writer.revision)
         assert reader.readline() + reader.read() == data and reader.read(1) == b""
         reader.seek((1 << 20) - 5)
-        assert reader.read(10) == data[(1 << 20) - 5:(1 << 20) + 5]
+        assert reader.read(10) == data[(1 << 20) - 5 : (1 << 20) + 5]
     with pytest.raises(errors.Invalid, match="descriptor"):
         client.put("copy", client.get("blob").value)
     with client.create_blob("new") as writer:
         upload = writer.finish()
     assert client.get("new") is None
-    client.transaction([], [txn.publish_blob("new", upload), txn.copy_blob("blob", "copy"), txn.move_blob("blob", "moved")])
+    client.transaction(
+        [], [txn.publish_blob("new", upload), txn.copy_blob("blob", "copy"), txn.move_blob("blob", "moved")]
+    )
     assert [record.key for record in client.list("") if record.is_blob] == [b"copy", b"moved", b"new"]
     with pytest.raises(errors.NotFound), client.open_blob("blob"):
         pass

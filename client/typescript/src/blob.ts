@@ -47,10 +47,15 @@ export class BlobReader implements AsyncIterable<Buffer> {
   /** Yields the bytes from `start` up to `end`, which is excluded, in pieces of at most 1 MiB. */
   async *read(start = 0, end = this.size): AsyncGenerator<Buffer, void> {
     if (!(start >= 0 && end >= 0)) throw new InvalidError("start and end must not be negative");
-    for (let offset = start; offset < Math.min(end, this.size); ) {
+    for (let offset = start; offset < Math.min(end, this.size);) {
       const limit = encode.integer(Math.min(end - offset, CHUNK_BYTES));
       const request = { key: this.#key, offset: encode.integer(offset), limit };
-      const { response } = await this.#caller.read("strongroom/blob/read", request, this.#options, `${this.modRevision}`);
+      const { response } = await this.#caller.read(
+        "strongroom/blob/read",
+        request,
+        this.#options,
+        `${this.modRevision}`,
+      );
       const data = decode.bytes(response.data);
       if (data.length === 0) throw new ProtocolError("the blob is shorter than its size");
       offset += data.length;
@@ -79,12 +84,15 @@ function claim(source: Iterable<Data> | AsyncIterable<Data>): void {
 }
 
 /** Yields full chunks, and then the rest. Each is valid only until the next is requested. */
-async function* chunksOf(pieces: Iterable<Data> | AsyncIterable<Data>, stop: AbortSignal): AsyncGenerator<Buffer, void> {
+async function* chunksOf(
+  pieces: Iterable<Data> | AsyncIterable<Data>,
+  stop: AbortSignal,
+): AsyncGenerator<Buffer, void> {
   const chunk = Buffer.alloc(CHUNK_BYTES);
   let size = 0;
   for await (const piece of pieces) {
     stop.throwIfAborted();
-    for (let rest = encode.bytes(piece); rest.length > 0; ) {
+    for (let rest = encode.bytes(piece); rest.length > 0;) {
       const copied = rest.copy(chunk, size);
       rest = rest.subarray(copied);
       size = (size + copied) % CHUNK_BYTES;
@@ -113,7 +121,12 @@ async function writeChunks(
 }
 
 /** Returns the operation that publishes the blob. */
-export async function upload(caller: Caller, name: Data, source: BlobSource, options: UploadOptions): Promise<Operation> {
+export async function upload(
+  caller: Caller,
+  name: Data,
+  source: BlobSource,
+  options: UploadOptions,
+): Promise<Operation> {
   const whole = typeof source === "string" || ArrayBuffer.isView(source) ? encode.bytes(source as Data) : undefined;
   const pieces = whole ? [whole] : (source as Iterable<Data> | AsyncIterable<Data>);
   claim(pieces);
@@ -134,7 +147,11 @@ export async function upload(caller: Caller, name: Data, source: BlobSource, opt
     const size = await caller.channel.withScope({ signal: options.signal, timeoutMs: Infinity }, async (scope) => {
       token = (await caller.call("strongroom/blob/create", request, options)).upload;
       return writeChunks(chunks, first, scope, (offset, chunk) =>
-        caller.call("strongroom/blob/write", { key, upload: token, offset: `${offset}`, data: encode.base64(chunk) }, each),
+        caller.call(
+          "strongroom/blob/write",
+          { key, upload: token, offset: `${offset}`, data: encode.base64(chunk) },
+          each,
+        ),
       );
     });
     if (size !== (declared ?? size)) throw new InvalidError(`the blob has ${size} bytes instead of ${declared}`);
@@ -144,7 +161,9 @@ export async function upload(caller: Caller, name: Data, source: BlobSource, opt
     chunks.return().catch(() => {}); // closes the source, once a read that is blocked has returned
     if (token) {
       // If this fails, the upload expires.
-      await caller.call("strongroom/blob/abort", { key, upload: token }, { timeoutMs: ABORT_TIMEOUT_MS }).catch(() => {});
+      await caller
+        .call("strongroom/blob/abort", { key, upload: token }, { timeoutMs: ABORT_TIMEOUT_MS })
+        .catch(() => {});
     }
     throw error;
   }

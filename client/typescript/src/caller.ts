@@ -34,10 +34,15 @@ export class Caller {
   ): Promise<{ response: wire.Response<M>; revision: string | undefined }> {
     if (options.at && options.revision) throw new InvalidError("revision and at are mutually exclusive");
     const revision =
-      knownRevision ?? (options.at ? await this.revisionAt(options.at, options) : encode.integer(options.revision ?? 0));
+      knownRevision ??
+      (options.at ? await this.revisionAt(options.at, options) : encode.integer(options.revision ?? 0));
     const isCurrent = Number(revision) <= 0;
     const headers = isCurrent ? this.headers : { ...this.headers, "grpc-metadata-strongroom-retained": "true" };
-    const body = JSON.stringify({ ...request, revision: isCurrent ? undefined : revision, serializable: options.stale });
+    const body = JSON.stringify({
+      ...request,
+      revision: isCurrent ? undefined : revision,
+      serializable: options.stale,
+    });
     const message = { method, body, headers, isStale: options.stale, hasKnownRevision: knownRevision !== undefined };
     const response = await this.channel.call(message, options);
     return { response, revision: isCurrent ? response.header.revision : revision };

@@ -11,7 +11,13 @@
 import type { Config } from "./config.js";
 import { positive } from "./encode.js";
 import {
-  AbortError, InvalidError, LimitError, OutcomeUnknownError, StrongroomError, TimeoutError, UnauthenticatedError,
+  AbortError,
+  InvalidError,
+  LimitError,
+  OutcomeUnknownError,
+  StrongroomError,
+  TimeoutError,
+  UnauthenticatedError,
 } from "./errors.js";
 import { Failure } from "./failure.js";
 import { Login } from "./login.js";
@@ -72,7 +78,11 @@ export class Channel {
     this.#identity = identityHash(config.certificateSubject, config.user);
     this.#router = new Router(config, () => this.#credential.token);
     // With a token, the probes can find the leader.
-    this.login = new Login(config, (password) => this.#authenticate(password), () => this.#router.probeAll(true));
+    this.login = new Login(
+      config,
+      (password) => this.#authenticate(password),
+      () => this.#router.probeAll(true),
+    );
     if (config.tokenOrigin) this.#tokens = new TokenSource(config.tokenOrigin, () => this.#router.probeAll(true));
   }
 
@@ -140,7 +150,11 @@ export class Channel {
 
   // ---- Background calls ----
 
-  async #inBackground<M extends wire.Method>(message: Message<M>, ms: number, write?: Write): Promise<wire.Response<M>> {
+  async #inBackground<M extends wire.Method>(
+    message: Message<M>,
+    ms: number,
+    write?: Write,
+  ): Promise<wire.Response<M>> {
     if (this.#isClosed) throw closedError();
     const scope = new Scope(ms).unref();
     this.#backgroundCalls.add(scope);
@@ -160,7 +174,9 @@ export class Channel {
   async #cancel(message: Message<wire.Method>, write: Write, done: Latch): Promise<void> {
     const headers = { ...message.headers, "grpc-metadata-strongroom-request-cancel": "true" };
     while (write.isUnknown && write.id.leftMs > 0) {
-      const result = await this.#inBackground({ ...message, headers }, write.id.leftMs, write).catch((error: unknown) => error);
+      const result = await this.#inBackground({ ...message, headers }, write.id.leftMs, write).catch(
+        (error: unknown) => error,
+      );
       // The usual result is REQUEST_CANCELED. A cancellation outlasts a rejected login, or writes with a corrected
       // password could overtake the canceled one. This loop does not shorten the pause between logins.
       const lacksToken = this.#tokens !== undefined && result instanceof UnauthenticatedError;
@@ -181,14 +197,18 @@ export class Channel {
     let tokenRejections = 0;
     const startedAt = performance.now();
     try {
-      for (let tries = 0; ; ) {
+      for (let tries = 0; ;) {
         scope.throwIfEnded();
-        const token = isLogin ? "" : this.#credential.token ?? (await this.#credential.waitForToken(scope));
+        const token = isLogin ? "" : (this.#credential.token ?? (await this.#credential.waitForToken(scope)));
         const endpoint = this.#router.choose();
         if (!endpoint?.connection) {
           // Without a certificate, a rejected token leaves no node usable, so only the probes get the reason.
           const rejected = this.#tokens && this.#router.rejectionOf(token, startedAt);
-          if (rejected && (tokenRejections++ > 0 || !(await this.#tokens?.replace(token, scope))) && !this.#router.choose()) {
+          if (
+            rejected &&
+            (tokenRejections++ > 0 || !(await this.#tokens?.replace(token, scope))) &&
+            !this.#router.choose()
+          ) {
             throw rejected.error;
           }
           this.#router.probeAll();
@@ -208,9 +228,10 @@ export class Channel {
           if (tokenRejections++ > 0 || !(await this.#tokens.replace(token, scope))) throw result.error;
           continue;
         }
-        const retry = !isLogin && this.login.shouldRetry(result.error.reason, token, tries)
-          ? "any_node"
-          : retryOf(message, result, tries);
+        const retry =
+          !isLogin && this.login.shouldRetry(result.error.reason, token, tries)
+            ? "any_node"
+            : retryOf(message, result, tries);
         if (retry === "other_node" || result.error instanceof TimeoutError) this.#router.avoid(endpoint);
         if (retry === "never") throw result.error;
         this.#router.probeAll();
@@ -239,7 +260,9 @@ export class Channel {
 
   #explainTimeout(last: Failure | undefined): TimeoutError {
     const awaited = this.#tokens ? "an identity token" : "the login";
-    const phrases = [this.#credential.token === undefined ? `deadline exceeded while waiting for ${awaited}` : "deadline exceeded"];
+    const phrases = [
+      this.#credential.token === undefined ? `deadline exceeded while waiting for ${awaited}` : "deadline exceeded",
+    ];
     if (last) phrases.push(`the last attempt: ${last.error.message}`);
     return new TimeoutError([...phrases, ...this.#router.problems()].join("; "), { cause: last?.error });
   }

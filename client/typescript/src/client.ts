@@ -14,9 +14,28 @@ import * as known from "./options.js";
 import { throwIfAborted } from "./scope.js";
 import { Condition, Operation } from "./txn.js";
 import type {
-  Attribution, BlobSource, CallOptions, Change, ChangesOptions, ClientOptions, Data, DeleteOptions, Erasure,
-  ExportOptions, FeedOptions, FeedPage, FindOptions, HistoryOptions, KeyValue, ListOptions, PutOptions, ReadOptions,
-  Retention, TxnResult, UploadOptions, WriteOptions,
+  Attribution,
+  BlobSource,
+  CallOptions,
+  Change,
+  ChangesOptions,
+  ClientOptions,
+  Data,
+  DeleteOptions,
+  Erasure,
+  ExportOptions,
+  FeedOptions,
+  FeedPage,
+  FindOptions,
+  HistoryOptions,
+  KeyValue,
+  ListOptions,
+  PutOptions,
+  ReadOptions,
+  Retention,
+  TxnResult,
+  UploadOptions,
+  WriteOptions,
 } from "./types.js";
 
 /**
@@ -85,20 +104,30 @@ export class ClientView {
   /** Writes a record, and returns the revision of the write. */
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<bigint> {
     known.check(options, known.PUT);
-    const request = { key: encode.base64(key), value: encode.base64(value), lease: encode.optionalInteger(options.lease) };
+    const request = {
+      key: encode.base64(key),
+      value: encode.base64(value),
+      lease: encode.optionalInteger(options.lease),
+    };
     return decode.integer((await this.#caller.write("kv/put", request, options)).header.revision);
   }
 
   /** Returns the number of deleted keys. Their history remains: to remove a person, use {@link erase}. */
   async delete(key: Data, options: DeleteOptions = {}): Promise<number> {
     known.check(options, known.DELETE);
-    return Number((await this.#caller.write("kv/deleterange", encode.keysToDelete(key, options.prefix), options)).deleted ?? 0);
+    return Number(
+      (await this.#caller.write("kv/deleterange", encode.keysToDelete(key, options.prefix), options)).deleted ?? 0,
+    );
   }
 
   /** Returns the number of keys with the prefix. */
   async count(prefix: Data, options: ReadOptions = {}): Promise<number> {
     known.check(options, known.READ);
-    const { response } = await this.#caller.read("kv/range", { ...encode.keys(prefix, true), count_only: true }, options);
+    const { response } = await this.#caller.read(
+      "kv/range",
+      { ...encode.keys(prefix, true), count_only: true },
+      options,
+    );
     return Number(response.count ?? 0);
   }
 
@@ -195,7 +224,7 @@ export class ClientView {
     const { intervalMs = 5000, ...each } = options;
     encode.positive("intervalMs", intervalMs);
     const unlimited = { signal: options.signal, timeoutMs: Infinity };
-    for (let position = options.position; ; ) {
+    for (let position = options.position; ;) {
       const page = await this.changes(keys, { ...each, position });
       position = page.position;
       yield page;
@@ -211,7 +240,8 @@ export class ClientView {
    */
   async putBlob(key: Data, source: BlobSource, options: UploadOptions = {}): Promise<bigint> {
     const publish = await this.uploadBlob(key, source, options);
-    return (await this.transaction([], [publish], [], { signal: options.signal, timeoutMs: options.timeoutMs })).revision;
+    return (await this.transaction([], [publish], [], { signal: options.signal, timeoutMs: options.timeoutMs }))
+      .revision;
   }
 
   /** Uploads a blob, and returns the operation that publishes it, for a transaction within ten minutes. */
@@ -270,7 +300,11 @@ export class ClientView {
   async erasure(subject: Data, options: CallOptions = {}): Promise<Erasure> {
     known.check(options, known.CALL);
     const response = await this.#caller.call("strongroom/erasure/query", { subject: encode.base64(subject) }, options);
-    return decode.erasure(response.state ?? "NONE", { ...response.request, due_ms: response.due_ms ?? "" }, response.held);
+    return decode.erasure(
+      response.state ?? "NONE",
+      { ...response.request, due_ms: response.due_ms ?? "" },
+      response.held,
+    );
   }
 
   /** Places a case's legal hold, which blocks or cancels the erasure of a subject, and retains its history. */

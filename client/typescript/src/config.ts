@@ -57,8 +57,10 @@ function withEnvironment(options: ClientOptions): ClientOptions {
 
 function tokenOrigin({ tokenFile, tokenProvider, user }: ClientOptions): string | TokenProvider | undefined {
   // If one of these were ignored, the client would have the permissions of its certificate.
-  if (tokenFile !== undefined && (typeof tokenFile !== "string" || !tokenFile)) throw new InvalidError("tokenFile must be a path");
-  if (tokenProvider !== undefined && typeof tokenProvider !== "function") throw new InvalidError("tokenProvider must be a function");
+  if (tokenFile !== undefined && (typeof tokenFile !== "string" || !tokenFile))
+    throw new InvalidError("tokenFile must be a path");
+  if (tokenProvider !== undefined && typeof tokenProvider !== "function")
+    throw new InvalidError("tokenProvider must be a function");
   if ([tokenFile, tokenProvider, user].filter(Boolean).length > 1) {
     throw new InvalidError("tokenFile, tokenProvider, and user are mutually exclusive");
   }

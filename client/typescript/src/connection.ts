@@ -124,7 +124,13 @@ export class Connection {
     return new Promise((resolve) => {
       if (scope.error) return resolve(new Failure(scope.error, "not_applied", "never"));
       if (!this.acceptsAttempts) return resolve(broken(this.#url, "the connection was closed", false));
-      const attempt: Attempt = { request, scope, resolve: resolve as Attempt["resolve"], stream: undefined, stalledMs: 0 };
+      const attempt: Attempt = {
+        request,
+        scope,
+        resolve: resolve as Attempt["resolve"],
+        stream: undefined,
+        stalledMs: 0,
+      };
       scope.interrupt = (error) => {
         this.#finish(attempt, new Failure(error, attempt.stream ? "unknown" : "not_applied", "never"));
       };

@@ -24,7 +24,11 @@ export interface NodeStatus {
 }
 
 function identify({ header }: wire.Header): Pick<NodeStatus, "clusterId" | "memberId" | "term"> {
-  return { clusterId: header.cluster_id ?? "0", memberId: header.member_id ?? "0", term: BigInt(header.raft_term ?? 0) };
+  return {
+    clusterId: header.cluster_id ?? "0",
+    memberId: header.member_id ?? "0",
+    term: BigInt(header.raft_term ?? 0),
+  };
 }
 
 export class Endpoint {

@@ -60,7 +60,8 @@ function rejection(endpoint: string, status: wire.Status): Failure | undefined {
   if (!info) return undefined;
   const { outcome, retry, settled, ...details } = info.metadata ?? {};
   const [reason, grpcCode] = [info.reason ?? "", status.code ?? 0];
-  const Class = outcome === "applied" ? errors.ResponseLostError : BY_REASON.get(reason) ?? BY_GRPC_CODE.get(grpcCode);
+  const Class =
+    outcome === "applied" ? errors.ResponseLostError : (BY_REASON.get(reason) ?? BY_GRPC_CODE.get(grpcCode));
   const failure = new Failure(
     new (Class ?? errors.RejectedError)(status.message ?? reason, { reason, details, grpcCode, endpoint }),
     outcome === "applied" || outcome === "not_applied" ? outcome : "unknown",

@@ -129,10 +129,23 @@ export async function* find(caller: Caller, index: string, values: readonly stri
   let token: Buffer = Buffer.from(cursor, "hex");
   if (token.toString("hex") !== cursor) throw new InvalidError("the cursor is not from a lookup");
   const prefix = encode.base64(options.prefix ?? "");
-  const query = { index, values, all: options.all === true, start, end, prefix, descending, keys_only: options.keysOnly };
-  for (let wanted = encode.positive("limit", options.limit ?? Infinity); wanted > 0; ) {
+  const query = {
+    index,
+    values,
+    all: options.all === true,
+    start,
+    end,
+    prefix,
+    descending,
+    keys_only: options.keysOnly,
+  };
+  for (let wanted = encode.positive("limit", options.limit ?? Infinity); wanted > 0;) {
     const limit = encode.integer(Math.min(wanted, encode.positive("pageSize", options.pageSize ?? PAGE_RECORDS)));
-    const page = await caller.call("strongroom/index/find", { ...query, limit, page_token: encode.base64(token) }, options);
+    const page = await caller.call(
+      "strongroom/index/find",
+      { ...query, limit, page_token: encode.base64(token) },
+      options,
+    );
     for (const kv of page.kvs ?? []) {
       throwIfAborted(options.signal);
       wanted--;

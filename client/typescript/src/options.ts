@@ -9,8 +9,18 @@ import { InvalidError } from "./errors.js";
 type Kind = "flag" | "value";
 
 export const CLIENT = {
-  endpoints: "value", ca: "value", certificate: "value", privateKey: "value", user: "value", password: "value",
-  tokenFile: "value", tokenProvider: "value", timeoutMs: "value", silenceMs: "value", maxCalls: "value", onlyEndpoints: "flag",
+  endpoints: "value",
+  ca: "value",
+  certificate: "value",
+  privateKey: "value",
+  user: "value",
+  password: "value",
+  tokenFile: "value",
+  tokenProvider: "value",
+  timeoutMs: "value",
+  silenceMs: "value",
+  maxCalls: "value",
+  onlyEndpoints: "flag",
 } as const;
 export const ATTRIBUTION = { purpose: "value", correlationId: "value" } as const;
 export const CALL = { signal: "value", timeoutMs: "value" } as const;
@@ -18,12 +28,26 @@ export const WRITE = { ...CALL, repeat: "value" } as const;
 export const PUT = { ...WRITE, lease: "value" } as const;
 export const DELETE = { ...WRITE, prefix: "flag" } as const;
 export const READ = { ...CALL, revision: "value", at: "value", stale: "flag" } as const;
-const PAGE = { ...CALL, limit: "value", cursor: "value", descending: "flag", keysOnly: "flag", pageSize: "value" } as const;
+const PAGE = {
+  ...CALL,
+  limit: "value",
+  cursor: "value",
+  descending: "flag",
+  keysOnly: "flag",
+  pageSize: "value",
+} as const;
 export const LIST = { ...READ, ...PAGE, end: "value" } as const;
 export const FIND = { ...PAGE, start: "value", end: "value", all: "flag", prefix: "value" } as const;
 export const HISTORY = {
-  ...CALL, prefix: "flag", keysOnly: "flag", oldestFirst: "flag", minRevision: "value", maxRevision: "value",
-  since: "value", until: "value", pageSize: "value",
+  ...CALL,
+  prefix: "flag",
+  keysOnly: "flag",
+  oldestFirst: "flag",
+  minRevision: "value",
+  maxRevision: "value",
+  since: "value",
+  until: "value",
+  pageSize: "value",
 } as const;
 export const CHANGES = { ...CALL, position: "value", afterRevision: "value", pageSize: "value" } as const;
 export const FEED = { ...CHANGES, intervalMs: "value" } as const;

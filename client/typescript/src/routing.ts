@@ -75,7 +75,7 @@ export class Router implements ConnectionOwner {
   /** Returns the final rejection of a probe that was sent with this token since a time of performance.now(). */
   rejectionOf(token: string, since: number): Failure | undefined {
     return this.#endpoints
-      .flatMap(({ status, rejection }) => (status ? [] : rejection ?? []))
+      .flatMap(({ status, rejection }) => (status ? [] : (rejection ?? [])))
       .find((each) => each.token === token && each.sentAt >= since && each.failure.retry === "never")?.failure;
   }
 
@@ -110,7 +110,8 @@ export class Router implements ConnectionOwner {
     if (this.#isClosed) return;
     this.#timer ??= setInterval(() => this.probeAll(), IDLE_PROBE_MS).unref();
     for (const endpoint of this.#endpoints) {
-      if (!endpoint.isProbing && (ignoresPause || performance.now() >= endpoint.nextProbeAt)) void this.#probe(endpoint);
+      if (!endpoint.isProbing && (ignoresPause || performance.now() >= endpoint.nextProbeAt))
+        void this.#probe(endpoint);
     }
   }
 
@@ -125,14 +126,16 @@ export class Router implements ConnectionOwner {
     const status = this.#usableStatus(endpoint);
     const now = performance.now();
     endpoint.nextProbeAt = now + (status ? PROBE_PAUSE_MS : CONNECT_PAUSE_MS);
-    endpoint.leaderlessSince = status?.hasLeader ? undefined : endpoint.leaderlessSince ?? now;
+    endpoint.leaderlessSince = status?.hasLeader ? undefined : (endpoint.leaderlessSince ?? now);
     // The address may be that of a load balancer, which routes a new connection to a better node.
     if (!status || now - (endpoint.leaderlessSince ?? now) >= RECONNECT_MS) endpoint.connection?.drain();
     if (status && !this.config.onlyEndpoints) this.#discover(endpoint, status);
   }
 
   #discover(reporter: Endpoint, status: NodeStatus): void {
-    const reached = this.#endpoints.filter((each) => each.isConfigured).map((each) => this.#usableStatus(each)?.memberId);
+    const reached = this.#endpoints
+      .filter((each) => each.isConfigured)
+      .map((each) => this.#usableStatus(each)?.memberId);
     const urls = status.members
       .filter((member) => !reached.includes(member.id))
       .flatMap((member) => member.urls.flatMap((url) => parseEndpoint(url) ?? []))

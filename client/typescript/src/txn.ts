@@ -105,7 +105,9 @@ export function put(key: Data, value: Data, options: { lease?: bigint; previous?
 /** Deletes a record, or all with a prefix, which must not be empty. With `previous`, the result has them. */
 function remove(key: Data, options: { prefix?: boolean; previous?: boolean } = {}): Operation {
   known.check(options, { prefix: "flag", previous: "flag" });
-  return new Operation({ request_delete_range: { ...encode.keysToDelete(key, options.prefix), prev_kv: options.previous } });
+  return new Operation({
+    request_delete_range: { ...encode.keysToDelete(key, options.prefix), prev_kv: options.previous },
+  });
 }
 export { remove as delete };
 

@@ -51,12 +51,21 @@ export class FakeNode {
     node.header = { cluster_id: "18446744073709551615", member_id: id, revision: "9007199254740993" };
     const server = http2.createServer({ settings: { initialWindowSize: 2 ** 24, ...settings } });
     server.on("session", (session) => session.setLocalWindowSize(2 ** 24));
-    server.on("stream", (stream, headers) => node.#receive(stream.on("error", () => {}), headers));
+    server.on("stream", (stream, headers) =>
+      node.#receive(
+        stream.on("error", () => {}),
+        headers,
+      ),
+    );
     const port = await listen(server);
     const network = net.createServer({ noDelay: true }, (socket) => {
       const inner = net.connect({ port, host: "127.0.0.1", noDelay: true }).unref();
       node.sockets.add(socket.on("close", () => node.sockets.delete(socket)));
-      for (const [from, to] of [[socket, inner], [inner, socket]]) node.#relay(from, to).catch(() => to.destroy());
+      for (const [from, to] of [
+        [socket, inner],
+        [inner, socket],
+      ])
+        node.#relay(from, to).catch(() => to.destroy());
     });
     node.url = `http://127.0.0.1:${await listen(network)}`;
     return node;
@@ -84,7 +93,10 @@ export class FakeNode {
     const reply = (fields) => send(200, JSON.stringify({ header: this.header, ...fields }));
     const reject = (reason) => {
       const info = { "@type": "type.googleapis.com/google.rpc.ErrorInfo", domain: "strongroom", reason };
-      send(400, JSON.stringify({ code: 3, details: [{ ...info, metadata: { outcome: "not_applied", retry: "never" } }] }));
+      send(
+        400,
+        JSON.stringify({ code: 3, details: [{ ...info, metadata: { outcome: "not_applied", retry: "never" } }] }),
+      );
     };
     if (headers[":path"].includes("/member")) {
       this.probes++;
@@ -92,7 +104,16 @@ export class FakeNode {
       return reply({ leader: "1", members: [{ id, ID: id, role: "VOTER" }], ...this.status });
     }
     const name = headers["grpc-metadata-strongroom-request-cancel"] ? "cancel" : headers[":path"].split("/").at(-1);
-    const call = { name, id: headers["grpc-metadata-strongroom-request-id"], stream, headers, body, send, reply, reject };
+    const call = {
+      name,
+      id: headers["grpc-metadata-strongroom-request-id"],
+      stream,
+      headers,
+      body,
+      send,
+      reply,
+      reject,
+    };
     this.calls.push(call);
     this.serve(call);
   }

@@ -33,11 +33,18 @@ function connect(t, nodes, options) {
 /** Returns a client that has discovered a follower through the leader. */
 async function twoNodes(t) {
   const [leader, follower] = [await FakeNode.start("1"), await FakeNode.start("2")];
-  const members = [leader, follower].map(({ header, url }) => ({ id: header.member_id, role: "VOTER", client_urls: [url] }));
+  const members = [leader, follower].map(({ header, url }) => ({
+    id: header.member_id,
+    role: "VOTER",
+    client_urls: [url],
+  }));
   leader.status = follower.status = { members };
   const client = connect(t, [leader]);
   await client.get("a");
-  await until(() => follower.probes > 1, () => tick(5000));
+  await until(
+    () => follower.probes > 1,
+    () => tick(5000),
+  );
   leader.calls = [];
   return { leader, follower, client };
 }
@@ -66,7 +73,14 @@ test("of many aborted writes, only those that were sent are unknown and canceled
   node.serve = (call) => call.name === "cancel" && call.reject("REQUEST_CANCELED");
   const puts = times(4, () => client.put("a", "", { signal: controller.signal }).catch((error) => error.outcome));
   await until(() => node.calls.length === 3);
-  t.mock.method(globalThis, "setTimeout", ((set) => (run, ms) => set(run, ms === 2000 ? 60_000 : ms))(setTimeout));
+  t.mock.method(
+    globalThis,
+    "setTimeout",
+    (
+      (set) => (run, ms) =>
+        set(run, ms === 2000 ? 60_000 : ms)
+    )(setTimeout),
+  );
   controller.abort();
   await client.close(); // its two seconds are extended above
   assert.deepEqual(await Promise.all(puts), ["unknown", "unknown", "not_applied", "not_applied"]);
@@ -122,7 +136,9 @@ test("the default port is 2379", async (t) => {
     ports[host] = port;
     throw new Error("unreachable");
   });
-  connect(t, [], { endpoints: "a,https://b/,c:443,d:7,[::1]" }).get("a").catch(() => {});
+  connect(t, [], { endpoints: "a,https://b/,c:443,d:7,[::1]" })
+    .get("a")
+    .catch(() => {});
   await until(() => Object.keys(ports).length === 5);
   assert.deepEqual(ports, { a: 2379, b: 2379, c: 443, d: 7, "::1": 2379 });
 });
@@ -146,9 +162,15 @@ test("a wrong password is tried once, and nothing shows a secret", async (t) => 
   node.serve = (call) => (call.name === "put" ? call.send(400, "secret-echo") : call.reply({ token: "secret-token" }));
   errors.push(await client.put("a", "secret-value").catch((error) => error));
   for (const options of [{ endpoints: "https://a:secret-@n1" }, { endpoints: "n1:1", privateKey: "secret-pem" }]) {
-    assert.throws(() => new Client(options), (error) => errors.push(error) > 0);
+    assert.throws(
+      () => new Client(options),
+      (error) => errors.push(error) > 0,
+    );
   }
-  assert.deepEqual(errors.map(({ code }) => code), ["UNAUTHENTICATED", "UNAUTHENTICATED", "OUTCOME_UNKNOWN", "INVALID", "INVALID"]);
+  assert.deepEqual(
+    errors.map(({ code }) => code),
+    ["UNAUTHENTICATED", "UNAUTHENTICATED", "OUTCOME_UNKNOWN", "INVALID", "INVALID"],
+  );
   const shown = inspect([client, client.onBehalfOf("b"), client.list("a"), errors], { depth: null, showHidden: true });
   assert.doesNotMatch(shown, /secret-/);
 });
@@ -223,7 +245,10 @@ test("a successor ends the use of a cluster that still serves", async (t) => {
   follower.status = { predecessors: [leader.header.cluster_id] };
   follower.header.cluster_id = "7";
   const probes = follower.probes;
-  await until(() => follower.probes > probes + 1, () => tick(5000));
+  await until(
+    () => follower.probes > probes + 1,
+    () => tick(5000),
+  );
   await assert.rejects(client.put("a", ""), { code: "REPLACED" });
 });
 
@@ -232,7 +257,10 @@ test("a repeat that the cluster would not recognize is not sent", async (t) => {
   const [client, other] = [connect(t, [node]), new Client({ endpoints: node.url, ...LOGIN, timeoutMs: 60_000 })];
   await client.put("a", "");
   const [repeat, now] = [node.calls[0].id, Date.now()];
-  await assert.rejects(other.put("a", "", { repeat }).finally(() => other.close()), { outcome: "unknown" });
+  await assert.rejects(
+    other.put("a", "", { repeat }).finally(() => other.close()),
+    { outcome: "unknown" },
+  );
   t.mock.method(Date, "now", () => now + 9 * 60_000);
   await assert.rejects(client.put("a", "", { repeat }), { outcome: "unknown" });
   assert.deepEqual(names(node), ["put", "authenticate"]);

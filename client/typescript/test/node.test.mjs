@@ -28,12 +28,24 @@ async function pages(listAfter) {
 }
 
 test("cursors continue lists and lookups", async () => {
-  await client.transaction([], [..."abcde"].map((name, n) => txn.put(`list/${name}`, JSON.stringify({ n }))));
+  await client.transaction(
+    [],
+    [..."abcde"].map((name, n) => txn.put(`list/${name}`, JSON.stringify({ n }))),
+  );
   execFileSync(process.argv[2], "index create n --keys list/ --field $.n".split(" "));
   assert.deepEqual(await pages((cursor) => client.list("list/", { limit: 3, pageSize: 2, cursor })), ["abc", "de"]);
-  assert.deepEqual(await pages((cursor) => client.list("list/", { limit: 2, descending: true, cursor })), ["ed", "cb", "a"]);
-  assert.deepEqual(await pages((cursor) => client.list("list/b", { end: "list/d", limit: 2, stale: true, cursor })), ["bc"]);
-  assert.deepEqual(await pages((cursor) => client.find("n", [], { start: "1", limit: 3, pageSize: 2, cursor })), ["bcd", "e"]);
+  assert.deepEqual(await pages((cursor) => client.list("list/", { limit: 2, descending: true, cursor })), [
+    "ed",
+    "cb",
+    "a",
+  ]);
+  assert.deepEqual(await pages((cursor) => client.list("list/b", { end: "list/d", limit: 2, stale: true, cursor })), [
+    "bc",
+  ]);
+  assert.deepEqual(await pages((cursor) => client.find("n", [], { start: "1", limit: 3, pageSize: 2, cursor })), [
+    "bcd",
+    "e",
+  ]);
   assert.equal((await client.find("n", [], { all: true }).toArray()).length, 5);
   await assert.rejects(client.find("n", []).toArray(), { code: "INVALID" });
   assert.equal(await client.count("list/"), 5);
@@ -87,11 +99,17 @@ test("history has bounds, and a feed follows it", async () => {
   const [first, second] = [await client.put("past", "1"), await client.put("past", "2")];
   const feed = client.feed("past", { afterRevision: second, intervalMs: 1 });
   assert.deepEqual((await feed.next()).value.changes, []);
-  const result = await client.transaction([txn.version("past").greaterThan(1n)], [txn.put("past", "3", { previous: true })]);
+  const result = await client.transaction(
+    [txn.version("past").greaterThan(1n)],
+    [txn.put("past", "3", { previous: true })],
+  );
   assert.equal(`${result.responses[0].records[0].value}`, "2");
   assert.equal(`${(await feed.next()).value.changes[0].version.record.value}`, "3");
   const changes = await all(client.history("past", { minRevision: second, oldestFirst: true, since: new Date(0) }));
-  assert.deepEqual(changes.map(({ record }) => `${record.value}`), ["2", "3"]);
+  assert.deepEqual(
+    changes.map(({ record }) => `${record.value}`),
+    ["2", "3"],
+  );
   assert.equal(`${(await client.get("past", { revision: first })).value}`, "1");
   assert.equal(`${(await client.get("past", { at: changes[1].time })).value}`, "3");
 });
@@ -102,7 +120,10 @@ test("a blob is published, moved, and read in part", async () => {
   assert.equal(inspect(publish, { showHidden: true }), "Operation {}");
   await client.transaction([], [publish]);
   await client.transaction([], [txn.moveBlob("blob/a", "blob/b")]);
-  assert.deepEqual((await client.list("blob/").toArray()).map((record) => record.isBlob), [true]);
+  assert.deepEqual(
+    (await client.list("blob/").toArray()).map((record) => record.isBlob),
+    [true],
+  );
   const blob = await client.openBlob("blob/b");
   await client.putBlob("blob/b", "");
   assert.ok((await buffer(blob.read(1000, 2 ** 21 + 1))).equals(data.subarray(1000, 2 ** 21 + 1)));
@@ -157,7 +178,10 @@ test("a subject has a retain-until date and an export", async () => {
 });
 
 test("an erasure during a list is an error", async () => {
-  await client.transaction([], ["21", "22"].map((id) => txn.put(`person/${id}/plan`, "")));
+  await client.transaction(
+    [],
+    ["21", "22"].map((id) => txn.put(`person/${id}/plan`, "")),
+  );
   const records = client.list("person/2", { pageSize: 1 })[Symbol.asyncIterator]();
   await records.next();
   assert.equal((await client.erase("person/22/", "requested")).records, 1);

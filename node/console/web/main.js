@@ -39,46 +39,72 @@ setRoutes({
 
 /** Begins a session with `credential`, or with the browser's certificate if that is null. */
 function enter(credential) {
-  display("Signing in", () => [el("h1", "Signing in"), loaded(async () => {
-    session.credential = credential;
-    try {
-      beginSession(await call("auth/describe-caller"));
-    } catch (error) {
-      session.credential = null; // no timer would end it
-      if (error.name !== "AbortError") showSignIn(explain(error));
-      return;
-    }
-    fill(document.getElementById("account"),
-      el("span.soft", "Signed in as ", name(callerName())), button("Sign out", () => endSession("You have signed out."), "link"));
-    go("find");
-  })]);
+  display("Signing in", () => [
+    el("h1", "Signing in"),
+    loaded(async () => {
+      session.credential = credential;
+      try {
+        beginSession(await call("auth/describe-caller"));
+      } catch (error) {
+        session.credential = null; // no timer would end it
+        if (error.name !== "AbortError") showSignIn(explain(error));
+        return;
+      }
+      fill(
+        document.getElementById("account"),
+        el("span.soft", "Signed in as ", name(callerName())),
+        button("Sign out", () => endSession("You have signed out."), "link"),
+      );
+      go("find");
+    }),
+  ]);
 }
 
 function showSignIn(message) {
   const { issuers, has_certificate: hasCertificate } = session.config;
   fill(document.getElementById("account"));
-  display("Sign in", () => el("div.card.stack.narrow",
-    el("h1", "Sign in"),
-    message,
-    el("p", "Use this console to respond to access requests, place legal holds, erase people, and review who has seen their records."),
-    el("div.buttons",
-      issuers.map(issuer => button(`Sign in with ${issuer.name}`, () => beginSignIn(issuer), "primary")),
-      hasCertificate && button("Sign in with my certificate", () => enter(null), "primary")),
-    hasCertificate && el("p.soft", "Any person at this browser can sign in with its certificate, so lock your screen when you leave."),
-    !hasCertificate && issuers.length === 0 &&
-      notice("warn", "Single sign-on is not set up for the console, and your browser has presented no certificate. Contact an administrator.")));
+  display("Sign in", () =>
+    el(
+      "div.card.stack.narrow",
+      el("h1", "Sign in"),
+      message,
+      el(
+        "p",
+        "Use this console to respond to access requests, place legal holds, erase people, and review who has seen their records.",
+      ),
+      el(
+        "div.buttons",
+        issuers.map((issuer) => button(`Sign in with ${issuer.name}`, () => beginSignIn(issuer), "primary")),
+        hasCertificate && button("Sign in with my certificate", () => enter(null), "primary"),
+      ),
+      hasCertificate &&
+        el(
+          "p.soft",
+          "Any person at this browser can sign in with its certificate, so lock your screen when you leave.",
+        ),
+      !hasCertificate &&
+        issuers.length === 0 &&
+        notice(
+          "warn",
+          "Single sign-on is not set up for the console, and your browser has presented no certificate. Contact an administrator.",
+        ),
+    ),
+  );
 }
 
 async function start() {
   try {
     session.config = await (await fetch("/config.json", { cache: "no-store" })).json();
   } catch (cause) {
-    const error = new UserError("The console could not load its settings. Reload this page, or contact your operations team.", { cause });
+    const error = new UserError(
+      "The console could not load its settings. Reload this page, or contact your operations team.",
+      { cause },
+    );
     display("Unavailable", () => [el("h1", "Unavailable"), explain(error)]);
     return;
   }
   fill(document.getElementById("cluster"), session.config.cluster);
-  session.addEventListener("end", event => showSignIn(notice("plain", event.detail)));
+  session.addEventListener("end", (event) => showSignIn(notice("plain", event.detail)));
   try {
     const credential = await finishSignIn(session.config.issuers);
     if (credential) enter(credential);

@@ -45,7 +45,10 @@ class Definition:
 
 def definitions_in(proto, attribute, file, locations, path=(), parent=None):
     number = proto.DESCRIPTOR.fields_by_name[attribute].number
-    return [Definition(file, locations, (*path, number, i), child, parent) for i, child in enumerate(getattr(proto, attribute))]
+    return [
+        Definition(file, locations, (*path, number, i), child, parent)
+        for i, child in enumerate(getattr(proto, attribute))
+    ]
 
 
 def unwrap(comment):
@@ -65,8 +68,11 @@ class Api:
     def __init__(self):
         # A second copy of the health service would collide with the one in a client's gRPC library.
         sources = sorted(path for path in ROOT.glob("proto/*.proto") if path.name != "health.proto")
-        packed = subprocess.run(["protoc-c", "--descriptor_set_out=/dev/stdout", "--include_source_info", "-I", ROOT, *sources],
-                                check=True, stdout=subprocess.PIPE).stdout
+        packed = subprocess.run(
+            ["protoc-c", "--descriptor_set_out=/dev/stdout", "--include_source_info", "-I", ROOT, *sources],
+            check=True,
+            stdout=subprocess.PIPE,
+        ).stdout
         self.types, self.methods = {}, []
         paths = json_paths()
         for file in descriptor_pb2.FileDescriptorSet.FromString(packed).file:

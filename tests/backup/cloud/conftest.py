@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Targets on the models. Each test has its own server, because it may change the clock or inject faults."""
+
 import pytest
 
 from harness.backup.target import CloudTarget

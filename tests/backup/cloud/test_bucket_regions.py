@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """With allowed_regions, the service must confirm every location of the data."""
+
 import json
 import time
 
@@ -12,11 +13,17 @@ from harness.cloud.model import Response
 @pytest.fixture
 def account(azure):
     """An Azure target in uksouth. Resource Manager accepts no account key, so the node also has a managed identity."""
+
     def issue_token(request):
         if request.path != "/metadata/identity/oauth2/token":
             return None
         assert request.query["resource"] == azure.server.endpoint
-        token = {"access_token": TOKEN, "token_type": "Bearer", "expires_in": "3600", "expires_on": str(int(time.time()) + 3600)}
+        token = {
+            "access_token": TOKEN,
+            "token_type": "Bearer",
+            "expires_in": "3600",
+            "expires_on": str(int(time.time()) + 3600),
+        }
         return Response(200, {}, json.dumps(token).encode())
 
     azure.server.hook = issue_token

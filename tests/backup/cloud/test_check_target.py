@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`strongroom backup check-target` reports what a server really does, and harms nothing that is stored there."""
+
 import datetime
 import json
 import os
@@ -36,7 +37,9 @@ def service(request, tmp_path):
 def identity(service, monkeypatch):
     """Lets the server also act as the metadata service. Azure Resource Manager accepts no account key."""
     token = json.dumps({"access_token": TOKEN, "expires_in": 3600, "token_type": "Bearer"}).encode()
-    service.hook = lambda request: Response(200, {"Metadata-Flavor": "Google"}, token) if request.path.endswith("/token") else None
+    service.hook = lambda request: (
+        Response(200, {"Metadata-Flavor": "Google"}, token) if request.path.endswith("/token") else None
+    )
     monkeypatch.setenv("AZURE_POD_IDENTITY_AUTHORITY_HOST", service.endpoint)
     monkeypatch.setenv("GCE_METADATA_HOST", f"127.0.0.1:{service.port}")
 
@@ -47,8 +50,9 @@ def options_of(bucket):
 
 
 def run(*options, code=0, env=None):
-    done = subprocess.run([*COMMAND, *options], capture_output=True, text=True, timeout=LONG_TIMEOUT_S,
-                          env={**os.environ, **(env or {})})
+    done = subprocess.run(
+        [*COMMAND, *options], capture_output=True, text=True, timeout=LONG_TIMEOUT_S, env={**os.environ, **(env or {})}
+    )
     assert done.returncode == code, done.stdout + done.stderr
     return done
 
@@ -79,10 +83,16 @@ def test_a_directory_is_left_as_it_was(tmp_path):
     assert "yes" not in Check(f"--from=file://{tmp_path}/unmounted", code=INCOMPLETE).guarantees.values()
 
 
-@pytest.mark.parametrize("options, message", [
-    ([], "either --from"), (["--target=far"], "no backup target far"), (["--from=ftp://a"], "azure://"),
-    (["--from=s3://bucket", "--subject-keys-url=gs://bucket"], "same scheme"),
-    (["--from=gs://bucket", "--object-lock-mode=on"], "governance or compliance")])
+@pytest.mark.parametrize(
+    "options, message",
+    [
+        ([], "either --from"),
+        (["--target=far"], "no backup target far"),
+        (["--from=ftp://a"], "azure://"),
+        (["--from=s3://bucket", "--subject-keys-url=gs://bucket"], "same scheme"),
+        (["--from=gs://bucket", "--object-lock-mode=on"], "governance or compliance"),
+    ],
+)
 def test_invalid_options(options, message):
     assert message in run(*options, code=USAGE).stderr
 
@@ -102,13 +112,26 @@ def test_ceph_enforces_a_lock_whose_object_is_deleted_afterward(locked, tmp_path
 
 def test_ceph_without_locks_or_a_named_region(s3):
     """The proxy reports an empty region, which a node accepts as any."""
+
     def hide_region(request):
         if request.path.rstrip("/") == f"/{s3.bucket}" and request.query in ("", "location="):
             return Fault(response=(200, {}, b"<LocationConstraint/>" if request.query else b""))
         return None
+
     with Faults(s3.ceph, hide_region) as proxy:
-        check = Check("--from", s3.url, "--endpoint", proxy.endpoint, "--ca-file", s3.ceph.ca, "--region=mars",
-                      "--allowed-region=mars", *LOCK, env=s3.environment, code=UNMET)
+        check = Check(
+            "--from",
+            s3.url,
+            "--endpoint",
+            proxy.endpoint,
+            "--ca-file",
+            s3.ceph.ca,
+            "--region=mars",
+            "--allowed-region=mars",
+            *LOCK,
+            env=s3.environment,
+            code=UNMET,
+        )
     assert check.guarantees == {**PLAIN, "backups": "no", "immutability": "no"}
     assert check.tests["region"] == "not observed"
 
@@ -175,6 +198,7 @@ def test_a_lock_that_is_stored_but_not_enforced(service):
         if request.method == "DELETE":
             for copy in bucket.copies():
                 copy.retain_until = 0
+
     service.hook = unlock
     check = Check(*options_of(bucket), *LOCK, code=UNMET)
     assert (check.tests["lock stored"], check.tests["lock enforced"]) == ("ok", "failed")
@@ -197,8 +221,11 @@ def test_an_interrupted_check_cleans_up(service):
         if len(request.body) > 1 << 20:
             service.hook = None
             started.get().send_signal(signal.SIGINT)
+
     service.hook = interrupt
-    with subprocess.Popen([*COMMAND, *options_of(bucket)], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen(
+        [*COMMAND, *options_of(bucket)], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    ) as process:
         started.put(process)
         _, errors = process.communicate(timeout=LONG_TIMEOUT_S)
     assert process.returncode == INCOMPLETE and "interrupted" in errors and bucket.copies() == []
@@ -207,7 +234,9 @@ def test_an_interrupted_check_cleans_up(service):
 def test_an_outage_proves_nothing(service, s3, tmp_path):
     bucket, fleet = service.make_bucket(), Fleet(s3, tmp_path)
     node = fleet.cluster.nodes[0]
-    node.backup["targets"] = [{"name": "far", "url": bucket.url, **bucket.policy_settings, **bucket.node_settings, "max_attempts": 1}]
+    node.backup["targets"] = [
+        {"name": "far", "url": bucket.url, **bucket.policy_settings, **bucket.node_settings, "max_attempts": 1}
+    ]
     node.write_config()
     service.hook = lambda request: LOSE_REQUEST if request.method == "DELETE" else None
     check = Check("--config", node.config_path, "--target=far", code=INCOMPLETE)
@@ -221,7 +250,9 @@ def test_the_policy_and_the_output_in_the_guide(service, identity, tmp_path):
     [target] = policy["backup"]["targets"]
     bucket, keys = service.make_bucket(object_lock=True, soft_delete_days=7), service.make_bucket()
     target.update(url=bucket.url, subject_keys_url=keys.url, endpoint=service.endpoint)
-    subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", tmp_path / "key"], check=True, capture_output=True)
+    subprocess.run(
+        [STRONGROOM, "key", "generate", "recovery", "--out", tmp_path / "key"], check=True, capture_output=True
+    )
     policy["backup"]["recovery_keys"] = [str(tmp_path / "key")]
     (tmp_path / "policy.yaml").write_text(yaml.safe_dump(policy))
     output = run("--policy", tmp_path / "policy.yaml", "--target", target["name"], "--no-wait").stdout
@@ -235,7 +266,11 @@ def test_azurite_has_neither_versions_nor_locks(tmp_path):
         check = Check(*options_of(server.make_bucket()), *LOCK, code=UNMET)
     assert check.guarantees == {**PLAIN, "backups": "no", "immutability": "no"}
     assert {name: result for name, result in check.tests.items() if result != "ok"} == {
-        "region": "not tested", "versions": "not observed", "lock stored": "failed", "lock enforced": "not tested"}
+        "region": "not tested",
+        "versions": "not observed",
+        "lock stored": "failed",
+        "lock enforced": "not tested",
+    }
 
 
 def test_fake_gcs_server_has_versions_but_no_locks(tmp_path):
@@ -243,4 +278,7 @@ def test_fake_gcs_server_has_versions_but_no_locks(tmp_path):
         check = Check(*options_of(server.make_bucket(versioning=True)), *LOCK, code=UNMET)
     assert check.guarantees["immutability"] == "no"
     assert {name: result for name, result in check.tests.items() if result != "ok"} == {
-        "region": "not tested", "lock stored": "failed", "lock enforced": "not tested"}
+        "region": "not tested",
+        "lock stored": "failed",
+        "lock enforced": "not tested",
+    }

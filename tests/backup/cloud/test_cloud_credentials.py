@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests each source of credentials for Azure and Cloud Storage, and their renewal. No output may contain a secret."""
+
 import json
 import os
 
@@ -29,8 +30,14 @@ class Client:
         return str(self.path)
 
     def run(self, *arguments, file=None, **settings):
-        outcome = outcome_of(start_tool(self.bucket.url, *arguments, credentials_file=file and self.file(file),
-                                        **{"max_attempts": 4, **self.bucket.policy_settings, **settings}))
+        outcome = outcome_of(
+            start_tool(
+                self.bucket.url,
+                *arguments,
+                credentials_file=file and self.file(file),
+                **{"max_attempts": 4, **self.bucket.policy_settings, **settings},
+            )
+        )
         for secret in (SECRET, ACCOUNT_KEY[:12], "sig=", "PRIVATE KEY", "eyJ"):
             assert secret not in outcome.text
         return outcome
@@ -49,11 +56,13 @@ class Client:
 
     def once(self, action, when=lambda request: True):
         """Calls @action before the server authenticates the first request that satisfies @when."""
+
         def hook(request):
             with self.server.lock:
                 if self.server.hook and when(request):
                     self.server.hook = None
                     action()
+
         self.server.hook = hook
 
 
@@ -67,8 +76,10 @@ def tokens(tmp_path):
 def client(request, tmp_path, tokens):
     storage = AZURE_STORAGE if request.param is AzureModel else FULL_CONTROL
     with request.param(tmp_path / "server") as server:
-        server.accepts_token = lambda call: tokens.issued.get(call.token) == (
-            server.endpoint if call.operation == "StorageAccounts.GetProperties" else storage)
+        server.accepts_token = lambda call: (
+            tokens.issued.get(call.token)
+            == (server.endpoint if call.operation == "StorageAccounts.GetProperties" else storage)
+        )
         yield Client(server)
 
 
@@ -78,6 +89,7 @@ def lines(variables):
 
 # ---- Both clouds ----
 
+
 @pytest.mark.parametrize("failures", [[], [404, 410], [429, 503]])
 def test_a_metadata_service_is_retried_until_it_is_ready(client, tokens, failures):
     tokens.failures += failures
@@ -86,8 +98,12 @@ def test_a_metadata_service_is_retried_until_it_is_ready(client, tokens, failure
 
 
 def test_without_credentials_the_error_is_temporary_and_shows_what_to_configure(client):
-    client.fails("NETWORK", "credentials_file", max_attempts=2,
-                 environment={"AWS_ACCESS_KEY_ID": SECRET, "AWS_SECRET_ACCESS_KEY": SECRET})
+    client.fails(
+        "NETWORK",
+        "credentials_file",
+        max_attempts=2,
+        environment={"AWS_ACCESS_KEY_ID": SECRET, "AWS_SECRET_ACCESS_KEY": SECRET},
+    )
 
 
 def test_a_token_expires_and_the_federated_file_changes_during_an_upload(client, tokens):
@@ -96,8 +112,10 @@ def test_a_token_expires_and_the_federated_file_changes_during_an_upload(client,
         tokens.rotate_federated_token()
 
     client.once(expire, when=lambda request: len(request.body) == PART_BYTES)
-    environment = tokens.entra_variables(AZURE_FEDERATED_TOKEN_FILE=str(tokens.token_file),
-                                         GOOGLE_APPLICATION_CREDENTIALS=client.file(tokens.external_account()))
+    environment = tokens.entra_variables(
+        AZURE_FEDERATED_TOKEN_FILE=str(tokens.token_file),
+        GOOGLE_APPLICATION_CREDENTIALS=client.file(tokens.external_account()),
+    )
     client.uploads(os.urandom(PART_BYTES + 1000), part_bytes=PART_BYTES, environment=environment)
     assert client.server.hook is None
     # In Cloud Storage, the session's URL authorizes the chunks, so the upload needs no new token.
@@ -106,15 +124,23 @@ def test_a_token_expires_and_the_federated_file_changes_during_an_upload(client,
 
 # ---- Azure ----
 
+
 @on_azure
 def test_keys_and_signatures(client):
     account, sas = client.bucket.account, client.bucket.sas()
     endpoint = f"https://{account}.blob.core.windows.net"
-    for text in (sas, f"{endpoint}/{client.bucket.name}?{sas}", f"BlobEndpoint={endpoint};SharedAccessSignature={sas}",
-                 f"AccountName=other;AccountKey=a2V5\n{key_credentials(account)}"):
+    for text in (
+        sas,
+        f"{endpoint}/{client.bucket.name}?{sas}",
+        f"BlobEndpoint={endpoint};SharedAccessSignature={sas}",
+        f"AccountName=other;AccountKey=a2V5\n{key_credentials(account)}",
+    ):
         client.uploads(file=text)
-    for variables in ({"AZURE_STORAGE_CONNECTION_STRING": key_credentials(account)}, {"AZURE_STORAGE_SAS_TOKEN": f"?{sas}"},
-                      {"AZURE_STORAGE_ACCOUNT": account, "AZURE_STORAGE_KEY": ACCOUNT_KEY}):
+    for variables in (
+        {"AZURE_STORAGE_CONNECTION_STRING": key_credentials(account)},
+        {"AZURE_STORAGE_SAS_TOKEN": f"?{sas}"},
+        {"AZURE_STORAGE_ACCOUNT": account, "AZURE_STORAGE_KEY": ACCOUNT_KEY},
+    ):
         client.uploads(environment=variables)
         client.uploads(file=lines(variables))
 
@@ -122,20 +148,28 @@ def test_keys_and_signatures(client):
 @on_azure
 def test_azure_identities(client, tokens):
     tokens.client_id = CLIENT
-    for variables in (tokens.entra_variables(AZURE_CLIENT_SECRET=CLIENT_SECRET),
-                      tokens.entra_variables(AZURE_FEDERATED_TOKEN_FILE=str(tokens.token_file))):
+    for variables in (
+        tokens.entra_variables(AZURE_CLIENT_SECRET=CLIENT_SECRET),
+        tokens.entra_variables(AZURE_FEDERATED_TOKEN_FILE=str(tokens.token_file)),
+    ):
         client.uploads(environment=variables)
         client.uploads(file=lines(variables))
     client.uploads(environment={**tokens.metadata_variables(), "AZURE_CLIENT_ID": CLIENT})
-    output = {"accessToken": tokens.issue(AZURE_STORAGE, "eyJ")["access_token"], "expiresOn": "2030-01-01 00:00:00.000000"}
+    output = {
+        "accessToken": tokens.issue(AZURE_STORAGE, "eyJ")["access_token"],
+        "expiresOn": "2030-01-01 00:00:00.000000",
+    }
     client.uploads(credentials_command=f"cat {client.file(json.dumps(output, indent=2))}")
 
 
 @on_azure
 def test_a_rejected_client_secret_is_final(client, tokens):
     tokens.client_id = CLIENT
-    client.fails("REJECTED", "invalid_client AADSTS7000215",
-                 environment=tokens.entra_variables(AZURE_CLIENT_SECRET=SECRET, **tokens.metadata_variables()))
+    client.fails(
+        "REJECTED",
+        "invalid_client AADSTS7000215",
+        environment=tokens.entra_variables(AZURE_CLIENT_SECRET=SECRET, **tokens.metadata_variables()),
+    )
 
 
 @on_azure
@@ -148,7 +182,11 @@ def test_the_secret_of_another_account_is_not_used(client, tokens):
 
 @on_azure
 def test_resource_manager_gets_a_token_of_its_own(client, tokens):
-    region = {"allowed_regions": client.bucket.location, "resource_group": client.bucket.resource_group, "max_attempts": 1}
+    region = {
+        "allowed_regions": client.bucket.location,
+        "resource_group": client.bucket.resource_group,
+        "max_attempts": 1,
+    }
     for text in (key_credentials(client.bucket.account), json.dumps(tokens.issue(AZURE_STORAGE, "eyJ"))):
         assert "AZURE_CLIENT_SECRET" in client.run("probe", file=text, **region).message
         assert client.run("probe", file=text, environment=tokens.metadata_variables(), **region).status == "OK"
@@ -163,14 +201,21 @@ def test_a_replaced_account_key_is_read(client):
 
 # ---- Google Cloud ----
 
+
 @on_google
 def test_google_credentials_from_each_source(client, tokens, tmp_path):
     (path := tmp_path / "token.json").write_text(json.dumps({"id_token": tokens.federated_token}, indent=2))
     in_json = {"file": str(path), "format": {"type": "json", "subject_token_field_name": "id_token"}}
     token = tokens.issue(FULL_CONTROL)
-    for text in (tokens.service_account(), tokens.authorized_user(), tokens.external_account(),
-                 tokens.external_account(credential_source=in_json), json.dumps(token), token["access_token"] + "\n",
-                 tokens.external_account(service_account_impersonation_url=tokens.url + IMPERSONATION)):
+    for text in (
+        tokens.service_account(),
+        tokens.authorized_user(),
+        tokens.external_account(),
+        tokens.external_account(credential_source=in_json),
+        json.dumps(token),
+        token["access_token"] + "\n",
+        tokens.external_account(service_account_impersonation_url=tokens.url + IMPERSONATION),
+    ):
         client.uploads(file=text)
         client.uploads(credentials_command=f"cat {client.path}")
         client.uploads(environment={"GOOGLE_APPLICATION_CREDENTIALS": str(client.path)})
@@ -192,8 +237,12 @@ def test_a_replaced_key_or_federated_token_is_read(client, tokens, kind):
 @on_google
 def test_unusable_google_credentials(client, tokens):
     revoked, plain = tokens.service_account(), "http://tokens.invalid/"
-    for text in (tokens.service_account(token_uri=plain), tokens.authorized_user(token_uri=plain),
-                 tokens.external_account(token_url=plain), tokens.external_account(service_account_impersonation_url=plain)):
+    for text in (
+        tokens.service_account(token_uri=plain),
+        tokens.authorized_user(token_uri=plain),
+        tokens.external_account(token_url=plain),
+        tokens.external_account(service_account_impersonation_url=plain),
+    ):
         client.fails("INVALID", "must use HTTPS", file=text)
     client.fails("REJECTED", "invalid_grant", file=revoked)
     client.fails("INVALID", "path of a file", environment={"GOOGLE_APPLICATION_CREDENTIALS": tokens.authorized_user()})

@@ -39,7 +39,12 @@ class CloudSite(BackedUpCluster):
         self.server, self.node = server, self.nodes[0]
         self.is_azure = isinstance(server, AzureModel)
         self.bucket = self.make_bucket()
-        self.settings = {"name": "far", "url": self.bucket.url, **self.bucket.policy_settings, **self.bucket.node_settings}
+        self.settings = {
+            "name": "far",
+            "url": self.bucket.url,
+            **self.bucket.policy_settings,
+            **self.bucket.node_settings,
+        }
         self.node.backup.update(targets=[self.settings], claim_timeout="2s")
 
     def make_bucket(self):
@@ -62,6 +67,7 @@ class CloudSite(BackedUpCluster):
     def wait_error(self, text):
         def error():
             return status(self.node).holders[-1].error
+
         return wait_for(lambda: text in (found := error()) and found, lambda: f"{text!r} in {error()!r}")
 
     def erase(self, number, waits_for=WAITS):
@@ -153,7 +159,10 @@ def test_a_deleted_hold_and_deleted_later_keys_are_no_rollback(site):
     folder, _, fields = head.rpartition("/")
     cluster_id, _, _, version, tag = fields.split("-")
     with site.server.lock:
-        for name in f"{0:016}-{0:08}-{0:016}-{0:016}-{0:016}.srk", f"{cluster_id}-{999:08}-{999999:016}-{version}-{tag}":
+        for name in (
+            f"{0:016}-{0:08}-{0:016}-{0:016}-{0:016}.srk",
+            f"{cluster_id}-{999:08}-{999999:016}-{version}-{tag}",
+        ):
             site.bucket.write(f"{folder}/{name}", b"x")
             site.bucket.delete(f"{folder}/{name}")
     site.erase(1)
@@ -181,10 +190,15 @@ def test_a_restored_cluster_waits_for_the_soft_deleted_keys_of_its_predecessor(s
     site.erase(1)
     site.back_up()
     site.end()
-    site.cluster.strongroom("backup", "restore", "--target", "far", "--recovery-key", site.key, "--config", site.node.config_path)
+    site.cluster.strongroom(
+        "backup", "restore", "--target", "far", "--recovery-key", site.key, "--config", site.node.config_path
+    )
     site.cluster.start()
     assert list(records(site.node)) == [b"person/2/a", b"person/3/a"]
-    wait_for(lambda: any(old["has_keys"] and WAITS in old["error"] for old in site.target_status()["superseded"]), "the deletion")
+    wait_for(
+        lambda: any(old["has_keys"] and WAITS in old["error"] for old in site.target_status()["superseded"]),
+        "the deletion",
+    )
     record_wipes(site.cluster)
     site.wait_error(WAITS)
     site.assert_destroyed(0)
@@ -206,7 +220,10 @@ def test_a_promoted_standby_waits_for_the_soft_deleted_keys_of_its_predecessor(s
     promote(site.cluster, "--i-know-they-are-gone")
     site.node, site.cluster.nodes = standby, [standby]
     assert list(records(standby)) == [b"person/2/a", b"person/3/a"]
-    wait_for(lambda: any(old["has_keys"] and WAITS in old["error"] for old in site.target_status()["superseded"]), "the deletion")
+    wait_for(
+        lambda: any(old["has_keys"] and WAITS in old["error"] for old in site.target_status()["superseded"]),
+        "the deletion",
+    )
     assert record_wipes(site.cluster) == [("cluster", ""), ("member", primary.name)]
     site.wait_error(WAITS)
     site.assert_destroyed(0)
@@ -219,7 +236,9 @@ def test_a_promoted_standby_waits_for_the_soft_deleted_keys_of_its_predecessor(s
 def test_every_member_reports_a_harmful_setting_until_it_is_changed(site):
     def wait_reported(value):
         series = rf'backup_deletion_warning{{target="far"}} {value}'
-        wait_for(lambda: all(re.search(series, page(node, "metrics")) for node in site.nodes), f"the metric to be {value}")
+        wait_for(
+            lambda: all(re.search(series, page(node, "metrics")) for node in site.nodes), f"the metric to be {value}"
+        )
 
     site.bucket.configure(soft_delete_days=7)
     for node in site.nodes:
@@ -227,7 +246,9 @@ def test_every_member_reports_a_harmful_setting_until_it_is_changed(site):
     site.cluster.start()
     wait_reported(1)
     warning = site.target_status()["deletion_warning"]
-    assert re.fullmatch("erasures are delayed, .* for [78] days: .*; or set subject_keys_url to another location", warning)
+    assert re.fullmatch(
+        "erasures are delayed, .* for [78] days: .*; or set subject_keys_url to another location", warning
+    )
     assert warning in site.back_up() and warning in site.cluster.strongroom("backup", "status").stdout
     assert warning in site.cluster.strongroom("status", "--json", check=False).stdout
     assert any(warning in node.log() for node in site.nodes)
@@ -260,9 +281,22 @@ def test_an_interrupted_move_of_locked_audit_entries_continues(site):
     assert all(copy.retain_until > site.server.now() for copy in site.bucket.copies("audit/"))
 
     # The search that docs/operations/erasure.md gives for the moved entries of an erasure.
-    access = [f"--{name.replace('_', '-')}={value}" for name, value in {**site.bucket.policy_settings, **site.bucket.node_settings}.items()]
-    found = audit.search(site.cluster, "--prefix", "person/1/", "--operation", "erasure,pending",
-                         "--from", site.bucket.url, "--recovery-key", site.key, *access)
+    access = [
+        f"--{name.replace('_', '-')}={value}"
+        for name, value in {**site.bucket.policy_settings, **site.bucket.node_settings}.items()
+    ]
+    found = audit.search(
+        site.cluster,
+        "--prefix",
+        "person/1/",
+        "--operation",
+        "erasure,pending",
+        "--from",
+        site.bucket.url,
+        "--recovery-key",
+        site.key,
+        *access,
+    )
     assert found[0]["operation"] == "erasure.erase" and found[0]["entry"] <= audit.status(site.cluster)["log"]["moved"]
 
 

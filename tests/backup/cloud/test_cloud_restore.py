@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster that backs up to Azure Blob Storage or Cloud Storage is destroyed, and restored from there."""
+
 import re
 
 import pytest
@@ -36,8 +37,11 @@ def target_in(bucket):
 
 
 def options_of(target):
-    return ["--from", target["url"],
-            *(f"--{name.replace('_', '-')}={value}" for name, value in target.items() if name not in ("name", "url"))]
+    return [
+        "--from",
+        target["url"],
+        *(f"--{name.replace('_', '-')}={value}" for name, value in target.items() if name not in ("name", "url")),
+    ]
 
 
 def back_up_people(cluster):
@@ -66,8 +70,19 @@ def test_an_erased_person_stays_erased_whichever_cloud_survives(fleet, azurite, 
     lost = targets[1 - survivor]
     lost["credentials_file"] = fleet.secret("revoked", "")
     node.write_config()
-    rejected = cluster.strongroom("backup", "restore", *options_of(targets[survivor]), "--recovery-key", fleet.recovery_key,
-                                  "--config", node.config_path, "--at", str(before_erasure), "--new-policy", check=False)
+    rejected = cluster.strongroom(
+        "backup",
+        "restore",
+        *options_of(targets[survivor]),
+        "--recovery-key",
+        fleet.recovery_key,
+        "--config",
+        node.config_path,
+        "--at",
+        str(before_erasure),
+        "--new-policy",
+        check=False,
+    )
     done = accept_losses(rejected, f"{lost['url']} cannot be read")
     assert done.returncode == 0, done.stdout + done.stderr
     node.backup = None
@@ -129,5 +144,7 @@ def test_a_token_goes_only_to_an_endpoint_that_the_operator_or_a_verified_backup
         rehearse = ["restore", "--rehearsal", "--target=far", "--config", node.config_path, "--to"]
         done = backup_command(fleet, *rehearse, tmp_path / "unverified")
         assert "only an unverified backup names its endpoint" in done.stderr and not server.log
-        backup_command(fleet, *rehearse, tmp_path / "verified", "--signed-by", re.search(r"SHA256:\w{64}", done.stdout)[0])
+        backup_command(
+            fleet, *rehearse, tmp_path / "verified", "--signed-by", re.search(r"SHA256:\w{64}", done.stdout)[0]
+        )
         assert server.log

@@ -4,6 +4,7 @@
 All cases that need an external server are in this file, so that only one test process starts the emulators. The other
 files of this folder cover what only the models can show.
 """
+
 import contextlib
 import functools
 import itertools
@@ -16,8 +17,12 @@ from harness.cloud.azure import AzureModel
 from harness.cloud.emulators import Azurite, FakeGcs
 from harness.cloud.gcs import GcsModel
 
-CLOUD_SERVERS = {"Azurite": Azurite, "FakeGcs": FakeGcs, "AzureModel": functools.partial(AzureModel, tls=True),
-                 "GcsModel": functools.partial(GcsModel, tls=True)}
+CLOUD_SERVERS = {
+    "Azurite": Azurite,
+    "FakeGcs": FakeGcs,
+    "AzureModel": functools.partial(AzureModel, tls=True),
+    "GcsModel": functools.partial(GcsModel, tls=True),
+}
 ALL = ["Directory", "Ceph", "Swift", "Minio", "SeaweedFS", "Rclone", *CLOUD_SERVERS]
 WITH_LOCKS = ["Ceph", "Minio", "SeaweedFS", "AzureModel", "GcsModel"]
 WITH_VERSIONS = [*WITH_LOCKS, "FakeGcs"]
@@ -42,6 +47,7 @@ def cloud_server_of(tmp_path_factory):
 @pytest.fixture
 def new_target(server, request, cloud_server_of, tmp_path):
     """new_target(), new_target(versioning=True), or new_target(object_lock=True): an empty target on the server."""
+
     def make(**features):
         if server == "Directory":
             return DirectoryTarget(tmp_path)
@@ -52,6 +58,7 @@ def new_target(server, request, cloud_server_of, tmp_path):
         bucket = f"conformance-{next(bucket_numbers)}"
         s3_server.client().make_bucket(bucket, lock=bool(features))  # object lock includes versioning
         return S3Target(s3_server, bucket, tmp_path)
+
     return make
 
 
@@ -61,6 +68,7 @@ def target(new_target):
 
 
 # ---- Uploads and downloads ----
+
 
 @on(ALL)
 def test_an_object_in_one_request(target):
@@ -117,6 +125,7 @@ def test_ranges(target, server):
 
 # ---- Listing and removal ----
 
+
 @on(ALL)
 def test_a_listing_is_sorted_and_has_only_our_names(target, server):
     def listed(prefix):
@@ -164,6 +173,7 @@ def test_a_missing_bucket_or_directory(target):
 
 
 # ---- Versions and locks ----
+
 
 @on(WITH_VERSIONS)
 def test_all_versions_are_listed_and_removed(new_target):
@@ -224,9 +234,11 @@ def test_a_lock_needs_a_bucket_and_a_mode_for_it(target):
 
 # ---- Credentials ----
 
+
 @on(["Azurite", "AzureModel"])
 def test_the_sas_of_a_container_is_sufficient(target):
     """It cannot read the container's properties (restic/restic#4004)."""
+
     def use(sas):
         target.settings["credentials_file"] = target.server.credentials_file(f"SharedAccessSignature={sas}")
 
@@ -240,6 +252,7 @@ def test_the_sas_of_a_container_is_sufficient(target):
 
 
 # ---- Known gaps of servers ----
+
 
 @on(["Rclone"])
 def test_a_range_with_the_status_200_is_not_trusted(target):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A target never reports that an object is gone while the model still has a copy, however the bucket's settings change."""
+
 import itertools
 
 import pytest
@@ -53,7 +54,8 @@ def test_a_deletion_just_after_soft_delete_is_disabled(gcs):
     """The former policy may still apply, so this key can outlast the earlier ones."""
     remove_and_disable_soft_delete(gcs)
     gcs.server.hook = lambda request: gcs.bucket.configure(
-        updated=gcs.server.now(), soft_delete_days=7 if request.method == "DELETE" else 0)
+        updated=gcs.server.now(), soft_delete_days=7 if request.method == "DELETE" else 0
+    )
     gcs.write(KEY, b"2")
     gcs.run("remove", KEY).expect()
     gcs.server.advance(days=6.9)
@@ -157,15 +159,19 @@ def test_no_key_is_deleted_while_the_soft_delete_policy_is_unknown(gcs):
     assert gcs.bucket.names() == [KEY]
 
 
-@pytest.mark.parametrize("settings, expected, text", [
-    ({"versioning": True}, "permanent", ""),
-    ({"soft_delete_days": 7}, "delayed", "for 7 days"),
-    ({"soft_delete_days": 30, "versioning": True}, "delayed", "for 30 days"),
-    ({"retention_days": 1}, "rejected", "cannot be deleted"),
-    ({"retention_days": 1, "object_lock": True}, "rejected", "cannot be deleted"),
-    ({"hold": True}, "rejected", "cannot be deleted"),
-    ({"denied": {"delete"}}, "rejected", "cannot be deleted"),
-], ids=str)
+@pytest.mark.parametrize(
+    "settings, expected, text",
+    [
+        ({"versioning": True}, "permanent", ""),
+        ({"soft_delete_days": 7}, "delayed", "for 7 days"),
+        ({"soft_delete_days": 30, "versioning": True}, "delayed", "for 30 days"),
+        ({"retention_days": 1}, "rejected", "cannot be deleted"),
+        ({"retention_days": 1, "object_lock": True}, "rejected", "cannot be deleted"),
+        ({"hold": True}, "rejected", "cannot be deleted"),
+        ({"denied": {"delete"}}, "rejected", "cannot be deleted"),
+    ],
+    ids=str,
+)
 def test_the_deletion_check(model, settings, expected, text):
     model.bucket.configure(**settings)
     outcome = model.run("check-deletion", "subjects/").expect()

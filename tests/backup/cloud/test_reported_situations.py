@@ -4,6 +4,7 @@
 The SAS of a container is in test_conformance.py. test_cloud_credentials.py has the federated token file that changes
 (quickwit-oss/quickwit#6687) and the metadata service that starts late (r-lib/gargle#186).
 """
+
 import pytest
 
 from harness.backup.target import MIB, noise
@@ -82,6 +83,7 @@ def test_a_failed_resumable_upload_is_cancelled(gcs):
 
 def test_rewriting_one_name_quickly_is_retried(gcs):
     """pgbackrest/pgbackrest#2742"""
+
     def let_time_pass(_):
         if any(request.status == 429 for request in gcs.server.log):
             gcs.server.advance(3600)
@@ -95,6 +97,7 @@ def test_rewriting_one_name_quickly_is_retried(gcs):
 
 def test_a_resumable_session_that_ends_is_a_temporary_failure(gcs):
     """elastic/elasticsearch#45963. The earlier chunks are gone, so the caller must start again."""
+
     def end_at_second_chunk(request):
         if request.headers.get("content-range", "").startswith(f"bytes {5 * MIB}-"):
             gcs.server.end_sessions()

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lost responses, throttling, corruption, and wrong responses never make azure:// or gs:// report something false."""
+
 import pytest
 
 from harness.backup.target import MIB, noise
@@ -11,8 +12,10 @@ both_sizes = pytest.mark.parametrize("content", [LARGE[:5000], LARGE], ids=["sma
 
 
 def completes_upload(request):
-    return (request.operation in ("PutBlob", "PutBlockList", "objects.insert")
-            or request.headers.get("content-range", "*")[-1] != "*")
+    return (
+        request.operation in ("PutBlob", "PutBlockList", "objects.insert")
+        or request.headers.get("content-range", "*")[-1] != "*"
+    )
 
 
 def fail_each_change_once(server, fault):
@@ -24,6 +27,7 @@ def fail_each_change_once(server, fault):
             return None
         seen.add(identity)
         return fault
+
     server.hook = hook
 
 

@@ -28,8 +28,11 @@ internal static class NodeTests
     {
         long first = await Client.PutAsync("plan", "rest");
         var result = await Client.TransactionAsync(
-            [Condition.Exists("plan"), Condition.Missing("none"), Condition.Version("plan", Relation.Greater, -1),
-             Condition.Value("plan", Relation.NotEqual, ""), Condition.ModRevision("plan", Relation.Less, first + 1)],
+            [Condition.Exists("plan"),
+                Condition.Missing("none"),
+                Condition.Version("plan", Relation.Greater, -1),
+                Condition.Value("plan", Relation.NotEqual, ""),
+                Condition.ModRevision("plan", Relation.Less, first + 1)],
             [Operation.Put("plan", "walk", previous: true)]);
         That(result.Succeeded && result.Responses[0].Records[0].Value == "rest");
         var changes = await All(Client.HistoryAsync("plan", new() { OldestFirst = true, BatchSize = 1, Since = DateTimeOffset.MinValue }));

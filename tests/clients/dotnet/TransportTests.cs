@@ -156,8 +156,11 @@ internal static class TransportTests
     {
         X509Certificate2 ca = NewAuthority(), valid = Issue(ca, ServerUsage);
         File.WriteAllText("ca.crt", ca.ExportCertificatePem());
-        X509Certificate2[] certificates = [valid, Issue(ca, ServerUsage, "127.0.0.2"), Issue(ca, ClientUsage),
-            Issue(ca, ServerUsage, days: -1), Issue(NewAuthority(), ServerUsage)];
+        X509Certificate2[] certificates = [valid,
+            Issue(ca, ServerUsage, "127.0.0.2"),
+            Issue(ca, ClientUsage),
+            Issue(ca, ServerUsage, days: -1),
+            Issue(NewAuthority(), ServerUsage)];
         foreach (var certificate in certificates)
         {
             using var node = new FakeNode(_ => Ok(), certificate);

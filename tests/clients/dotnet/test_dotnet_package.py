@@ -28,7 +28,9 @@ def test_the_package_has_documentation_and_no_dependency():
 
 
 def test_the_example_of_the_readme(tmp_path):
-    code, output = re.search(r"(?s)```csharp\n(.*?)```\s*```text\n(.*?)```", (dotnet.LIBRARY / "README.md").read_text()).groups()
+    code, output = re.search(
+        r"(?s)```csharp\n(.*?)```\s*```text\n(.*?)```", (dotnet.LIBRARY / "README.md").read_text()
+    ).groups()
     (tmp_path / "Program.cs").write_text(code)
     example = dotnet.application("example", tmp_path)
     assert run(*DEV, *example.words, env=example.environment).stdout == output
@@ -41,4 +43,9 @@ def test_calls_on_a_node(checks):
 
 def test_faults_of_http_and_tls(checks, tmp_path):
     """Every call would fail if the library used the proxy."""
-    run(*checks.words, "TransportTests", cwd=tmp_path, env={**checks.environment, "ALL_PROXY": f"http://127.0.0.1:{free_port()}"})
+    run(
+        *checks.words,
+        "TransportTests",
+        cwd=tmp_path,
+        env={**checks.environment, "ALL_PROXY": f"http://127.0.0.1:{free_port()}"},
+    )

@@ -76,19 +76,45 @@ public final class Checks {
     }
 
     private static void cursors(Client client) throws Exception {
-        client.transaction(List.of(), Stream.of("a", "b", "c", "d").map(name -> Txn.put("list/" + name, name)).toList()).await();
+        client.transaction(
+                        List.of(),
+                        Stream.of("a", "b", "c", "d")
+                                .map(name -> Txn.put("list/" + name, name))
+                                .toList())
+                .await();
         ListQuery up = ListQuery.of(Keys.prefix("list/")).pageSize(2);
         equal("abc", values(client.list(up.limit(3))));
         equal("dcba", values(client.list(up.descending())));
         equal("", values(client.list(up.keysOnly())));
         String cursor = client.list(up).await().cursor().orElseThrow();
         equal("cd", values(client.list(up.cursor(cursor))));
-        fails(StrongroomException.Invalid.class, () -> client.list(up.descending().cursor(cursor)));
-        fails(StrongroomException.Invalid.class, () -> client.list(ListQuery.of(Keys.range(Bytes.of("x"), Bytes.of("y"))).cursor(cursor)));
+        fails(
+                StrongroomException.Invalid.class,
+                () -> client.list(up.descending().cursor(cursor)));
+        fails(
+                StrongroomException.Invalid.class,
+                () -> client.list(
+                        ListQuery.of(Keys.range(Bytes.of("x"), Bytes.of("y"))).cursor(cursor)));
         equal(4L, client.count(Keys.prefix("list/")).await());
-        equal(false, client.getStale(Bytes.of("list/a")).await().orElseThrow().toString().contains("list/"));
-        equal(true, client.transaction(List.of(Txn.version("list/a").isLessThan(2L), Txn.createRevision("list/a").isGreaterThan(0L),
-                Txn.value("list/a").isNotEqualTo(Bytes.EMPTY)), List.of(Txn.get(Keys.prefix("list/"), 1))).await().responses().get(0).more());
+        equal(
+                false,
+                client.getStale(Bytes.of("list/a"))
+                        .await()
+                        .orElseThrow()
+                        .toString()
+                        .contains("list/"));
+        equal(
+                true,
+                client.transaction(
+                                List.of(
+                                        Txn.version("list/a").isLessThan(2L),
+                                        Txn.createRevision("list/a").isGreaterThan(0L),
+                                        Txn.value("list/a").isNotEqualTo(Bytes.EMPTY)),
+                                List.of(Txn.get(Keys.prefix("list/"), 1)))
+                        .await()
+                        .responses()
+                        .get(0)
+                        .more());
         fails(StrongroomException.Invalid.class, () -> client.put("half \ud800", ""));
     }
 
@@ -96,38 +122,95 @@ public final class Checks {
         for (int n = 1; n <= 3; n++) {
             client.put("numbered/" + n, "{\"n\":" + n + "}").await();
         }
-        equal("{\"n\":3}{\"n\":2}", values(client.find(FindQuery.of("n").range("2", "").prefix("numbered/").descending().pageSize(1))));
-        fails(StrongroomException.Invalid.class, () -> client.find(FindQuery.of("n").range("", "")).await());
-        equal(true, client.find(FindQuery.of("n").all().pageSize(1)).await().cursor().orElseThrow().matches("[0-9a-f]+"));
-        List<Long> revisions = Stream.of("1", "2", "3").map(value -> client.put("plan", value).await()).toList();
+        equal(
+                "{\"n\":3}{\"n\":2}",
+                values(client.find(FindQuery.of("n")
+                        .range("2", "")
+                        .prefix("numbered/")
+                        .descending()
+                        .pageSize(1))));
+        fails(
+                StrongroomException.Invalid.class,
+                () -> client.find(FindQuery.of("n").range("", "")).await());
+        equal(
+                true,
+                client.find(FindQuery.of("n").all().pageSize(1))
+                        .await()
+                        .cursor()
+                        .orElseThrow()
+                        .matches("[0-9a-f]+"));
+        List<Long> revisions = Stream.of("1", "2", "3")
+                .map(value -> client.put("plan", value).await())
+                .toList();
         Instant future = Instant.parse("2200-01-01T00:00:00Z");
-        HistoryQuery query = HistoryQuery.of(Keys.of("plan")).oldestFirst().revisions(revisions.get(1), 0).until(future).pageSize(1);
-        equal(revisions.subList(1, 3), client.history(query).await().stream().map(change -> change.record().modRevision()).toList());
+        HistoryQuery query = HistoryQuery.of(Keys.of("plan"))
+                .oldestFirst()
+                .revisions(revisions.get(1), 0)
+                .until(future)
+                .pageSize(1);
+        equal(
+                revisions.subList(1, 3),
+                client.history(query).await().stream()
+                        .map(change -> change.record().modRevision())
+                        .toList());
         equal(0L, client.history(query.since(future)).await().stream().count());
-        equal("3", client.get(Bytes.of("plan"), client.revisionAt(future).await()).await().orElseThrow().value().text());
-        equal(1, client.changes("plan", Bytes.EMPTY, revisions.get(1), 0).await().changes().size());
+        equal(
+                "3",
+                client.get(Bytes.of("plan"), client.revisionAt(future).await())
+                        .await()
+                        .orElseThrow()
+                        .value()
+                        .text());
+        equal(
+                1,
+                client.changes("plan", Bytes.EMPTY, revisions.get(1), 0)
+                        .await()
+                        .changes()
+                        .size());
     }
 
     private static void subjects(Client client) throws Exception {
         client.withCorrelationId("trace-1").put("person/1/plan", "rest").await();
-        client.withCorrelationId("trace-2").onBehalfOf("ann", "").put("person/1/plan", "swim").await();
+        client.withCorrelationId("trace-2")
+                .onBehalfOf("ann", "")
+                .put("person/1/plan", "swim")
+                .await();
         client.put("person/2/plan", "walk").await();
         LocalDate until = LocalDate.now().plusYears(30);
         equal(0L, client.setRetention("person/1/", until, "a child").await());
-        equal(new Retention(Optional.of(until), 0), client.retention("person/1/").await());
+        equal(
+                new Retention(Optional.of(until), 0),
+                client.retention("person/1/").await());
         long pending = client.removeRetention("person/1/", "a mistake").await();
-        equal(new Retention(pending == 0 ? Optional.empty() : Optional.of(until), pending), client.retention("person/1/").await());
-        List<String> lines = client.exportSubject("person/1/", true).await().stream().toList();
-        equal(2, JsonParser.parseString(lines.get(lines.size() - 1)).getAsJsonObject().get("versions").getAsInt());
-        equal(List.of(true, true, false), Stream.of("trace-1", "\"ann\"", "trace-2").map(lines.toString()::contains).toList());
+        equal(
+                new Retention(pending == 0 ? Optional.empty() : Optional.of(until), pending),
+                client.retention("person/1/").await());
+        List<String> lines =
+                client.exportSubject("person/1/", true).await().stream().toList();
+        equal(
+                2,
+                JsonParser.parseString(lines.get(lines.size() - 1))
+                        .getAsJsonObject()
+                        .get("versions")
+                        .getAsInt());
+        equal(
+                List.of(true, true, false),
+                Stream.of("trace-1", "\"ann\"", "trace-2")
+                        .map(lines.toString()::contains)
+                        .toList());
 
-        Page<KeyValue> first = client.list(ListQuery.of(Keys.prefix("person/")).pageSize(1)).await();
+        Page<KeyValue> first =
+                client.list(ListQuery.of(Keys.prefix("person/")).pageSize(1)).await();
         client.erase("person/2/", "requested").await();
-        equal("READ_ERASED", fails(StrongroomException.Rejected.class, () -> first.next().await()).reason());
+        equal(
+                "READ_ERASED",
+                fails(StrongroomException.Rejected.class, () -> first.next().await())
+                        .reason());
     }
 
     private static void blobs(Client client) throws Exception {
-        try (BlobWriter abandoned = client.createBlob("scan").await(); BlobWriter cut = client.createBlob(Bytes.of("scan"), 2, "").await()) {
+        try (BlobWriter abandoned = client.createBlob("scan").await();
+                BlobWriter cut = client.createBlob(Bytes.of("scan"), 2, "").await()) {
             abandoned.stream().write(1);
             abandoned.stream().close();
             cut.stream().write(1);
@@ -140,7 +223,8 @@ public final class Checks {
             blob.stream().close();
             client.transaction(List.of(), List.of(blob.finish())).await();
         }
-        client.transaction(List.of(), List.of(Txn.copyBlob(Bytes.of("scan"), Bytes.of("moved")), Txn.delete("scan"))).await();
+        client.transaction(List.of(), List.of(Txn.copyBlob(Bytes.of("scan"), Bytes.of("moved")), Txn.delete("scan")))
+                .await();
         equal(true, client.get("moved").await().orElseThrow().isBlob());
         try (BlobReader blob = client.openBlob("moved").await()) {
             client.delete("moved").await();
@@ -177,14 +261,17 @@ public final class Checks {
             fails(StrongroomException.Invalid.class, () -> client.onBehalfOf(user, ""));
         }
         client.put("real (10 bytes)", "").await();
-        var second = (CallFuture<Long>) client.put("composed", "1").thenCompose(revision -> client.put("composed", "2"));
+        var second =
+                (CallFuture<Long>) client.put("composed", "1").thenCompose(revision -> client.put("composed", "2"));
         second.await();
         equal(Optional.empty(), second.requestId());
     }
 
     /** The library sends a value of this size, and the node rejects it at its first bytes. */
     private static void earlyRejections(Client client) throws Exception {
-        var rejected = fails(StrongroomException.class, () -> client.put("large", "x".repeat(4_400_000)).await());
+        var rejected = fails(
+                StrongroomException.class,
+                () -> client.put("large", "x".repeat(4_400_000)).await());
         equal(List.of("MESSAGE_TOO_LARGE", Outcome.NOT_APPLIED), List.of(rejected.reason(), rejected.outcome()));
     }
 
@@ -196,9 +283,10 @@ public final class Checks {
                 String key = "callback/" + i;
                 // A thread of its own, because a callback runs on the caller's thread if the call is already complete.
                 new Thread(() -> client.get(key).thenRun(() -> {
-                    all.arriveAndAwaitAdvance();
-                    client.put(key, "").await();
-                })).start();
+                            all.arriveAndAwaitAdvance();
+                            client.put(key, "").await();
+                        }))
+                        .start();
             }
             eventually(16L, () -> other.count(Keys.prefix("callback/")).await());
             client.get("plan").thenRun(client::close).join();
@@ -210,41 +298,77 @@ public final class Checks {
         for (int i = 0; i < 40; i++) {
             String key = "race/" + i;
             CallFuture<Long> older = client.put(key, "older");
-            older.thenApply(revision -> revision).orTimeout(100L * i, TimeUnit.MICROSECONDS)
-                    .handle((revision, error) -> client.put(key, "newer")).join().await();
+            older.thenApply(revision -> revision)
+                    .orTimeout(100L * i, TimeUnit.MICROSECONDS)
+                    .handle((revision, error) -> client.put(key, "newer"))
+                    .join()
+                    .await();
             List<Change> versions = client.history(key).await().stream().toList();
             equal("newer", versions.get(0).record().value().text());
-            CallFuture<Long> repeat = client.repeating(older.requestId().orElseThrow()).put(key, "older");
+            CallFuture<Long> repeat =
+                    client.repeating(older.requestId().orElseThrow()).put(key, "older");
             if (versions.size() == 2) {
                 equal(versions.get(1).record().modRevision(), repeat.await());
             } else {
-                equal(Outcome.NOT_APPLIED, fails(StrongroomException.Closed.class, repeat::await).outcome());
+                equal(
+                        Outcome.NOT_APPLIED,
+                        fails(StrongroomException.Closed.class, repeat::await).outcome());
             }
         }
-        fails(StrongroomException.OutcomeUnknown.class, () -> client.repeating("0".repeat(32)).put("expired", "").await());
+        fails(
+                StrongroomException.OutcomeUnknown.class,
+                () -> client.repeating("0".repeat(32)).put("expired", "").await());
         equal(Optional.empty(), client.get("expired").await());
     }
 
     private static void settings() throws Exception {
         Path ca = Path.of(System.getenv("STRONGROOM_CACERT"));
-        for (ClientBuilder wrong : List.of(Client.builder(), builder().endpoints("https://app:secret@n1"),
-                builder().endpoints("n1,http://n2"), builder().certificate(ca, Path.of("secret")),
+        for (ClientBuilder wrong : List.of(
+                Client.builder(),
+                builder().endpoints("https://app:secret@n1"),
+                builder().endpoints("n1,http://n2"),
+                builder().certificate(ca, Path.of("secret")),
                 builder().certificate(ca, Path.of(System.getenv("STRONGROOM_KEY"))))) {
-            equal(false, fails(StrongroomException.Invalid.class, wrong::build).toString().contains("secret"));
+            equal(
+                    false,
+                    fails(StrongroomException.Invalid.class, wrong::build)
+                            .toString()
+                            .contains("secret"));
         }
-        try (Client untrusting = builder().sslContext(SSLContext.getDefault()).timeout(Duration.ofMillis(100)).build()) {
-            eventually(true, () -> fails(StrongroomException.Timeout.class, () -> untrusting.put("k", "").await()).getMessage().contains("TLS"));
+        try (Client untrusting = builder()
+                .sslContext(SSLContext.getDefault())
+                .timeout(Duration.ofMillis(100))
+                .build()) {
+            eventually(
+                    true,
+                    () -> fails(
+                                    StrongroomException.Timeout.class,
+                                    () -> untrusting.put("k", "").await())
+                            .getMessage()
+                            .contains("TLS"));
         }
     }
 
     private static void futuresAndLimits() throws Exception {
-        Client client = builder().endpoints("127.0.0.1:1").timeout(Duration.ofSeconds(Long.MAX_VALUE)).build();
-        List<CallFuture<Long>> calls = Stream.generate(() -> client.put("k", "")).limit(16_384).toList();
+        Client client = builder()
+                .endpoints("127.0.0.1:1")
+                .timeout(Duration.ofSeconds(Long.MAX_VALUE))
+                .build();
+        List<CallFuture<Long>> calls =
+                Stream.generate(() -> client.put("k", "")).limit(16_384).toList();
         fails(StrongroomException.Limit.class, () -> client.put("k", "").await());
-        equal(List.of(true, false), List.of(calls.get(0).copy().cancel(true), calls.get(0).isDone()));
-        equal(List.of(true, true), List.of(calls.get(0).thenRun(() -> {}).cancel(true), calls.get(0).isCancelled()));
+        equal(
+                List.of(true, false),
+                List.of(calls.get(0).copy().cancel(true), calls.get(0).isDone()));
+        equal(
+                List.of(true, true),
+                List.of(
+                        calls.get(0).thenRun(() -> {}).cancel(true),
+                        calls.get(0).isCancelled()));
         client.close();
-        equal(Outcome.NOT_APPLIED, fails(StrongroomException.Closed.class, calls.get(1)::await).outcome());
+        equal(
+                Outcome.NOT_APPLIED,
+                fails(StrongroomException.Closed.class, calls.get(1)::await).outcome());
         fails(StrongroomException.Closed.class, () -> client.get("k").await());
     }
 
@@ -252,7 +376,8 @@ public final class Checks {
     private static void closeReleasesEverything() throws Exception {
         for (int i = 0; i < 8; i++) {
             CallFuture<Long> open;
-            try (Client client = builder().login("app", "authentication is disabled").build()) {
+            try (Client client =
+                    builder().login("app", "authentication is disabled").build()) {
                 if (i % 2 == 0) {
                     client.onBehalfOf("dr-jones", "").close();
                     client.get("plan").await();
@@ -262,8 +387,12 @@ public final class Checks {
             }
             eventually(true, open::isDone);
         }
-        eventually(List.of(), () -> Thread.getAllStackTraces().keySet().stream().map(Thread::getName)
-                .filter(name -> name.startsWith("strongroom") || name.startsWith("HttpClient")).toList());
+        eventually(
+                List.of(),
+                () -> Thread.getAllStackTraces().keySet().stream()
+                        .map(Thread::getName)
+                        .filter(name -> name.startsWith("strongroom") || name.startsWith("HttpClient"))
+                        .toList());
         eventually(List.of(), Checks::tcpSockets);
     }
 
@@ -281,6 +410,8 @@ public final class Checks {
         for (Path table : List.of(Path.of("/proc/self/net/tcp"), Path.of("/proc/self/net/tcp6"))) {
             lines.addAll(Files.exists(table) ? Files.readAllLines(table) : List.of());
         }
-        return lines.stream().filter(line -> open.contains("socket:[" + line.strip().split(" +")[9] + "]")).toList();
+        return lines.stream()
+                .filter(line -> open.contains("socket:[" + line.strip().split(" +")[9] + "]"))
+                .toList();
     }
 }

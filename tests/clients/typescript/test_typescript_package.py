@@ -23,19 +23,35 @@ def app(tmp_path):
 
 def test_the_readme_compiles_and_its_example_runs(app):
     """The example does not close its client, so it also shows that an idle one lets the process exit."""
-    readme, tools = (app / "node_modules/strongroom/README.md").read_text(), typescript.installed() / "source/node_modules"
+    readme, tools = (
+        (app / "node_modules/strongroom/README.md").read_text(),
+        typescript.installed() / "source/node_modules",
+    )
     example, *fragments = re.findall(r"(?s)```ts\n(.*?)```", readme)
     assert len(example.splitlines()) <= 10
     (app / "example.mjs").write_text(example)
     assert run(*DEV, typescript.node(), "example.mjs", cwd=app).stdout == re.search(r"(?s)```text\n(.*?)```", readme)[1]
     (app / "all.mts").write_text("".join([example, *fragments]))
-    run(typescript.node(), tools / "typescript/bin/tsc", *"--strict --noEmit --module node16 --lib es2022 --types node".split(),
-        "--typeRoots", tools / "@types", "all.mts", cwd=app)
+    run(
+        typescript.node(),
+        tools / "typescript/bin/tsc",
+        *"--strict --noEmit --module node16 --lib es2022 --types node".split(),
+        "--typeRoots",
+        tools / "@types",
+        "all.mts",
+        cwd=app,
+    )
 
 
 def test_the_reference_builds(tmp_path):
-    run(typescript.node(), "node_modules/typedoc/bin/typedoc", "--skipErrorChecking", "--out", tmp_path / "reference",
-        cwd=typescript.installed() / "source")
+    run(
+        typescript.node(),
+        "node_modules/typedoc/bin/typedoc",
+        "--skipErrorChecking",
+        "--out",
+        tmp_path / "reference",
+        cwd=typescript.installed() / "source",
+    )
     assert "retain-until date" in (tmp_path / "reference/classes/Client.html").read_text()
 
 

@@ -30,10 +30,20 @@ def run_cluster(tmp_path_factory):
             made.pki.client(name)
         audited.configure(made.nodes)
         start_with_subjects(made)
-        for line in ("role add root", "role add care", "role add audit", "user add root --no-password",
-                     "user add app --no-password", "user add siem --no-password", "user grant-role root root",
-                     "user grant-role app care", "user grant-role siem audit",
-                     "role grant-permission care readwrite p --prefix", "role grant-permission root readwrite p --prefix", "auth enable"):
+        for line in (
+            "role add root",
+            "role add care",
+            "role add audit",
+            "user add root --no-password",
+            "user add app --no-password",
+            "user add siem --no-password",
+            "user grant-role root root",
+            "user grant-role app care",
+            "user grant-role siem audit",
+            "role grant-permission care readwrite p --prefix",
+            "role grant-permission root readwrite p --prefix",
+            "auth enable",
+        ):
             admin(made, line)
         yield made
     finally:
@@ -73,7 +83,8 @@ def test_the_end_user_is_recorded_next_to_the_caller(cluster):
     found = wait_for(lambda: (entries := search(cluster, *STATED))[2:] and entries, "the denial's entry")
     assert [(one["operation"][:5], one["user"], one["on_behalf_of"], one["outcome"]) for one in found] == [
         (operation, "app", STATED[1], outcome)
-        for operation, outcome in (("put", "ok"), ("range", "admitted"), ("range", "PERMISSION_DENIED"))]
+        for operation, outcome in (("put", "ok"), ("range", "admitted"), ("range", "PERMISSION_DENIED"))
+    ]
     text = cluster.strongroom("audit", "search", "--key", KEY, "--operation", "put", client="siem").stdout
     assert 'on_behalf_of="dr ""x"" purpose=y" purpose="direct-care"' in text
     assert "direct-care" in cluster.strongroom("audit", "report", "--record", KEY, client="root", check=False).stdout
@@ -98,9 +109,20 @@ def test_names_in_any_script(cluster):
         cluster.strongroom("put", "p/named", "", "--on-behalf-of", name)
         assert [entry["on_behalf_of"] for entry in search(cluster, "--on-behalf-of", name)] == [name]
     assert 'on_behalf_of="Zoë"' in admin(cluster, "audit search --key p/named --writes").stdout
-    for text in (b"\xeb", b"\xc0\xaf", b"\xed\xa0\x80", b"\xf4\x90\x80\x80", b"a\0", b" a", "a\u202eb".encode(),
-                 "\x85".encode(), "é".encode() * 128):
-        assert "UTF-8" in rejection(cluster.nodes[0], messages.PutRequest(key=b"p"), metadata=[("on-behalf-of-bin", text)])
+    for text in (
+        b"\xeb",
+        b"\xc0\xaf",
+        b"\xed\xa0\x80",
+        b"\xf4\x90\x80\x80",
+        b"a\0",
+        b" a",
+        "a\u202eb".encode(),
+        "\x85".encode(),
+        "é".encode() * 128,
+    ):
+        assert "UTF-8" in rejection(
+            cluster.nodes[0], messages.PutRequest(key=b"p"), metadata=[("on-behalf-of-bin", text)]
+        )
 
 
 def test_a_role_can_require_the_end_user(cluster, tmp_path):
@@ -109,10 +131,16 @@ def test_a_role_can_require_the_end_user(cluster, tmp_path):
     admin(cluster, "role require-attribution care person/2/ --prefix")
     assert "require-attribution" in admin(cluster, "role get care").stdout
     (tmp_path / "letter").write_bytes(b"x" * 3_000_000)
-    calls = [("put", "person/2/b", "1"), ("get", "person/2/a"), ("list", "person/"), ("history", "person/2/a"),
-             ("txn", "if", "version", "person/2/a", "=", "1", "then", "put", "p", "1"), ("del", "person/2/b"),
-             ("blob", "put", "person/2/letter", "--file", str(tmp_path / "letter")),
-             ("blob", "get", "person/2/letter")]
+    calls = [
+        ("put", "person/2/b", "1"),
+        ("get", "person/2/a"),
+        ("list", "person/"),
+        ("history", "person/2/a"),
+        ("txn", "if", "version", "person/2/a", "=", "1", "then", "put", "p", "1"),
+        ("del", "person/2/b"),
+        ("blob", "put", "person/2/letter", "--file", str(tmp_path / "letter")),
+        ("blob", "get", "person/2/letter"),
+    ]
     for words in calls:
         for partial in ((), STATED[:2], STATED[2:]):
             assert "requires the metadata" in failure(cluster, *words, *partial), words
@@ -150,8 +178,10 @@ def test_administrators_need_the_end_user_too(own_cluster):
         assert [call(path, request, stated) for path, request in calls] == [""] * len(calls)
     assert "requires the metadata" in call("strongroom.v1.Erasure/Confirm", subject)
     assert call("strongroom.v1.Erasure/Query", field(1, "person/6/")) == ""
-    for words in (("erase", "person/5/", "--reason", "article 17", "--yes"),
-                  ("pending", "cancel", "person/5/", "--reason", "wrong person")):
+    for words in (
+        ("erase", "person/5/", "--reason", "article 17", "--yes"),
+        ("pending", "cancel", "person/5/", "--reason", "wrong person"),
+    ):
         cluster.strongroom(*words, *STATED, client="root")
 
 
@@ -160,10 +190,11 @@ def test_an_application_can_erase_the_subjects_of_its_role(cluster):
         with cluster.nodes[0].channel() as channel:
             try:
                 response = channel.unary_unary(f"/strongroom.v1.Erasure/{method}")(
-                    field(1, subject) + field(2, "article 17"), timeout=WAIT_TIMEOUT_S)
+                    field(1, subject) + field(2, "article 17"), timeout=WAIT_TIMEOUT_S
+                )
             except grpc.RpcError as error:
                 return error.code()
-        state = response[2 + response[1]:][:2]  # the field after the header, unless it is 0
+        state = response[2 + response[1] :][:2]  # the field after the header, unless it is 0
         return state if state[:1] == field(2, 1)[:1] else b""
 
     denied, hidden, none = grpc.StatusCode.PERMISSION_DENIED, field(2, 1), b""
@@ -207,7 +238,11 @@ def test_the_role_audit_follows_the_log_exactly_once(cluster, tmp_path):
             seen += map(json.loads, follower.stdout)
         assert follower.returncode == 0
     assert [one["entry"] for one in seen] == list(range(1, len(seen) + 1))
-    polls = [one for one in seen if (one["operation"], one["outcome"]) == ("audit.read", "admitted") and one["entry"] > before]
+    polls = [
+        one
+        for one in seen
+        if (one["operation"], one["outcome"]) == ("audit.read", "admitted") and one["entry"] > before
+    ]
     assert 3 <= len(polls) <= 5  # one for each connection, not for each poll
     assert search(cluster, "--after", "5")[0] == seen[5]
     assert search(cluster, "--cursor", str(cursor))[0]["entry"] == len(seen) + 1

@@ -61,14 +61,31 @@ def wait_denials_recorded(cluster):
 
 def test_an_entry_records_the_caller_operation_and_time(audited, tmp_path):
     revision = audited.etcdctl_json("put", "person/ann-smith", "a-diagnosis")["header"]["revision"]
-    entry, = search(audited, "--key", "person/ann-smith")
-    serial = subprocess.check_output(["openssl", "x509", "-noout", "-serial", "-in", audited.pki.path("app.crt")], text=True)
-    assert entry.items() >= {"operation": "put", "certificate": "app", "serial": serial.strip()[7:], "outcome": "ok",
-                             "revision": revision, "keys": [{"use": "put", "key": "person/ann-smith"}]}.items()
+    (entry,) = search(audited, "--key", "person/ann-smith")
+    serial = subprocess.check_output(
+        ["openssl", "x509", "-noout", "-serial", "-in", audited.pki.path("app.crt")], text=True
+    )
+    assert (
+        entry.items()
+        >= {
+            "operation": "put",
+            "certificate": "app",
+            "serial": serial.strip()[7:],
+            "outcome": "ok",
+            "revision": revision,
+            "keys": [{"use": "put", "key": "person/ann-smith"}],
+        }.items()
+    )
     assert entry["address"].startswith("127.0.0.1:")
     assert entry in search(audited, "--user", "app", "--since", entry["time"], "--until", entry["time"])
-    for other in (("--user", "bob"), ("--key", "person/ann"), ("--prefix", "person/b"), ("--denied",),
-                  ("--since", "2200-01-01T00:00:00Z"), ("--until", "2000-01-01T00:00:00Z")):
+    for other in (
+        ("--user", "bob"),
+        ("--key", "person/ann"),
+        ("--prefix", "person/b"),
+        ("--denied",),
+        ("--since", "2200-01-01T00:00:00Z"),
+        ("--until", "2000-01-01T00:00:00Z"),
+    ):
         assert entry not in search(audited, *other)
     audited.strongroom("audit", "export", tmp_path / "export")
     assert has(tmp_path, b"ann-smith") and not has(tmp_path, b"a-diagnosis")
@@ -96,22 +113,23 @@ def test_every_way_of_reading_has_an_entry(audited):
     one = m.RangeRequest(key=b"person/1")
     delete_many = m.RequestOp(request_delete_range=m.DeleteRangeRequest(key=b"x", range_end=b"y"))
     for method, request, operation in (
-            ("KV/Range", one, "range"),
-            ("KV/Range", m.RangeRequest(key=b"a", range_end=b"\0", serializable=True), "range"),
-            ("KV/Range", m.RangeRequest(key=b"a", range_end=b"person/"), None),
-            ("KV/Range", m.RangeRequest(key=b"person0"), None),
-            ("KV/RangeStream", one, "range_stream"),
-            ("KV/Txn", m.TxnRequest(failure=[m.RequestOp(request_range=one)]), "txn"),
-            ("KV/Txn", m.TxnRequest(compare=[m.Compare(key=b"person/1")]), "txn"),
-            ("KV/Txn", m.TxnRequest(compare=[m.Compare(key=b"person/1")], success=[delete_many]), "txn"),
-            ("Maintenance/HashKV", m.HashKVRequest(), "maintenance.hash_kv"),
-            ("Maintenance/Hash", m.HashKVRequest(), "maintenance.hash"),
-            ("Watch/Watch", watching(b"person/1"), "watch"),
-            ("Watch/Watch", watching(b"other"), None),
-            ("Lease/LeaseTimeToLive", m.LeaseTimeToLiveRequest(ID=lease, keys=True), "lease.lease_time_to_live"),
-            ("Maintenance/Snapshot", m.SnapshotRequest(), "maintenance.snapshot"),
-            ("v3electionpb.Election/Leader", m.LeaderRequest(name=b"person/e"), "range"),
-            ("v3electionpb.Election/Observe", m.LeaderRequest(name=b"person/e"), "range")):
+        ("KV/Range", one, "range"),
+        ("KV/Range", m.RangeRequest(key=b"a", range_end=b"\0", serializable=True), "range"),
+        ("KV/Range", m.RangeRequest(key=b"a", range_end=b"person/"), None),
+        ("KV/Range", m.RangeRequest(key=b"person0"), None),
+        ("KV/RangeStream", one, "range_stream"),
+        ("KV/Txn", m.TxnRequest(failure=[m.RequestOp(request_range=one)]), "txn"),
+        ("KV/Txn", m.TxnRequest(compare=[m.Compare(key=b"person/1")]), "txn"),
+        ("KV/Txn", m.TxnRequest(compare=[m.Compare(key=b"person/1")], success=[delete_many]), "txn"),
+        ("Maintenance/HashKV", m.HashKVRequest(), "maintenance.hash_kv"),
+        ("Maintenance/Hash", m.HashKVRequest(), "maintenance.hash"),
+        ("Watch/Watch", watching(b"person/1"), "watch"),
+        ("Watch/Watch", watching(b"other"), None),
+        ("Lease/LeaseTimeToLive", m.LeaseTimeToLiveRequest(ID=lease, keys=True), "lease.lease_time_to_live"),
+        ("Maintenance/Snapshot", m.SnapshotRequest(), "maintenance.snapshot"),
+        ("v3electionpb.Election/Leader", m.LeaderRequest(name=b"person/e"), "range"),
+        ("v3electionpb.Election/Observe", m.LeaderRequest(name=b"person/e"), "range"),
+    ):
         last = status(audited)["log"]["last"]
         send(audited, method, request)
         found = [(entry["operation"], entry["outcome"], bool(entry["address"])) for entry in after(audited, last)]
@@ -137,14 +155,24 @@ def test_a_write_that_compares_a_range_takes_one_commit(audited, version):
     put = m.RequestOp(request_put=m.PutRequest(key=prefix + b"profile"))
     response = m.TxnResponse.FromString(send(audited, "KV/Txn", m.TxnRequest(compare=[compare], success=[put])))
     assert response.succeeded == (version == 0)
-    assert [entry["operation"] for entry in search(audited, "--key", prefix.decode() + "link", "--since", started)] == ["txn"]
+    assert [entry["operation"] for entry in search(audited, "--key", prefix.decode() + "link", "--since", started)] == [
+        "txn"
+    ]
 
 
 def test_logins_and_denials_are_recorded(audited, tmp_path):
     last = status(audited)["log"]["last"]
-    for words in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
-                  "user grant-role app root", "user add ann:right-horse", "role add nurse",
-                  "role grant-permission nurse read person/7", "user grant-role ann nurse", "auth enable"):
+    for words in (
+        "user add root --no-password",
+        "user grant-role root root",
+        "user add app --no-password",
+        "user grant-role app root",
+        "user add ann:right-horse",
+        "role add nurse",
+        "role grant-permission nurse read person/7",
+        "user grant-role ann nurse",
+        "auth enable",
+    ):
         audited.etcdctl(*words.split())
     for _ in range(3):  # the later ones hit the login cache
         send(audited, "Auth/Authenticate", m.AuthenticateRequest(name="ann", password="right-horse"))
@@ -152,18 +180,27 @@ def test_logins_and_denials_are_recorded(audited, tmp_path):
         with pytest.raises(grpc.RpcError):
             send(audited, "Auth/Authenticate", m.AuthenticateRequest(name=name, password="wrong-horse"))
     wait_denials_recorded(audited)
-    assert [(entry["user"], entry["outcome"] == "AUTHENTICATION_FAILED") for entry in
-            after(audited, last, "--operation", "auth.login")] == [("ann", False)] * 3 + [("ann", True), ("", True)]
+    assert [
+        (entry["user"], entry["outcome"] == "AUTHENTICATION_FAILED")
+        for entry in after(audited, last, "--operation", "auth.login")
+    ] == [("ann", False)] * 3 + [("ann", True), ("", True)]
     for words in ("get person/7", "get person/8", "put person/7 x", "watch person/8", "user add eve:new-horse"):
         audited.etcdctl("--user", "ann:right-horse", *words.split(), check=False)
     Command(audited).fails(1, "audit", "search", "--login", "ann", STRONGROOM_PASSWORD="right-horse")
     wait_denials_recorded(audited)
-    assert {(entry["operation"], entry["outcome"], *(key["key"] for key in entry["keys"]))
-            for entry in search(audited, "--user", "ann") if entry["operation"] != "auth.login"} == {
-        ("range", "admitted", "person/7"), ("range", "PERMISSION_DENIED", "person/8"),
-        ("put", "PERMISSION_DENIED", "person/7"), ("watch", "PERMISSION_DENIED", "person/8"),
-        ("auth.user_add", "PERMISSION_DENIED"), ("audit.status", "PERMISSION_DENIED")}
-    granted, = search(audited, "--operation", "auth.role_grant", "--key", "person/7")
+    assert {
+        (entry["operation"], entry["outcome"], *(key["key"] for key in entry["keys"]))
+        for entry in search(audited, "--user", "ann")
+        if entry["operation"] != "auth.login"
+    } == {
+        ("range", "admitted", "person/7"),
+        ("range", "PERMISSION_DENIED", "person/8"),
+        ("put", "PERMISSION_DENIED", "person/7"),
+        ("watch", "PERMISSION_DENIED", "person/8"),
+        ("auth.user_add", "PERMISSION_DENIED"),
+        ("audit.status", "PERMISSION_DENIED"),
+    }
+    (granted,) = search(audited, "--operation", "auth.role_grant", "--key", "person/7")
     assert granted["detail"] == 'name="nurse" permType=READ'
     assert search(audited, "--operation", "auth.user_add")[2]["detail"] == 'name="ann"'
     audited.strongroom("audit", "export", tmp_path / "export")
@@ -196,6 +233,7 @@ def test_a_flood_of_denials_is_counted_and_hides_no_other_entry(audited):
         time.sleep(0.5)
         counts = search(audited, "--user", "flood", "--operation", "audit.left_out")
         return sum(int(entry["detail"].split()[0].split("=")[1]) for entry in counts)
+
     wait_for(lambda: recorded + left_out() == 400, "the count of the others")
     assert len(search(audited, "--user", "app", "--operation", "delete_range", "--denied")) == 2
     for words in (("--denied",), ("--key", "person/never", "--operation", "put", "--until", flooded)):
@@ -217,7 +255,10 @@ def test_a_full_disk_rejects_audited_reads_but_allows_freeing_space(audited):
     wait_for(lambda: "NOSPACE" in audited.etcdctl("alarm", "list").stdout, "the alarm")
     with pytest.raises(grpc.RpcError, match="space exceeded"):
         send(audited, "KV/Range", m.RangeRequest(key=b"person/1"))
-    assert "space exceeded" in m.WatchResponse.FromString(send(audited, "Watch/Watch", watching(b"person/1"))).cancel_reason
+    assert (
+        "space exceeded"
+        in m.WatchResponse.FromString(send(audited, "Watch/Watch", watching(b"person/1"))).cancel_reason
+    )
     audited.pki.client("busy")
     with audited.channel(node.client_port, "busy") as channel, pytest.raises(grpc.RpcError, match="space exceeded"):
         for done in range(100):  # noqa: B007 - checked after the loop
@@ -252,8 +293,14 @@ def test_the_policy_starts_and_ends_auditing_and_entries_are_pruned(cluster, tmp
     cluster.apply_policy({"audit": None})
     cluster.put("b/1", "no entry")
     assert search(cluster)[-1]["operation"] == "policy.apply"
-    assert search(cluster)[-2].items() >= {"operation": "audit.replace", "certificate": "app",
-                                           "detail": 'enabled=0 was_enabled=1 was_authenticated=0 was_read_prefix="b/" max_staleness_ms=15000'}.items()
+    assert (
+        search(cluster)[-2].items()
+        >= {
+            "operation": "audit.replace",
+            "certificate": "app",
+            "detail": 'enabled=0 was_enabled=1 was_authenticated=0 was_read_prefix="b/" max_staleness_ms=15000',
+        }.items()
+    )
     assert Report(cluster, "--since", "1d").results("log", "have expired") == ["not verifiable"]
     signer = verify(cluster)[2]["signed_by"]
     cluster.strongroom("audit", "export", tmp_path / "export")
@@ -270,8 +317,10 @@ def test_audited_reads_are_rejected_until_the_audit_log_starts(tmp_path):
         cluster.nodes[0].start()
         wait_for(cluster.nodes[0].status, "the node to respond")
         send(cluster, "KV/Range", m.RangeRequest(key=b"other", serializable=True))
-        for method, request in (("KV/Range", m.RangeRequest(key=b"person/1", serializable=True)),
-                                ("Watch/Watch", watching(b"person/1"))):
+        for method, request in (
+            ("KV/Range", m.RangeRequest(key=b"person/1", serializable=True)),
+            ("Watch/Watch", watching(b"person/1")),
+        ):
             with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
                 send(cluster, method, request)
     finally:
@@ -279,7 +328,7 @@ def test_audited_reads_are_rejected_until_the_audit_log_starts(tmp_path):
 
 
 def test_a_node_reports_the_entry_that_was_edited_on_its_disk(one_node):
-    node, = one_node.nodes
+    (node,) = one_node.nodes
     configure([node])
     one_node.start()
     one_node.put("person/1", "x")
@@ -297,6 +346,7 @@ def test_a_node_reports_the_entry_that_was_edited_on_its_disk(one_node):
     def has_exited():
         assert one_node.strongroom("audit", "verify", check=False).returncode == 1
         return not node.is_running()
+
     wait_for(has_exited, "verify or the scrub to detect the edit")
     assert node.wait_exit() == 4 and f"at entry {number}: edited" in node.log()
 
@@ -308,11 +358,15 @@ def test_the_report_lists_denied_key_and_policy_changes(tmp_path):
         cluster.start()
         cluster.pki.client("outsider")
         for method in "Encryption/Rewrap", "Encryption/Rotate", "Policy/Apply":
-            with cluster.channel(cluster.nodes[0].client_port, "outsider") as channel, \
-                    pytest.raises(grpc.RpcError, match="PERMISSION_DENIED"):
+            with (
+                cluster.channel(cluster.nodes[0].client_port, "outsider") as channel,
+                pytest.raises(grpc.RpcError, match="PERMISSION_DENIED"),
+            ):
                 next(call(channel, f"strongroom.v1.{method}", m.RangeRequest()))
         wait_denials_recorded(cluster)
         report = Report(cluster)
-        for title, expected in (("Key rotations, including denied requests", {"keys.rewrap", "keys.rotate"}),
-                                ("Changes of the policy, and pending actions", {"policy.apply"})):
+        for title, expected in (
+            ("Key rotations, including denied requests", {"keys.rewrap", "keys.rotate"}),
+            ("Changes of the policy, and pending actions", {"policy.apply"}),
+        ):
             assert {row["operation"] for row in report[title] if row["certificate"] == "outsider"} == expected

@@ -44,15 +44,24 @@ def fill(cluster):
     """Exceed the budget. Deleting keys that do not exist adds only audit entries."""
     with cluster.wait_leader().channel() as channel:
         for _ in range(20):
-            rpc_pb2_grpc.KVStub(channel).Txn(rpc_pb2.TxnRequest(success=[
-                rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=os.urandom(200).hex().encode()))
-                for _ in range(70)]), timeout=WAIT_TIMEOUT_S)
+            rpc_pb2_grpc.KVStub(channel).Txn(
+                rpc_pb2.TxnRequest(
+                    success=[
+                        rpc_pb2.RequestOp(
+                            request_delete_range=rpc_pb2.DeleteRangeRequest(key=os.urandom(200).hex().encode())
+                        )
+                        for _ in range(70)
+                    ]
+                ),
+                timeout=WAIT_TIMEOUT_S,
+            )
 
 
 def wait_shrunk(cluster):
     wait_for(lambda: status(cluster)["log"]["moved"] > 0, "a move")
-    wait_for(lambda: all(metric(node, "audit_bytes") <= BUDGET * 3 // 4 for node in cluster.nodes),
-             "the audit log to shrink")
+    wait_for(
+        lambda: all(metric(node, "audit_bytes") <= BUDGET * 3 // 4 for node in cluster.nodes), "the audit log to shrink"
+    )
 
 
 def segments(target):
@@ -61,10 +70,12 @@ def segments(target):
 
 def audit(cluster, *words, code=0):
     """Runs an audit command, and retries if a concurrent move interrupts it."""
+
     def attempt():
         result = cluster.strongroom("audit", *words, check=False)
         assert result.returncode == code or "hint: try again" in result.stderr, result.stderr
         return result if result.returncode == code else None
+
     return wait_for(attempt, "a pause between two moves")
 
 
@@ -72,8 +83,12 @@ def assert_complete(deployment, *source):
     entries = search(deployment.cluster, *(source or deployment.source))
     assert [entry["entry"] for entry in entries] == list(range(1, len(entries) + 1))
     assert sum(FIRST in str(entry["keys"]) for entry in entries if entry["operation"] == "put") == 1
-    indexed, scanned = (deployment.cluster.strongroom("audit", "search", "--key", FIRST, *(source or deployment.source), *more, check=False)
-                        for more in ((), ("--full-scan",)))
+    indexed, scanned = (
+        deployment.cluster.strongroom(
+            "audit", "search", "--key", FIRST, *(source or deployment.source), *more, check=False
+        )
+        for more in ((), ("--full-scan",))
+    )
     assert FIRST in indexed.stdout and (indexed.stdout, indexed.stderr) == (scanned.stdout, scanned.stderr)
 
 
@@ -98,7 +113,16 @@ def test_moved_entries_are_searched_verified_and_restored(deployment):
 
     for name, source in (("complete", deployment.source), ("partial", ())):
         audit(cluster, "export", deployment.path / name, *source)
-        found = audit(cluster, "search", deployment.path / name, "--key", FIRST, "--operation", "put", code=0 if source else INCOMPLETE)
+        found = audit(
+            cluster,
+            "search",
+            deployment.path / name,
+            "--key",
+            FIRST,
+            "--operation",
+            "put",
+            code=0 if source else INCOMPLETE,
+        )
         assert (FIRST in found.stdout, "NOT included" in found.stderr) == (bool(source), not source)
 
     wait_for(lambda: len(segments(deployment.target)) > 1, "a second segment")
@@ -137,8 +161,12 @@ def test_moves_do_not_interrupt_the_verification_of_segments(deployment):
         index.unlink()
     reader, writer = os.pipe()
     os.write(writer, b" " * fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ))
-    with subprocess.Popen([STRONGROOM, "audit", "verify", *deployment.source], env=cluster.environment(), stderr=writer) as slow, \
-            open(reader) as errors:
+    with (
+        subprocess.Popen(
+            [STRONGROOM, "audit", "verify", *deployment.source], env=cluster.environment(), stderr=writer
+        ) as slow,
+        open(reader) as errors,
+    ):
         os.close(writer)
         wait_for(lambda: "pipe_w" in pathlib.Path(f"/proc/{slow.pid}/wchan").read_text(), "the command to block")
         first = status(cluster)["log"]["first"]
@@ -158,8 +186,11 @@ def test_a_move_waits_for_every_target_and_segments_expire(deployment):
     wait_for(lambda: segments(deployment.target), "a segment at the first target")
 
     def failures(node):
-        return sum("failed to move audit entries" in line and str(deployment.second) in line
-                   for line in node.log().splitlines())
+        return sum(
+            "failed to move audit entries" in line and str(deployment.second) in line
+            for line in node.log().splitlines()
+        )
+
     wait_for(lambda: all(map(failures, cluster.nodes)), "the failures at the second")
     uploaded, count = listing(deployment.target / "audit"), failures(leader)
     wait_for(lambda: failures(leader) > count + 1, "a retry")
@@ -197,7 +228,12 @@ def moved(tmp_path_factory):
         cluster.start()
         cluster.put("person/1/a", "x")
         fill(cluster)
-        wait_for(lambda: len(segments(site.target)) > 2 and last_of(segments(site.target)[2]) < status(cluster)["log"]["first"], "three moves")
+        wait_for(
+            lambda: (
+                len(segments(site.target)) > 2 and last_of(segments(site.target)[2]) < status(cluster)["log"]["first"]
+            ),
+            "three moves",
+        )
         assert site.nodes[0].stop() == 0
         configure(site.nodes)
         cluster.start()
@@ -247,11 +283,15 @@ def intact(moved):
     return moved
 
 
-@pytest.mark.parametrize("which, corrupt", [
-    pytest.param(slice(None), None, id="all deleted"),
-    pytest.param(slice(0, 1), lambda data: b"", id="first emptied"),
-    pytest.param(slice(1, 2), lambda data: bytes([data[0] ^ 1]) + data[1:], id="middle edited"),
-    pytest.param(slice(-1, None), lambda data: data[:-1], id="last truncated")])
+@pytest.mark.parametrize(
+    "which, corrupt",
+    [
+        pytest.param(slice(None), None, id="all deleted"),
+        pytest.param(slice(0, 1), lambda data: b"", id="first emptied"),
+        pytest.param(slice(1, 2), lambda data: bytes([data[0] ^ 1]) + data[1:], id="middle edited"),
+        pytest.param(slice(-1, None), lambda data: data[:-1], id="last truncated"),
+    ],
+)
 def test_lost_segments_are_reported_and_skipped(intact, which, corrupt):
     cluster, lost = intact.cluster, set()
     for path in intact.segments[which]:
@@ -268,7 +308,10 @@ def test_lost_segments_are_reported_and_skipped(intact, which, corrupt):
 
     if corrupt:  # otherwise the periodic check must find it
         check_now(intact)
-    wait_for(lambda: gauge(intact, "audit_missing_entries") == len(lost) and gap in intact.nodes[0].log(), "the node to notice")
+    wait_for(
+        lambda: gauge(intact, "audit_missing_entries") == len(lost) and gap in intact.nodes[0].log(),
+        "the node to notice",
+    )
     assert "missing or corrupt at target far" in audit(cluster, "verify", code=1).stderr
     assert "missing or corrupt at target far" in audit(cluster, "status").stderr
     assert f"{len(lost)} moved audit entries are missing or corrupt at target far" in cluster.status()
@@ -285,7 +328,10 @@ def test_only_matching_segments_are_fetched(intact):
     assert "could not be read" in audit(cluster, *words, "--full-scan", code=1).stderr
     for source, state in ((intact.source, "complete"), ((), "partial")):
         lines = cli_json(cluster, "export", "--subject", "person/1/", *source)
-        assert (lines[-1]["audit"], any(line["type"] == "access" and line["operation"] == "put" for line in lines)) == (state, bool(source))
+        assert (lines[-1]["audit"], any(line["type"] == "access" and line["operation"] == "put" for line in lines)) == (
+            state,
+            bool(source),
+        )
 
     other.write_bytes(content)
     index = intact.segments[0].with_suffix(".sri")
@@ -299,12 +345,18 @@ def test_only_matching_segments_are_fetched(intact):
 def test_what_cannot_be_checked_is_unknown(intact):
     cluster = intact.cluster
     Report(cluster).expect("logins", "not verifiable", "NOT included")
-    Report(cluster, "--since", now(), "--record", FIRST).expect("record", "not verifiable", "Watchers that were created")
+    Report(cluster, "--since", now(), "--record", FIRST).expect(
+        "record", "not verifiable", "Watchers that were created"
+    )
     intact.target.rename(intact.path / "unmounted")
     assert intact.nodes[0].stop() == 0
     cluster.start()
-    wait_report(cluster, "log", "cannot read them", "--since", now()).expect("log", "not verifiable", "cannot read them at target far")
-    assert gauge(intact, "audit_segment_check_failed") == 1 and "not verified" in audit(cluster, "verify", code=1).stderr
+    wait_report(cluster, "log", "cannot read them", "--since", now()).expect(
+        "log", "not verifiable", "cannot read them at target far"
+    )
+    assert (
+        gauge(intact, "audit_segment_check_failed") == 1 and "not verified" in audit(cluster, "verify", code=1).stderr
+    )
     assert intact.nodes[0].stop() == 0
     intact.nodes[0].backup = None
     configure(intact.nodes)

@@ -40,6 +40,7 @@ def export_and_wait_anchored(deployment, name):
     def anchored():
         time.sleep(0.5)
         return verify(deployment.cluster, "--manifests", deployment.target)[0]["anchored_until"] >= last
+
     wait_for(anchored, "a manifest with the head")
     return path
 
@@ -55,13 +56,26 @@ def test_the_audit_log_survives_faults_and_a_restore(deployment, record_property
     cluster.get("person/after-the-last-revision")
     export = export_and_wait_anchored(deployment, "export")
     signer = status(cluster)["log"]["signed_by"]
-    assert "person/0/0" in Runbook(cluster, "audit", None, SINCE="7d", UNTIL=now(), PREFIX="person/0/", MANIFESTS=deployment.target,
-                                   EXPORT=deployment.path / "second", FINGERPRINT=signer).run()
+    assert (
+        "person/0/0"
+        in Runbook(
+            cluster,
+            "audit",
+            None,
+            SINCE="7d",
+            UNTIL=now(),
+            PREFIX="person/0/",
+            MANIFESTS=deployment.target,
+            EXPORT=deployment.path / "second",
+            FINGERPRINT=signer,
+        ).run()
+    )
 
     def is_quiet():
         before = set(deployment.target.rglob("*.srm"))
         time.sleep(3)  # long enough for a flush and a backup
         return before == set(deployment.target.rglob("*.srm"))
+
     wait_for(is_quiet, "backups to stop triggering further backups")
     deployment.end()
 
@@ -80,7 +94,9 @@ def test_the_audit_log_survives_faults_and_a_restore(deployment, record_property
     assert "foreign" in sr.fails(1, "audit", "verify", export, "--nodes")
     assert len(verify(cluster, export, "--nodes", "--signed-by", signer, "--manifests", deployment.target)) == 2
     assert late_read in search(cluster) and len(search(cluster, "--operation", "restore")) == 1
-    assert "A restore or promotion may have dropped entries" in cluster.strongroom("audit", "search", check=False).stderr
+    assert (
+        "A restore or promotion may have dropped entries" in cluster.strongroom("audit", "search", check=False).stderr
+    )
     Report(cluster).expect("log", "not verifiable", "A restore or promotion")
     assert status(cluster)["policy"]["read_prefixes"] == ["person/"]
 

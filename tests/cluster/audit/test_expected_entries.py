@@ -44,7 +44,12 @@ def test_a_write_with_unknown_outcome_has_at_most_one_entry(run):
     ops, entries = run
     put = last_with(entries, "put")
     first, second = ({**put, "revision": revision} for revision in (1 << 40, 1 << 41))
-    for outcome, more, count in ((UNKNOWN, [], 0), (UNKNOWN, [first], 0), (UNKNOWN, [first, second], 1),
-                                 (UNKNOWN, [put], 1), (FAILED, [first], 1)):
+    for outcome, more, count in (
+        (UNKNOWN, [], 0),
+        (UNKNOWN, [first], 0),
+        (UNKNOWN, [first, second], 1),
+        (UNKNOWN, [put], 1),
+        (FAILED, [first], 1),
+    ):
         op = Op("c", PUT, put["keys"][0]["key"], outcome=outcome)
         assert len(faults_of([*ops, op], entries + more, "person/")) == count

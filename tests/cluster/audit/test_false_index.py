@@ -27,8 +27,13 @@ def move(site):
     site.nodes[0].backup["claim_timeout"] = "1s"
     configure(site.nodes, budget_bytes=512 << 10)
     flush(site.cluster)
-    wait_for(lambda: len(found := sorted(site.target.glob("audit/*/*.srl"))) > 2
-             and int(found[2].name[:16], 16) < status(site.cluster)["log"]["first"], "three moves")
+    wait_for(
+        lambda: (
+            len(found := sorted(site.target.glob("audit/*/*.srl"))) > 2
+            and int(found[2].name[:16], 16) < status(site.cluster)["log"]["first"]
+        ),
+        "three moves",
+    )
     site.nodes[0].program = None
     configure(site.nodes)
     flush(site.cluster)
@@ -92,5 +97,16 @@ def test_a_segment_that_returns_during_a_search_is_still_a_gap(tmp_path):
         oldest.unlink()
         with Interceptor(node) as proxy:
             proxy.on_request = lambda request: request.path.endswith("/Read") and oldest.write_bytes(content)
-            fails(cluster, "could not be read", "search", "--key", "person/1/a", "--until", now(), *source, "--endpoints", proxy.tls_endpoint)
+            fails(
+                cluster,
+                "could not be read",
+                "search",
+                "--key",
+                "person/1/a",
+                "--until",
+                now(),
+                *source,
+                "--endpoints",
+                proxy.tls_endpoint,
+            )
         assert oldest.exists()

@@ -10,8 +10,7 @@ from harness import messages as m
 from harness.audit.cluster import configure, search
 from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 from harness.command import Command, next_line
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import call, method, put
+from harness.erasure.cluster import call, deployment as deployment, method, put
 from harness.library.interceptor import Interceptor
 
 
@@ -40,6 +39,7 @@ def test_a_restore_is_detected(deployment):
         with node.channel() as channel:
             for _ in range(count):
                 call(channel, m.PutRequest(key=b"k"))
+
     add_entries(50)
     with follow(cluster) as follower:
         last = put_and_read(node, follower, "lost")[-1]
@@ -60,8 +60,12 @@ def test_a_position_within_a_block(one_node):
             write = method(channel, "/etcdserverpb.KV/Put", request := m.PutRequest(key=b"k"))
             for future in [write.future(request, timeout=WAIT_TIMEOUT_S) for _ in range(50)]:
                 future.result()
-        return [(one, after) for one, after in itertools.pairwise(search(one_node, "--after", "1"))
-                if one["position"][-64:] == after["position"][-64:]]
+        return [
+            (one, after)
+            for one, after in itertools.pairwise(search(one_node, "--after", "1"))
+            if one["position"][-64:] == after["position"][-64:]
+        ]
+
     one, after = wait_for(within_block, "a block with two entries")[0]
     assert search(one_node, "--after", one["position"])[0] == after
     assert "does not match" in Command(one_node).fails(1, "audit", "search", "--after", f"{one['entry']}:{'0' * 64}")
@@ -73,7 +77,9 @@ def test_an_endpoint_that_is_down_adds_no_entries(one_node):
     configure([node])
     one_node.start()
     with follow(one_node, "--endpoints", f"127.0.0.1:{free_port()},{node.endpoint}") as follower:
-        assert [entry["operation"] for key in "abc" for entry in put_and_read(node, follower, key)].count("audit.read") == 1
+        assert [entry["operation"] for key in "abc" for entry in put_and_read(node, follower, key)].count(
+            "audit.read"
+        ) == 1
 
 
 def test_a_follower_waits_for_a_busy_node_but_not_for_pruned_entries(one_node):
@@ -81,5 +87,9 @@ def test_a_follower_waits_for_a_busy_node_but_not_for_pruned_entries(one_node):
     one_node.start()
     codes = [grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.ABORTED]
     with Interceptor(one_node.nodes[0]) as proxy:
-        proxy.on_response = lambda request, _, context: request.path.endswith("/Read") and context.abort(codes.pop(0), "no")
-        assert "continue with --after" in Command(one_node).fails(1, "audit", "search", "--follow", "--endpoints", proxy.tls_endpoint)
+        proxy.on_response = lambda request, _, context: (
+            request.path.endswith("/Read") and context.abort(codes.pop(0), "no")
+        )
+        assert "continue with --after" in Command(one_node).fails(
+            1, "audit", "search", "--follow", "--endpoints", proxy.tls_endpoint
+        )

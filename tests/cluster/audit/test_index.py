@@ -20,7 +20,9 @@ from harness.settings import reload
 def compare(cluster, *words):
     indexed, scanned = (cluster.strongroom(*words, *more, check=False) for more in ((), ("--full-scan",)))
     assert (indexed.returncode, indexed.stdout) == (scanned.returncode, scanned.stdout), indexed.stderr
-    assert [line for line in indexed.stderr.splitlines() if "searching again" not in line] == scanned.stderr.splitlines()
+    assert [
+        line for line in indexed.stderr.splitlines() if "searching again" not in line
+    ] == scanned.stderr.splitlines()
     return indexed
 
 
@@ -29,8 +31,14 @@ def indexed(tmp_path_factory):
     with contextlib.closing(Cluster(tmp_path_factory.mktemp("index"), 1)) as cluster:
         configure(cluster.nodes)
         cluster.start()
-        for line in ("put person/1/a x --on-behalf-of nurse", "put person/10/a x", "get person/ --prefix", "get person/1/ --prefix",
-                     "get person/1/a --prefix", "put ward/1 x"):
+        for line in (
+            "put person/1/a x --on-behalf-of nurse",
+            "put person/10/a x",
+            "get person/ --prefix",
+            "get person/1/ --prefix",
+            "get person/1/a --prefix",
+            "put ward/1 x",
+        ):
             pad(cluster, 0.1)
             cluster.strongroom(*line.split(), check=False)
         pad(cluster, 0.1)
@@ -47,10 +55,20 @@ def indexed(tmp_path_factory):
         yield cluster
 
 
-@pytest.mark.parametrize("line, count", [
-    ("--key person/1/a", 6), ("--prefix person/1/", 6), ("--prefix person/1", 7), ("--prefix pe", 7), ("--key person/2/a", 1),
-    ("--on-behalf-of nurse", 1), ("--user app --operation put,watch", 5), ("--key person/1/a --since {}", 2),
-    ("--key person/1/a --until {}", 5)])
+@pytest.mark.parametrize(
+    "line, count",
+    [
+        ("--key person/1/a", 6),
+        ("--prefix person/1/", 6),
+        ("--prefix person/1", 7),
+        ("--prefix pe", 7),
+        ("--key person/2/a", 1),
+        ("--on-behalf-of nurse", 1),
+        ("--user app --operation put,watch", 5),
+        ("--key person/1/a --since {}", 2),
+        ("--key person/1/a --until {}", 5),
+    ],
+)
 def test_a_search_equals_a_full_scan(indexed, line, count):
     assert len(compare(indexed, "audit", "search", *line.format(indexed.middle).split()).stdout.splitlines()) == count
 
@@ -77,8 +95,11 @@ def test_one_pass_adds_one_entry(indexed, line):
 def test_only_the_same_caller_continues_without_an_entry(indexed):
     def added(channel, after, *metadata):
         before = status(indexed)["log"]["last"]
-        channel.unary_unary("/strongroom.v1.Audit/Read")(bytes([8, after, 16, after + 1]), metadata=metadata, timeout=WAIT_TIMEOUT_S)
+        channel.unary_unary("/strongroom.v1.Audit/Read")(
+            bytes([8, after, 16, after + 1]), metadata=metadata, timeout=WAIT_TIMEOUT_S
+        )
         return status(indexed)["log"]["last"] - before
+
     with indexed.nodes[0].channel() as channel:
         assert [added(channel, after) for after in (60, 61, 62, 61, 70)] == [1, 0, 0, 1, 1]
         assert added(channel, 71, ("on-behalf-of", "other")) == 1
@@ -97,6 +118,7 @@ def test_a_report_that_a_move_overtakes_starts_again(indexed):
     def overtake(request, _, context):
         if request.path.endswith("/Read") and sum(earlier.path == request.path for earlier in proxy.requests) == 3:
             context.abort(grpc.StatusCode.ABORTED, "the audit log is pruned")
+
     words = ("--prefix", "person/1/", "--full-scan")
     with Interceptor(indexed.nodes[0]) as proxy:
         proxy.on_response = overtake
@@ -117,7 +139,9 @@ def test_a_future_entry_does_not_disable_the_index(one_node):
     sizes = []
     with Interceptor(node) as proxy:
         proxy.on_response = lambda request, message, context: sizes.append(len(message))
-        done = one_node.strongroom("audit", "search", "--key", "person/1/a", "--since", now(), "--endpoints", proxy.tls_endpoint)
+        done = one_node.strongroom(
+            "audit", "search", "--key", "person/1/a", "--since", now(), "--endpoints", proxy.tls_endpoint
+        )
     assert "searching again" in done.stderr and 0 < sum(sizes) < 5 << 20
 
 
@@ -135,7 +159,10 @@ def test_pages_with_wrong_times_are_reported(one_node):
             pad_through(channel, 1.2)
     flush(one_node)
     for key, code in (("behind", INCOMPLETE), ("ahead", INCOMPLETE), ("last", 0)):
-        assert compare(one_node, "audit", "search", "--writes", "--key", key, "--since", "1h", "--until", now()).returncode == code
+        assert (
+            compare(one_node, "audit", "search", "--writes", "--key", key, "--since", "1h", "--until", now()).returncode
+            == code
+        )
 
 
 def test_a_key_rotation_rebuilds_the_index_of_each_member(tmp_path):

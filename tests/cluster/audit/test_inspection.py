@@ -54,7 +54,9 @@ def site(tmp_path_factory):
             made.do("care", f"put person/{person}/notes text")
         made.do("root", "cert create-client inspector --dir r/operator")
         made.add_user("inspector", "audit")
-        wait_for(lambda: not {"restores", "zones"} & Report(made).not_proved().keys(), "a restore test, and all members")
+        wait_for(
+            lambda: not {"restores", "zones"} & Report(made).not_proved().keys(), "a restore test, and all members"
+        )
         yield made
 
 
@@ -67,12 +69,16 @@ def test_the_role_audit_gets_the_whole_report(site):
     report = Report(site, "--prefix", "person/1/")
     assert report.not_proved() == {"encryption": "not met", "standbys": "not met"}  # everything is on one disk
     report.expect("standbys", "not met", "its only backups are on the disk of its data")
-    assert not [one for section in report.sections.values() for one in section["findings"] if one["result"] == "not verifiable"]
+    assert not [
+        one for section in report.sections.values() for one in section["findings"] if one["result"] == "not verifiable"
+    ]
     assert report.tables.keys() == Report(site, "--prefix", "person/1/", client="root").tables.keys()
     for table in report.tables.values():
         if table["command"].startswith("strongroom "):
             for command in table["command"].split(" | ")[0].split("; "):
-                assert site.do("inspector", command.removeprefix("strongroom "), check=False).returncode in (0, 8), command
+                assert site.do("inspector", command.removeprefix("strongroom "), check=False).returncode in (0, 8), (
+                    command
+                )
     for line in "get person/1/notes", "put a b", "key rotate data", "erase person/1/ --reason x --yes":
         assert site.do("inspector", line, check=False).returncode == 1
 
@@ -81,9 +87,17 @@ def test_privileged_identities_are_listed_with_their_methods(site):
     site.add_user("apiserver", "compact")
     report = Report(site)
     rows = {row["source"]: row for row in report["Privileges"]}
-    for source, name, method in (("cluster.administrators", "officer", "Policy/Apply"), ("role compact", "apiserver", "KV/Compact"),
-                                 ("cluster.failover_operators", "failover", "Failover/Promote"), ("role audit", "inspector", "Audit/Read")):
-        assert name in rows[source]["identities"] and method in rows[source]["methods"] and name in report.conclusion("privileges")
+    for source, name, method in (
+        ("cluster.administrators", "officer", "Policy/Apply"),
+        ("role compact", "apiserver", "KV/Compact"),
+        ("cluster.failover_operators", "failover", "Failover/Promote"),
+        ("role audit", "inspector", "Audit/Read"),
+    ):
+        assert (
+            name in rows[source]["identities"]
+            and method in rows[source]["methods"]
+            and name in report.conclusion("privileges")
+        )
 
 
 def test_a_grant_is_reported_as_pending_and_then_as_widened(site):
@@ -96,17 +110,24 @@ def test_a_grant_is_reported_as_pending_and_then_as_widened(site):
     site.do("root", "role grant-permission rota read person/3/notes", check=False)
     report = Report(site, "--since", since)
     report.expect("grants", "not met", "Pending actions")
-    assert "person/3/notes" in report["Pending actions"][0]["will"] and "requested by root" in report.conclusion("grants")
+    assert "person/3/notes" in report["Pending actions"][0]["will"] and "requested by root" in report.conclusion(
+        "grants"
+    )
     assert not report["Widened grants"] and readers(report) == ["care"]
     site.confirm_all()
     report = Report(site, "--since", since)
-    assert "1 widened grant in the period, by root and officer" in report.conclusion("grants") and "grants" not in report.not_proved()
+    assert (
+        "1 widened grant in the period, by root and officer" in report.conclusion("grants")
+        and "grants" not in report.not_proved()
+    )
     assert 'requester="root"' in report["Widened grants"][0]["detail"] and readers(report) == ["care", "rota"]
     site.add_user("dump", "export")
     assert readers(Report(site)) == ["care", "dump", "rota"]
     site.do("root", "identity revoke dump --reason left")
     report = Report(site)
-    assert readers(report) == ["care", "rota"] and "Revoked, and so without any: dump." in report.conclusion("privileges")
+    assert readers(report) == ["care", "rota"] and "Revoked, and so without any: dump." in report.conclusion(
+        "privileges"
+    )
 
 
 def test_a_grant_from_the_policy_file_is_reported(site, tmp_path):
@@ -126,7 +147,9 @@ def test_each_emergency_access_is_reported(site):
     site.do("officer", "emergency close person/3/")
     assert "still open in it: person/3/ by officer." in Report(site, *period).conclusion("emergency")
     report = Report(site)
-    assert re.fullmatch(r"1 use in the period, by officer, on .* UTC\. Subjects: person/3/\.", report.conclusion("emergency"))
+    assert re.fullmatch(
+        r"1 use in the period, by officer, on .* UTC\. Subjects: person/3/\.", report.conclusion("emergency")
+    )
     assert "incident 88" in report["Emergency accesses, including denied requests"][0]["detail"]
     assert "emergency" not in report.not_proved() and "No use" in Report(site, "--since", now()).conclusion("emergency")
 
@@ -174,8 +197,16 @@ def test_any_change_breaks_the_signature(site, tmp_path, form):
     assert "CN=inspector" in json.loads(verify(path).stdout)["author"]
     unsigned = site.do("inspector", f"audit report -o {form} --unsigned", check=False).stdout
     assert "(not signed)" in unsigned
-    for forged in (signed.replace("not met", "proved", 1), signed + "<style>b{display:none}</style>\n", " " + signed, signed[:-40],
-                   signed + signed, signed[:-5] + "--><p>x<!--" + signed[-5:], unsigned, ""):
+    for forged in (
+        signed.replace("not met", "proved", 1),
+        signed + "<style>b{display:none}</style>\n",
+        " " + signed,
+        signed[:-40],
+        signed + signed,
+        signed[:-5] + "--><p>x<!--" + signed[-5:],
+        unsigned,
+        "",
+    ):
         path.write_text(forged)
         done = verify(path)
         assert (done.returncode, done.stdout) == (1, "") and "signature" in done.stderr
@@ -188,9 +219,28 @@ def test_the_signature_binds_the_author_and_the_audit_log(site, tmp_path):
     site.do("inspector", f"audit verify --anchor {json.loads(verify(path, '--signed-by', fingerprint).stdout)['head']}")
     assert verify(path, "--signed-by", "SHA256:" + "0" * 64).returncode == 1
     assert "issuer" in verify(path, ca="r/operator/monitoring/ca.crt").stderr
-    assert verify(path, env={**os.environ, **days_later(3000, tmp_path)}).returncode == 0  # the certificate has expired by then
+    assert (
+        verify(path, env={**os.environ, **days_later(3000, tmp_path)}).returncode == 0
+    )  # the certificate has expired by then
 
     body, marker, signature = signed.rpartition("signature: ")
     path.write_text(body + marker)
-    subprocess.run(["openssl", "cms", "-verify", "-binary", "-inform", "DER", "-content", path, "-CAfile", CA, "-purpose", "sslclient"],
-                   input=base64.b64decode(signature), check=True, capture_output=True)
+    subprocess.run(
+        [
+            "openssl",
+            "cms",
+            "-verify",
+            "-binary",
+            "-inform",
+            "DER",
+            "-content",
+            path,
+            "-CAfile",
+            CA,
+            "-purpose",
+            "sslclient",
+        ],
+        input=base64.b64decode(signature),
+        check=True,
+        capture_output=True,
+    )

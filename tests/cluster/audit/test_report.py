@@ -23,10 +23,9 @@ from cryptography import x509
 from harness import messages, search
 from harness.audit import cluster as audited
 from harness.audit.report import Report, report_after_days, wait_report
-from harness.audit.report_cluster import deployment as deployment
-from harness.audit.report_cluster import RECORD, VALUE, add_users, as_ann
+from harness.audit.report_cluster import RECORD, VALUE, add_users, as_ann, deployment as deployment
 from harness.backup.restore import BackedUpCluster
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster, free_port, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, free_port, wait_for
 from harness.command import cli_json
 from harness.erasure import cluster as erasing
 from harness.settings import configure, reload
@@ -41,6 +40,7 @@ def report(deployment):
     def healthy():
         made = Report(deployment.cluster, "--record", RECORD)
         return made.sections["zones"]["result"] == made.sections["restores"]["result"] == "proved" and made
+
     return wait_for(healthy, "a report in which all members are up")
 
 
@@ -50,30 +50,44 @@ def date(text):
 
 
 def test_each_conclusion_has_its_names_dates_and_counts(report):
-    assert report.not_proved() == {"privileges": "not met", "retention": "not verifiable", "encryption": "not met", "standbys": "not met"}
+    assert report.not_proved() == {
+        "privileges": "not met",
+        "retention": "not verifiable",
+        "encryption": "not met",
+        "standbys": "not met",
+    }
     report.expect("privileges", "not met", "fewer than two administrators")
     [restore], [login] = report["Restore tests"], report["Failed logins"]
     for section_id, text in (
-            ("access", "Protected: person/. Of 3 users, these can read some or all of it: ann and app."),
-            ("record", "by app and ann via app"), ("emergency", "No use is recorded"), ("grants", "No change is pending."),
-            ("privileges", "Through role root: app and root."),
-            ("logins", f"1 failed login in the period, by ann via app, on {date(login['time'])}."),
-            ("log", "3 of 3 members have the same hash chain"), ("retention", "Audit log: 2192 days."),
-            ("erasure", "Subjects: person/2/. Complete: 1 of the 1 so far."),
-            ("keys", f"due on {date(min(row['due'] for row in report['Keys'] if row['due']))}"),
-            ("tls", f"expires on {date(min(row['expires'] for row in report['Certificates']))}"),
-            ("restores", f"Target far: on {date(restore['tested'])}, in {restore['duration_ms'] / 1000:g} s."),
-            ("zones", "keeps its quorum"), ("standbys", "All records would be lost.")):
+        ("access", "Protected: person/. Of 3 users, these can read some or all of it: ann and app."),
+        ("record", "by app and ann via app"),
+        ("emergency", "No use is recorded"),
+        ("grants", "No change is pending."),
+        ("privileges", "Through role root: app and root."),
+        ("logins", f"1 failed login in the period, by ann via app, on {date(login['time'])}."),
+        ("log", "3 of 3 members have the same hash chain"),
+        ("retention", "Audit log: 2192 days."),
+        ("erasure", "Subjects: person/2/. Complete: 1 of the 1 so far."),
+        ("keys", f"due on {date(min(row['due'] for row in report['Keys'] if row['due']))}"),
+        ("tls", f"expires on {date(min(row['expires'] for row in report['Certificates']))}"),
+        ("restores", f"Target far: on {date(restore['tested'])}, in {restore['duration_ms'] / 1000:g} s."),
+        ("zones", "keeps its quorum"),
+        ("standbys", "All records would be lost."),
+    ):
         assert text in report.conclusion(section_id)
 
 
 def test_restore_tests_and_key_rotations_become_overdue(deployment, report):
     assert report_after_days(6.9, deployment.cluster).sections["restores"]["result"] == "proved"
-    report_after_days(7.1, deployment.cluster).expect("restores", "not met", "No restore test at far has passed in the last 7 days.")
+    report_after_days(7.1, deployment.cluster).expect(
+        "restores", "not met", "No restore test at far has passed in the last 7 days."
+    )
     due = {row["member"]: (seconds(row["due"]) - time.time()) / 86400 for row in report["Keys"] if row["key"] == "data"}
     name = min(due, key=due.get)
     report_after_days(due[name] - 0.1, deployment.cluster).expect_no("keys", f"The data key of {name}")
-    report_after_days(due[name] + 0.1, deployment.cluster).expect("keys", "not met", f"The data key of {name} is overdue for rotation.")
+    report_after_days(due[name] + 0.1, deployment.cluster).expect(
+        "keys", "not met", f"The data key of {name} is overdue for rotation."
+    )
 
 
 def test_disks_and_backups_need_the_reported_keys(deployment, report):
@@ -100,7 +114,10 @@ def test_the_reported_audit_log_heads_verify(deployment, report):
     assert policy["reads_recorded_below"] == ["person/"] and policy["kept_for_days"] // 365 == 6
     assert "person/" in report["Changes of the audit policy"][0]["detail"]
     assert [row["operation"] for row in report["Changes of the policy, and pending actions"]] == [
-        "policy.init", "policy.revoke", "policy.apply"]
+        "policy.init",
+        "policy.revoke",
+        "policy.apply",
+    ]
 
 
 def test_record_accesses_and_failed_logins_are_listed(deployment, report):
@@ -109,20 +126,28 @@ def test_record_accesses_and_failed_logins_are_listed(deployment, report):
     assert accesses[0]["revision"] == deployment.written
     assert [(row["user"], row["certificate"]) for row in report["Failed logins"]] == [("ann", "app")]
     since = datetime.datetime.fromtimestamp(deployment.middle, datetime.UTC).isoformat(timespec="milliseconds")
-    assert "put" not in [row["operation"] for row in Report(deployment.cluster, "--record", RECORD, "--since", since)["Calls"]]
+    assert "put" not in [
+        row["operation"] for row in Report(deployment.cluster, "--record", RECORD, "--since", since)["Calls"]
+    ]
     wider = Report(deployment.cluster, "--prefix", "ward/", "--since", "2001-01-01T00:00:00Z")
     wider.expect("record", "not met", "its readers are unknown")
     wider.expect_no("record", "are recorded")
     assert wider.sections["logins"]["result"] == "proved"  # the cluster did not exist before its audit log
     assert wider.report["since"] == report.report["since"]
     early = Report(deployment.cluster, "--record", RECORD, "--until", since)
-    assert "range" not in [row["operation"] for row in early["Calls"] if row["user"] == "ann"] and not early["Failed logins"]
+    assert (
+        "range" not in [row["operation"] for row in early["Calls"] if row["user"] == "ann"]
+        and not early["Failed logins"]
+    )
     assert accesses[0] in early["Calls"] and "--until" in early.tables["Calls"]["command"]
 
 
 def test_a_time_or_a_key_range_without_evidence_is_not_proved(deployment, report):
-    for option, day, text in (("--until", "2001-01-01", "ends before"), ("--since", "2201-01-01", "has not ended"),
-                              ("--until", "2201-01-01", "has not ended")):
+    for option, day, text in (
+        ("--until", "2001-01-01", "ends before"),
+        ("--since", "2201-01-01", "has not ended"),
+        ("--until", "2201-01-01", "has not ended"),
+    ):
         outside = Report(deployment.cluster, "--record", RECORD, option, day)
         for section_id in "record", "emergency", "grants", "logins", "log":
             outside.expect(section_id, "not verifiable", text)
@@ -132,12 +157,15 @@ def test_a_time_or_a_key_range_without_evidence_is_not_proved(deployment, report
 
 def test_the_tested_backup_is_at_the_target(deployment):
     def restore_tests():
-        return [(one["tested_ms"], one["test_duration_ms"]) for one in cli_json(deployment.cluster, "backup", "list")[0]]
+        return [
+            (one["tested_ms"], one["test_duration_ms"]) for one in cli_json(deployment.cluster, "backup", "list")[0]
+        ]
 
     def undisturbed():
         """The cluster keeps testing its backups, and a later result can replace the reported one."""
         before, made = restore_tests(), Report(deployment.cluster)
         return made.sections["restores"]["result"] == "proved" and before == restore_tests() and (made, before)
+
     report, tests = wait_for(undisturbed, "a report during which no backup was tested")
     [row] = report["Restore tests"]
     assert row["locked_until"] is None
@@ -165,15 +193,29 @@ def test_the_reported_erasure_took_effect(deployment, report):
 
 def test_the_reported_permissions_are_enforced(deployment, report):
     assert [tuple(row.values()) for row in report["Permissions"]] == [
-        ("ann", "carer", "write", "end", "a", "c"), ("ann", "carer", "read", "prefix", "person/1/", None),
+        ("ann", "carer", "write", "end", "a", "c"),
+        ("ann", "carer", "read", "prefix", "person/1/", None),
         ("app", "care", "readwrite", "prefix", "person/", None),
-        *((user, "root", "readwrite", "all but the protected keys") for user in ("app", "root"))]
+        *((user, "root", "readwrite", "all but the protected keys") for user in ("app", "root")),
+    ]
     assert report["Protected prefixes"] == [{"prefix": "person/", "readers": ["ann", "app"], "writers": ["app"]}]
     assert as_ann(deployment.cluster, "put", "b", "x").returncode == 0
     for words in (("get", "b"), ("put", "c", "x"), ("put", "person/1/b", "x")):
         assert "permission denied" in as_ann(deployment.cluster, *words).stderr
     unprivileged = Report(deployment.cluster, "--user", "ann", env={"STRONGROOM_PASSWORD": "right"})
-    for section_id in ("encryption", "log", "keys", "logins", "access", "tls", "erasure", "grants", "emergency", "privileges", "retention"):
+    for section_id in (
+        "encryption",
+        "log",
+        "keys",
+        "logins",
+        "access",
+        "tls",
+        "erasure",
+        "grants",
+        "emergency",
+        "privileges",
+        "retention",
+    ):
         assert unprivileged.sections[section_id]["result"] == "not verifiable"
     unprivileged.expect("log", "not verifiable", "The audit log could not be read")
     unprivileged.expect_no("log", "is intact")
@@ -184,10 +226,16 @@ def test_the_reported_permissions_are_enforced(deployment, report):
 def test_every_path_to_the_records_is_listed(deployment, report):
     paths = {(row["who"].split(",")[0], row["name"]) for row in report["Access without a permission"]}
     [ca] = {row["issuer"] for row in report["Certificates"]}
-    assert paths == {("holder of the CA key", ca),
-                     *(("root on the member", node.name) for node in deployment.nodes),
-                     *(("holder of the recovery key", row["fingerprint"]) for row in report["Keys"] if row["key"] == "recovery"),
-                     *(("holder of the retired backup secret", row["fingerprint"]) for row in report["Keys"] if row["state"] == "retired")}
+    assert paths == {
+        ("holder of the CA key", ca),
+        *(("root on the member", node.name) for node in deployment.nodes),
+        *(("holder of the recovery key", row["fingerprint"]) for row in report["Keys"] if row["key"] == "recovery"),
+        *(
+            ("holder of the retired backup secret", row["fingerprint"])
+            for row in report["Keys"]
+            if row["state"] == "retired"
+        ),
+    }
 
 
 def test_the_reported_tls_settings_match_the_ports(deployment, report):
@@ -211,20 +259,31 @@ def test_the_reported_tls_settings_match_the_ports(deployment, report):
                     assert reported["issuer"] == real.issuer.rfc4514_string()
                     assert reported["expires"] == real.not_valid_after.isoformat() + "Z"
     real = x509.load_pem_x509_crl(deployment.cluster.pki.read("ca.crl"))
-    assert [(row["revoked"], row["expires"]) for row in report["Revocation lists"]] == [(len(real), real.next_update.isoformat() + "Z")] * 3
+    assert [(row["revoked"], row["expires"]) for row in report["Revocation lists"]] == [
+        (len(real), real.next_update.isoformat() + "Z")
+    ] * 3
 
 
 def test_the_command_of_each_table_reproduces_it(deployment, report):
     for title, table in report.tables.items():
         is_search = "audit search" in table["command"]
         command = table["command"].replace("audit search", "audit search --json")
-        env = {**deployment.cluster.environment(), "PATH": f"{pathlib.Path(STRONGROOM).parent}:{os.environ['PATH']}",
-               "ADDRESS": report["Ports"][0]["address"],
-               "FILE": deployment.cluster.pki.path("ca.crt" if title == "Certificates" else "ca.crl")}
-        done = subprocess.run(["bash", "-ec", command], env=env, text=True,
-                              capture_output=True, timeout=WAIT_TIMEOUT_S, check=title != "Ports" and "| grep" not in command)
+        env = {
+            **deployment.cluster.environment(),
+            "PATH": f"{pathlib.Path(STRONGROOM).parent}:{os.environ['PATH']}",
+            "ADDRESS": report["Ports"][0]["address"],
+            "FILE": deployment.cluster.pki.path("ca.crt" if title == "Certificates" else "ca.crl"),
+        }
+        done = subprocess.run(
+            ["bash", "-ec", command],
+            env=env,
+            text=True,
+            capture_output=True,
+            timeout=WAIT_TIMEOUT_S,
+            check=title != "Ports" and "| grep" not in command,
+        )
         if is_search:
-            assert [json.loads(line) for line in done.stdout.splitlines()][:len(report[title])] == report[title]
+            assert [json.loads(line) for line in done.stdout.splitlines()][: len(report[title])] == report[title]
         else:
             assert done.stdout or "TLSv1.3" in done.stderr
 
@@ -233,14 +292,19 @@ def test_html_and_text_match_json_and_escape_client_data(deployment, report):
     tags, texts = set(), []
     parser = html.parser.HTMLParser()
     parser.handle_starttag, parser.handle_data = lambda tag, _: tags.add(tag), texts.append
-    made = {form: deployment.cluster.strongroom("audit", "report", "--record", RECORD, "-o", form, check=False).stdout
-            for form in ("html", "text")}
+    made = {
+        form: deployment.cluster.strongroom("audit", "report", "--record", RECORD, "-o", form, check=False).stdout
+        for form in ("html", "text")
+    }
     parser.feed(made["html"])
     assert "script" not in tags and "table" in tags
     for text in ("".join(texts), made["text"]):
-        summary = text[:text.index("Proved: the cluster")]
+        summary = text[: text.index("Proved: the cluster")]
         assert "Remedy: Move the master key" in summary
-        assert all(section["question"] in summary for section in report.sections.values()) and report.conclusion("access") in summary
+        assert (
+            all(section["question"] in summary for section in report.sections.values())
+            and report.conclusion("access") in summary
+        )
         assert RECORD in text and VALUE not in text
         assert all(table["command"] in text for table in report.tables.values())
         assert all(row["sha256"] in text for row in report["Certificates"])
@@ -259,7 +323,9 @@ def start_with_another_log(node):
 
 def test_zone_failures_have_the_reported_effect(deployment, report):
     cluster, (first, second, third) = deployment.cluster, deployment.nodes
-    assert [tuple(row.values()) for row in report["Zones"]] == [(node.zone, [node.name], 2, 2, True) for node in deployment.nodes]
+    assert [tuple(row.values()) for row in report["Zones"]] == [
+        (node.zone, [node.name], 2, 2, True) for node in deployment.nodes
+    ]
     cluster.apply_policy({"erasure.grace_period": "0"})
     third.kill()
     wait_for(lambda: cluster.strongroom("put", "a", "b", check=False).returncode == 0, "a write without a zone")
@@ -269,6 +335,7 @@ def test_zone_failures_have_the_reported_effect(deployment, report):
         made = Report(cluster, "--timeout", "2")
         has_tables = {"Zones", "Copies", "Subjects"} <= set(made.tables)
         return has_tables and [row["keeps_quorum"] for row in made["Zones"]] == [False, False, True] and made
+
     now = wait_for(noticed, "the report to show the lost zone")
     now.expect("zones", "not met", f'"{second.zone}", the cluster loses its quorum')
     now.expect("tls", "not verifiable", f"Member {third.name} did not respond")
@@ -293,10 +360,16 @@ def test_zone_failures_have_the_reported_effect(deployment, report):
 def test_unconfigured_features_are_not_met(one_node):
     one_node.start()
     report = Report(one_node)
-    for section_id, text in (("log", "audit log is disabled"), ("logins", "audit log is disabled"), ("restores", "no backup targets"),
-                             ("zones", "loses its quorum"), ("access", "Authentication is disabled"),
-                             ("privileges", "The grace period is 0"), ("erasure", "No subjects are configured."),
-                             ("standbys", "no standbys and no known backup")):
+    for section_id, text in (
+        ("log", "audit log is disabled"),
+        ("logins", "audit log is disabled"),
+        ("restores", "no backup targets"),
+        ("zones", "loses its quorum"),
+        ("access", "Authentication is disabled"),
+        ("privileges", "The grace period is 0"),
+        ("erasure", "No subjects are configured."),
+        ("standbys", "no standbys and no known backup"),
+    ):
         report.expect(section_id, "not met", text)
     assert "Failed logins" not in report.tables
     assert set(report.sections) - set(report.not_proved()) == {"tls"} and "record" not in report.sections
@@ -309,8 +382,11 @@ def test_a_long_table_is_reported_as_truncated(one_node):
     request = messages.PutRequest(key=b"person/1")
     with one_node.nodes[0].channel() as channel:
         put = erasing.method(channel, "/etcdserverpb.KV/Put", request)
-        revisions = sorted(call.result().header.revision for _ in range(20)
-                           for call in [put.future(request, timeout=WAIT_TIMEOUT_S) for _ in range(50)])
+        revisions = sorted(
+            call.result().header.revision
+            for _ in range(20)
+            for call in [put.future(request, timeout=WAIT_TIMEOUT_S) for _ in range(50)]
+        )
         Report(one_node, "--record", "person/1").expect_no("record", "the newest")
         revisions.append(put(request, timeout=WAIT_TIMEOUT_S).header.revision)
     report = Report(one_node, "--record", "person/1")
@@ -350,7 +426,9 @@ def test_removals_that_the_current_retention_does_not_explain_are_not_proved(one
     report = Report(one_node)
     report.expect("retention", "not verifiable", "period: 8y -> 1s")
     report.expect("retention", "not verifiable", "within that of its subject: person/2/a.")
-    Report(one_node, "--since", start, "--until", end).expect("retention", "not verifiable", "under other retention periods")
+    Report(one_node, "--since", start, "--until", end).expect(
+        "retention", "not verifiable", "under other retention periods"
+    )
     assert "retention" not in Report(one_node, "--since", audited.now()).not_proved()
 
 
@@ -378,7 +456,7 @@ def test_grants_are_not_proved_for_a_period_in_which_protection_was_removed(one_
 
 
 def test_time_without_authentication_or_auditing_is_not_met(one_node):
-    node, = one_node.nodes
+    (node,) = one_node.nodes
     audited.configure([node])
     one_node.start()
     one_node.put("person/1", "x")
@@ -388,6 +466,7 @@ def test_time_without_authentication_or_auditing_is_not_met(one_node):
     def open_briefly():
         one_node.strongroom("auth", "disable")
         one_node.strongroom("auth", "enable")
+
     one_node.strongroom("user", "grant-role", "root", "carer")  # without a grace period
     assert [row["operation"] for row in Report(one_node)["Widened grants"]] == ["auth.user_grant"]
     start = audited.now()
@@ -400,7 +479,9 @@ def test_time_without_authentication_or_auditing_is_not_met(one_node):
     reload(node, {"audit": {"enabled": False}})
     open_briefly()
     reload(node, {})
-    blind, clean = (Report(one_node, "--record", "person/1", "--since", *words) for words in ([later], [start, "--until", end]))
+    blind, clean = (
+        Report(one_node, "--record", "person/1", "--since", *words) for words in ([later], [start, "--until", end])
+    )
     for section_id in ("log", "record", "keys", "logins", "access"):
         blind.expect(section_id, "not met", "Auditing was disabled from")
         assert section_id not in clean.not_proved()
@@ -408,7 +489,7 @@ def test_time_without_authentication_or_auditing_is_not_met(one_node):
 
 def test_an_exposed_master_key_and_failing_or_unknown_targets_are_reported(tmp_path):
     site = BackedUpCluster(tmp_path, 1)
-    node, = site.nodes
+    (node,) = site.nodes
     with contextlib.closing(site.cluster) as cluster:
         cluster.start()
         for directory, place in ((site.target, "backup target"), (node.data_dir, "data directory")):
@@ -439,7 +520,9 @@ def test_a_standby_that_is_down_or_has_no_leader(tmp_path):
         alone.expect("standbys", "not verifiable", "no contact with a leader")
 
 
-@pytest.mark.parametrize("voters, standbys, section_id, text", [(3, 0, "zones", "loses its quorum"), (1, 1, "standbys", "is lagging")])
+@pytest.mark.parametrize(
+    "voters, standbys, section_id, text", [(3, 0, "zones", "loses its quorum"), (1, 1, "standbys", "is lagging")]
+)
 def test_a_member_that_is_up_but_far_behind_is_reported(tmp_path, voters, standbys, section_id, text):
     with contextlib.closing(Cluster(tmp_path, voters, standbys=standbys)) as cluster:
         cluster.storage.update(log_retention_bytes=0, log_segment_bytes=1 << 20)
@@ -455,7 +538,10 @@ def test_a_member_that_is_up_but_far_behind_is_reported(tmp_path, voters, standb
             erasing.put(leader, b"large", os.urandom(1 << 20))
         if standbys:
             for seconds_behind in (15, 30):
-                wait_for(lambda least=seconds_behind: cluster.members()["members"][behind.name]["lag_ms"] > least * 1000, "the lag to grow")
+                wait_for(
+                    lambda least=seconds_behind: cluster.members()["members"][behind.name]["lag_ms"] > least * 1000,
+                    "the lag to grow",
+                )
         behind.start()
         cluster.wait_member(behind.name, up=True, caught_up=False)
         wait_report(cluster, section_id, text, "--timeout", "1", nodes=[leader]).expect(section_id, "not met", text)

@@ -38,8 +38,21 @@ def operations(cluster, *words):
 
 
 def test_filters_that_cannot_match_are_rejected(audited):
-    for name in ("read", "get", "kv.range", "put.", "put,", "put.key", "auth.log", "audit.event", "auth.uses",
-                 "backup.claim", "auth.authenticate", "cluster.member_add", "range,get"):
+    for name in (
+        "read",
+        "get",
+        "kv.range",
+        "put.",
+        "put,",
+        "put.key",
+        "auth.log",
+        "audit.event",
+        "auth.uses",
+        "backup.claim",
+        "auth.authenticate",
+        "cluster.member_add",
+        "range,get",
+    ):
         expect(audited, 2, "unknown operation", "--operation", name)
     expect(audited, 0, "use --prefix", "--key", "person/1/", "--writes")
     expect(audited, 2, "add --denied", "--operation", "lock")
@@ -53,7 +66,9 @@ def test_filters_that_cannot_match_are_rejected(audited):
 def test_a_key_cannot_pass_for_several(audited):
     key = 'mine/" delete other'
     audited.put(key, "x")
-    assert audited.strongroom("audit", "search", "--key", key, "--writes").stdout.endswith(' put "mine/"" delete other"\n')
+    assert audited.strongroom("audit", "search", "--key", key, "--writes").stdout.endswith(
+        ' put "mine/"" delete other"\n'
+    )
     assert 'key="mine/"" delete other"' in audited.strongroom("audit", "report", "--record", key, check=False).stdout
 
 
@@ -64,7 +79,10 @@ def test_a_denied_purge_names_its_record(one_node):
     one_node.start()
     for client in ("other", "app"):  # no administrator, and no such record
         assert one_node.strongroom("purge", "person/1", "--reason", "x", client=client, check=False).returncode != 0
-    wait_for(lambda: [len(entry["keys"]) for entry in search(one_node, "--key", "person/1", "--denied")] == [1, 1], "both entries")
+    wait_for(
+        lambda: [len(entry["keys"]) for entry in search(one_node, "--key", "person/1", "--denied")] == [1, 1],
+        "both entries",
+    )
 
 
 def test_credentials_are_not_mistaken_for_filters(audited):
@@ -72,7 +90,10 @@ def test_credentials_are_not_mistaken_for_filters(audited):
     expect(audited, 2, "--tls-key", "--cert", certificate, "--key", key)
     expect(audited, 2, "--login", "--user", "ann", "--password-file", "/dev/null")
     assert operations(audited, "--cert", certificate, "--tls-key", key, "--key", "ward/1", "--writes") == ["put"]
-    assert "ward/1" in audited.strongroom("audit", "report", "--cert", certificate, "--record", "ward/1", check=False).stdout
+    assert (
+        "ward/1"
+        in audited.strongroom("audit", "report", "--cert", certificate, "--record", "ward/1", check=False).stdout
+    )
 
 
 def test_every_operation_of_the_node_is_accepted(audited):
@@ -96,21 +117,33 @@ def test_an_entry_shows_whether_the_history_was_read_with_its_values(audited):
 
 def test_reads_and_writes_by_any_operation(audited):
     key = "person/1"
-    for words in (("put", key, "x"), ("get", key), ("txn", "get", key, "put", "person/2", "y"), ("history", key), ("del", key)):
+    for words in (
+        ("put", key, "x"),
+        ("get", key),
+        ("txn", "get", key, "put", "person/2", "y"),
+        ("history", key),
+        ("del", key),
+    ):
         audited.strongroom(*words)
     assert operations(audited, "--key", key, "--reads", "--since", "7d") == ["range", "txn", "history.list"]
     assert operations(audited, "--key", key, "--writes") == ["put", "delete_range"]
-    assert operations(audited, "--key", "person/2", "--reads") == operations(audited, "--key", key, "--until", "1d") == []
+    assert (
+        operations(audited, "--key", "person/2", "--reads") == operations(audited, "--key", key, "--until", "1d") == []
+    )
     expect(audited, 0, "--reads selects all", "--key", key, "--operation", "range")
 
 
 def test_an_earlier_watcher_and_a_replayed_response_are_reads(audited):
     audited.put("person/3", "x")
     with audited.nodes[0].channel() as channel:
+
         def swap():
             return channel.unary_unary("/etcdserverpb.KV/Put")(
                 m.PutRequest(key=b"person/3", prev_kv=True).SerializeToString(),
-                metadata=[("strongroom-request-id", "ab" * 16)], timeout=WAIT_TIMEOUT_S)
+                metadata=[("strongroom-request-id", "ab" * 16)],
+                timeout=WAIT_TIMEOUT_S,
+            )
+
         swap()
         request = m.WatchRequest(create_request=m.WatchCreateRequest(key=b"person/3")).SerializeToString()
         events = channel.stream_stream("/etcdserverpb.Watch/Watch")(iter([request]), timeout=WAIT_TIMEOUT_S)
@@ -147,6 +180,7 @@ def test_reads_that_were_not_audited_at_the_time(audited):
 
     def set_prefixes(*prefixes):
         reload(audited.nodes[0], {"audit.read_prefixes": ["person/", *prefixes], "auth.max_staleness": "2s"})
+
     reload(audited.nodes[0], {"auth.max_staleness": "2s"})  # a node that is cut off follows the previous policy
     odd = 'x" was_read_prefix="bill/'
     set_prefixes("ward/", odd)
@@ -163,7 +197,9 @@ def test_a_denial_with_truncated_keys_may_concern_any_key(audited):
     since = now()
     puts = [m.RequestOp(request_put=m.PutRequest(key=key)) for key in (b"x" * 2000, b"person/4", b"person/4")]
     with audited.nodes[0].channel() as channel, pytest.raises(grpc.RpcError, match="duplicate key"):
-        channel.unary_unary("/etcdserverpb.KV/Txn")(m.TxnRequest(success=puts).SerializeToString(), timeout=WAIT_TIMEOUT_S)
+        channel.unary_unary("/etcdserverpb.KV/Txn")(
+            m.TxnRequest(success=puts).SerializeToString(), timeout=WAIT_TIMEOUT_S
+        )
     wait_for(lambda: search(audited, "--denied", "--since", since), "the entry")
     expect(audited, INCOMPLETE, "do not list all of their keys", "--key", "person/4")
 

@@ -21,7 +21,9 @@ from harness.faults.inject import give_clocks, set_clock
 
 # (path, method, request type name)
 PATHS = [(method.http_path, method.path[1:], method.request) for method in DECLARED if method.http_path]
-PATHS += [(f"/kv{path}", *rest) for path, *rest in PATHS if path in ("/lease/revoke", "/lease/timetolive", "/lease/leases")]
+PATHS += [
+    (f"/kv{path}", *rest) for path, *rest in PATHS if path in ("/lease/revoke", "/lease/timetolive", "/lease/leases")
+]
 DAY_S = 86400
 
 # ---- Clients ----
@@ -37,17 +39,23 @@ DENIALS = {
     "reader": (grpc.StatusCode.PERMISSION_DENIED, "etcdserver: permission denied"),
     "writer": (grpc.StatusCode.PERMISSION_DENIED, "etcdserver: permission denied"),
 }
-GO_CODES = {grpc.StatusCode.INVALID_ARGUMENT: "InvalidArgument",
-            grpc.StatusCode.UNAUTHENTICATED: "Unauthenticated",
-            grpc.StatusCode.PERMISSION_DENIED: "PermissionDenied"}
+GO_CODES = {
+    grpc.StatusCode.INVALID_ARGUMENT: "InvalidArgument",
+    grpc.StatusCode.UNAUTHENTICATED: "Unauthenticated",
+    grpc.StatusCode.PERMISSION_DENIED: "PermissionDenied",
+}
 
 # ---- Calls ----
 
 
 def post(cluster, path, body, headers=(), **certificate):
     """Posts `body` and returns the first JSON value of the response."""
-    connection = http.client.HTTPSConnection("127.0.0.1", cluster.nodes[0].client_port, timeout=WAIT_TIMEOUT_S,
-                                             context=cluster.tls_context(alpn=(), **certificate))
+    connection = http.client.HTTPSConnection(
+        "127.0.0.1",
+        cluster.nodes[0].client_port,
+        timeout=WAIT_TIMEOUT_S,
+        context=cluster.tls_context(alpn=(), **certificate),
+    )
     try:
         connection.request("POST", f"/v3{path}", body, dict(headers))
         return json.loads(connection.getresponse().readline())
@@ -76,8 +84,14 @@ def with_auth(tmp_path_factory):
         set_clock(node, 2 * DAY_S - 3600)
         clients["inactive"] = login("root")
         set_clock(node, 2 * DAY_S)
-        clients |= {"no token": None, "locked out": None, "no role": login("idle"),
-                    "reader": login("reader"), "writer": login("writer"), "root": login("root")}
+        clients |= {
+            "no token": None,
+            "locked out": None,
+            "no role": login("idle"),
+            "reader": login("reader"),
+            "writer": login("writer"),
+            "root": login("root"),
+        }
         yield cluster, {name: Client(node, token) for name, token in clients.items()}
     finally:
         cluster.close()
@@ -98,8 +112,14 @@ def denial_of(method, response):
     if method != "etcdserverpb.Watch/Watch":
         return None
     reason = etcdrpc.WatchResponse.FromString(response).cancel_reason
-    return next(((code, text) for code, text in DENIALS.values()
-                 if reason == f"rpc error: code = {GO_CODES[code]} desc = {text}"), reason or None)
+    return next(
+        (
+            (code, text)
+            for code, text in DENIALS.values()
+            if reason == f"rpc error: code = {GO_CODES[code]} desc = {text}"
+        ),
+        reason or None,
+    )
 
 
 def test_grpc_authorization_matrix(with_auth):
@@ -120,8 +140,12 @@ def test_grpc_authorization_matrix(with_auth):
 def test_json_authorization_matrix(with_auth):
     cluster, clients = with_auth
     clients["root"].call("etcdserverpb.Lease/LeaseGrant", field(1, 120) + field(2, 9))  # for any user
-    rows = [(path, messages.BY_C_NAME[kind].FromString(request), allowed)
-            for method, request, allowed in METHODS for path, path_method, kind in PATHS if path_method == method]
+    rows = [
+        (path, messages.BY_C_NAME[kind].FromString(request), allowed)
+        for method, request, allowed in METHODS
+        for path, path_method, kind in PATHS
+        if path_method == method
+    ]
     assert len({path for path, _, _ in rows}) == len(PATHS) > 45
     wrong = []
     for path, request, allowed in rows:
@@ -129,8 +153,14 @@ def test_json_authorization_matrix(with_auth):
             clients["root"].call("etcdserverpb.Lease/LeaseGrant", field(1, 120) + field(2, 9))
             clients["root"].call("etcdserverpb.KV/Put", KEY + field(3, 9))
         for name, client in clients.items():
-            response = json.dumps(post(cluster, path, json_format.MessageToJson(request),
-                                       [("Authorization", token) for _, token in client.metadata]))
+            response = json.dumps(
+                post(
+                    cluster,
+                    path,
+                    json_format.MessageToJson(request),
+                    [("Authorization", token) for _, token in client.metadata],
+                )
+            )
             if path.endswith("lease/keepalive"):  # it has its own error, which Patroni retries
                 response = response.replace("no longer valid: log in again", DENIALS["expired"][1])
             denials = {text for _, text in DENIALS.values() if f'{text}"' in response}
@@ -149,8 +179,9 @@ def test_clients_without_a_trusted_certificate_cannot_connect(with_auth, tmp_pat
     anonymous.channel = grpc.secure_channel(f"127.0.0.1:{node.client_port}", context)
     untrusted = Client(node)
     untrusted.channel = grpc.secure_channel(
-        f"127.0.0.1:{node.client_port}", grpc.ssl_channel_credentials(
-            cluster.pki.read("ca.crt"), foreign.read("app.key"), foreign.read("app.crt")))
+        f"127.0.0.1:{node.client_port}",
+        grpc.ssl_channel_credentials(cluster.pki.read("ca.crt"), foreign.read("app.key"), foreign.read("app.crt")),
+    )
     for client in (anonymous, untrusted):
         for method, request, _ in METHODS:
             assert client.call(method, request).code() == grpc.StatusCode.UNAVAILABLE, method
@@ -168,8 +199,7 @@ def test_failed_logins_lock_the_user_out(with_auth):
     def is_locked():
         for _ in range(4):
             client.call("etcdserverpb.Auth/Authenticate", field(1, "guessed") + field(2, f"wrong {random.random()}"))
-        response = client.call("etcdserverpb.Auth/Authenticate",
-                               field(1, "guessed") + field(2, "guessed"))
+        response = client.call("etcdserverpb.Auth/Authenticate", field(1, "guessed") + field(2, "guessed"))
         return not isinstance(response, bytes) and "authentication failed" in response.details()
 
     wait_for(is_locked, "the user to be locked out")

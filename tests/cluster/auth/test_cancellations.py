@@ -18,6 +18,7 @@ def test_a_cancellation_needs_a_user_and_affects_no_other(tmp_path):
         def attempt():
             status, body = store.send("kv/put", {"key": b"forbidden", "value": b"v"}, client, headers)
             return status != 503 and body.decode()
+
         return wait_for(attempt, "a response")
 
     request_id = os.urandom(16).hex()

@@ -30,6 +30,7 @@ def with_clocks(tmp_path):
     def go_to(days):
         for node in cluster.nodes:
             faults.set_clock(node, days * DAY_S)
+
     cluster.go_to = go_to
     try:
         cluster.start()
@@ -40,7 +41,9 @@ def with_clocks(tmp_path):
 
 def days_left(node, port, certificate="own"):
     status = json.loads(admin(node, "/status")[1])
-    return next(one["days_left"] for one in status["certificates"] if (one["port"], one["certificate"]) == (port, certificate))
+    return next(
+        one["days_left"] for one in status["certificates"] if (one["port"], one["certificate"]) == (port, certificate)
+    )
 
 
 def renew(cluster, name, *, before_key=lambda: None):
@@ -50,8 +53,9 @@ def renew(cluster, name, *, before_key=lambda: None):
     for file in ("ca.crt", "ca.key"):
         shutil.copy(cluster.pki.path(file), fresh)
     kind = ["create-client", name] if name == "app" else ["create-node", name, "--ip", "127.0.0.1"]
-    subprocess.run([STRONGROOM, "cert", *kind, "--dir", fresh, "--days", str(RENEWED_DAYS)], check=True,
-                   capture_output=True)
+    subprocess.run(
+        [STRONGROOM, "cert", *kind, "--dir", fresh, "--days", str(RENEWED_DAYS)], check=True, capture_output=True
+    )
     (fresh / f"{name}.crt").replace(cluster.pki.path(f"{name}.crt"))
     before_key()
     (fresh / f"{name}.key").replace(cluster.pki.path(f"{name}.key"))
@@ -64,7 +68,9 @@ def test_a_new_one_day_certificate_causes_no_warning(one_node):
     one_node.pki.make("create-node", "n1", "--ip", "127.0.0.1", "--days", "1")
     one_node.start()
     wait_for(lambda: "certificate_lifetime_seconds" in admin(node, "/metrics")[1], "the metrics")
-    expires, lifetime = map(int, re.findall(r'_seconds\{port="peer",certificate="own"\} (\d+)', admin(node, "/metrics")[1]))
+    expires, lifetime = map(
+        int, re.findall(r'_seconds\{port="peer",certificate="own"\} (\d+)', admin(node, "/metrics")[1])
+    )
     assert abs(expires - time.time() - 86400) < 600 and 86400 <= lifetime <= 2 * 86400
     assert "[!]" not in admin(node, "/readyz?verbose")[1]
     assert Report(one_node).sections["tls"]["result"] == "proved"
@@ -94,13 +100,20 @@ def test_new_certificates_are_loaded_without_a_restart(with_clocks):
     """Every port reloads its files. A new certificate whose key has not arrived yet does not stop the node."""
     with_clocks.go_to(VALID_DAYS - 5)
     first, *others = with_clocks.nodes
-    renew(with_clocks, first.name, before_key=lambda: wait_for(
-        lambda: "keeping the previous ones" in first.log(), "the certificate without its key to be rejected"))
+    renew(
+        with_clocks,
+        first.name,
+        before_key=lambda: wait_for(
+            lambda: "keeping the previous ones" in first.log(), "the certificate without its key to be rejected"
+        ),
+    )
     for node in others:
         renew(with_clocks, node.name)
     for node in with_clocks.nodes:
-        wait_for(lambda node=node: min(days_left(node, "client"), days_left(node, "peer")) > 2000,
-                 "both ports to load the new files")
+        wait_for(
+            lambda node=node: min(days_left(node, "client"), days_left(node, "peer")) > 2000,
+            "both ports to load the new files",
+        )
     assert "[!]" not in admin(with_clocks.nodes[0], "/readyz?verbose")[1]
     renew(with_clocks, "app")
     with_clocks.go_to(VALID_DAYS + 5)  # the old certificates have expired
@@ -138,5 +151,7 @@ def test_recovery_after_all_certificates_have_expired(with_clocks):
     assert with_clocks.get("before") == "1"
     with_clocks.still_serves()
     # Each port polls its own files, and the old certificates are still valid by the test's clock.
-    wait_for(lambda: all(days_left(node, "client") > 0 for node in with_clocks.nodes), "the client ports to load the files")
+    wait_for(
+        lambda: all(days_left(node, "client") > 0 for node in with_clocks.nodes), "the client ports to load the files"
+    )
     assert all(node.process.poll() is None for node in others)

@@ -10,12 +10,21 @@ from harness.command import sr as sr
 
 def test_permissions(sr):
     sr("role", "add", "ward")
-    for words in (["read", "a"], ["write", "b", "--prefix"], ["readwrite", "c", "--end", "x"],
-                  ["read", "y", "--from-key"], ["read", "", "--prefix"]):
+    for words in (
+        ["read", "a"],
+        ["write", "b", "--prefix"],
+        ["readwrite", "c", "--end", "x"],
+        ["read", "y", "--from-key"],
+        ["read", "", "--prefix"],
+    ):
         sr("role", "grant-permission", "ward", *words)
     sr("role", "revoke-permission", "ward", "", "--prefix")
     assert [list(row.values()) for row in sr.json("role", "get", "ward")] == [
-        ["read", "key", "a"], ["write", "prefix", "b"], ["readwrite", "end", "c", "x"], ["read", "from-key", "y"]]
+        ["read", "key", "a"],
+        ["write", "prefix", "b"],
+        ["readwrite", "end", "c", "x"],
+        ["read", "from-key", "y"],
+    ]
     assert "(prefix b)" in sr.cluster.etcdctl("role", "get", "ward").stdout
     assert b"c    readwrite  up to x\n" in sr("role", "get", "ward")
     assert b"ward\n" in sr("role", "list")
@@ -24,8 +33,13 @@ def test_permissions(sr):
 
 
 def test_passwords_stay_hidden(sr):
-    for words in (["user", "add", "bob:hunter2"], ["user", "add", "bob", "hunter2"], ["user", "add", "bob"],
-                  ["get", "a", "--user", "bob:hunter2"], ["status", "--user", "bob", "--password=hunter2"]):
+    for words in (
+        ["user", "add", "bob:hunter2"],
+        ["user", "add", "bob", "hunter2"],
+        ["user", "add", "bob"],
+        ["get", "a", "--user", "bob:hunter2"],
+        ["status", "--user", "bob", "--password=hunter2"],
+    ):
         assert "hunter2" not in sr.fails(2, *words)
     for again, code in (("hunter3\n", 2), ("\x03", -signal.SIGINT)):
         with sr.terminal("user", "add", "bob") as terminal:

@@ -44,16 +44,22 @@ def lock(channel, lease):
     return begin(channel, "v3lockpb.Lock/Lock", m.LockRequest(name=b"care/lock", lease=lease))
 
 
-@pytest.mark.parametrize("change, error", [
-    ("user delete writer", "user name is empty"),
-    ("role grant-permission writer read care/ --prefix", "permission denied"),
-    ("user passwd writer --interactive=false", "invalid auth token"),
-])
+@pytest.mark.parametrize(
+    "change, error",
+    [
+        ("user delete writer", "user name is empty"),
+        ("role grant-permission writer read care/ --prefix", "permission denied"),
+        ("user passwd writer --interactive=false", "invalid auth token"),
+    ],
+)
 def test_renewals_end_with_the_credential(one_node, writer, change, error):
-    login = begin(writer, "etcdserverpb.Auth/Authenticate", m.AuthenticateRequest(name="writer", password="www")).result()
+    login = begin(
+        writer, "etcdserverpb.Auth/Authenticate", m.AuthenticateRequest(name="writer", password="www")
+    ).result()
     requests = queue.Queue()
     responses = writer.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive", m.LeaseKeepAliveRequest.SerializeToString)(
-        iter(requests.get, None), timeout=WAIT_TIMEOUT_S, metadata=[("token", login.token)] if "token" in error else [])
+        iter(requests.get, None), timeout=WAIT_TIMEOUT_S, metadata=[("token", login.token)] if "token" in error else []
+    )
     requests.put(m.LeaseKeepAliveRequest(ID=1))
     next(responses)
     one_node.etcdctl(*change.split(), stdin="other\n")
@@ -61,14 +67,19 @@ def test_renewals_end_with_the_credential(one_node, writer, change, error):
     requests.put(None)
     with pytest.raises(grpc.RpcError, match=error):
         next(responses)
-    wait_for(lambda: audited.search(one_node, "--operation", "lease.keep_alive", "--denied", client="root"), "the audit entry")
+    wait_for(
+        lambda: audited.search(one_node, "--operation", "lease.keep_alive", "--denied", client="root"),
+        "the audit entry",
+    )
 
 
 def test_every_key_of_a_large_lease_is_checked(one_node, writer):
     writer.close()
     for i in range(40):
-        send(one_node.nodes[0], m.TxnRequest(success=[
-            {"request_put": {"key": b"care/%d/%d" % (i, k), "lease": 2}} for k in range(128)]))
+        send(
+            one_node.nodes[0],
+            m.TxnRequest(success=[{"request_put": {"key": b"care/%d/%d" % (i, k), "lease": 2}} for k in range(128)]),
+        )
     for is_foreign in (False, True):
         if is_foreign:
             one_node.etcdctl("put", "other", "v", "--lease=2")
@@ -129,6 +140,7 @@ def test_a_node_that_is_cut_off_stops_serving_users(tmp_path):
 def test_a_lease_without_keys_belongs_to_its_grantor(one_node, writer):
     def revoke(channel, lease):
         begin(channel, "etcdserverpb.Lease/LeaseRevoke", m.LeaseRevokeRequest(ID=lease)).result()
+
     [node] = one_node.nodes
     one_node.pki.client("reader")
     one_node.etcdctl("role", "grant-permission", "reader", "write", "jobs/", "--prefix")

@@ -13,7 +13,7 @@ import pytest
 from harness.admin import page
 from harness.audit import cluster as audited
 from harness.auth.tls import connect, is_served
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.command import cli_json, next_line
 from harness.erasure.cluster import PATTERN
 from harness.initialized import NODES, Initialized, run, stack as stack
@@ -75,8 +75,14 @@ def site(one_node):
     node.administrators, node.subjects, node.grace_period_ms = ["root", "officer"], [PATTERN], None
     audited.configure(one_node.nodes)
     one_node.start()
-    for line in ("user add ann", "role add care", "role add privacy-officer", "role grant-permission care readwrite person/ --prefix",
-                 "user grant-role ann care", "user grant-role ann privacy-officer"):
+    for line in (
+        "user add ann",
+        "role add care",
+        "role add privacy-officer",
+        "role grant-permission care readwrite person/ --prefix",
+        "user grant-role ann care",
+        "user grant-role ann privacy-officer",
+    ):
         call(one_node, "root", line, env={"STRONGROOM_NEW_PASSWORD": PASSWORD})
         confirm_all(one_node)
     return one_node
@@ -103,8 +109,12 @@ def test_a_revocation_covers_every_credential_of_a_name(site):
     connections = [connection(site, stem) for stem in ("ann", "laptop")]
     assert all(connections)
     revision = call(site, "ann", "put person/1/a b")[0]["revision"]
-    with subprocess.Popen([STRONGROOM, "watch", "person/1/a", f"--revision={revision}"], stdout=subprocess.PIPE, bufsize=0,
-                          env={**site.environment(), **LOGIN}) as watch:
+    with subprocess.Popen(
+        [STRONGROOM, "watch", "person/1/a", f"--revision={revision}"],
+        stdout=subprocess.PIPE,
+        bufsize=0,
+        env={**site.environment(), **LOGIN},
+    ) as watch:
         try:
             next_line(watch)
             assert "cluster.administrators" in error_of(site, "ann", "identity revoke root")
@@ -115,7 +125,10 @@ def test_a_revocation_covers_every_credential_of_a_name(site):
             watch.kill()
     wait_closed(*connections)
     assert "authentication failed" in error_of(site, "app", "get person/1/a", env=LOGIN)
-    assert [(row["identity"], row["by"]) for row in call(site, "root", "identity list")] == [("anne", "officer"), ("ann", "officer")]
+    assert [(row["identity"], row["by"]) for row in call(site, "root", "identity list")] == [
+        ("anne", "officer"),
+        ("ann", "officer"),
+    ]
 
     [request] = call(site, "root", "identity reinstate ann")
     assert "other than its requester" in error_of(site, "root", f"pending confirm {request['pending_id']}")
@@ -137,8 +150,14 @@ def test_a_thief_gains_nothing_by_revoking_the_other_administrator(site):
     earlier = connection(site, "root")
     call(site, "officer", "identity revoke root")
     wait_closed(earlier)
-    for line in ("identity reinstate root", "identity revoke ann", "put a b", "user delete ann", "pending list",
-                 "emergency open person/1/ --reason theft"):
+    for line in (
+        "identity reinstate root",
+        "identity revoke ann",
+        "put a b",
+        "user delete ann",
+        "pending list",
+        "emergency open person/1/ --reason theft",
+    ):
         assert "administrator is revoked" in error_of(site, "root", line)
     assert "administrator is revoked" in error_of(site, "officer", "identity reinstate officer")
     call(site, "ann", "put person/1/a b")
@@ -146,8 +165,10 @@ def test_a_thief_gains_nothing_by_revoking_the_other_administrator(site):
     site.pki.make("revoke", site.pki.path("root.crt"))
     configure(node, {"client.tls.crl": site.pki.path("ca.crl")})
     node.process.send_signal(signal.SIGHUP)
-    wait_for(lambda: site.strongroom("identity", "reinstate", "officer", client="officer", check=False).returncode == 0,
-             "the cluster to record the CA's revocation")
+    wait_for(
+        lambda: site.strongroom("identity", "reinstate", "officer", client="officer", check=False).returncode == 0,
+        "the cluster to record the CA's revocation",
+    )
     assert call(site, "officer", "pending list") == []
 
 
@@ -163,9 +184,15 @@ def test_a_login_over_another_certificate_names_both_and_is_not_a_second_person(
 def test_the_keys_of_administrators_never_leave_their_machines(stack):
     for name in "root", "officer":
         assert run("cert", "create-key", name, "--dir=home").returncode == 0
-    for keys, reason in ((["root=home/root.key"], "neither a public key"), (["ann=home/root.pub"], "not NAME=FILE"),
-                         (["root=home/root.pub", "officer=home/root.pub"], "has the same key")):
-        assert reason in run("cluster", "init", "--name=r", "--out=r", *NODES, *(f"--public-key={key}" for key in keys)).stderr
+    for keys, reason in (
+        (["root=home/root.key"], "neither a public key"),
+        (["ann=home/root.pub"], "not NAME=FILE"),
+        (["root=home/root.pub", "officer=home/root.pub"], "has the same key"),
+    ):
+        assert (
+            reason
+            in run("cluster", "init", "--name=r", "--out=r", *NODES, *(f"--public-key={key}" for key in keys)).stderr
+        )
     cluster = Initialized(stack, "--public-key=root=home/root.pub", "--public-key=officer=home/officer.pub")
     encoded = subprocess.check_output("openssl pkey -pubin -in home/root.pub -outform DER".split())
     operator = pathlib.Path("r/operator")

@@ -43,6 +43,7 @@ def node(one_node):
 
 # ---- Trust anchors ----
 
+
 def test_an_intermediate_is_an_anchor_and_its_sibling_is_not(tmp_path):
     with closing(Cluster(tmp_path, 2)) as cluster:
         install(cluster, OURS)
@@ -93,9 +94,22 @@ def test_an_intermediate_is_an_anchor_for_a_backup_target(node):
     login.write_text("[default]\naws_access_key_id = a\naws_secret_access_key = b\n")
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(WAIT_TIMEOUT_S)
-        configure(node, {**backup_settings(node), "backup.targets": [{
-            "name": "s3", "url": "s3://bucket", "endpoint": f"https://127.0.0.1:{server.getsockname()[1]}",
-            "region": "far", "ca_file": node.cluster.pki.path("ca.crt"), "credentials_file": login}]})
+        configure(
+            node,
+            {
+                **backup_settings(node),
+                "backup.targets": [
+                    {
+                        "name": "s3",
+                        "url": "s3://bucket",
+                        "endpoint": f"https://127.0.0.1:{server.getsockname()[1]}",
+                        "region": "far",
+                        "ca_file": node.cluster.pki.path("ca.crt"),
+                        "credentials_file": login,
+                    }
+                ],
+            },
+        )
         node.start()
         with context.wrap_socket(server.accept()[0], server_side=True) as tls:
             assert b"/bucket" in tls.recv(4096)
@@ -109,8 +123,13 @@ def test_a_lone_certificate_is_sent_with_its_intermediate_but_without_the_root(n
         path.write_bytes(path.read_bytes().replace(OURS.pem, b""))
     (node.dir / "root.crt").write_bytes(ROOT.pem)
     cluster.start()
-    shown = subprocess.run(["openssl", "s_client", "-showcerts", "-connect", f"127.0.0.1:{node.client_port}"],
-                           input=b"", capture_output=True, timeout=WAIT_TIMEOUT_S, check=False).stdout
+    shown = subprocess.run(
+        ["openssl", "s_client", "-showcerts", "-connect", f"127.0.0.1:{node.client_port}"],
+        input=b"",
+        capture_output=True,
+        timeout=WAIT_TIMEOUT_S,
+        check=False,
+    ).stdout
     assert OURS.pem in shown and ROOT.pem not in shown
     (cluster.pki.dir / "n1.crt").write_bytes(cluster.pki.read("n1.crt") + OURS.pem)
     reload(node, {"client.tls.ca": node.dir / "root.crt"})
@@ -136,26 +155,36 @@ def test_a_session_is_not_resumed_after_an_expiry(node, expiring):
 
 # ---- Revocation lists ----
 
+
 def scope(**limits):
-    return x509.IssuingDistributionPoint(**{
-        "full_name": [x509.UniformResourceIdentifier("https://ca.example/1.0/crl")], "relative_name": None,
-        "only_contains_user_certs": False, "only_contains_ca_certs": False, "only_some_reasons": None,
-        "indirect_crl": False, "only_contains_attribute_certs": False, **limits})
+    return x509.IssuingDistributionPoint(
+        **{
+            "full_name": [x509.UniformResourceIdentifier("https://ca.example/1.0/crl")],
+            "relative_name": None,
+            "only_contains_user_certs": False,
+            "only_contains_ca_certs": False,
+            "only_some_reasons": None,
+            "indirect_crl": False,
+            "only_contains_attribute_certs": False,
+            **limits,
+        }
+    )
 
 
 def test_only_complete_lists_are_accepted(node):
     configure(node, {"client.tls.crl": node.dir / "crl"})
     lost = OURS.client("lost")
     for options, reason in [
-            ({"extension": x509.DeltaCRLIndicator(1)}, "delta"),
-            ({"extension": x509.DeltaCRLIndicator(1), "critical": False}, "delta"),
-            ({"extension": UNKNOWN}, "critical extension"),
-            ({"entry_extension": x509.CertificateIssuer([x509.DirectoryName(ROOT.subject)])}, "critical extension"),
-            ({"extension": scope(indirect_crl=True)}, "partial or indirect"),
-            ({"extension": scope(only_contains_ca_certs=True)}, "partial or indirect"),
-            ({"extension": scope(only_some_reasons=frozenset([x509.ReasonFlags.key_compromise]))}, "partial"),
-            ({"extension": UNKNOWN, "entry_extension": UNKNOWN, "critical": False}, None),
-            ({"extension": scope(only_contains_user_certs=True)}, None)]:  # as step-ca writes it
+        ({"extension": x509.DeltaCRLIndicator(1)}, "delta"),
+        ({"extension": x509.DeltaCRLIndicator(1), "critical": False}, "delta"),
+        ({"extension": UNKNOWN}, "critical extension"),
+        ({"entry_extension": x509.CertificateIssuer([x509.DirectoryName(ROOT.subject)])}, "critical extension"),
+        ({"extension": scope(indirect_crl=True)}, "partial or indirect"),
+        ({"extension": scope(only_contains_ca_certs=True)}, "partial or indirect"),
+        ({"extension": scope(only_some_reasons=frozenset([x509.ReasonFlags.key_compromise]))}, "partial"),
+        ({"extension": UNKNOWN, "entry_extension": UNKNOWN, "critical": False}, None),
+        ({"extension": scope(only_contains_user_certs=True)}, None),
+    ]:  # as step-ca writes it
         (node.dir / "crl").write_bytes(OURS.crl(lost, **options))
         checked = node.run_once("--check")
         assert reason in checked.stderr if reason else checked.returncode == 0, options
@@ -164,6 +193,7 @@ def test_only_complete_lists_are_accepted(node):
 
 
 # ---- Validation of new files ----
+
 
 def serves(node, certificate):
     with closing(connect(context_of(node.cluster, OURS.client("app")), node.client_port)) as tls:
@@ -176,18 +206,22 @@ def test_check_and_reload_reject_what_members_or_clients_would(node):
     (node.dir / "crl").write_bytes(OURS.crl(revoked))
     node.cluster.start()
     for port, certificate, reason in [
-            ("peer", OURS.node("n1", [SERVER]), "clientAuth"),
-            ("peer", Authority("servers", OURS, [SERVER]).node("n1"), "clientAuth"),
-            ("peer", SIBLING.node("n1"), "fails verification against the CA"),
-            ("peer", revoked, "is revoked"),
-            ("client", OURS.node("n1", [CLIENT]), "serverAuth"),
-            ("client", OURS.node("n1", key_use="key_agreement"), "digitalSignature"),
-            ("client", OURS.node("n1", address="127.0.0.2"), "is not valid for 127.0.0.1"),
-            ("client", OURS.node("n1", curve=ec.SECP256K1), "TLS 1.3 handshake"),
-            ("client", Authority("expired", OURS, days=-1).node("n1"), "expired or not yet valid")]:
+        ("peer", OURS.node("n1", [SERVER]), "clientAuth"),
+        ("peer", Authority("servers", OURS, [SERVER]).node("n1"), "clientAuth"),
+        ("peer", SIBLING.node("n1"), "fails verification against the CA"),
+        ("peer", revoked, "is revoked"),
+        ("client", OURS.node("n1", [CLIENT]), "serverAuth"),
+        ("client", OURS.node("n1", key_use="key_agreement"), "digitalSignature"),
+        ("client", OURS.node("n1", address="127.0.0.2"), "is not valid for 127.0.0.1"),
+        ("client", OURS.node("n1", curve=ec.SECP256K1), "TLS 1.3 handshake"),
+        ("client", Authority("expired", OURS, days=-1).node("n1"), "expired or not yet valid"),
+    ]:
         certificate.write(node.dir / "new")
-        settings = {f"{port}.tls.certificate": node.dir / "new.crt", f"{port}.tls.private_key": node.dir / "new.key",
-                    f"{port}.tls.crl": node.dir / "crl"}
+        settings = {
+            f"{port}.tls.certificate": node.dir / "new.crt",
+            f"{port}.tls.private_key": node.dir / "new.key",
+            f"{port}.tls.crl": node.dir / "crl",
+        }
         assert reason in reload(node, settings, check=False)["error"]
         assert reason in node.run_once("--check").stderr
     assert serves(node, good)
@@ -200,8 +234,10 @@ def test_a_renewal_without_client_auth_is_reported_before_and_after_a_restart(no
     node.cluster.start()
     assert metric(node, "certificate_check_failed") == 0
     OURS.node("n1", [SERVER]).write(node.cluster.pki.path("n1"))
-    wait_for(lambda: any("keeping the previous ones" in line and "clientAuth" in line
-                         for line in node.log().splitlines()), "the new files to be rejected")
+    wait_for(
+        lambda: any("keeping the previous ones" in line and "clientAuth" in line for line in node.log().splitlines()),
+        "the new files to be rejected",
+    )
     assert metric(node, "certificate_check_failed") == 1
     assert not any("reloaded TLS files" in line and "port=peer" in line for line in node.log().splitlines())
     node.kill()
@@ -225,8 +261,10 @@ def test_a_ca_key_change_does_not_isolate_a_node(node):
         (node.dir / "link").symlink_to(directory)
         (node.dir / "link").replace(secret)
 
-    settings = {f"{port}.tls": {"certificate": secret / "tls.crt", "private_key": secret / "tls.key",
-                                "ca": secret / "ca.crt"} for port in ("client", "peer")}
+    settings = {
+        f"{port}.tls": {"certificate": secret / "tls.crt", "private_key": secret / "tls.key", "ca": secret / "ca.crt"}
+        for port in ("client", "peer")
+    }
     publish("1", old, OURS)
     configure(node, settings)
     node.cluster.start()

@@ -37,7 +37,13 @@ def test_a_voter_confirms_the_repairs_of_the_last_administrator(tmp_path):
         original, hostile = tmp_path / "original.yaml", tmp_path / "hostile.yaml"
         original.write_text(node.policy_path.read_text())
         hostile.write_text(original.read_text().replace("auth:\n", "auth:\n  password_min_length: 128\n"))
-        for line in f"policy apply {hostile}", "user delete app", "role delete care", "identity revoke app", "user revoke-role rota rota":
+        for line in (
+            f"policy apply {hostile}",
+            "user delete app",
+            "role delete care",
+            "identity revoke app",
+            "user revoke-role rota rota",
+        ):
             assert "pending_id" not in cluster.run("root", line)[0]
 
         cluster.run("officer", "identity revoke root")
@@ -52,7 +58,10 @@ def test_a_voter_confirms_the_repairs_of_the_last_administrator(tmp_path):
         wait_for(lambda: succeeds(cluster, "app", "get person/1/notes"), "the application to be served")
         cluster.run("rota", "get rota/monday")
 
-        wait_for(lambda: succeeds(cluster, "officer", "user passwd app", env={"STRONGROOM_NEW_PASSWORD": PASSWORD}), "the old login rules")
+        wait_for(
+            lambda: succeeds(cluster, "officer", "user passwd app", env={"STRONGROOM_NEW_PASSWORD": PASSWORD}),
+            "the old login rules",
+        )
         confirm_on(node, pending_codes(cluster)[1:])
         wait_for(lambda: pending_codes(cluster) == [unwanted], "the password")
         cluster.run("rota", "get person/1/notes", env={"STRONGROOM_USER": "app", "STRONGROOM_PASSWORD": PASSWORD})
@@ -62,7 +71,9 @@ def test_a_voter_confirms_the_repairs_of_the_last_administrator(tmp_path):
         cluster.run("officer", f"pending cancel {unwanted.split('-')[0]}")
         report = Report(cluster, client="officer")
         report.expect("grants", "not verifiable", "A voter's configuration confirmed 3 actions.")
-        assert f"1 reinstatement in the period, by officer and the configuration of {node.name}," in report.conclusion("grants")
+        assert f"1 reinstatement in the period, by officer and the configuration of {node.name}," in report.conclusion(
+            "grants"
+        )
 
 
 def test_one_administrator_cannot_replace_a_working_address(tmp_path):
@@ -81,7 +92,10 @@ def test_one_administrator_cannot_replace_a_working_address(tmp_path):
         moved.start()
         wait_for(lambda: succeeds(cluster, "root", update + moved.peer_address, nodes=[first]), "the new address")
         cluster.wait_ready()
-        wait_for(lambda: succeeds(cluster, "root", f"member update {first.name} --peer-address {alias}", nodes=[moved]), "the listed address")
+        wait_for(
+            lambda: succeeds(cluster, "root", f"member update {first.name} --peer-address {alias}", nodes=[moved]),
+            "the listed address",
+        )
 
         # A follower's confirmation reaches the leader.
         cluster.run("root", "user grant-role rota care")

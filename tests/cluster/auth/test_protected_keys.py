@@ -38,14 +38,24 @@ def cluster(tmp_path):
 
 def watch(channel, **request):
     packed = m.WatchRequest(create_request=request).SerializeToString()
-    stream = channel.stream_stream("/etcdserverpb.Watch/Watch", None, m.WatchResponse.FromString)(iter([packed]), timeout=WAIT_TIMEOUT_S)
+    stream = channel.stream_stream("/etcdserverpb.Watch/Watch", None, m.WatchResponse.FromString)(
+        iter([packed]), timeout=WAIT_TIMEOUT_S
+    )
     assert not next(stream).canceled
     return stream
 
 
 def test_root_has_only_the_keys_that_are_not_protected(cluster):
-    for line in ("get person/1/notes", "get notes/1", "put person/3/notes x", "del notes/1", "list p", "history person/1/notes",
-                 "watch notes/1", "export --subject person/1/"):
+    for line in (
+        "get person/1/notes",
+        "get notes/1",
+        "put person/3/notes x",
+        "del notes/1",
+        "list p",
+        "history person/1/notes",
+        "watch notes/1",
+        "export --subject person/1/",
+    ):
         assert DENIED in cluster.error("root", line), line
     assert DENIED in cluster.etcdctl("endpoint", "hashkv", check=False).stderr
     for key in ("notes", "notes0", "person0", "rota/1"):
@@ -79,12 +89,24 @@ def test_a_grant_waits_and_a_revocation_does_not(cluster):
 
 
 def test_each_way_to_widen_access_waits(cluster):
-    for line in ("role add strict", "role require-attribution strict person/ --prefix", "user grant-role app strict",
-                 "role grant-permission rota read other/ --prefix", "role grant-permission care read notes/ --prefix"):
+    for line in (
+        "role add strict",
+        "role require-attribution strict person/ --prefix",
+        "user grant-role app strict",
+        "role grant-permission rota read other/ --prefix",
+        "role grant-permission care read notes/ --prefix",
+    ):
         assert "pending_id" not in cluster.run("root", line)[0], line
-    for line in ("user grant-role rota root", "role grant-permission rota read o --end q", "role grant-permission rota erase person/ --prefix",
-                 "role grant-permission care readwrite notes/ --prefix", "role require-attribution strict person/ --prefix --remove",
-                 "user revoke-role app strict", "role delete strict", "user passwd app"):
+    for line in (
+        "user grant-role rota root",
+        "role grant-permission rota read o --end q",
+        "role grant-permission rota erase person/ --prefix",
+        "role grant-permission care readwrite notes/ --prefix",
+        "role require-attribution strict person/ --prefix --remove",
+        "user revoke-role app strict",
+        "role delete strict",
+        "user passwd app",
+    ):
         action = cluster.run("root", line, env={"STRONGROOM_NEW_PASSWORD": "chosen"})[0]["pending_id"]
         cluster.run("officer", f"pending cancel {action}")
     # Only the role root may access the other keys, so only it can give them away.
@@ -111,7 +133,10 @@ def test_a_thief_cannot_join_what_the_others_will_repair(cluster):
 
 @pytest.mark.parametrize("change", ["user delete app", "user add later --no-password"])
 def test_a_waiting_policy_does_only_what_was_requested(cluster, change):
-    sections = {"access": {**ACCESS, "prune": True}, "indexes": [{"name": "nhs", "keys": "notes/", "fields": [{"paths": ["$.nhs"]}]}]}
+    sections = {
+        "access": {**ACCESS, "prune": True},
+        "indexes": [{"name": "nhs", "keys": "notes/", "fields": [{"paths": ["$.nhs"]}]}],
+    }
     action = cluster.declare("root", **sections)["pending_id"]
     cluster.run("officer", change)
     assert "apply it again" in cluster.error("officer", f"pending confirm {action}")
@@ -160,7 +185,11 @@ def test_the_policy_file_edits_the_same_users_as_the_calls(cluster):
 def test_an_emergency_opens_one_subject_to_one_administrator(cluster):
     cluster.run("officer", "emergency open person/1/ --reason incident-88")
     assert cluster.run("officer", "get person/1/notes")
-    for client, line in (("officer", "get person/2/notes"), ("officer", "put person/1/notes x"), ("root", "get person/1/notes")):
+    for client, line in (
+        ("officer", "get person/2/notes"),
+        ("officer", "put person/1/notes x"),
+        ("root", "get person/1/notes"),
+    ):
         assert DENIED in cluster.error(client, line)
     # An index would outlast the access, and could reject the person's writes.
     with cluster.nodes[0].channel(client="officer") as channel:
@@ -180,8 +209,11 @@ def test_an_emergency_opens_one_subject_to_one_administrator(cluster):
 
 def test_a_longer_lifetime_revives_no_token(cluster):
     with cluster.nodes[0].channel(client="root") as channel:
+
         def call(method, request, **options):
-            return channel.unary_unary(f"/etcdserverpb.{method}")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S, **options)
+            return channel.unary_unary(f"/etcdserverpb.{method}")(
+                request.SerializeToString(), timeout=WAIT_TIMEOUT_S, **options
+            )
 
         def read(token):
             call("KV/Range", m.RangeRequest(key=b"rota/1"), metadata=[("token", token)])
@@ -254,8 +286,13 @@ def test_an_alarm_does_not_keep_a_thief_from_being_revoked(cluster):
         alarm = m.AlarmRequest(action="ACTIVATE", alarm="CORRUPT", memberID=node.status().header.member_id)
         channel.unary_unary("/etcdserverpb.Maintenance/Alarm")(alarm.SerializeToString(), timeout=WAIT_TIMEOUT_S)
     # The revocation closes officer's connections in the background, so a call can fail.
-    wait_for(lambda: cluster.strongroom(*"identity revoke root --reason stolen".split(), client="officer", check=False)
-             and metric(node, "administrators_revoked") == 2, "the revocation of the thief")
+    wait_for(
+        lambda: (
+            cluster.strongroom(*"identity revoke root --reason stolen".split(), client="officer", check=False)
+            and metric(node, "administrators_revoked") == 2
+        ),
+        "the revocation of the thief",
+    )
 
 
 def test_two_administrators_end_the_right_of_a_revoked_one(cluster):
@@ -271,8 +308,10 @@ def test_the_ca_overrules_a_thief_while_a_third_administrator_is_absent(cluster)
     cluster.pki.make("revoke", cluster.pki.path("root.crt"))
     configure(cluster.nodes[0], {"client.tls.crl": cluster.pki.path("ca.crl")})
     cluster.nodes[0].process.send_signal(signal.SIGHUP)
-    wait_for(lambda: cluster.strongroom("identity", "reinstate", "officer", client="officer", check=False).returncode == 0,
-             "the cluster to record the CA's revocation")
+    wait_for(
+        lambda: cluster.strongroom("identity", "reinstate", "officer", client="officer", check=False).returncode == 0,
+        "the cluster to record the CA's revocation",
+    )
     assert cluster.run("officer", "pending list") == []
 
 
@@ -291,13 +330,18 @@ def test_due_erasures_of_revoked_identities_are_canceled_and_a_due_grant_has_no_
         with started(tmp_path_factory.mktemp("revoked")) as cluster:
             cluster.agree("role grant-permission rota erase person/ --prefix")
             cluster.apply_policy({"erasure.grace_period": f"{grace_s}s"})
-            if max(erase_and_revoke(cluster, "root", "person/1/"), erase_and_revoke(cluster, "rota", "person/2/")) >= grace_s:
+            if (
+                max(erase_and_revoke(cluster, "root", "person/1/"), erase_and_revoke(cluster, "rota", "person/2/"))
+                >= grace_s
+            ):
                 continue
             since = now()
             cluster.run("deputy", "role grant-permission rota read notes/ --prefix")
             wait_for(lambda: cluster.run("officer", "pending list") == [], "the grace period", grace_s + WAIT_TIMEOUT_S)
             assert cluster.run("app", "get person/1/notes") and cluster.run("app", "get person/2/notes")
-            assert "1 widened grant in the period, by deputy, on" in Report(cluster, "--since", since, client="officer").conclusion("grants")
+            assert "1 widened grant in the period, by deputy, on" in Report(
+                cluster, "--since", since, client="officer"
+            ).conclusion("grants")
             return
     pytest.fail("the revocations took longer than every grace period")
 
@@ -326,7 +370,9 @@ def test_one_administrator_removes_only_a_dead_node(tmp_path):
 def test_one_administrator_removes_neither_a_zone_nor_the_standbys(tmp_path):
     with started(tmp_path, zones="aabc", standbys=1) as cluster:
         for name in ("n4", "s1"):
-            assert "too few replicas" in cluster.error("officer", f"member remove {name} --force", nodes=cluster.primary)
+            assert "too few replicas" in cluster.error(
+                "officer", f"member remove {name} --force", nodes=cluster.primary
+            )
         cluster.run("officer", "member remove n1 --force", nodes=cluster.primary[1:])
 
 
@@ -341,23 +387,36 @@ def test_each_kind_of_read_counts_its_subjects(cluster):
     cluster.agree("index create group --keys person/*/a --field $.group --allow-empty")
     wait_for(lambda: cluster.run("app", "index list")[0]["state"] == "ready", "the build")
     with node.channel(client="app") as channel:
+
         def call(method, request):
             return list(channel.unary_stream(method)(request.SerializeToString(), timeout=WAIT_TIMEOUT_S))
 
-        reads = [lambda keys: call("/etcdserverpb.KV/Range", m.RangeRequest(**keys)),
-                 lambda keys: call("/etcdserverpb.KV/RangeStream", m.RangeRequest(**keys)),
-                 lambda keys: call("/etcdserverpb.KV/Txn", m.TxnRequest(success=[{"request_put": {"key": b"notes/1"}}, {"request_range": keys}])),
-                 lambda keys: call("/etcdserverpb.KV/DeleteRange", m.DeleteRangeRequest(prev_kv=True, **keys)),
-                 lambda keys: call("/strongroom.v1.History/List", m.HistoryRequest(**keys)),
-                 lambda keys: call("/strongroom.v1.History/Export", m.ExportRequest(**keys)),
-                 lambda keys: call("/strongroom.v1.History/Changes", m.ChangesRequest(**keys)),
-                 lambda keys: next(watch(channel, start_revision=1, **keys)),
-                 lambda keys: cluster.run("app", f"find group {keys['key'].decode()}")]
+        reads = [
+            lambda keys: call("/etcdserverpb.KV/Range", m.RangeRequest(**keys)),
+            lambda keys: call("/etcdserverpb.KV/RangeStream", m.RangeRequest(**keys)),
+            lambda keys: call(
+                "/etcdserverpb.KV/Txn",
+                m.TxnRequest(success=[{"request_put": {"key": b"notes/1"}}, {"request_range": keys}]),
+            ),
+            lambda keys: call("/etcdserverpb.KV/DeleteRange", m.DeleteRangeRequest(prev_kv=True, **keys)),
+            lambda keys: call("/strongroom.v1.History/List", m.HistoryRequest(**keys)),
+            lambda keys: call("/strongroom.v1.History/Export", m.ExportRequest(**keys)),
+            lambda keys: call("/strongroom.v1.History/Changes", m.ChangesRequest(**keys)),
+            lambda keys: next(watch(channel, start_revision=1, **keys)),
+            lambda keys: cluster.run("app", f"find group {keys['key'].decode()}"),
+        ]
         for number, read in enumerate(reads):
             prefix = b"person/group%d-" % number
-            call("/etcdserverpb.KV/Txn", m.TxnRequest(success=[
-                {"request_put": {"key": b"%s%d/%s" % (prefix, i, name), "value": b'{"group": "%s"}' % prefix}}
-                for i in range(30) for name in (b"a", b"b")]))
+            call(
+                "/etcdserverpb.KV/Txn",
+                m.TxnRequest(
+                    success=[
+                        {"request_put": {"key": b"%s%d/%s" % (prefix, i, name), "value": b'{"group": "%s"}' % prefix}}
+                        for i in range(30)
+                        for name in (b"a", b"b")
+                    ]
+                ),
+            )
             for _ in range(2):
                 read({"key": prefix, "range_end": prefix + b"~"})
             assert subjects_read() == pytest.approx(30 * (number + 1), abs=10), number

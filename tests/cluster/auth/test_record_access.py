@@ -21,10 +21,12 @@ from harness.auth.methods import METHODS
 from harness.backup.takeover import KEYLESS, LOST_KEYS, accept_losses
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.command import Command
-from harness.erasure.cluster import erase  # noqa: F401
-from harness.erasure.cluster import records  # noqa: F401
-from harness.erasure.cluster import start_with_subjects  # noqa: F401
-from harness.erasure.cluster import deployment as deployment
+from harness.erasure.cluster import (
+    deployment as deployment,
+    erase,
+    records,
+    start_with_subjects,
+)
 
 LEASE, MISSING_LEASE = 7, 8
 # reads: the call reveals something about the record that requires read permission.
@@ -44,40 +46,52 @@ def cases(prefix):
     failing = [put(b"scratch/a", lease=MISSING_LEASE)]
     delete_many = m.RequestOp(request_delete_range=m.DeleteRangeRequest(key=b"scratch/x", range_end=b"scratch/y"))
     leader = m.LeaderKey(name=election, key=election + b"/%x" % LEASE, lease=LEASE)
-    return [Case(*row) for row in (
-        ("put", "KV/Put", m.PutRequest(key=key, lease=LEASE), False),
-        ("put with prev_kv", "KV/Put", m.PutRequest(key=key, lease=LEASE, prev_kv=True), True),
-        ("failing put", "KV/Put", m.PutRequest(key=key + b"/none", ignore_value=True), False),
-        ("get", "KV/Range", m.RangeRequest(key=key), True),
-        ("serializable get", "KV/Range", m.RangeRequest(key=key, serializable=True), True),
-        ("old revision", "KV/Range", m.RangeRequest(key=key, revision=1), True),
-        ("count", "KV/Range", m.RangeRequest(key=key, range_end=end, count_only=True), True),
-        ("keys", "KV/Range", m.RangeRequest(key=key, range_end=end, keys_only=True), True),
-        ("stream", "KV/RangeStream", m.RangeRequest(key=key, range_end=end), True),
-        ("watch", "Watch/Watch", m.WatchRequest(create_request=m.WatchCreateRequest(key=key)), True),
-        ("compare", "KV/Txn", m.TxnRequest(compare=[compare]), True),
-        ("compare and write", "KV/Txn", m.TxnRequest(compare=[compare], success=[put(b"scratch/a")]), True),
-        ("compare and delete a range", "KV/Txn", m.TxnRequest(compare=[compare], success=[delete_many]), True),
-        ("compare and fail", "KV/Txn", m.TxnRequest(compare=[compare], success=failing, failure=failing), True),
-        ("padded compare and fail", "KV/Txn",
-         m.TxnRequest(compare=[*padding, compare], success=failing, failure=failing), True),
-        ("nested get", "KV/Txn",
-         m.TxnRequest(success=[put(b"scratch/a"), m.RequestOp(request_txn=m.TxnRequest(success=[get]))]), True),
-        ("put in a transaction", "KV/Txn", m.TxnRequest(success=[put(key, lease=LEASE)]), False),
-        ("keys of a lease", "Lease/LeaseTimeToLive", m.LeaseTimeToLiveRequest(ID=LEASE, keys=True), True),
-        ("hash of keys", "Maintenance/HashKV", m.HashKVRequest(), True),
-        ("hash", "Maintenance/Hash", m.HashRequest(), True),
-        ("export", "Maintenance/Snapshot", m.SnapshotRequest(), True),
-        ("lock", "v3lockpb.Lock/Lock", m.LockRequest(name=prefix + b"l", lease=LEASE), True),
-        ("unlock", "v3lockpb.Lock/Unlock", m.UnlockRequest(key=prefix + b"l/%x" % LEASE), True),
-        ("campaign", "v3electionpb.Election/Campaign", m.CampaignRequest(name=election, lease=LEASE), True),
-        ("leader", "v3electionpb.Election/Leader", m.LeaderRequest(name=election), True),
-        ("observe", "v3electionpb.Election/Observe", m.LeaderRequest(name=election), True),
-        ("failing proclaim", "v3electionpb.Election/Proclaim", m.ProclaimRequest(leader=leader), True),
-        ("resign", "v3electionpb.Election/Resign", m.ResignRequest(leader=leader), True),
-        ("revoke", "Lease/LeaseRevoke", m.LeaseRevokeRequest(ID=LEASE), False),
-        ("delete", "KV/DeleteRange", m.DeleteRangeRequest(key=key, range_end=end), False),
-        ("delete with prev_kv", "KV/DeleteRange", m.DeleteRangeRequest(key=key, prev_kv=True), True))]
+    return [
+        Case(*row)
+        for row in (
+            ("put", "KV/Put", m.PutRequest(key=key, lease=LEASE), False),
+            ("put with prev_kv", "KV/Put", m.PutRequest(key=key, lease=LEASE, prev_kv=True), True),
+            ("failing put", "KV/Put", m.PutRequest(key=key + b"/none", ignore_value=True), False),
+            ("get", "KV/Range", m.RangeRequest(key=key), True),
+            ("serializable get", "KV/Range", m.RangeRequest(key=key, serializable=True), True),
+            ("old revision", "KV/Range", m.RangeRequest(key=key, revision=1), True),
+            ("count", "KV/Range", m.RangeRequest(key=key, range_end=end, count_only=True), True),
+            ("keys", "KV/Range", m.RangeRequest(key=key, range_end=end, keys_only=True), True),
+            ("stream", "KV/RangeStream", m.RangeRequest(key=key, range_end=end), True),
+            ("watch", "Watch/Watch", m.WatchRequest(create_request=m.WatchCreateRequest(key=key)), True),
+            ("compare", "KV/Txn", m.TxnRequest(compare=[compare]), True),
+            ("compare and write", "KV/Txn", m.TxnRequest(compare=[compare], success=[put(b"scratch/a")]), True),
+            ("compare and delete a range", "KV/Txn", m.TxnRequest(compare=[compare], success=[delete_many]), True),
+            ("compare and fail", "KV/Txn", m.TxnRequest(compare=[compare], success=failing, failure=failing), True),
+            (
+                "padded compare and fail",
+                "KV/Txn",
+                m.TxnRequest(compare=[*padding, compare], success=failing, failure=failing),
+                True,
+            ),
+            (
+                "nested get",
+                "KV/Txn",
+                m.TxnRequest(success=[put(b"scratch/a"), m.RequestOp(request_txn=m.TxnRequest(success=[get]))]),
+                True,
+            ),
+            ("put in a transaction", "KV/Txn", m.TxnRequest(success=[put(key, lease=LEASE)]), False),
+            ("keys of a lease", "Lease/LeaseTimeToLive", m.LeaseTimeToLiveRequest(ID=LEASE, keys=True), True),
+            ("hash of keys", "Maintenance/HashKV", m.HashKVRequest(), True),
+            ("hash", "Maintenance/Hash", m.HashRequest(), True),
+            ("export", "Maintenance/Snapshot", m.SnapshotRequest(), True),
+            ("lock", "v3lockpb.Lock/Lock", m.LockRequest(name=prefix + b"l", lease=LEASE), True),
+            ("unlock", "v3lockpb.Lock/Unlock", m.UnlockRequest(key=prefix + b"l/%x" % LEASE), True),
+            ("campaign", "v3electionpb.Election/Campaign", m.CampaignRequest(name=election, lease=LEASE), True),
+            ("leader", "v3electionpb.Election/Leader", m.LeaderRequest(name=election), True),
+            ("observe", "v3electionpb.Election/Observe", m.LeaderRequest(name=election), True),
+            ("failing proclaim", "v3electionpb.Election/Proclaim", m.ProclaimRequest(leader=leader), True),
+            ("resign", "v3electionpb.Election/Resign", m.ResignRequest(leader=leader), True),
+            ("revoke", "Lease/LeaseRevoke", m.LeaseRevokeRequest(ID=LEASE), False),
+            ("delete", "KV/DeleteRange", m.DeleteRangeRequest(key=key, range_end=end), False),
+            ("delete with prev_kv", "KV/DeleteRange", m.DeleteRangeRequest(key=key, prev_kv=True), True),
+        )
+    ]
 
 
 def path_of(method):
@@ -111,18 +125,27 @@ def with_auth(tmp_path_factory):
         cluster.nodes[0].administrators = ["app", "ops"]
         configure(cluster.nodes)
         cluster.start()
-        for words in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
-                      "user grant-role app root", "role add export", "user grant-role app export",
-                      "role grant-permission export readwrite p --from-key",
-                      "user add ops --no-password", "role add ops", "user grant-role ops ops",
-                      "role grant-permission ops readwrite scratch/ --prefix", "auth enable"):
+        for words in (
+            "user add root --no-password",
+            "user grant-role root root",
+            "user add app --no-password",
+            "user grant-role app root",
+            "role add export",
+            "user grant-role app export",
+            "role grant-permission export readwrite p --from-key",
+            "user add ops --no-password",
+            "role add ops",
+            "user grant-role ops ops",
+            "role grant-permission ops readwrite scratch/ --prefix",
+            "auth enable",
+        ):
             cluster.strongroom(*words.split())
         yield cluster
 
 
 @pytest.mark.parametrize("prefix", ["person/", "ward/"], ids=["configured", "added by a reload"])
 def test_every_access_is_authorized_and_audited(with_auth, prefix):
-    node, = with_auth.nodes
+    (node,) = with_auth.nodes
     if prefix not in node.audit["read_prefixes"]:
         configure([node], read_prefixes=[*node.audit["read_prefixes"], prefix])
         with_auth.strongroom("cluster", "reload")
@@ -160,17 +183,20 @@ def test_no_read_succeeds_before_auditing_has_started(tmp_path):
                     assert expected in error_of(channel, case.method, case.request), case.name
 
 
-@pytest.mark.parametrize("words, use", [(["import", "-"], "put"), (["export", "person/file/"], "read")],
-                         ids=["import", "export"])
+@pytest.mark.parametrize(
+    "words, use", [(["import", "-"], "put"), (["export", "person/file/"], "read")], ids=["import", "export"]
+)
 def test_import_and_export_are_authorized_and_audited(with_auth, words, use):
     line = b'{"key": "person/file/1", "value": "x"}\n'
     first = status(with_auth)["log"]["last"]
     ops = ["--cert", with_auth.pki.path("ops.crt"), "--key", with_auth.pki.path("ops.key")]
     assert "permission denied" in Command(with_auth).fails(1, *words, *ops, stdin=line)
     Command(with_auth)(*words, stdin=line)
-    found = {(entry["user"], entry["outcome"] in ("ok", "admitted"))
-             for entry in search(with_auth, "--key", "person/file/1")
-             if entry["entry"] > first and use in [key["use"] for key in entry["keys"]]}
+    found = {
+        (entry["user"], entry["outcome"] in ("ok", "admitted"))
+        for entry in search(with_auth, "--key", "person/file/1")
+        if entry["entry"] > first and use in [key["use"] for key in entry["keys"]]
+    }
     assert found == {("ops", False), ("app", True)}
 
 
@@ -185,7 +211,7 @@ NEW_CLUSTERS = {
 
 
 @pytest.mark.parametrize("name", NEW_CLUSTERS)
-def test_a_new_cluster_records_the_account_and_what_was_deleted(deployment, name):  # noqa: F811
+def test_a_new_cluster_records_the_account_and_what_was_deleted(deployment, name):
     cluster = deployment.cluster
     del cluster.nodes[1:]
     [node] = cluster.nodes
@@ -202,15 +228,20 @@ def test_a_new_cluster_records_the_account_and_what_was_deleted(deployment, name
         shutil.rmtree(deployment.target / "subjects")
     words, expected = NEW_CLUSTERS[name]
     source = [] if name == "import" else ["--from", deployment.url, "--recovery-key", deployment.key]
-    done = cluster.strongroom(*(word.format(path=deployment.path, revision=revision) for word in words), *source,
-                              "--config", node.config_path, check=False)
+    done = cluster.strongroom(
+        *(word.format(path=deployment.path, revision=revision) for word in words),
+        *source,
+        "--config",
+        node.config_path,
+        check=False,
+    )
     done = accept_losses(done, LOST_KEYS, KEYLESS) if "without the keys" in name else done
     assert done.returncode == 0, done.stdout + done.stderr
     deployment.start()
 
     entries = [entry for entry in search(cluster, "--key", "person/1/a") if entry["operation"] in expected]
     assert [entry["operation"] for entry in entries] == expected
-    for entry in entries[name != "import":]:
+    for entry in entries[name != "import" :]:
         assert (entry["certificate"], entry["address"]) == (f"local:{getpass.getuser()}", socket.gethostname())
     if name != "import":
         assert "recovery_key=" in entries[1]["detail"]

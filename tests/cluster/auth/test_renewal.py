@@ -31,7 +31,9 @@ def load_certificate(file):
 def served(cluster, node):
     context = ssl.create_default_context(cafile=cluster.path("ca.crt"))
     context.load_cert_chain(cluster.path("root.crt"), cluster.path("root.key"))
-    with context.wrap_socket(ssl.create_connection((node.address, node.client_port)), server_hostname=node.address) as tls:
+    with context.wrap_socket(
+        ssl.create_connection((node.address, node.client_port)), server_hostname=node.address
+    ) as tls:
         return x509.load_der_x509_certificate(tls.getpeercert(binary_form=True))
 
 
@@ -56,7 +58,8 @@ def test_the_runbook_renews_all_certificates_under_load(installed):
         assert new != previous and has_new_key == (before[name]["kind"] == "node")
         assert (new.subject, new.issuer) == (previous.subject, previous.issuer)
         assert [*filter(lambda one: one.oid != x509.OID_SUBJECT_KEY_IDENTIFIER, new.extensions)] == [
-            *filter(lambda one: one.oid != x509.OID_SUBJECT_KEY_IDENTIFIER, previous.extensions)]
+            *filter(lambda one: one.oid != x509.OID_SUBJECT_KEY_IDENTIFIER, previous.extensions)
+        ]
         assert load_certificate(before[name]["file"] + ".1") == previous
     for node in installed.nodes:
         assert served(installed, node) == load_certificate(before[node.name]["file"])
@@ -82,7 +85,11 @@ def test_the_runbook_renews_all_certificates_under_load(installed):
 def test_a_removed_node_is_not_renewed(installed):
     installed.install()
     installed.strongroom("cluster", "init", "--name=records", "--out=other", *(f"--node=n{n},z{n},h{n}" for n in "123"))
-    for options, reason in (["--out=records"], "zone"), (["--force", "--out=other"], "certificate"), (["--force", "--out=."], "cluster init"):
+    for options, reason in (
+        (["--out=records"], "zone"),
+        (["--force", "--out=other"], "certificate"),
+        (["--force", "--out=."], "cluster init"),
+    ):
         assert reason in installed.strongroom("member", "remove", "n3", *options, check=False).stderr
     assert "n3" in listed(installed) and "n3" in listed(installed, "other") and "n3" in installed.members()["members"]
 
@@ -100,8 +107,11 @@ def test_a_revocation_covers_the_certificates_from_before_a_renewal(installed):
     shutil.copy(operator / "root.crt", "laptop.crt")
     installed.strongroom("cert", "renew", "--dir", "records")
     shutil.copy("records/n1/tls/node.crt", "copy.crt")
-    for file, name, state in (("laptop.crt", "root", "revoked"), ("copy.crt", "n1", "partly revoked"),
-                              ("records/n1/tls/node.crt", "n1", "revoked")):
+    for file, name, state in (
+        ("laptop.crt", "root", "revoked"),
+        ("copy.crt", "n1", "partly revoked"),
+        ("records/n1/tls/node.crt", "n1", "revoked"),
+    ):
         installed.strongroom("cert", "revoke", "--dir", operator, file)
         assert listed(installed)[name]["state"] == state
     assert len(x509.load_pem_x509_crl((operator / "ca.crl").read_bytes())) == 4
@@ -109,14 +119,24 @@ def test_a_revocation_covers_the_certificates_from_before_a_renewal(installed):
 
 def test_a_change_of_the_ca_keeps_the_names_and_updates_a_copied_directory(installed, tmp_path):
     installed.machine("none")
-    installed.strongroom("cluster", "init", "--name=r", "--out=first", "--service=db.example",
-                         *(f"--node=n{n},z{n},10.0.0.{n}" for n in "123"))
+    installed.strongroom(
+        "cluster",
+        "init",
+        "--name=r",
+        "--out=first",
+        "--service=db.example",
+        *(f"--node=n{n},z{n},10.0.0.{n}" for n in "123"),
+    )
     shutil.copytree("first", "records")  # which loses the hard links
     old = "records/n1/tls/node.crt"
     make, _, _, for_node, *_ = blocks("change-ca")
-    Runbook(installed, "change-ca", None, NEW="new", NAME="n1", CERTIFICATE=old).shell(f"{make}\n{for_node.splitlines()[0]}")
-    before, after = (load_certificate(file).extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-                     for file in (old, "new/n1.crt"))
+    Runbook(installed, "change-ca", None, NEW="new", NAME="n1", CERTIFICATE=old).shell(
+        f"{make}\n{for_node.splitlines()[0]}"
+    )
+    before, after = (
+        load_certificate(file).extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        for file in (old, "new/n1.crt")
+    )
     assert after == before and x509.DNSName("db.example") in after
     other = installed.strongroom("cert", "create-node", "n2", "--dir=new", "--names-from", old, check=False)
     assert other.returncode == 2 and "not a certificate of this member" in other.stderr
@@ -130,7 +150,9 @@ def test_a_change_of_the_ca_keeps_the_names_and_updates_a_copied_directory(insta
 
 def test_what_is_not_renewed(installed, tmp_path):
     installed.machine("none")
-    installed.strongroom("cluster", "init", "--name=r", "--out=records", "--node=n1,a,a.example", "--node=n2,b,::1", "--node=n3,c,n3")
+    installed.strongroom(
+        "cluster", "init", "--name=r", "--out=records", "--node=n1,a,a.example", "--node=n2,b,::1", "--node=n3,c,n3"
+    )
     operator = installed.records / "operator"
     installed.strongroom("cert", "revoke", "--dir", operator, operator / "officer.crt")
     other = Pki(tmp_path / "other")
@@ -143,17 +165,46 @@ def test_what_is_not_renewed(installed, tmp_path):
         return installed.strongroom("cert", "renew", "--dir", "records", "--days", "90", *words, check=False)
 
     before = contents(installed.records)
-    for words, reason in [((), "the CA's key"), (("--ca-key", other.path("ca.key")), "not a certificate and its key"),
-                          (("root", "ann", "--ca-key", "offline.key"), "ann: no certificate"), (("Strongroom CA",), "change-ca.md")]:
+    for words, reason in [
+        ((), "the CA's key"),
+        (("--ca-key", other.path("ca.key")), "not a certificate and its key"),
+        (("root", "ann", "--ca-key", "offline.key"), "ann: no certificate"),
+        (("Strongroom CA",), "change-ca.md"),
+    ]:
         assert reason in renew(*words).stderr and contents(installed.records) == before
     (operator / "root.crt.new").write_text("from an interrupted run")
     assert renew("--ca-key", "offline.key").stderr.count("skipped") == 2
     found = listed(installed)
-    assert {name: one["state"] for name, one in found.items() if one["kind"] != "ca" and one["days_left"] > 90} == {"officer": "revoked", "planted": "other CA"}
-    assert (installed.records / "renew.sh").read_text().endswith("send n1 a.example\nsend n2 ::1\nsend n3 n3\nexit $status\n")
+    assert {name: one["state"] for name, one in found.items() if one["kind"] != "ca" and one["days_left"] > 90} == {
+        "officer": "revoked",
+        "planted": "other CA",
+    }
+    assert (
+        (installed.records / "renew.sh")
+        .read_text()
+        .endswith("send n1 a.example\nsend n2 ::1\nsend n3 n3\nexit $status\n")
+    )
     assert "would keep its key" in renew("officer", "--ca-key", "offline.key").stderr
-    assert renew("planted", "--ca-key", "offline.key").returncode == 0 and listed(installed)["planted"]["state"] == "valid"
+    assert (
+        renew("planted", "--ca-key", "offline.key").returncode == 0 and listed(installed)["planted"]["state"] == "valid"
+    )
 
-    subprocess.run(["openssl", "req", "-x509", "-key", other.path("planted.key"), "-subj", "/CN=app", "-out", other.path("app.crt"),
-                    "-addext", "subjectAltName=URI:spiffe://a/b", "-addext", "basicConstraints=CA:FALSE"], check=True)
+    subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-key",
+            other.path("planted.key"),
+            "-subj",
+            "/CN=app",
+            "-out",
+            other.path("app.crt"),
+            "-addext",
+            "subjectAltName=URI:spiffe://a/b",
+            "-addext",
+            "basicConstraints=CA:FALSE",
+        ],
+        check=True,
+    )
     assert "cannot issue" in installed.strongroom("cert", "renew", "app", "--dir", other.dir, check=False).stderr

@@ -177,12 +177,21 @@ def test_revocations_that_are_not_replicated_are_reported(node):
 
     def install(serials, reason):
         now = datetime.datetime.utcnow()
-        entries = [x509.RevokedCertificateBuilder(number, now).add_extension(x509.CRLReason(reason), False).build()
-                   for number in serials]
+        entries = [
+            x509.RevokedCertificateBuilder(number, now).add_extension(x509.CRLReason(reason), False).build()
+            for number in serials
+        ]
         crl = x509.CertificateRevocationListBuilder(
-            x509.load_pem_x509_certificate(pki.read("ca.crt")).subject, now, now + datetime.timedelta(days=30), [], entries)
+            x509.load_pem_x509_certificate(pki.read("ca.crt")).subject,
+            now,
+            now + datetime.timedelta(days=30),
+            [],
+            entries,
+        )
         reload(node, {})
-        (node.dir / "crl").write_bytes(crl.sign(load_pem_private_key(pki.read("ca.key"), None), SHA256()).public_bytes(Encoding.PEM))
+        (node.dir / "crl").write_bytes(
+            crl.sign(load_pem_private_key(pki.read("ca.key"), None), SHA256()).public_bytes(Encoding.PEM)
+        )
         reload(node, with_lists(node))
         assert not connect(lost, node.client_port)
 
@@ -206,7 +215,7 @@ def test_a_revoked_member_has_no_link_in_either_direction(cluster):
 
 
 @soak_only
-def test_a_snapshot_to_a_revoked_member_is_aborted(lagging):  # noqa: F811
+def test_a_snapshot_to_a_revoked_member_is_aborted(lagging):
     cluster, follower = lagging
     others = [node for node in cluster.nodes if node is not follower]
     slow = {"raft.snapshot_bytes_per_second": 1 << 20}
@@ -218,14 +227,19 @@ def test_a_snapshot_to_a_revoked_member_is_aborted(lagging):  # noqa: F811
     cluster.pki.make("revoke", cluster.pki.path(f"{follower.name}.crt"))
     for node in others:
         reload(node, {**slow, "peer.tls.crl": cluster.pki.path("ca.crl")})
-    wait_for(lambda: any("the peer's certificate is no longer trusted" in node.log() for node in others), "the transfer to be aborted")
+    wait_for(
+        lambda: any("the peer's certificate is no longer trusted" in node.log() for node in others),
+        "the transfer to be aborted",
+    )
     for suffix in ("crt", "key"):
         cluster.pki.path(f"{follower.name}.{suffix}").unlink()
     cluster.pki.node(follower.name)
     for node in others:
         reload(node, {})
     wait_for(lambda: cluster.can_read(follower), "the snapshot")
-    [result] = cli_json(cluster, "cluster", "reload", "--endpoints-only", nodes=[follower])  # it has restarted to install the snapshot
+    [result] = cli_json(
+        cluster, "cluster", "reload", "--endpoints-only", nodes=[follower]
+    )  # it has restarted to install the snapshot
     assert (result["changed"], result["needs_restart"]) == ([], ["client.threads"])
 
 
@@ -241,7 +255,10 @@ def test_the_client_port_can_use_a_separate_ca(one_node):
         assert connect(client, node.client_port) and not connect(member, node.client_port)
         wait_for(lambda: not is_served(before), "the connection of the removed CA to close")
     connect(one_node.tls_context(pki=theirs, alpn=["strongroom-peer"]), node.peer_port)
-    wait_for(lambda: any("component=peer" in line and "issuer" in line for line in node.log().splitlines()), "the peer port to reject the client")
+    wait_for(
+        lambda: any("component=peer" in line and "issuer" in line for line in node.log().splitlines()),
+        "the peer port to reject the client",
+    )
 
 
 def test_invalid_revocation_lists_are_rejected(node):
@@ -267,7 +284,10 @@ def test_rejected_files_never_take_effect(node):
     (node.dir / "crl").write_bytes(older)
     assert "older than the one in use" in reload(node, settings, check=False)["error"]
     cluster.strongroom("key", "rotate", "data")
-    wait_for(lambda: "keeping the previous ones" in node.log().partition("stopped; restarting")[2], "the node to reject the list after its restart")
+    wait_for(
+        lambda: "keeping the previous ones" in node.log().partition("stopped; restarting")[2],
+        "the node to reject the list after its restart",
+    )
     lost, good = (cluster.tls_context(name, alpn=()) for name in ("lost", "app"))
     assert connect(good, node.client_port) and not connect(lost, node.client_port)
     pki.node("n2")
@@ -306,10 +326,21 @@ def test_tls_status_reports_the_loaded_files(node):
     for port in ports:
         assert port.versions == ["TLSv1.3"] and port.suites == ["TLS_AES_256_GCM_SHA384"]
         assert [(one.subject, int(one.serial, 16), one.sha256) for one in (*port.chain, *port.cas)] == [
-            (one.subject.rfc4514_string(), one.serial_number, one.fingerprint(SHA256()).hex()) for one in (own, ca)]
+            (one.subject.rfc4514_string(), one.serial_number, one.fingerprint(SHA256()).hex()) for one in (own, ca)
+        ]
         assert [(one.number, one.revoked, one.sha256) for one in port.revocation_lists] == [
-            ("04", 2, crl.fingerprint(SHA256()).hex())]
-    for suite in (*ports[2].suites, "TLS_AES_128_GCM_SHA256", "TLS_CHACHA20_POLY1305_SHA256"):  # only those are accepted
-        shown = subprocess.run(["openssl", "s_client", "-connect", ports[2].listen, "-ciphersuites", suite],
-                               input="", capture_output=True, text=True, check=False).stdout
+            ("04", 2, crl.fingerprint(SHA256()).hex())
+        ]
+    for suite in (
+        *ports[2].suites,
+        "TLS_AES_128_GCM_SHA256",
+        "TLS_CHACHA20_POLY1305_SHA256",
+    ):  # only those are accepted
+        shown = subprocess.run(
+            ["openssl", "s_client", "-connect", ports[2].listen, "-ciphersuites", suite],
+            input="",
+            capture_output=True,
+            text=True,
+            check=False,
+        ).stdout
         assert (f"Cipher is {suite}" in shown) == (suite in ports[2].suites)

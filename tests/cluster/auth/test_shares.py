@@ -21,9 +21,16 @@ from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.settings import configure, reload
 
 MIB = 1 << 20
-SETTINGS = {"auth.required": True, "audit.enabled": True, "audit.read_prefixes": ["care/", "jobs/audited"],
-            "memory_limit_bytes": 256 * MIB, "erasure.subjects": ["care/*/", "jobs/*/"], "erasure.grace_period": "1d",
-            "cluster.administrators": ["root", "officer"], "access.users": [{"name": "root", "roles": ["compact"]}]}
+SETTINGS = {
+    "auth.required": True,
+    "audit.enabled": True,
+    "audit.read_prefixes": ["care/", "jobs/audited"],
+    "memory_limit_bytes": 256 * MIB,
+    "erasure.subjects": ["care/*/", "jobs/*/"],
+    "erasure.grace_period": "1d",
+    "cluster.administrators": ["root", "officer"],
+    "access.users": [{"name": "root", "roles": ["compact"]}],
+}
 TINY = {"client.share_percent": 1}
 
 
@@ -33,15 +40,21 @@ class User:
     def __init__(self, node, name, has_role=True):
         self.node, self.name, cluster = node, name, node.cluster
         cluster.pki.client(name)
-        commands = [("user", "add", name, "--no-password"), ("role", "add", name), ("user", "grant-role", name, name),
-                    *(("role", "grant-permission", name, right, f"{name}/", "--prefix") for right in ("readwrite", "erase"))]
+        commands = [
+            ("user", "add", name, "--no-password"),
+            ("role", "add", name),
+            ("user", "grant-role", name, name),
+            *(("role", "grant-permission", name, right, f"{name}/", "--prefix") for right in ("readwrite", "erase")),
+        ]
         for words in commands if has_role else commands[:1]:
             run_confirmed(cluster, *words)
         self.channel = node.channel(client=name)
 
     def start(self, method, request, **options):
         path = f"/strongroom.v1.{method}" if method.startswith(("Erasure", "Blob")) else f"/etcdserverpb.{method}"
-        return self.channel.unary_unary(path).future(request.SerializeToString(), WAIT_TIMEOUT_S, wait_for_ready=True, **options)
+        return self.channel.unary_unary(path).future(
+            request.SerializeToString(), WAIT_TIMEOUT_S, wait_for_ready=True, **options
+        )
 
     def call(self, method, request, **options):
         """Returns the error, or None."""
@@ -49,21 +62,27 @@ class User:
         return future.exception() and future.details()
 
     def put(self, key="k", size=1, **options):
-        return self.call("KV/Put", messages.PutRequest(key=f"{self.name}/{key}".encode(), value=os.urandom(size)), **options)
+        return self.call(
+            "KV/Put", messages.PutRequest(key=f"{self.name}/{key}".encode(), value=os.urandom(size)), **options
+        )
 
     def erasure(self, step, subject):
-        return self.call(f"Erasure/{step}", messages.EraseRequest(subject=f"{self.name}/{subject}/".encode(), reason="test"))
+        return self.call(
+            f"Erasure/{step}", messages.EraseRequest(subject=f"{self.name}/{subject}/".encode(), reason="test")
+        )
 
     def watch(self, count, key=b""):
         """Returns the open stream, and why it got fewer watchers."""
         request = messages.WatchRequest(create_request={"key": self.name.encode() + b"/" + key}).SerializeToString()
         stream = self.channel.stream_stream("/etcdserverpb.Watch/Watch", None, messages.WatchResponse.FromString)(
-            iter([request] * count), WAIT_TIMEOUT_S)
+            iter([request] * count), WAIT_TIMEOUT_S
+        )
         return stream, next((each.cancel_reason for each in itertools.islice(stream, count) if each.canceled), None)
 
     def is_named(self, resource):
-        return (metric(self.node, f'share_limited_total{{identity="{self.name}",resource="{resource}"}}') > 0 and
-                f"identity={self.name} resource={resource}" in self.node.log().replace('"', ""))
+        return metric(
+            self.node, f'share_limited_total{{identity="{self.name}",resource="{resource}"}}'
+        ) > 0 and f"identity={self.name} resource={resource}" in self.node.log().replace('"', "")
 
     def exhaust(self, resource, action, count):
         error = next(filter(None, map(action, range(count))), None)
@@ -71,9 +90,12 @@ class User:
         wait_for(lambda: self.is_named(resource), "the metric and the log")
 
     def is_served(self):
-        return not (self.put("1/k", metadata=messages.with_id(time.time_ns())) or
-                    self.call("KV/Range", messages.RangeRequest(key=f"{self.name}/1/k".encode())) or
-                    self.call("Lease/LeaseGrant", messages.LeaseGrantRequest(TTL=600)) or self.watch(1)[1])
+        return not (
+            self.put("1/k", metadata=messages.with_id(time.time_ns()))
+            or self.call("KV/Range", messages.RangeRequest(key=f"{self.name}/1/k".encode()))
+            or self.call("Lease/LeaseGrant", messages.LeaseGrantRequest(TTL=600))
+            or self.watch(1)[1]
+        )
 
 
 def start(cluster, settings, names=("care", "jobs")):
@@ -99,7 +121,9 @@ def test_the_share_of_the_audit_log_survives_a_restart_and_grows_with_the_budget
     assert care.is_served()
     assert jobs.node.stop() == 0
     one_node.start()
-    wait_for(lambda: metric(jobs.node, 'share_used_ratio{identity="jobs",resource="audit_bytes"}') > 1, "the old account")
+    wait_for(
+        lambda: metric(jobs.node, 'share_used_ratio{identity="jobs",resource="audit_bytes"}') > 1, "the old account"
+    )
     reload(jobs.node, SETTINGS, client="root")
     wait_for(jobs.is_served, "the larger budget")
 
@@ -121,7 +145,9 @@ def test_compaction_returns_a_share_of_the_database(one_node):
     assert care.is_served()
     assert not jobs.call("KV/DeleteRange", messages.DeleteRangeRequest(key=b"jobs/k"))
     one_node.etcdctl("compact", str(one_node.revision()))
-    wait_for(lambda: metric(jobs.node, 'share_used_ratio{identity="jobs",resource="database_bytes"}') < 0.5, "the compaction")
+    wait_for(
+        lambda: metric(jobs.node, 'share_used_ratio{identity="jobs",resource="database_bytes"}') < 0.5, "the compaction"
+    )
     assert jobs.is_served()
 
 
@@ -177,8 +203,14 @@ def test_erasures_fill_neither_the_database_nor_the_list_of_hidden_subjects(one_
 def test_subjects_and_watchers_have_shares(one_node):
     at_once = {"erasure.grace_period": "0"}  # lifting the shares weakens the policy
     care, jobs = start(one_node, {**TINY, **at_once})
-    jobs.exhaust("subjects", lambda i: jobs.call("KV/Txn", messages.TxnRequest(success=[
-        {"request_put": {"key": b"jobs/%d/k" % (100 * i + j)}} for j in range(100)])), 200)
+    jobs.exhaust(
+        "subjects",
+        lambda i: jobs.call(
+            "KV/Txn",
+            messages.TxnRequest(success=[{"request_put": {"key": b"jobs/%d/k" % (100 * i + j)}} for j in range(100)]),
+        ),
+        200,
+    )
     assert jobs.is_served()  # for the subjects that it has
     for resource, count, key in (("watchers", 1000, b""), ("watched_key_bytes", 10, b"x" * 30000)):
         stream, reason = jobs.watch(count, key)
@@ -201,8 +233,13 @@ def test_a_user_without_a_role_gets_few_leases_and_request_ids(one_node):
     for i in range(3):
         one_node.etcdctl("lease", "revoke", str(i + 1))
     assert not grant(0)
-    idle.exhaust("request_ids", lambda i: idle.call("Lease/LeaseRevoke", messages.LeaseRevokeRequest(ID=99), metadata=messages.with_id(
-        i + 1)).replace("etcdserver: requested lease not found", ""), 200)
+    idle.exhaust(
+        "request_ids",
+        lambda i: idle.call(
+            "Lease/LeaseRevoke", messages.LeaseRevokeRequest(ID=99), metadata=messages.with_id(i + 1)
+        ).replace("etcdserver: requested lease not found", ""),
+        200,
+    )
     assert care.is_served()
 
 
@@ -223,8 +260,11 @@ def test_unread_responses_leave_memory_for_the_others(one_node):
 def send_frames(stack, node, client, frames):
     """Opens a connection until @stack closes, and waits until the node has read @frames or has closed it."""
     with contextlib.suppress(OSError):
-        stream = stack.enter_context(node.cluster.tls_context(client).wrap_socket(
-            socket.create_connection((node.address, node.client_port), WAIT_TIMEOUT_S), server_hostname=node.address))
+        stream = stack.enter_context(
+            node.cluster.tls_context(client).wrap_socket(
+                socket.create_connection((node.address, node.client_port), WAIT_TIMEOUT_S), server_hostname=node.address
+            )
+        )
         stream.sendall(http2.PREFACE + http2.settings() + frames + http2.frame(http2.PING, payload=bytes(8)))
         next(kind for kind, *_ in http2.receive(stream) if kind == http2.PING)
 
@@ -237,24 +277,39 @@ def test_leaked_connections_streams_and_requests_have_shares(one_node, with_toke
         one_node.etcdctl("user", "delete", "jobs")
         run_confirmed(one_node, "user", "add", "jobs", env={"STRONGROOM_NEW_PASSWORD": "a long password"})
         run_confirmed(one_node, "user", "grant-role", "jobs", "jobs")
-        login = rpc_pb2_grpc.AuthStub(care.channel).Authenticate(rpc_pb2.AuthenticateRequest(name="jobs", password="a long password"))
+        login = rpc_pb2_grpc.AuthStub(care.channel).Authenticate(
+            rpc_pb2.AuthenticateRequest(name="jobs", password="a long password")
+        )
         client, token = "care", http2.field(b"token", login.token.encode())
 
     def unfinished(method, count, body=b""):
-        return b"".join(http2.frame(http2.HEADERS, http2.END_HEADERS, 2 * i + 1, http2.request(b"/etcdserverpb." + method) + token) +
-                        http2.frame(http2.DATA, 0, 2 * i + 1, body) for i in range(count))
+        return b"".join(
+            http2.frame(http2.HEADERS, http2.END_HEADERS, 2 * i + 1, http2.request(b"/etcdserverpb." + method) + token)
+            + http2.frame(http2.DATA, 0, 2 * i + 1, body)
+            for i in range(count)
+        )
 
     for resource, connections, frames, gauge, most in (
-            ("connections", 40, unfinished(b"Watch/Watch", 1), "client_connections", 20),
-            ("open_calls", 4, unfinished(b"Watch/Watch", 100), "client_open_calls", 250),
-            ("request_bytes", 4, unfinished(b"KV/Put", 30, (16001).to_bytes(5, "big") + bytes(16000)), "client_arriving_bytes", MIB)):
+        ("connections", 40, unfinished(b"Watch/Watch", 1), "client_connections", 20),
+        ("open_calls", 4, unfinished(b"Watch/Watch", 100), "client_open_calls", 250),
+        (
+            "request_bytes",
+            4,
+            unfinished(b"KV/Put", 30, (16001).to_bytes(5, "big") + bytes(16000)),
+            "client_arriving_bytes",
+            MIB,
+        ),
+    ):
         with contextlib.ExitStack() as stack:
             for _ in range(connections):
                 send_frames(stack, node, client, frames)
             wait_for(lambda resource=resource: jobs.is_named(resource), resource)
             wait_for(lambda gauge=gauge, most=most: metric(node, gauge) < most, gauge)
             assert care.is_served() and not care.put(size=30000)
-        wait_for(lambda resource=resource: not metric(node, f'share_used_ratio{{identity="jobs",resource="{resource}"}}'), "the release")
+        wait_for(
+            lambda resource=resource: not metric(node, f'share_used_ratio{{identity="jobs",resource="{resource}"}}'),
+            "the release",
+        )
 
 
 def test_a_burst_on_several_loops_completes(one_node):
@@ -263,7 +318,9 @@ def test_a_burst_on_several_loops_completes(one_node):
     channels = [jobs.node.channel(client="jobs") for _ in range(4)]
 
     def burst():
-        for future in [channel.unary_unary("/etcdserverpb.KV/DeleteRange").future(request) for channel in channels * 50]:
+        for future in [
+            channel.unary_unary("/etcdserverpb.KV/DeleteRange").future(request) for channel in channels * 50
+        ]:
             assert future.code() == grpc.StatusCode.OK
         return jobs.is_named("concurrent_writes")
 

@@ -36,7 +36,8 @@ def put(cluster, client, key, **options):
 
 def test_the_identity_of_a_certificate(cluster):
     short = "spiffe://example.org/a"
-    for i, (common_names, uris, expected) in enumerate([
+    for i, (common_names, uris, expected) in enumerate(
+        [
             ([], [BILLING], BILLING),
             (["named"], [BILLING], "named"),
             ([short], [short], short),
@@ -47,7 +48,9 @@ def test_the_identity_of_a_certificate(cluster):
             ([], [OPERATOR + "3"], ""),
             ([], [short + "\0b"], ""),
             ([], [short + " b"], ""),
-            ([], ["root"], "")]):
+            ([], ["root"], ""),
+        ]
+    ):
         CA.client(*common_names, uris=uris).write(cluster.pki.path("caller"))
         put(cluster, "caller", f"identity/{i}/")
         [entry] = audited.search(cluster, "--prefix", f"identity/{i}/")
@@ -60,25 +63,35 @@ def test_a_spiffe_id_can_be_an_administrator(cluster):
 
 
 def test_request_ids_are_kept_per_identity(cluster):
-    first, other, retry = (put(cluster, client, "once", metadata=with_id(1)).header.revision
-                           for client in ("billing", "operator", "billing"))
+    first, other, retry = (
+        put(cluster, client, "once", metadata=with_id(1)).header.revision
+        for client in ("billing", "operator", "billing")
+    )
     assert first == retry < other
 
 
 def test_the_library_does_not_repeat_a_request_under_another_identity(cluster):
     """The cluster would treat the retry as a new request and apply it twice."""
-    with connect(cluster, **identity(cluster.pki, "billing")) as one, \
-            connect(cluster, **identity(cluster.pki, "operator")) as other:
+    with (
+        connect(cluster, **identity(cluster.pki, "billing")) as one,
+        connect(cluster, **identity(cluster.pki, "operator")) as other,
+    ):
         first = one.put("repeated", "v")
         other.put("repeated", "v", repeat=first.request_id, expect="OUTCOME_UNKNOWN")
         assert one.put("repeated", "v", repeat=first.request_id).revision == first.revision == cluster.revision()
 
 
 def test_a_spiffe_id_can_be_a_user(cluster):
-    assert "longer than 64" in cluster.etcdctl("user", "add", BILLING, "--new-user-password", "p",
-                                               check=False).stderr
-    for words in (f"user add {BILLING} --no-password", "role add care", "role grant-permission care readwrite care",
-                  f"user grant-role {BILLING} care", "user add root:p", "user grant-role root root", "auth enable"):
+    assert "longer than 64" in cluster.etcdctl("user", "add", BILLING, "--new-user-password", "p", check=False).stderr
+    for words in (
+        f"user add {BILLING} --no-password",
+        "role add care",
+        "role grant-permission care readwrite care",
+        f"user grant-role {BILLING} care",
+        "user add root:p",
+        "user grant-role root root",
+        "auth enable",
+    ):
         cluster.etcdctl(*words.split())
     try:
         put(cluster, "billing", "care")

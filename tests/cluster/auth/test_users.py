@@ -41,28 +41,39 @@ def expect_error(cluster, text, *arguments, **options):
 def test_roles_control_reads_and_writes(with_auth):
     with_auth.etcdctl(*WRITER, "put", "care/a", "1")
     for node in with_auth.nodes:
-        assert with_auth.etcdctl(*READER, "get", "care/a", "--print-value-only",
-                                 nodes=[node]).stdout == "1\n"
+        assert with_auth.etcdctl(*READER, "get", "care/a", "--print-value-only", nodes=[node]).stdout == "1\n"
         expect_error(with_auth, "permission denied", *READER, "put", "care/a", "2", nodes=[node])
         expect_error(with_auth, "permission denied", *READER, "get", "other", nodes=[node])
         expect_error(with_auth, "permission denied", *READER, "get", "", "--prefix", nodes=[node])
         expect_error(with_auth, "user name is empty", "get", "care/a", nodes=[node])
-        expect_error(with_auth, "authentication failed, invalid user ID or password",
-                     "--user", "reader:wrong", "get", "care/a", nodes=[node])
+        expect_error(
+            with_auth,
+            "authentication failed, invalid user ID or password",
+            "--user",
+            "reader:wrong",
+            "get",
+            "care/a",
+            nodes=[node],
+        )
     with_auth.etcdctl(*ROOT, "put", "other", "1")
 
 
 def connect(cluster, node, **login):
     pki = cluster.pki
-    return etcd3.client(host="127.0.0.1", port=node.client_port, ca_cert=pki.path("ca.crt"),
-                        cert_cert=pki.path("app.crt"), cert_key=pki.path("app.key"),
-                        timeout=WAIT_TIMEOUT_S, **login)
+    return etcd3.client(
+        host="127.0.0.1",
+        port=node.client_port,
+        ca_cert=pki.path("ca.crt"),
+        cert_cert=pki.path("app.crt"),
+        cert_key=pki.path("app.key"),
+        timeout=WAIT_TIMEOUT_S,
+        **login,
+    )
 
 
 def token_of(cluster, node, name, password):
     stub = etcdrpc.AuthStub(cluster.channel(node.client_port))
-    return stub.Authenticate(etcdrpc.AuthenticateRequest(name=name, password=password),
-                             timeout=WAIT_TIMEOUT_S).token
+    return stub.Authenticate(etcdrpc.AuthenticateRequest(name=name, password=password), timeout=WAIT_TIMEOUT_S).token
 
 
 def test_a_deduplicated_response_is_returned_only_to_its_user(with_auth):
@@ -70,8 +81,12 @@ def test_a_deduplicated_response_is_returned_only_to_its_user(with_auth):
 
     def put(user, password, key):
         metadata = [("token", token_of(with_auth, node, user, password)), ("strongroom-request-id", "ab" * 16)]
-        return etcdrpc.KVStub(node.channel()).Put(etcdrpc.PutRequest(key=key, prev_kv=True), metadata=metadata,
-                                                  timeout=WAIT_TIMEOUT_S).prev_kv.value
+        return (
+            etcdrpc.KVStub(node.channel())
+            .Put(etcdrpc.PutRequest(key=key, prev_kv=True), metadata=metadata, timeout=WAIT_TIMEOUT_S)
+            .prev_kv.value
+        )
+
     with_auth.etcdctl(*ROOT, "put", "hidden", "secret")
     assert put("root", "open sesame", b"hidden") == b"secret"
     assert put("writer", "www", b"care/new") == b""
@@ -87,8 +102,11 @@ def test_a_replay_needs_the_permissions_of_its_request(with_auth):
         request = etcdrpc.TxnRequest(success=[{"request_range": {"key": key}}, {"request_put": {"key": b"care/seen"}}])
         metadata = [("token", token_of(with_auth, node, "writer", "www")), *metadata]
         return etcdrpc.KVStub(node.channel()).Txn(request, metadata=metadata, timeout=WAIT_TIMEOUT_S)
-    attempts = ([("strongroom-request-id", "cd" * 16)],
-                [("strongroom-request-id", "ce" * 16), ("strongroom-request-tag", "01" * 16)])
+
+    attempts = (
+        [("strongroom-request-id", "cd" * 16)],
+        [("strongroom-request-id", "ce" * 16), ("strongroom-request-tag", "01" * 16)],
+    )
     for metadata in attempts:
         assert read(b"lent", *metadata).responses[0].response_range.kvs[0].value == b"secret"
     with_auth.etcdctl(*ROOT, "role", "revoke-permission", "writer", "lent")
@@ -101,23 +119,27 @@ def test_a_replay_needs_the_permissions_of_its_request(with_auth):
 def test_request_ids_with_passwords(with_auth):
     stubs = [etcdrpc.AuthStub(node.channel()) for node in with_auth.nodes]
     once = ("strongroom-request-id", "00112233-4455-6677-8899-aabbccddeeff")
-    root = {"metadata": [("token", token_of(with_auth, with_auth.nodes[0], "root", "open sesame")), once],
-            "timeout": WAIT_TIMEOUT_S}
+    root = {
+        "metadata": [("token", token_of(with_auth, with_auth.nodes[0], "root", "open sesame")), once],
+        "timeout": WAIT_TIMEOUT_S,
+    }
     for stub in stubs:  # each node hashes the password again
         stub.UserAdd(etcdrpc.AuthUserAddRequest(name="retried", password="first"), **root)
     with pytest.raises(grpc.RpcError, match="already used"):
         stubs[0].UserAdd(etcdrpc.AuthUserAddRequest(name="retried", password="second"), **root)
     for stub in stubs:  # a login ignores the ID: each token is valid
-        token = stub.Authenticate(etcdrpc.AuthenticateRequest(name="retried", password="first"), metadata=[once],
-                                  timeout=WAIT_TIMEOUT_S).token
+        token = stub.Authenticate(
+            etcdrpc.AuthenticateRequest(name="retried", password="first"), metadata=[once], timeout=WAIT_TIMEOUT_S
+        ).token
         stub.UserGet(etcdrpc.AuthUserGetRequest(name="retried"), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S)
-    stubs[0].UserDelete(etcdrpc.AuthUserDeleteRequest(name="retried"), metadata=root["metadata"][:1], timeout=WAIT_TIMEOUT_S)
+    stubs[0].UserDelete(
+        etcdrpc.AuthUserDeleteRequest(name="retried"), metadata=root["metadata"][:1], timeout=WAIT_TIMEOUT_S
+    )
 
 
 def get(cluster, node, token, key):
     stub = etcdrpc.KVStub(cluster.channel(node.client_port))
-    return stub.Range(etcdrpc.RangeRequest(key=key), metadata=[("token", token)],
-                      timeout=WAIT_TIMEOUT_S).kvs
+    return stub.Range(etcdrpc.RangeRequest(key=key), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S).kvs
 
 
 def serves(cluster, node, token):
@@ -166,12 +188,20 @@ def test_etcdctl_resumes_its_watch_with_a_new_token(tmp_path):
             try:
                 assert [watch.stdout.readline() for _ in range(3)][2] == "first\n"
                 with cluster.nodes[0].channel() as channel:  # this token is no older than etcdctl's
-                    token = etcdrpc.AuthStub(channel).Authenticate(
-                        etcdrpc.AuthenticateRequest(name="reader", password="rrr"), timeout=WAIT_TIMEOUT_S).token
+                    token = (
+                        etcdrpc.AuthStub(channel)
+                        .Authenticate(
+                            etcdrpc.AuthenticateRequest(name="reader", password="rrr"), timeout=WAIT_TIMEOUT_S
+                        )
+                        .token
+                    )
                     request = etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(key=b"care/a"))
                     with pytest.raises(grpc.RpcError, match="log in again"):
-                        list(etcdrpc.WatchStub(channel).Watch(iter([request]), metadata=[("token", token)],
-                                                              timeout=WAIT_TIMEOUT_S))
+                        list(
+                            etcdrpc.WatchStub(channel).Watch(
+                                iter([request]), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S
+                            )
+                        )
                 cluster.etcdctl(*WRITER, "put", "care/a", "second")
                 assert [watch.stdout.readline() for _ in range(3)][2] == "second\n"
             finally:

@@ -39,8 +39,18 @@ def site(tmp_path):
 
 
 def merge(site, cluster, *options, key=None):
-    return cluster.strongroom("access", "merge", "--from", f"file://{site.path / 'second'}", "--recovery-key", key or site.key,
-                              "-o", "json", *options, check=False)
+    return cluster.strongroom(
+        "access",
+        "merge",
+        "--from",
+        f"file://{site.path / 'second'}",
+        "--recovery-key",
+        key or site.key,
+        "-o",
+        "json",
+        *options,
+        check=False,
+    )
 
 
 def texts(result, kind="change"):
@@ -95,14 +105,25 @@ def test_a_merge_repeats_holds_erasures_and_deletions_and_adds_no_user(site):
     hide(site.cluster, 4)
 
     def change(old):
-        run(old, "user delete leaver", "user add intruder --no-password", "hold place person/1/ --case claim --reason case",
-            "pending cancel person/4/ --reason mistake")
+        run(
+            old,
+            "user delete leaver",
+            "user add intruder --no-password",
+            "hold place person/1/ --case claim --reason case",
+            "pending cancel person/4/ --reason mistake",
+        )
         hide(old, 2)
         erase(old, 3)
+
     new = miss(site, change)
     rejected = merge(site, new)
-    assert texts(rejected) == ["cancel erasure of person/4/", "delete user leaver", "place hold on person/1/ for case claim",
-                               "request erasure of person/2/", "request erasure of person/3/"]
+    assert texts(rejected) == [
+        "cancel erasure of person/4/",
+        "delete user leaver",
+        "place hold on person/1/ for case claim",
+        "request erasure of person/2/",
+        "request erasure of person/3/",
+    ]
     assert texts(rejected, "not_merged") == ["new user intruder"]
     wrong = merge(site, new, "--accept", "0" * 12)
     assert wrong.returncode == 1 and "not those that --accept names" in wrong.stderr
@@ -119,10 +140,21 @@ def test_a_merge_repeats_holds_erasures_and_deletions_and_adds_no_user(site):
 def test_a_restore_keeps_retain_until_dates_and_a_merge_adds_the_later_ones(site):
     def dates():
         return [cli_json(new, "retention", "show", f"person/{i}/")[0]["retain_until"] for i in (1, 2, 3, 5)]
-    run(site.cluster, "retention set person/1/ --until 2151-01-01 --reason child", "backup create",
-        "retention set person/2/ --until 2152-01-01 --reason child")
-    new = miss(site, lambda old: run(old, "put person/5/notes a",
-                                     *(f"retention set person/{i}/ --until 2153-01-01 --reason child" for i in (2, 3, 5))))
+
+    run(
+        site.cluster,
+        "retention set person/1/ --until 2151-01-01 --reason child",
+        "backup create",
+        "retention set person/2/ --until 2152-01-01 --reason child",
+    )
+    new = miss(
+        site,
+        lambda old: run(
+            old,
+            "put person/5/notes a",
+            *(f"retention set person/{i}/ --until 2153-01-01 --reason child" for i in (2, 3, 5)),
+        ),
+    )
     new.put("person/5/notes", "entered again, with another key")
     assert dates() == ["2151-01-01", "2152-01-01", None, None]
     done = accept(site, new, merge(site, new))
@@ -131,14 +163,37 @@ def test_a_restore_keeps_retain_until_dates_and_a_merge_adds_the_later_ones(site
 
 
 def test_a_merge_only_narrows_roles(site):
-    run(site.cluster, "user add ann --no-password", "role add care", "role add night", "user grant-role ann night",
-        "role grant-permission care readwrite a", "role grant-permission care read b", "role grant-permission care read c")
-    new = miss(site, lambda old: run(old, "user revoke-role ann night", "user grant-role ann care", "role grant-permission care read a",
-                                     "role grant-permission care readwrite b", "role revoke-permission care c"))
+    run(
+        site.cluster,
+        "user add ann --no-password",
+        "role add care",
+        "role add night",
+        "user grant-role ann night",
+        "role grant-permission care readwrite a",
+        "role grant-permission care read b",
+        "role grant-permission care read c",
+    )
+    new = miss(
+        site,
+        lambda old: run(
+            old,
+            "user revoke-role ann night",
+            "user grant-role ann care",
+            "role grant-permission care read a",
+            "role grant-permission care readwrite b",
+            "role revoke-permission care c",
+        ),
+    )
     done = accept(site, new, merge(site, new))
-    assert texts(done, "not_merged") == ["changed permission readwrite of role care on b (key)", "new role care of user ann"]
+    assert texts(done, "not_merged") == [
+        "changed permission readwrite of role care on b (key)",
+        "new role care of user ann",
+    ]
     assert cli_json(new, "user", "get", "ann") == [{"roles": []}]
-    assert [(one["key"], one["access"]) for one in cli_json(new, "role", "get", "care")] == [("a", "read"), ("b", "read")]
+    assert [(one["key"], one["access"]) for one in cli_json(new, "role", "get", "care")] == [
+        ("a", "read"),
+        ("b", "read"),
+    ]
 
 
 def test_a_changed_password_is_cleared_and_its_hash_is_not_printed(site):
@@ -165,20 +220,33 @@ def test_a_purge_is_listed_and_a_pending_one_is_canceled_only_if_it_was(site):
     def change(old):
         confirm(old, carried_out)
         run(old, f"pending cancel {canceled}")
+
     new = miss(site, change)
     done = accept(site, new, merge(site, new))
     digest = hashlib.sha256(b"person/1/notes").hexdigest()[:16]
     assert texts(done, "not_merged") == [f"new purge of the key whose SHA-256 starts with {digest}"]
-    assert [action["key"] for action in cli_json(new, "pending", "list") if action["kind"] == "purge"] == ["person/1/notes"]
+    assert [action["key"] for action in cli_json(new, "pending", "list") if action["kind"] == "purge"] == [
+        "person/1/notes"
+    ]
 
 
 def test_holds_are_merged_by_case(site):
     run(site.cluster, "hold place person/1/ --case inquest --reason order")
-    new = miss(site, lambda old: run(old, "hold place person/1/ --case lawsuit --reason order", "put person/new-1/notes a",
-                                     "hold place person/new- --prefix --case inquiry --reason order"))
+    new = miss(
+        site,
+        lambda old: run(
+            old,
+            "hold place person/1/ --case lawsuit --reason order",
+            "put person/new-1/notes a",
+            "hold place person/new- --prefix --case inquiry --reason order",
+        ),
+    )
     accept(site, new, merge(site, new))
     assert [(hold["subject"], hold["covers"], hold["case"]) for hold in cli_json(new, "hold", "list")] == [
-        ("person/1/", "subject", "inquest"), ("person/1/", "subject", "lawsuit"), ("person/new-", "prefix", "inquiry")]
+        ("person/1/", "subject", "inquest"),
+        ("person/1/", "subject", "lawsuit"),
+        ("person/new-", "prefix", "inquiry"),
+    ]
 
 
 def test_the_release_of_a_hold_waits_for_the_grace_period(site):
@@ -188,10 +256,16 @@ def test_the_release_of_a_hold_waits_for_the_grace_period(site):
         run(old, "hold release person/1/ --case claim --reason closed")
         [action] = cli_json(old, "pending", "list")
         run(old, f"pending confirm {action['id']} --reason checked", client="root")
+
     new = miss(site, release)
     assert texts(accept(site, new, merge(site, new)), "pending") == ["release hold on person/1/ for case claim"]
-    assert (holds(new), [action["kind"] for action in cli_json(new, "pending", "list")]) == (["person/1/"], ["merge", "release"])
-    assert re.search("no longer wait for the legal holds.*Release the legal hold.*cannot take effect yet", pending_effects(new), re.S)
+    assert (holds(new), [action["kind"] for action in cli_json(new, "pending", "list")]) == (
+        ["person/1/"],
+        ["merge", "release"],
+    )
+    assert re.search(
+        "no longer wait for the legal holds.*Release the legal hold.*cannot take effect yet", pending_effects(new), re.S
+    )
     assert texts(merge(site, new)) == []
 
 
@@ -202,11 +276,23 @@ def test_erasures_and_revocations_wait_until_a_second_administrator_confirms_the
         old.pki.make("revoke", old.pki.path("stolen.crt"))
         reload(site.first, {"client.tls.crl": old.pki.path("ca.crl")})
         old.wait_revoked()
+
     new = miss(site, revoke, lambda spare: trust(spare, site.cluster))
 
     def connects():
-        return new.strongroom("get", "mark", "--cert", site.cluster.pki.path("stolen.crt"), "--key",
-                              site.cluster.pki.path("stolen.key"), check=False).returncode == 0
+        return (
+            new.strongroom(
+                "get",
+                "mark",
+                "--cert",
+                site.cluster.pki.path("stolen.crt"),
+                "--key",
+                site.cluster.pki.path("stolen.key"),
+                check=False,
+            ).returncode
+            == 0
+        )
+
     done = accept(site, new, merge(site, new))
     [text], [action] = texts(done), cli_json(new, "pending", "list")
     assert (action["kind"], text) == ("merge", f"add certificate revocation {int(action['revocations'][0], 16):016x}")
@@ -261,8 +347,14 @@ def test_a_merge_has_the_changes_of_a_diverged_history(site):
     for folder in folders:
         shutil.copytree(folder, folder.with_suffix(".snapshot"))
     cluster.start()
-    run(cluster, "user delete leaver", "hold place person/1/ --case claim --reason case", "identity revoke thief", *in_both,
-        "retention set person/1/ --until 2153-01-01 --reason child")
+    run(
+        cluster,
+        "user delete leaver",
+        "hold place person/1/ --case claim --reason case",
+        "identity revoke thief",
+        *in_both,
+        "retention set person/1/ --until 2153-01-01 --reason child",
+    )
     run(cluster, "pending confirm person/3/ --reason checked --yes --wait 0", client="root", check=False)
     wait_for(lambda: hidden(cluster) == [], "the erasure")
     last_index = node.status().raftIndex
@@ -276,8 +368,15 @@ def test_a_merge_has_the_changes_of_a_diverged_history(site):
     # The kept history changes the same rows with higher log indexes, and then undoes that.
     while node.status().raftIndex <= last_index:
         cluster.put("bed/7", "taken")
-    run(cluster, *in_both, "user add ann --no-password", "hold release person/4/ --case claim --reason closed", "identity reinstate laptop",
-        "retention set person/1/ --until 2151-01-01 --reason child", "pending cancel person/3/ --reason mistake")
+    run(
+        cluster,
+        *in_both,
+        "user add ann --no-password",
+        "hold release person/4/ --case claim --reason closed",
+        "identity reinstate laptop",
+        "retention set person/1/ --until 2151-01-01 --reason child",
+        "pending cancel person/3/ --reason mistake",
+    )
     confirm_all(cluster, "release", "reinstate")
     back_up_changes(cluster)  # otherwise the recovery may find the disk in conflict with its own backups
     node.kill()
@@ -292,8 +391,12 @@ def test_a_merge_has_the_changes_of_a_diverged_history(site):
 
     disk = ("--data-dir", other, "--config", node.config_path)
     rejected = merge(site, cluster, *disk)
-    conflicts = ["changed retain-until date of person/1/", "new hold on person/4/ for case claim",
-                 "new revocation of the identity laptop", "removed user ann"]
+    conflicts = [
+        "changed retain-until date of person/1/",
+        "new hold on person/4/ for case claim",
+        "new revocation of the identity laptop",
+        "removed user ann",
+    ]
     assert texts(rejected, "conflict") == conflicts and "NOT merged" in rejected.stderr, rejected.stdout
     accept(site, cluster, rejected, *disk)
     assert (users(cluster), holds(cluster), hidden(cluster)) == (["ann"], ["person/1/", "person/2/"], [3])
@@ -315,6 +418,7 @@ def test_a_recovery_lists_the_restrictions_that_the_backups_of_another_history_w
     def restrict():
         run(cluster, "user delete ann", "hold place person/1/ --case claim --reason case", "identity revoke laptop")
         hide(cluster, 3, "--wait 0")
+
     # Both histories have this hold, so its release is no conflict.
     run(cluster, "user add ann --no-password", "hold place person/2/ --case claim --reason case")
     back_up_changes(cluster)
@@ -334,8 +438,14 @@ def test_a_recovery_lists_the_restrictions_that_the_backups_of_another_history_w
         cluster.put("bed/7", "taken")
     restrict()
     before_release = full_backups()
-    run(cluster, "user add ann --no-password", "identity reinstate laptop", "pending cancel person/3/ --reason mistake",
-        *(f"hold release person/{i}/ --case claim --reason closed" for i in (1, 2)), "hold place person/4/ --case claim --reason case")
+    run(
+        cluster,
+        "user add ann --no-password",
+        "identity reinstate laptop",
+        "pending cancel person/3/ --reason mistake",
+        *(f"hold release person/{i}/ --case claim --reason closed" for i in (1, 2)),
+        "hold place person/4/ --case claim --reason case",
+    )
     confirm_all(cluster, "release", "reinstate")
     back_up_changes(cluster)
     node.kill()
@@ -348,19 +458,29 @@ def test_a_recovery_lists_the_restrictions_that_the_backups_of_another_history_w
     if full_backups() != before_release:  # as at midnight; the backups may then no longer show the shared hold
         dropped = [text for text in dropped if "person/2/" not in text]
     assert sorted(dropped) == [
-        "the erasure of person/3/", "the hold on person/1/ for case claim", "the removal of the user ann",
-        "the revocation of the identity laptop"], rejected.stdout + rejected.stderr
+        "the erasure of person/3/",
+        "the hold on person/1/ for case claim",
+        "the removal of the user ann",
+        "the revocation of the identity laptop",
+    ], rejected.stdout + rejected.stderr
     assert rejected.returncode == 1 and f"--distrust {old}" in rejected.stdout
 
-    done = accept_losses(recover(cluster, node, [kept], "--takeover-key", site.key, "--distrust", old), "is distrusted", "has later backups")
+    done = accept_losses(
+        recover(cluster, node, [kept], "--takeover-key", site.key, "--distrust", old),
+        "is distrusted",
+        "has later backups",
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     cluster.start()
     assert (users(cluster), holds(cluster), hidden(cluster)) == ([], ["person/1/", "person/2/"], [3])
     assert [row["identity"] for row in cli_json(cluster, "identity", "list")] == ["laptop"]
     back_up_changes(cluster)
     assert wait_remainder(cluster, old, "second")["remainder"] == "unread"
-    assert {"place hold on person/4/ for case claim", "release hold on person/1/ for case claim",
-            "cancel erasure of person/3/"} < set(texts(merge(site, cluster)))
+    assert {
+        "place hold on person/4/ for case claim",
+        "release hold on person/1/ for case claim",
+        "cancel erasure of person/3/",
+    } < set(texts(merge(site, cluster)))
 
 
 def test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_are_reviewed(site):
@@ -368,8 +488,17 @@ def test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_a
     back_up_changes(site.cluster)
     point, old = str(site.cluster.revision()), site.first.stored_cluster_id()
     site.cluster.put("bed/7", "taken")
-    run(site.cluster, "user add intruder --no-password", "user delete leaver", "hold release person/1/ --case claim --reason forged")
-    run(site.cluster, f"pending confirm {cli_json(site.cluster, 'pending', 'list')[0]['id']} --reason forged", client="root")
+    run(
+        site.cluster,
+        "user add intruder --no-password",
+        "user delete leaver",
+        "hold release person/1/ --case claim --reason forged",
+    )
+    run(
+        site.cluster,
+        f"pending confirm {cli_json(site.cluster, 'pending', 'list')[0]['id']} --reason forged",
+        client="root",
+    )
     back_up_changes(site.cluster)
     site.first.kill()
 
@@ -384,8 +513,10 @@ def test_a_restore_that_distrusts_a_cluster_lacks_its_later_changes_until_they_a
     back_up_changes(new)
     assert wait_remainder(new, old, "second")["remainder"] == "unread"
     rejected = merge(site, new)
-    assert (texts(rejected), texts(rejected, "not_merged")) == (["delete user leaver", "release hold on person/1/ for case claim"],
-                                                                ["new user intruder"])
+    assert (texts(rejected), texts(rejected, "not_merged")) == (
+        ["delete user leaver", "release hold on person/1/ for case claim"],
+        ["new user intruder"],
+    )
 
 
 def test_a_distrusted_cluster_does_not_decide_who_is_hidden(site):
@@ -394,7 +525,12 @@ def test_a_distrusted_cluster_does_not_decide_who_is_hidden(site):
     hide(site.cluster, 1)
     back_up_changes(site.cluster)
     point, old = str(site.cluster.revision()), site.first.stored_cluster_id()
-    run(site.cluster, "put bed/7 taken", "pending cancel person/1/ --reason forged", "hold release person/3/ --case claim --reason forged")
+    run(
+        site.cluster,
+        "put bed/7 taken",
+        "pending cancel person/1/ --reason forged",
+        "hold release person/3/ --case claim --reason forged",
+    )
     confirm_all(site.cluster, "release")
     hide(site.cluster, 2)
     hide(site.cluster, 3)
@@ -410,7 +546,11 @@ def test_a_distrusted_cluster_does_not_decide_who_is_hidden(site):
 
 
 def test_no_hold_is_released_beside_an_unread_remainder_even_at_a_dropped_target(site):
-    run(site.cluster, "hold place person/1/ --case claim --reason case-1", "hold release person/1/ --case claim --reason closed")
+    run(
+        site.cluster,
+        "hold place person/1/ --case claim --reason case-1",
+        "hold release person/1/ --case claim --reason closed",
+    )
     new = miss(site, lambda old: run(old, "hold place person/1/ --case claim --reason case-2", client="root"))
     [release] = cli_json(new, "pending", "list")
     confirmation = ("pending", "confirm", str(release["id"]))
@@ -423,7 +563,13 @@ def test_no_hold_is_released_beside_an_unread_remainder_even_at_a_dropped_target
 
 
 def test_a_merge_fails_until_it_has_carried_over_what_waits_for_a_pattern_or_a_release(site):
-    run(site.cluster, "user add leaver --no-password", "put staff/1/notes a", "put staff/2/notes b", "hold place person/1/ --case claim --reason case")
+    run(
+        site.cluster,
+        "user add leaver --no-password",
+        "put staff/1/notes a",
+        "put staff/2/notes b",
+        "hold place person/1/ --case claim --reason case",
+    )
 
     def change(old):
         old.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"]})
@@ -431,11 +577,13 @@ def test_a_merge_fails_until_it_has_carried_over_what_waits_for_a_pattern_or_a_r
         confirm_all(old, "policy", "release")
         erase(old, 1)
         run(old, "hold place staff/1/ --case claim --reason case", "erase staff/2/ --reason request --yes")
+
     new = miss(site, change)
 
     def merge_and_fail(text):
         failed = merge(site, new, "--accept", re.search(r"--accept ([0-9a-f]+)", merge(site, new).stderr)[1])
         assert failed.returncode == 1 and text in failed.stderr, failed.stdout + failed.stderr
+
     merge_and_fail("2 holds and erasures need a subject pattern")
     assert (users(new), [action["kind"] for action in cli_json(new, "pending", "list")]) == ([], ["policy"])
     confirm_all(new, "policy")
@@ -470,7 +618,9 @@ def test_another_recovery_key_merges_nothing(site):
 def test_a_merge_needs_a_target_with_a_remainder(site):
     done = merge(site, site.cluster)
     assert (done.returncode, json.loads(done.stdout)) == (0, {"type": "nothing"})
-    failed = site.cluster.strongroom("access", "merge", "--from", f"file://{site.path}/other", "--recovery-key", site.key, check=False)
+    failed = site.cluster.strongroom(
+        "access", "merge", "--from", f"file://{site.path}/other", "--recovery-key", site.key, check=False
+    )
     assert failed.returncode == 1 and "not a backup target" in failed.stderr
 
 
@@ -509,5 +659,8 @@ def test_a_signer_that_a_takeover_key_has_signed_is_verified(site):
     site.start(site.first.backup)
     new = miss(site, lambda old: run(old, "hold place person/1/ --case claim --reason case"))
     done = accept(site, new, merge(site, new))
-    assert (texts(done), texts(done, "unverified")) == (["place hold on person/1/ for case claim"], []) and "FORGED" not in done.stderr
+    assert (texts(done), texts(done, "unverified")) == (
+        ["place hold on person/1/ for case claim"],
+        [],
+    ) and "FORGED" not in done.stderr
     assert merge(site, new).returncode == 0

@@ -9,8 +9,7 @@ import time
 
 from harness import search
 from harness.audit.report import Report
-from harness.backup.local import backup_cluster as backup_cluster
-from harness.backup.local import DAY_MS
+from harness.backup.local import DAY_MS, backup_cluster as backup_cluster
 from harness.backup.takeover import wait_announced
 from harness.cluster import STRONGROOM, wait_for
 from harness.process import preload
@@ -31,8 +30,10 @@ def kill_the_uploader(backups, made):
     """Kills the node that claims the next full backup, of which `made` exist. Returns the backup's sequence number, or
     None if it completed before the kill."""
     ids = {backups.member(node): node for node in backups.cluster.nodes}
-    claim = wait_for(lambda: ((status := backups.status()["full"]).get("claimed_by") or len(backups.list()) > made) and status,
-                     "a node to claim the backup")
+    claim = wait_for(
+        lambda: ((status := backups.status()["full"]).get("claimed_by") or len(backups.list()) > made) and status,
+        "a node to claim the backup",
+    )
     if not claim.get("claimed_by"):
         return None
     node, sequence = ids[claim["claimed_by"]], claim["claimed_sequence"]
@@ -74,8 +75,10 @@ def test_each_slot_gets_one_backup_although_uploaders_are_killed(backup_cluster)
     assert [one["revision"] for one in found] == sorted(one["revision"] for one in found)
     listed = {one["sequence"] for one in found}
     assert not listed & set(killed)
-    wait_for(lambda: {int(name.split("-")[0]) for name in backups.objects("full")[0]} == listed,
-             "the interrupted uploads to be removed")
+    wait_for(
+        lambda: {int(name.split("-")[0]) for name in backups.objects("full")[0]} == listed,
+        "the interrupted uploads to be removed",
+    )
 
 
 def test_one_backup_replaces_the_missed_ones(backup_cluster):
@@ -113,6 +116,7 @@ def test_incremental_backups_are_made_and_reported(backup_cluster):
     assert complete and not unfinished
     assert not search.in_directory(backups.target, {"value": b"planted", "key": b"first"})
     for node in cluster.nodes:
+
         def target_status(node=node):
             return json.loads(backups.page(node, "status"))["backup"]["targets"][0]
 
@@ -121,8 +125,7 @@ def test_incremental_backups_are_made_and_reported(backup_cluster):
         metrics = backups.page(node, "metrics")
         assert 'strongroom_backup_full_untested{target="far",type="full"} 0\n' in metrics
         assert 'strongroom_backup_lag_seconds{target="far",type="incremental"} ' in metrics
-        assert 'strongroom_backup_failures_total{target="far",type="full",reason="network"} 0' \
-            in metrics
+        assert 'strongroom_backup_failures_total{target="far",type="full",reason="network"} 0' in metrics
     status = cluster.strongroom("backup", "status").stdout
     assert "signed by: SHA256:" in status and "lag: 0 revisions, 0.0 s" in status
 
@@ -139,8 +142,7 @@ def test_backup_create_works_through_any_node(backup_cluster):
         output = cluster.strongroom("backup", "create", nodes=[node]).stdout
         found = backups.wait_full_backups(made + 1)
         assert len(found) == made + 1
-        assert output == f"far: full backup {found[-1]['sequence']}, " \
-                       f"revision {found[-1]['revision']}\n"
+        assert output == f"far: full backup {found[-1]['sequence']}, revision {found[-1]['revision']}\n"
     assert "B  " in cluster.strongroom("backup", "list").stdout
     assert backups.command("create", "--no-wait") == {"done": "requested", "target": "far"}
 
@@ -164,8 +166,11 @@ def test_a_target_failure_is_reported_and_the_backup_is_retried(backup_cluster):
 
 def test_retention_prunes_old_backups(backup_cluster):
     """Restore tests are disabled, because the last tested backup is also retained while they lag."""
-    backups = backup_cluster(full_interval="1d", restore_test={"enabled": False},
-                             retention={"last": 2, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0})
+    backups = backup_cluster(
+        full_interval="1d",
+        restore_test={"enabled": False},
+        retention={"last": 2, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0},
+    )
     cluster = backups.cluster
     cluster.start()
     backups.wait_full_backups(1)
@@ -205,8 +210,10 @@ def test_an_unconfigured_target_can_be_removed_from_the_catalog(backup_cluster):
 
 
 def wait_metric(backups, line):
-    wait_for(lambda: any(f"strongroom_backup_{line}\n" in backups.page(node, "metrics")
-                         for node in backups.cluster.nodes), line)
+    wait_for(
+        lambda: any(f"strongroom_backup_{line}\n" in backups.page(node, "metrics") for node in backups.cluster.nodes),
+        line,
+    )
 
 
 def stored_files(backups):
@@ -216,8 +223,9 @@ def stored_files(backups):
 def test_a_recreated_cluster_preserves_the_backups_of_the_lost_one(backup_cluster):
     """All nodes are lost and provisioned again from the same configuration, so the new cluster has another ID.
     Backups signed by another key are also planted under that ID."""
-    backups = backup_cluster(full_interval="1d", retention={"last": 1, "daily": 0, "monthly": 0, "yearly": 0,
-                                                            "incremental_days": 0})
+    backups = backup_cluster(
+        full_interval="1d", retention={"last": 1, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0}
+    )
     cluster = backups.cluster
     cluster.start()
     backups.wait_full_backups(1)
@@ -226,7 +234,7 @@ def test_a_recreated_cluster_preserves_the_backups_of_the_lost_one(backup_cluste
     wait_announced(backups.target, cluster.nodes[0].stored_cluster_id())
     for node in cluster.nodes:
         node.kill()
-    lost, = {path.relative_to(backups.target).parts[0] for path in stored_files(backups)}
+    (lost,) = {path.relative_to(backups.target).parts[0] for path in stored_files(backups)}
     for node in cluster.nodes:
         shutil.rmtree(node.data_dir)
     shutil.rmtree(backups.target / "heartbeats")
@@ -245,8 +253,11 @@ def test_a_recreated_cluster_preserves_the_backups_of_the_lost_one(backup_cluste
     assert any("using a separate prefix" in node.log() for node in cluster.nodes)
     assert "backups signed by another key" in cluster.strongroom("backup", "status").stdout
     for prefix in lost, status["prefix_id"]:
-        subprocess.run([STRONGROOM, "backup", "verify", "--from", f"file://{backups.target}", "--cluster", prefix],
-                       check=True, capture_output=True)
+        subprocess.run(
+            [STRONGROOM, "backup", "verify", "--from", f"file://{backups.target}", "--cluster", prefix],
+            check=True,
+            capture_output=True,
+        )
 
 
 def test_a_deleted_full_backup_is_reported_and_replaced(backup_cluster):
@@ -281,5 +292,4 @@ def test_a_target_in_another_region_is_rejected(backup_cluster):
     backups = backup_cluster(full_interval="1d", allowed_regions=["here"])
     result = backups.cluster.nodes[0].run_once()
     assert result.returncode == 2
-    assert 'backup.targets[0].region: "elsewhere" is not in backup.allowed_regions' \
-        in result.stderr
+    assert 'backup.targets[0].region: "elsewhere" is not in backup.allowed_regions' in result.stderr

@@ -38,9 +38,17 @@ def move_audit_entries(deployment):
     """Exceeds the log's budget. Deleting keys that do not exist adds only audit entries."""
     with deployment.cluster.wait_leader().channel() as channel:
         for _ in range(20):
-            rpc_pb2_grpc.KVStub(channel).Txn(rpc_pb2.TxnRequest(success=[
-                rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=os.urandom(200).hex().encode()))
-                for _ in range(70)]), timeout=WAIT_TIMEOUT_S)
+            rpc_pb2_grpc.KVStub(channel).Txn(
+                rpc_pb2.TxnRequest(
+                    success=[
+                        rpc_pb2.RequestOp(
+                            request_delete_range=rpc_pb2.DeleteRangeRequest(key=os.urandom(200).hex().encode())
+                        )
+                        for _ in range(70)
+                    ]
+                ),
+                timeout=WAIT_TIMEOUT_S,
+            )
     wait_for(lambda: audited.status(deployment.cluster)["log"]["moved"] > 0, "a move")
 
 
@@ -99,18 +107,24 @@ def test_backups_and_erasures_continue_after_a_promotion(deployment):
 
     # Without a backup of the successor, the predecessor is used. A cluster that only claims to be one is not.
     shutil.copytree(deployment.target / "generations", before / "generations")
-    planned = cluster.strongroom("backup", "restore", "--dry-run", "--from", f"file://{before}", "--from",
-                                 deployment.url).stdout
+    planned = cluster.strongroom(
+        "backup", "restore", "--dry-run", "--from", f"file://{before}", "--from", deployment.url
+    ).stdout
     assert f"cluster {new} (" in planned and "is current, but has no full backup here yet" in planned
     shutil.copytree(deployment.target / new, before / ("f" * 16))
-    assert "--cluster ID is required" in cluster.strongroom("backup", "restore", "--dry-run", "--from",
-                                                            f"file://{before}", check=False).stderr
+    assert (
+        "--cluster ID is required"
+        in cluster.strongroom("backup", "restore", "--dry-run", "--from", f"file://{before}", check=False).stderr
+    )
 
     shutil.rmtree(standby.data_dir)
     assert deployment.restore().returncode == 0
     standby.standby = False  # its configuration now lists no other member
     assert records(deployment.start()) == {b"person/2/notes": b"notes of 2", b"person/3/notes": b"notes of 3"}
-    wait_for(lambda: {f"{backup.cluster_id:016x}" for backup in catalog(standby).inherited} == {old, new}, "both to be inherited")
+    wait_for(
+        lambda: {f"{backup.cluster_id:016x}" for backup in catalog(standby).inherited} == {old, new},
+        "both to be inherited",
+    )
 
 
 def catalog(node):
@@ -125,13 +139,17 @@ def test_the_announcement_stops_a_running_cluster_that_has_rotated_its_secret_si
     cluster.start()
     deployment.wait_backed_up()
     cluster.strongroom("key", "rotate", "backup", nodes=[primary])
-    wait_for(lambda: catalog(primary).retired_keys and not catalog(primary).unconfirmed_keys,
-             "the standby to have the second key")
+    wait_for(
+        lambda: catalog(primary).retired_keys and not catalog(primary).unconfirmed_keys,
+        "the standby to have the second key",
+    )
     assert standby.stop() == 0
     cluster.strongroom("key", "rotate", "backup", nodes=[primary])
     assert (len(catalog(primary).retired_keys), catalog(primary).unconfirmed_keys) == (2, 1)
-    wait_for(lambda: cluster.strongroom("backup", "create", nodes=[primary], check=False).returncode == 0,
-             "a backup that the standby cannot decrypt")
+    wait_for(
+        lambda: cluster.strongroom("backup", "create", nodes=[primary], check=False).returncode == 0,
+        "a backup that the standby cannot decrypt",
+    )
 
     # The two can no longer reach each other.
     standby.peer_port = free_port()
@@ -147,7 +165,10 @@ def test_the_announcement_stops_a_running_cluster_that_has_rotated_its_secret_si
     standby.kill()
     source = RecoverySource(standby)
     move(standby, "recovered")
-    assert accept_losses(recover(cluster, standby, [source], "--takeover-key", deployment.key), JUST_STOPPED).returncode == 0
+    assert (
+        accept_losses(recover(cluster, standby, [source], "--takeover-key", deployment.key), JUST_STOPPED).returncode
+        == 0
+    )
     standby.start()
     wait_for(standby.status, "the recovered node to start")
     found = step(standby, "Status")

@@ -7,8 +7,10 @@ def test_the_only_configured_follower_makes_the_backup(cluster, tmp_path):
     (tmp_path / "target").mkdir()
     node = cluster.followers()[-1]
     assert node.stop() == 0
-    node.backup = {"recovery_keys": [tmp_path / "recovery.pub"],
-                   "targets": [{"name": "far", "url": f"file://{tmp_path}/target"}]}
+    node.backup = {
+        "recovery_keys": [tmp_path / "recovery.pub"],
+        "targets": [{"name": "far", "url": f"file://{tmp_path}/target"}],
+    }
     node.write_config()
     node.start()
     cluster.wait_ready()

@@ -36,8 +36,7 @@ def test_an_idle_cluster_reports_a_missing_mount(one_node):
     wait_for(lambda: ("backup_failing", "far") not in one_node.findings(), "the finding to disappear")
 
 
-@pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
-                    reason="a sanitizer intercepts the calls first")
+@pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name, reason="a sanitizer intercepts the calls first")
 def test_a_node_stops_although_a_mount_hangs(backup_cluster):
     backups = backup_cluster(full_interval="1d")
     cluster = backups.cluster

@@ -28,6 +28,7 @@ def use_target(site, name):
 
 def kill_claimant(site):
     """Kills the member that would make the next incremental backup, so that none follows a change at once."""
+
     def claimant():
         back_up_changes(site.cluster)
         return targets(site.cluster)["far"]["incremental"].get("claimed_by")

@@ -37,7 +37,9 @@ def unmounted(target):
 
 
 def wait_failing(cluster):
-    wait_for(lambda: "mount it" in cluster.strongroom("backup", "status", check=False).stdout, "the failure of the target")
+    wait_for(
+        lambda: "mount it" in cluster.strongroom("backup", "status", check=False).stdout, "the failure of the target"
+    )
 
 
 def test_an_unmounted_target_gets_nothing_and_confirms_nothing(site):
@@ -104,8 +106,13 @@ def test_a_restored_cluster_does_not_survey_an_unmounted_target_as_clean(site):
         new.start()
         back_up_changes(new, slice(1))
         wait_failing(new)
-        wait_for(lambda: any("failed to survey" in line and EMPTY in line for line in new.nodes[0].log().splitlines()), "the survey")
+        wait_for(
+            lambda: any("failed to survey" in line and EMPTY in line for line in new.nodes[0].log().splitlines()),
+            "the survey",
+        )
         run(new, "erase person/1/ --reason request --yes --wait 0")
-        confirmed = new.strongroom(*"pending confirm person/1/ --reason checked --yes --wait 0".split(), client="root", check=False)
+        confirmed = new.strongroom(
+            *"pending confirm person/1/ --reason checked --yes --wait 0".split(), client="root", check=False
+        )
         assert MAY_LACK_HOLDS in confirmed.stderr, confirmed.stdout + confirmed.stderr
     assert wait_remainder(new, old, "second")["remainder"] == "unread"

@@ -47,7 +47,9 @@ def restore(site, point):
 
 def decide_unwitnessed(cluster, target):
     done = confirm(cluster, request_purge(cluster), check=False)
-    assert done.returncode == EXIT_UNKNOWN and f"decided, but not yet at the target {target}" in done.stderr, done.stderr
+    assert done.returncode == EXIT_UNKNOWN and f"decided, but not yet at the target {target}" in done.stderr, (
+        done.stderr
+    )
     assert done.stdout == ""
 
 
@@ -169,7 +171,10 @@ def test_a_cancellation_does_not_copy_a_value_out_of_a_decided_purge(site):
         back_up_changes(cluster, slice(0, 1))
         node.kill()
     move(node, "recovered")
-    assert accept_losses(recover(cluster, node, [stale], "--takeover-key", site.key), LATER_BACKUPS, CONFLICT).returncode == 0
+    assert (
+        accept_losses(recover(cluster, node, [stale], "--takeover-key", site.key), LATER_BACKUPS, CONFLICT).returncode
+        == 0
+    )
     cluster.start()
     wait_purged(cluster)
     assert values(cluster) == []

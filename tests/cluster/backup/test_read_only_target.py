@@ -12,11 +12,25 @@ def test_the_finding_names_the_remedy(one_node, tmp_path_factory):
     if subprocess.run(["unshare", "-rm", "true"], capture_output=True, check=False).returncode != 0:
         pytest.skip("needs a mount namespace")
     node, target = one_node.nodes[0], tmp_path_factory.mktemp("far")
-    node.prefix = ["unshare", "-rm", "sh", "-ec", 'mount --bind -o ro "$0" "$0"; exec "$@"', target]  # as ProtectSystem does
+    node.prefix = [
+        "unshare",
+        "-rm",
+        "sh",
+        "-ec",
+        'mount --bind -o ro "$0" "$0"; exec "$@"',
+        target,
+    ]  # as ProtectSystem does
     one_node.start()
     one_node.strongroom("key", "generate", "recovery", "--out", one_node.dir / "recovery.pub")
-    one_node.apply_policy({"backup": {"recovery_keys": [one_node.dir / "recovery.pub"], "jitter": "0",
-                                      "targets": [{"name": "far", "url": f"file://{target}"}]}})
+    one_node.apply_policy(
+        {
+            "backup": {
+                "recovery_keys": [one_node.dir / "recovery.pub"],
+                "jitter": "0",
+                "targets": [{"name": "far", "url": f"file://{target}"}],
+            }
+        }
+    )
     assert one_node.strongroom("backup", "create", "--wait-timeout", "1", check=False).returncode != 0
     text = wait_for(lambda: one_node.findings().get(("backup_failing", "far")), "the finding")["text"]
     for part in str(target), "read-only", "ReadWritePaths= with `systemctl edit strongroom`, and restart":

@@ -54,7 +54,10 @@ def test_a_report_claims_no_write_that_the_rehearsal_lacks(deployment):
         deployment.end()
         assert deployment.restore("--rehearsal", *options).returncode == 0
         deployment.start(node.backup)
-        return json.loads(cluster.strongroom("cluster", "rehearsal-report", "--json", "--disaster-at", announced).stdout)
+        return json.loads(
+            cluster.strongroom("cluster", "rehearsal-report", "--json", "--disaster-at", announced).stdout
+        )
+
     assert rehearse()["rpo_ms"] > 0
     assert rehearse("--at", announced)["revision"] in (revision, None)
 
@@ -70,8 +73,15 @@ def test_a_rehearsed_restore_writes_nothing_and_reports_its_times(deployment, el
     deployment.end()
     stored, evidence = listing(deployment.target), deployment.path / "evidence.json"
     for _ in range(2):
-        book = Runbook(elsewhere, "rehearsal", node, CONFIG=node.config_path, RECOVERY_KEY=deployment.key,
-                       FROM=deployment.url, REPORT=evidence)
+        book = Runbook(
+            elsewhere,
+            "rehearsal",
+            node,
+            CONFIG=node.config_path,
+            RECOVERY_KEY=deployment.key,
+            FROM=deployment.url,
+            REPORT=evidence,
+        )
         book.run_block(blocks("rehearsal")[0])
         book.run_block(blocks("rehearsal")[-1])
         report = json.loads(evidence.read_text())

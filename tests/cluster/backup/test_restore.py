@@ -20,7 +20,7 @@ from harness.audit.cluster import now
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes, write
 from harness.backup.takeover import SKIPPED_BACKUPS, UNREADABLE_BACKUPS, accept_losses, wait_announced
 from harness.backup.witnesses import unwitnessed
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.command import findings
 from harness.consistency import everything, wait_equal
 from harness.erasure import cluster as erasing
@@ -39,8 +39,7 @@ def backed_up(tmp_path):
 def read_at(node, revision):
     """Returns the error of a read at this revision."""
     with node.channel() as channel, pytest.raises(grpc.RpcError) as rejected:
-        rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=WAIT_TIMEOUT_S)
+        rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=WAIT_TIMEOUT_S)
     return rejected.value.details()
 
 
@@ -87,7 +86,11 @@ def test_a_cluster_is_restored_from_its_backups(backed_up):
     after = everything(node)
     assert after == (start, before[1])
     with node.channel() as channel:
-        assert rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=WAIT_TIMEOUT_S).kvs
+        assert (
+            rpc_pb2_grpc.KVStub(channel)
+            .Range(rpc_pb2.RangeRequest(key=b"k/1", revision=revision), timeout=WAIT_TIMEOUT_S)
+            .kvs
+        )
     assert "has been compacted" in read_at(node, revision + 1)
     cluster.put("after", "1")
     assert everything(node)[0] == start + 1
@@ -97,9 +100,20 @@ def test_a_cluster_is_restored_from_its_backups(backed_up):
     joined = []
     for name, zone in (("n4", "b"), ("n5", "c")):
         one = cluster.new_node(name, zone, cluster.dir / f"{name}.token")
-        cluster.strongroom("member", "add", name, "--zone", zone, "--peer-address",
-                           one.peer_address, "--client-url", one.endpoint, "--token-file",
-                           cluster.dir / f"{name}.token", nodes=[node])
+        cluster.strongroom(
+            "member",
+            "add",
+            name,
+            "--zone",
+            zone,
+            "--peer-address",
+            one.peer_address,
+            "--client-url",
+            one.endpoint,
+            "--token-file",
+            cluster.dir / f"{name}.token",
+            nodes=[node],
+        )
         one.start()
         joined.append(one)
         cluster.strongroom("member", "wait", name, nodes=[node])
@@ -176,8 +190,7 @@ def test_a_restore_stops_at_the_requested_revision_or_time(backed_up):
 
     revisions = {}
     for name, at, parallel in (("revision", str(first + 7), "1"), ("time", when, "32")):
-        result = backed_up.restore("--at", at, "--to", backed_up.path / name,
-                                   "--parallel", parallel)
+        result = backed_up.restore("--at", at, "--to", backed_up.path / name, "--parallel", parallel)
         assert result.returncode == 0, result.stderr
         revisions[name] = int(re.search(r"revision (\d+), written at", result.stdout).group(1))
     assert revisions == {"revision": first + 7, "time": first}
@@ -185,7 +198,8 @@ def test_a_restore_stops_at_the_requested_revision_or_time(backed_up):
     backed_up.start()
     _, records = everything(node)
     assert sorted(key for key, *_ in records) == sorted(
-        [f"k/{i}".encode() for i in range(1, 30)] + [f"k/{30 + i}".encode() for i in range(7)])
+        [f"k/{i}".encode() for i in range(1, 30)] + [f"k/{30 + i}".encode() for i in range(7)]
+    )
 
 
 def test_an_interrupted_restore_resumes(backed_up):
@@ -194,8 +208,7 @@ def test_an_interrupted_restore_resumes(backed_up):
     with cluster.wait_leader().channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(40):
-            stub.Put(rpc_pb2.PutRequest(key=f"large/{i}".encode(), value=os.urandom(1000000)),
-                     timeout=WAIT_TIMEOUT_S)
+            stub.Put(rpc_pb2.PutRequest(key=f"large/{i}".encode(), value=os.urandom(1000000)), timeout=WAIT_TIMEOUT_S)
     revision = backed_up.wait_backed_up()
     cluster.strongroom("backup", "create")
     wait_for(lambda: len(list(backed_up.target.glob("*/full/*.srm"))) >= 2, "a large full backup")
@@ -207,8 +220,7 @@ def test_an_interrupted_restore_resumes(backed_up):
     # Interrupt the restore later each time, until it completes.
     interrupted = 0
     for wait_s in (0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.5):
-        with subprocess.Popen(backed_up.words(), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                              text=True) as process:
+        with subprocess.Popen(backed_up.words(), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
             time.sleep(wait_s)
             process.terminate()
             process.communicate(timeout=WAIT_TIMEOUT_S)
@@ -246,8 +258,12 @@ def test_invalid_input_is_rejected_and_nothing_is_created(backed_up):
         assert not node.data_dir.exists() and not (work / "new").exists()
 
     other = backed_up.path / "other.key"
-    made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", backed_up.path / "x.pub"],
-                          check=True, capture_output=True, text=True)
+    made = subprocess.run(
+        [STRONGROOM, "key", "generate", "recovery", "--out", backed_up.path / "x.pub"],
+        check=True,
+        capture_output=True,
+        text=True,
+    )
     other.touch(mode=0o600)
     other.write_text(re.search(r"strongroom-recovery-private-\d \S+", made.stdout).group())
     assert_rejected("is not encrypted for recovery key", key=other)
@@ -301,9 +317,13 @@ def test_verify_checks_every_backup(backed_up):
 
     def verify(*options, key=backed_up.key, url=backed_up.url):
         keys = ["--recovery-key", key] if key else []
-        return subprocess.run([str(word) for word in (
-            STRONGROOM, "backup", "verify", "--from", url, *keys, *options)],
-                              capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
+        return subprocess.run(
+            [str(word) for word in (STRONGROOM, "backup", "verify", "--from", url, *keys, *options)],
+            capture_output=True,
+            text=True,
+            timeout=WAIT_TIMEOUT_S,
+            check=False,
+        )
 
     result = verify()
     assert result.returncode == 0, result.stdout + result.stderr
@@ -322,11 +342,12 @@ def test_verify_checks_every_backup(backed_up):
     archive.write_bytes(good)
     assert verify("--known", 1000000).returncode == 1
     for words, code, message in (
-            (("--known", "0"), 2, "--known 0: must be a number from 1 to"),
-            (("--parallel", "33"), 2, "--parallel 33: must be a number from 1 to 32"),
-            (("more",), 2, "too many arguments"),
-            (("--cluster", "00000000000000aa"), 1, "there are no backups of cluster 00000000000000aa"),
-            (("--signed-by", "SHA256:" + "ab" * 32), 1, "VERIFICATION FAILED")):
+        (("--known", "0"), 2, "--known 0: must be a number from 1 to"),
+        (("--parallel", "33"), 2, "--parallel 33: must be a number from 1 to 32"),
+        (("more",), 2, "too many arguments"),
+        (("--cluster", "00000000000000aa"), 1, "there are no backups of cluster 00000000000000aa"),
+        (("--signed-by", "SHA256:" + "ab" * 32), 1, "VERIFICATION FAILED"),
+    ):
         result = verify(*words)
         assert (result.returncode, message in result.stderr) == (code, True), result.stderr
     result = verify(url=f"file://{backed_up.path}/missing")
@@ -355,43 +376,82 @@ def test_changes_of_users_after_the_full_backup_are_restored(tmp_path):
 
 def access(cluster):
     """Returns the roles of each user, and the permissions and rules of each role."""
+
     def lines(*words):
         return sorted(" ".join(line.split()) for line in cluster.strongroom(*words).stdout.splitlines())
-    return {f"{kind} {name}": lines(kind, "get", name) for kind in ("user", "role") for name in lines(kind, "list") if name != "root"}
+
+    return {
+        f"{kind} {name}": lines(kind, "get", name)
+        for kind in ("user", "role")
+        for name in lines(kind, "list")
+        if name != "root"
+    }
 
 
 @pytest.mark.parametrize("newest", ["full", "incremental", "without a revision"])
 def test_a_restore_to_an_earlier_point_revives_no_access(tmp_path, newest):
     deployment = BackedUpCluster(tmp_path, 1)
     with contextlib.closing(deployment.cluster) as cluster:
+
         def run(*lines, password="first"):
             for line in lines:
-                cluster.strongroom(*line.split(), env={"STRONGROOM_NEW_PASSWORD": password} if line.endswith("ann") else {})
+                cluster.strongroom(
+                    *line.split(), env={"STRONGROOM_NEW_PASSWORD": password} if line.endswith("ann") else {}
+                )
 
         def can_log_in(password):
-            return cluster.strongroom("put", "k/1", "x", "--user", "ann", check=False, env={"STRONGROOM_PASSWORD": password}).returncode == 0
+            return (
+                cluster.strongroom(
+                    "put", "k/1", "x", "--user", "ann", check=False, env={"STRONGROOM_PASSWORD": password}
+                ).returncode
+                == 0
+            )
 
         audited.configure(cluster.nodes)
         erasing.start_with_subjects(cluster)
-        run("user add root --no-password", "user grant-role root root", "user add app --no-password", "user grant-role app root",
-            "user add ann", "user add leaver --no-password", "role add care", "role add billing", "role add obsolete",
+        run(
+            "user add root --no-password",
+            "user grant-role root root",
+            "user add app --no-password",
+            "user grant-role app root",
+            "user add ann",
+            "user add leaver --no-password",
+            "role add care",
+            "role add billing",
+            "role add obsolete",
             *(f"user grant-role ann {role}" for role in ("care", "billing", "obsolete")),
             *(f"role grant-permission care readwrite {prefix} --prefix" for prefix in ("k/", "narrowed/", "revoked/")),
-            "role grant-permission care erase person/ --prefix", "role add root", "role grant-permission root readwrite person/ --prefix",
-            "auth enable")
+            "role grant-permission care erase person/ --prefix",
+            "role add root",
+            "role grant-permission root readwrite person/ --prefix",
+            "auth enable",
+        )
         write(cluster, 0, 2)
         point, before = deployment.wait_backed_up(), access(cluster)
         cluster.strongroom("backup", "create")
-        run("user delete leaver", "user revoke-role ann billing", "role delete obsolete", "role revoke-permission care revoked/ --prefix",
-            "role grant-permission care read narrowed/ --prefix", "role revoke-permission care person/ --prefix --erase", "user passwd ann",
-            password="second")
-        run("user add joiner --no-password", "user grant-role joiner root", "role grant-permission billing read k/ --prefix")
+        run(
+            "user delete leaver",
+            "user revoke-role ann billing",
+            "role delete obsolete",
+            "role revoke-permission care revoked/ --prefix",
+            "role grant-permission care read narrowed/ --prefix",
+            "role revoke-permission care person/ --prefix --erase",
+            "user passwd ann",
+            password="second",
+        )
+        run(
+            "user add joiner --no-password",
+            "user grant-role joiner root",
+            "role grant-permission billing read k/ --prefix",
+        )
         latest = access(cluster)
         if newest == "without a revision":
             for _ in range(2):  # the first backup may have started before the changes
                 known = set(deployment.target.glob("*/incremental/*.srm"))
                 cluster.strongroom("get", "person/1/audited", check=False)
-                wait_for(lambda known=known: set(deployment.target.glob("*/incremental/*.srm")) - known, "another backup")
+                wait_for(
+                    lambda known=known: set(deployment.target.glob("*/incremental/*.srm")) - known, "another backup"
+                )
         else:
             write(cluster, 2, 1)
             deployment.wait_backed_up()
@@ -403,12 +463,18 @@ def test_a_restore_to_an_earlier_point_revives_no_access(tmp_path, newest):
             shutil.rmtree(next(deployment.target.glob("*/incremental")))
 
         restored = restore_new_cluster(deployment, "--at", str(point))
-        assert "later changes: 11 of users and roles, 0 of the policy" in restored.stdout, restored.stdout + restored.stderr
+        assert "later changes: 11 of users and roles, 0 of the policy" in restored.stdout, (
+            restored.stdout + restored.stderr
+        )
         deployment.start()
         assert access(cluster) == latest != before and not can_log_in("first") and can_log_in("second")
 
         # The records need only the full backup of the point. Without the later ones, access returns only with consent.
-        manifests = [max(deployment.target.glob("*/full/*.srm"))] if newest == "full" else deployment.target.glob("*/incremental/*.srm")
+        manifests = (
+            [max(deployment.target.glob("*/full/*.srm"))]
+            if newest == "full"
+            else deployment.target.glob("*/incremental/*.srm")
+        )
         for archive in (manifest.with_suffix(".sra") for manifest in manifests):
             archive.write_bytes(archive.read_bytes()[::-1])
         rejected = restore_new_cluster(deployment, "--at", str(point))
@@ -482,8 +548,17 @@ def test_a_restore_to_a_time_has_the_latest_users(tmp_path, kind):
         cluster.pki.client("root")
         configure(node, {"backup.incremental_interval": "500ms" if kind == "full" else "1h"})
         cluster.start()
-        run("user add root --no-password", "user grant-role root root", "user add app --no-password", "user grant-role app root",
-            "user add gone --no-password", "auth enable", "put a 0", "backup create", "put a 1")
+        run(
+            "user add root --no-password",
+            "user grant-role root root",
+            "user add app --no-password",
+            "user grant-role app root",
+            "user add gone --no-password",
+            "auth enable",
+            "put a 0",
+            "backup create",
+            "put a 1",
+        )
         if kind == "full":
             deployment.wait_backed_up()
         point = time_between_writes()
@@ -512,4 +587,10 @@ def test_a_restore_logs_each_phase_with_the_remaining_time(tmp_path):
     assert restored.returncode == 0, restored.stderr
     phases = re.findall(r"^strongroom backup restore: (.*): \d+%, about \w+ left in total$", restored.stderr, re.M)
     assert list(dict.fromkeys(phases)) == [  # a slow phase has several lines
-        "downloading archives", "storing records", "sorting keys", "verifying the database", "checking subjects", "building indexes"]
+        "downloading archives",
+        "storing records",
+        "sorting keys",
+        "verifying the database",
+        "checking subjects",
+        "building indexes",
+    ]

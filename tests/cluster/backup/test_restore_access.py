@@ -63,9 +63,12 @@ def test_a_restore_keeps_the_revocations_of_a_promoted_successor(tmp_path):
     deployment = BackedUpCluster(tmp_path, 1, standbys=1)
     primary, standby = deployment.nodes
     with contextlib.closing(deployment.cluster) as cluster:
+
         def has_access(password="right"):
-            return (as_ann(cluster, "put", "b", "x", password=password).returncode == 0,
-                    cluster.strongroom("get", "mark", client="root", check=False).returncode == 0)
+            return (
+                as_ann(cluster, "put", "b", "x", password=password).returncode == 0,
+                cluster.strongroom("get", "mark", client="root", check=False).returncode == 0,
+            )
 
         cluster.pki.client("root")
         cluster.start()

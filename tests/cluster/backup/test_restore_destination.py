@@ -39,19 +39,18 @@ def mounts():
     made = []
 
     def bind(what, where):
-        result = subprocess.run(["mount", "--bind", what, where], capture_output=True, text=True,
-                                check=False)
+        result = subprocess.run(["mount", "--bind", what, where], capture_output=True, text=True, check=False)
         if result.returncode != 0:
             pytest.skip(f"cannot mount here: {result.stderr.strip()}")
         made.append(where)
+
     yield bind
     for where in made:
         subprocess.run(["umount", "--lazy", where], check=False)
 
 
 def all_owners(directory):
-    return {(entry.stat().st_uid, entry.stat().st_gid)
-            for entry in [directory, *directory.rglob("*")]}
+    return {(entry.stat().st_uid, entry.stat().st_gid) for entry in [directory, *directory.rglob("*")]}
 
 
 def service_dir(directory):
@@ -62,8 +61,9 @@ def service_dir(directory):
 
 
 def check(node):
-    return subprocess.run([STRONGROOM, "node", "check", "--config", node.config_path], check=True,
-                          capture_output=True, text=True)
+    return subprocess.run(
+        [STRONGROOM, "node", "check", "--config", node.config_path], check=True, capture_output=True, text=True
+    )
 
 
 def run_as_service(node):
@@ -87,7 +87,9 @@ def test_a_restore_by_root_is_owned_by_the_service_user(backed_up, mounts, path)
 
     # The nodes must be able to read the result of a restore test too.
     os.chown(backed_up.target, SERVICE, SERVICE)
-    cluster.strongroom("backup", "test", "--from", f"file://{backed_up.target}", "--recovery-key", backed_up.key, "--work", path)
+    cluster.strongroom(
+        "backup", "test", "--from", f"file://{backed_up.target}", "--recovery-key", backed_up.key, "--work", path
+    )
     assert SERVICE in {result.stat().st_uid for result in backed_up.target.rglob("*.srp")}
     os.chown(backed_up.target, 0, 0)
 
@@ -157,11 +159,14 @@ def test_rebuild_follows_a_link_to_a_mount_point(backed_up, mounts, path):
 
     def reports_down(status):
         return status["has_progress"] and not status["members"][node.name]["up"]
+
     for other in others:  # rebuild may query either, so both must have the leader's report
-        wait_for(lambda other=other: reports_down(cluster.members(nodes=[other])),
-                 f"{other.name} to report the node as down")
-    output = subprocess.run([STRONGROOM, "node", "rebuild", "--config", node.config_path], check=True,
-                            capture_output=True, text=True).stdout
+        wait_for(
+            lambda other=other: reports_down(cluster.members(nodes=[other])), f"{other.name} to report the node as down"
+        )
+    output = subprocess.run(
+        [STRONGROOM, "node", "rebuild", "--config", node.config_path], check=True, capture_output=True, text=True
+    ).stdout
     aside = [entry for entry in disk.iterdir() if entry.name.startswith("before.")]
     assert len(aside) == 1 and (aside[0] / "format").exists()
     assert f"moved    {mounted} to {mounted / aside[0].name}" in output

@@ -11,7 +11,7 @@ from harness.cluster import STRONGROOMD, WAIT_TIMEOUT_S, wait_for
 from harness.initialized import Initialized, run, stack as stack
 
 
-def test_a_cluster_is_restored_with_the_files_of_init(stack, tmp_path):  # noqa: F811
+def test_a_cluster_is_restored_with_the_files_of_init(stack, tmp_path):
     (tmp_path / "target").mkdir()
     cluster = Initialized(stack, f"--backup=file://{tmp_path}/target")
     cluster.start_all()
@@ -29,8 +29,16 @@ def test_a_cluster_is_restored_with_the_files_of_init(stack, tmp_path):  # noqa:
     early = subprocess.run([STRONGROOMD, "--config", config], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
     assert early.returncode == 1 and "its restore is not complete" in early.stderr
 
-    restored = run("backup", "restore", "--from", f"file://{tmp_path}/target", "--config", config,
-                   "--recovery-key", "r/operator/recovery.key")
+    restored = run(
+        "backup",
+        "restore",
+        "--from",
+        f"file://{tmp_path}/target",
+        "--config",
+        config,
+        "--recovery-key",
+        "r/operator/recovery.key",
+    )
     assert restored.returncode == 0, restored.stderr
     cluster.start(2)
     wait_for(lambda: "n1 has not claimed its reserved member slot" in cluster.root("status").stdout, "the finding")
@@ -39,6 +47,7 @@ def test_a_cluster_is_restored_with_the_files_of_init(stack, tmp_path):  # noqa:
     def zones_survivable():
         status = cluster.root("member", "list", "--json")
         return status.returncode == 0 and json.loads(status.stdout)["zones_survivable"]
+
     wait_for(lambda: zones_survivable() == 1, "three healthy voters")
     cluster.processes["n2"].kill()
     assert cluster.root("put", "bob", "aspirin").returncode == 0
@@ -58,8 +67,13 @@ def test_a_restore_in_the_standby_region_swaps_the_roles(tmp_path):
             node.start()
         cluster.wait_leader()
         cluster.strongroom("member", "wait", "s1")
-        wait_for(lambda: {name: member["role"] for name, member in cluster.members()["members"].items()} ==
-                 {"s1": "voter", "s2": "voter", "n1": "standby"}, "the swapped roles")
+        wait_for(
+            lambda: (
+                {name: member["role"] for name, member in cluster.members()["members"].items()}
+                == {"s1": "voter", "s2": "voter", "n1": "standby"}
+            ),
+            "the swapped roles",
+        )
         cluster.still_serves()
     finally:
         cluster.close()
@@ -73,8 +87,16 @@ def test_a_node_of_an_earlier_restore_does_not_start(tmp_path):
         deployment.wait_backed_up()
         deployment.end()
         for node in second, first:  # the later restore is current
-            cluster.strongroom("backup", "restore", "--from", deployment.url, "--config", node.config_path,
-                               "--recovery-key", deployment.key)
+            cluster.strongroom(
+                "backup",
+                "restore",
+                "--from",
+                deployment.url,
+                "--config",
+                node.config_path,
+                "--recovery-key",
+                deployment.key,
+            )
         first.start()
         cluster.wait_leader()
         for _ in range(2):
@@ -101,4 +123,7 @@ def test_reserved_slots_follow_a_switchover(tmp_path):
             cluster.strongroom("member", "wait", node.name)
             if node is s1:
                 cluster.strongroom("cluster", "switchover", "--region", "secondary")
-        assert {name for name, member in cluster.members()["members"].items() if member["role"] == "standby"} == {"n1", "n2"}
+        assert {name for name, member in cluster.members()["members"].items() if member["role"] == "standby"} == {
+            "n1",
+            "n2",
+        }

@@ -10,8 +10,17 @@ import pytest
 
 from harness.backup.access import back_up_changes, erase, hidden, hide, readable, run
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import (KEYLESS, LATER_BACKUPS, LOST_KEYS, SKIPPED_BACKUPS, STALE_KEYS, UNREACHABLE_TARGET,
-                                     accept_losses, digest_of, losses)
+from harness.backup.takeover import (
+    KEYLESS,
+    LATER_BACKUPS,
+    LOST_KEYS,
+    SKIPPED_BACKUPS,
+    STALE_KEYS,
+    UNREACHABLE_TARGET,
+    accept_losses,
+    digest_of,
+    losses,
+)
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN
@@ -130,9 +139,24 @@ def test_an_object_that_cannot_be_read_is_no_loss(site, pattern):
     new = site.spare()
     # Root could read the file anyway.
     limit = ["setpriv", "--bounding-set", "-dac_override,-dac_read_search"] if os.getuid() == 0 else []
-    failed = subprocess.run([*limit, STRONGROOM, "backup", "restore", "--from", site.url, "--recovery-key", site.key,
-                             "--config", new.nodes[0].config_path], capture_output=True, text=True,
-                            timeout=WAIT_TIMEOUT_S, check=False)
+    failed = subprocess.run(
+        [
+            *limit,
+            STRONGROOM,
+            "backup",
+            "restore",
+            "--from",
+            site.url,
+            "--recovery-key",
+            site.key,
+            "--config",
+            new.nodes[0].config_path,
+        ],
+        capture_output=True,
+        text=True,
+        timeout=WAIT_TIMEOUT_S,
+        check=False,
+    )
     assert failed.returncode == 1 and "Permission denied" in failed.stderr and not losses(failed), failed.stdout
     assert_unchanged(site, new)
 
@@ -170,9 +194,25 @@ def test_every_from_and_every_recovery_key_is_tried(site):
     new = site.spare()
     digest_of(site.restore_on(new, "--from", f"file://{site.path}/empty"), LOST_KEYS, KEYLESS)
     unrelated, _ = site.new_key("unrelated")
-    assert_restored(new.strongroom("backup", "restore", "--config", new.nodes[0].config_path, "--from", site.url,
-                                   "--from", f"file://{site.path}/empty", "--from", f"file://{site.path}/keys",
-                                   "--recovery-key", unrelated, "--recovery-key", site.key, check=False))
+    assert_restored(
+        new.strongroom(
+            "backup",
+            "restore",
+            "--config",
+            new.nodes[0].config_path,
+            "--from",
+            site.url,
+            "--from",
+            f"file://{site.path}/empty",
+            "--from",
+            f"file://{site.path}/keys",
+            "--recovery-key",
+            unrelated,
+            "--recovery-key",
+            site.key,
+            check=False,
+        )
+    )
     new.start()
     assert new.get("person/1/notes") == "a"
 

@@ -19,29 +19,48 @@ class RestoreTestCluster(BackupCluster):
     def __init__(self, path, **section):
         super().__init__(path, **section)
         public = path / "elsewhere.pub"
-        made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
-                              capture_output=True, text=True)
+        made = subprocess.run(
+            [STRONGROOM, "key", "generate", "recovery", "--out", public], check=True, capture_output=True, text=True
+        )
         self.private = path / "elsewhere.key"
         self.private.touch(mode=0o600)
-        self.private.write_text("".join(line + "\n" for line in made.stdout.splitlines()
-                                        if line.startswith("strongroom-recovery-private-")))
+        self.private.write_text(
+            "".join(line + "\n" for line in made.stdout.splitlines() if line.startswith("strongroom-recovery-private-"))
+        )
         self.section["recovery_keys"].append(public)
         self.work = path / "work"
         self.work.mkdir()
         self.configure()
 
     def run_test(self, *words, code=0):
-        done = subprocess.run([STRONGROOM, "backup", "test", "--from", f"file://{self.target}",
-                               "--recovery-key", self.private, "--work", self.work, *words],
-                              capture_output=True, text=True, timeout=LONG_TIMEOUT_S, check=False)
+        done = subprocess.run(
+            [
+                STRONGROOM,
+                "backup",
+                "test",
+                "--from",
+                f"file://{self.target}",
+                "--recovery-key",
+                self.private,
+                "--work",
+                self.work,
+                *words,
+            ],
+            capture_output=True,
+            text=True,
+            timeout=LONG_TIMEOUT_S,
+            check=False,
+        )
         assert done.returncode == code, done.stdout + done.stderr
         assert not list(self.work.iterdir())  # nothing is left behind
         return done
 
     def wait_tested(self):
         """Waits until the newest full backup has been tested, and returns it."""
-        return wait_for(lambda: (found := self.list()) and found[-1]["tested_ms"] and found[-1],
-                        "a restore test of the newest full backup")
+        return wait_for(
+            lambda: (found := self.list()) and found[-1]["tested_ms"] and found[-1],
+            "a restore test of the newest full backup",
+        )
 
     def target_status(self, node):
         return json.loads(self.page(node, "status"))["backup"]["targets"][0]
@@ -73,21 +92,31 @@ def make_cluster(tmp_path):
 def check_alerts(metrics):
     """Asserts that every metric and label value that deploy/alerts.yaml uses exists."""
     text = (ROOT / "deploy" / "alerts.yaml").read_text()
-    used = set(re.findall(r"(strongroom_\w+)(?:\{([^}]*)\})?", "\n".join(
-        re.findall(r"^ +expr: (.*)$", text, re.MULTILINE))))
+    used = set(
+        re.findall(r"(strongroom_\w+)(?:\{([^}]*)\})?", "\n".join(re.findall(r"^ +expr: (.*)$", text, re.MULTILINE)))
+    )
     assert len({name for name, _ in used}) > 5
     for name, labels in used:
         samples = re.findall(rf"^{name}(?:\{{(.*)\}})? ", metrics, re.MULTILINE)
         # These nodes have no standby, no issuer, and no identity near a limit, so those metrics have no sample.
-        is_declared = (name in ("strongroom_standby_lag_seconds", "strongroom_share_used_ratio",
-                                "strongroom_issuer_fetch_failing", "strongroom_issuer_keys",
-                                "strongroom_subjects_read_ratio") and f"# TYPE {name} " in metrics)
+        is_declared = (
+            name
+            in (
+                "strongroom_standby_lag_seconds",
+                "strongroom_share_used_ratio",
+                "strongroom_issuer_fetch_failing",
+                "strongroom_issuer_keys",
+                "strongroom_subjects_read_ratio",
+            )
+            and f"# TYPE {name} " in metrics
+        )
         assert samples or is_declared, f"no metric {name}"
         for label, how, values in re.findall(r'(\w+)(=~|!=|=)"([^"]*)"', labels):
             for value in values.split("|") if how == "=~" else [values]:
                 # These nodes have no revocation list.
-                assert value == "crl" or any(f'{label}="{value}"' in sample for sample in samples), \
+                assert value == "crl" or any(f'{label}="{value}"' in sample for sample in samples), (
                     f'{name}: no {label}="{value}"'
+                )
 
 
 def test_each_full_backup_is_tested_and_the_result_is_reported(make_cluster):
@@ -101,19 +130,25 @@ def test_each_full_backup_is_tested_and_the_result_is_reported(make_cluster):
     first = backups.wait_tested()
     assert first["test_passed"] and first["test_failure"] == ""
     assert len(list(backups.target.glob(f"*/restore-tests/{first['sequence']:010}.srp"))) == 1
-    assert f"restore test: full backup {first['sequence']} was restored 20" \
+    assert (
+        f"restore test: full backup {first['sequence']} was restored 20"
         in cluster.strongroom("backup", "status").stdout
+    )
     for node in cluster.nodes:  # the result is replicated, so every node reports it
-        wait_for(lambda node=node: backups.target_status(node)["restore_test"].get("sequence") == first["sequence"],
-                 "every node to report the result")
+        wait_for(
+            lambda node=node: backups.target_status(node)["restore_test"].get("sequence") == first["sequence"],
+            "every node to report the result",
+        )
         status = backups.target_status(node)
         assert status["restore_test"]["success"] and status["last_test_success_ms"] == first["tested_ms"]
         metrics = backups.page(node, "metrics")
         assert 'strongroom_restore_test_last_successful{target="far"} 1\n' in metrics
         assert 'strongroom_restore_test_failures_total{target="far",reason="bad"} 0\n' in metrics
         check_alerts(metrics)
-    wait_for(lambda: all(not (node.data_dir / "restore-test").exists() for node in cluster.nodes),
-             "the restored data to be removed")
+    wait_for(
+        lambda: all(not (node.data_dir / "restore-test").exists() for node in cluster.nodes),
+        "the restored data to be removed",
+    )
     cluster.strongroom("backup", "create")  # the next backup is tested too
     second = backups.wait_tested()
     assert second["test_passed"] and second["sequence"] > first["sequence"]
@@ -133,11 +168,12 @@ def test_a_flipped_bit_is_detected_and_reported(make_cluster):
         cluster.wait_ready()
     bad = backups.wait_tested()
     assert not bad["test_passed"] and "edited" in bad["test_failure"]
-    assert f"full backup {bad['sequence']} COULD NOT BE RESTORED" \
-        in cluster.strongroom("backup", "status").stdout
+    assert f"full backup {bad['sequence']} COULD NOT BE RESTORED" in cluster.strongroom("backup", "status").stdout
     node = cluster.nodes[0]
-    wait_for(lambda: 'strongroom_restore_test_last_successful{target="far"} 0\n'
-             in backups.page(node, "metrics"), "the metric to show the failure")
+    wait_for(
+        lambda: 'strongroom_restore_test_last_successful{target="far"} 0\n' in backups.page(node, "metrics"),
+        "the metric to show the failure",
+    )
     assert not backups.target_status(node)["restore_test"]["success"]
     report = Report(cluster, nodes=[node])
     report.expect("restores", "not met", f"The last restore test at far failed: {bad['test_failure']}")
@@ -160,6 +196,7 @@ def test_the_report_shows_a_later_failure_and_a_missing_tested_backup(make_clust
     def rescan_target():  # a node checks its target at startup, and only rarely afterward
         assert cluster.nodes[0].stop() == 0
         cluster.start()
+
     backups.run_test()
     rescan_target()
     assert backups.wait_tested()["test_passed"] and Report(cluster).sections["restores"]["result"] == "proved"
@@ -203,8 +240,9 @@ def test_backup_test_needs_only_the_recovery_key(make_cluster):
     backups.flip()
     failed = backups.run_test(code=1)
     assert "BACKUP CANNOT BE RESTORED: edited" in failed.stderr
-    bad = wait_for(lambda: not (found := backups.list()[-1])["test_passed"] and found,
-                   "the cluster to import the failure")
+    bad = wait_for(
+        lambda: not (found := backups.list()[-1])["test_passed"] and found, "the cluster to import the failure"
+    )
     assert "edited" in bad["test_failure"]
 
 
@@ -214,12 +252,17 @@ def test_a_test_that_cannot_run_records_no_result(make_cluster):
     backups.wait_full_backups(1)
     wrong_signer = backups.run_test("--signed-by", "SHA256:" + "0" * 64, code=1)
     assert "foreign" in wrong_signer.stderr
-    made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", backups.work / "other.pub"],
-                          check=True, capture_output=True, text=True)
+    made = subprocess.run(
+        [STRONGROOM, "key", "generate", "recovery", "--out", backups.work / "other.pub"],
+        check=True,
+        capture_output=True,
+        text=True,
+    )
     (backups.work / "other.pub").unlink()
     own = backups.private.read_text()
-    backups.private.write_text("".join(line + "\n" for line in made.stdout.splitlines()
-                                     if line.startswith("strongroom-recovery-private-")))
+    backups.private.write_text(
+        "".join(line + "\n" for line in made.stdout.splitlines() if line.startswith("strongroom-recovery-private-"))
+    )
     wrong = backups.run_test(code=1).stderr  # the key is wrong, not the backup
     assert "cannot decrypt it" in wrong and "CANNOT BE RESTORED" not in wrong
     backups.private.write_text(own)

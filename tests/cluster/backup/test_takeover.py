@@ -54,6 +54,7 @@ def wait_ignored(cluster):
 
 # ---- The old cluster ----
 
+
 def test_an_old_quorum_that_is_powered_on_accepts_no_write(site):
     site.run()
     site.first.kill()
@@ -99,7 +100,7 @@ def test_a_node_that_has_rejoined_leads_without_waiting_for_a_target(site):
     log_starts = {}
 
     def has_waited(node):
-        return GATE_EXPIRED in node.log()[log_starts[node]:]
+        return GATE_EXPIRED in node.log()[log_starts[node] :]
 
     def rejoins(node):
         """On a slow machine, the node can be elected, or its wait can expire, before it has followed a leader."""
@@ -108,8 +109,12 @@ def test_a_node_that_has_rejoined_leads_without_waiting_for_a_target(site):
         node.start()
         site.cluster.wait_ready()
         # The leader's report of the members' progress also shows a follower that the leader serves.
-        wait_for(lambda: all(member["up"] and member["caught_up"] for member in site.cluster.members([node])["members"].values()),
-                 f"{node.name} to have the leader's report")
+        wait_for(
+            lambda: all(
+                member["up"] and member["caught_up"] for member in site.cluster.members([node])["members"].values()
+            ),
+            f"{node.name} to have the leader's report",
+        )
         return not has_waited(node)
 
     site.run()
@@ -146,6 +151,7 @@ def test_without_backups_the_old_members_learn_of_a_recovery_from_the_new_one(si
 
 # ---- Takeovers that do not descend from each other ----
 
+
 def test_the_second_restore_of_a_backup_stops_the_first(site):
     site.run()
     lost = site.first.stored_cluster_id()
@@ -180,6 +186,7 @@ def test_a_restore_supersedes_a_later_promotion_that_has_not_seen_it(site):
 
 # ---- What stops nothing ----
 
+
 def test_a_key_that_the_policy_does_not_list_stops_nothing(site):
     site.first.takeover_keys = [site.new_key("safe")[1]]
     site.run()
@@ -196,7 +203,7 @@ def test_a_forged_announcement_raises_an_alert_and_stops_nothing(site):
     [genuine] = (site.target / "generations").iterdir()
     store = genuine.name.split("-")[0]
     shutil.copy(genuine, genuine.with_name(f"{store}-{2:016x}-{0:016x}-{7:016x}"))
-    genuine.with_name(f"{store}-{2 ** 52:016x}-{0:016x}-{8:016x}").write_text("not an announcement")
+    genuine.with_name(f"{store}-{2**52:016x}-{0:016x}-{8:016x}").write_text("not an announcement")
     wait_ignored(site.cluster)
     assert metric(site.first, "takeover_unverified") == 1
     site.cluster.put("bed/7", "taken")

@@ -78,7 +78,12 @@ def test_forged_heartbeats_do_not_block_two_keys_of_the_policy(site):
         spare = site.spare()
         rejected = site.restore_on(spare)
         assert rejected.returncode == 1 and f"revoke all other write access to file://{second}" in rejected.stderr
-        assert accept_losses(site.restore_on(spare, "--takeover-key", second_key), "is running", "no takeover key").returncode == 0
+        assert (
+            accept_losses(
+                site.restore_on(spare, "--takeover-key", second_key), "is running", "no takeover key"
+            ).returncode
+            == 0
+        )
     finally:
         stopping.set()
         forger.join()

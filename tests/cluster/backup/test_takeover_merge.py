@@ -15,8 +15,19 @@ from harness.auth.tls import connect
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import (CONFLICT, KEYLESS, LATER_BACKUPS, LOST_KEYS, SERVED_SINCE, STALE_KEYS, UNREADABLE_BACKUPS,
-                                     accept_losses, digest_of, losses, wait_announced)
+from harness.backup.takeover import (
+    CONFLICT,
+    KEYLESS,
+    LATER_BACKUPS,
+    LOST_KEYS,
+    SERVED_SINCE,
+    STALE_KEYS,
+    UNREADABLE_BACKUPS,
+    accept_losses,
+    digest_of,
+    losses,
+    wait_announced,
+)
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 from harness.command import cli_json, findings
@@ -53,6 +64,7 @@ def copy_disk(site):
 
 
 # ---- The source's own later changes ----
+
 
 def test_a_restore_from_the_older_of_two_targets_has_the_changes_at_the_other(site):
     site.add_target("second")
@@ -94,7 +106,12 @@ def test_a_recovery_from_a_stale_disk_has_the_changes_that_were_backed_up_later(
     cluster, node = site.cluster, site.first
     audited.configure([node])
     site.run()
-    run(cluster, "user add leaver --no-password", "user add stayer --no-password", *(f"put person/{i}/notes {NOTES}" for i in range(1, 6)))
+    run(
+        cluster,
+        "user add leaver --no-password",
+        "user add stayer --no-password",
+        *(f"put person/{i}/notes {NOTES}" for i in range(1, 6)),
+    )
     before = cluster.revision()
     hide(cluster, 3)
     hide(cluster, 4)
@@ -102,8 +119,13 @@ def test_a_recovery_from_a_stale_disk_has_the_changes_that_were_backed_up_later(
 
     hide(cluster, 1)
     erase(cluster, 2)
-    run(cluster, "pending cancel person/3/ --reason mistake", "hold place person/4/ --case claim --reason case", "user delete leaver",
-        "index create ward --keys person/*/notes --field $.ward")
+    run(
+        cluster,
+        "pending cancel person/3/ --reason mistake",
+        "hold place person/4/ --case claim --reason case",
+        "user delete leaver",
+        "index create ward --keys person/*/notes --field $.ward",
+    )
     cluster.pki.client("stolen")
     stolen = cluster.tls_context("stolen", alpn=())
     assert connect(stolen, node.client_port)
@@ -119,13 +141,23 @@ def test_a_recovery_from_a_stale_disk_has_the_changes_that_were_backed_up_later(
         assert (users(new), holds(new), hidden(new), new.get("bed/7")) == (["stayer"], ["person/4/"], [1], "free")
         assert readable(new) == readable(new, revision=before) == [3, 4, 5]
         assert NOTES not in new.strongroom("history", "person/2/notes", "--values", check=False).stdout
-        assert sorted(one["key"] for one in cli_json(new, "find", "ward", "east")) == [f"person/{i}/notes" for i in (3, 4, 5)]
+        assert sorted(one["key"] for one in cli_json(new, "find", "ward", "east")) == [
+            f"person/{i}/notes" for i in (3, 4, 5)
+        ]
         audited.verify(new)
 
     move(node, "recovered")  # the new configuration has no revocation list
     rejected = recover(cluster, node, [stale], "--takeover-key", site.key, "-o", "json")
-    assert [f"{LATER_BACKUPS}, up to revision {last}:" in loss for loss in losses(rejected) if CONFLICT not in loss] == [True]
-    assert merged(accept_losses(rejected, LATER_BACKUPS, CONFLICT)) == {"users": 1, "policy": 1, "holds": 1, "revocations": 1, "erasures": 5}
+    assert [
+        f"{LATER_BACKUPS}, up to revision {last}:" in loss for loss in losses(rejected) if CONFLICT not in loss
+    ] == [True]
+    assert merged(accept_losses(rejected, LATER_BACKUPS, CONFLICT)) == {
+        "users": 1,
+        "policy": 1,
+        "holds": 1,
+        "revocations": 1,
+        "erasures": 5,
+    }
     cluster.start()
     assert_has_the_changes(cluster)
     assert not connect(stolen, node.client_port)
@@ -163,7 +195,9 @@ def test_a_recovery_reads_the_target_that_a_later_policy_names(site):
     run(site.cluster, "user add leaver --no-password")
     stale = copy_disk(site)
     (site.path / "second").mkdir()
-    site.cluster.apply_policy({"backup.targets": [*site.first.backup["targets"], {"name": "second", "url": f"file://{site.path}/second"}]})
+    site.cluster.apply_policy(
+        {"backup.targets": [*site.first.backup["targets"], {"name": "second", "url": f"file://{site.path}/second"}]}
+    )
     wait_for(lambda: any(site.path.glob("second/*/full/*.srm")), "a backup at the second target")
     back_up_changes(site.cluster)
     with unreachable(site.target):
@@ -174,7 +208,9 @@ def test_a_recovery_reads_the_target_that_a_later_policy_names(site):
     with unreachable(site.path / "second"):
         (site.path / "second").mkdir()  # a mount point without its file system
         rejected = recover(site.cluster, site.first, [stale], "--takeover-key", site.key)
-        assert any("second has nothing of this store" in loss for loss in losses(rejected)), rejected.stdout + rejected.stderr
+        assert any("second has nothing of this store" in loss for loss in losses(rejected)), (
+            rejected.stdout + rejected.stderr
+        )
         shutil.rmtree(site.path / "second")
     rejected = recover(site.cluster, site.first, [stale], "--takeover-key", site.key)
     assert accept_losses(rejected, LATER_BACKUPS).returncode == 0
@@ -190,12 +226,16 @@ def test_a_recovery_keeps_the_time_without_authentication_in_the_report(site):
     back_up_changes(site.cluster)
     site.first.kill()
     move(site.first, "recovered")
-    assert accept_losses(recover(site.cluster, site.first, [stale], "--takeover-key", site.key), LATER_BACKUPS).returncode == 0
+    assert (
+        accept_losses(recover(site.cluster, site.first, [stale], "--takeover-key", site.key), LATER_BACKUPS).returncode
+        == 0
+    )
     site.cluster.start()
     Report(site.cluster).expect("access", "not met", "Authentication was disabled")
 
 
 # ---- Later clusters ----
+
 
 def test_a_restore_of_a_predecessor_has_the_changes_of_a_restored_successor(site):
     site.run()
@@ -207,7 +247,13 @@ def test_a_restore_of_a_predecessor_has_the_changes_of_a_restored_successor(site
     second.pki.client("root")
     hide(second, 2)
     erase(second, 3)
-    run(second, "hold place person/1/ --case claim --reason case", "user delete leaver", "user add joiner --no-password", "put bed/7 taken")
+    run(
+        second,
+        "hold place person/1/ --case claim --reason case",
+        "user delete leaver",
+        "user add joiner --no-password",
+        "put bed/7 taken",
+    )
     site.back_up(second)
     second.nodes[0].kill()
 
@@ -286,7 +332,10 @@ def test_a_restore_repeats_a_second_erasure_that_the_keys_lack(site):
     point = cluster.revision()
     node.kill()
     third = restore_with_keys_of_successor(site, lagging, original, point)
-    assert ["2151" in third.strongroom("retention", "show", f"person/{i}/", check=False).stdout for i in (1, 2)] == [False, True]
+    assert ["2151" in third.strongroom("retention", "show", f"person/{i}/", check=False).stdout for i in (1, 2)] == [
+        False,
+        True,
+    ]
 
 
 def test_a_restore_without_the_backups_of_a_successor_keeps_the_keys_of_people_who_return_later(site):
@@ -298,7 +347,12 @@ def test_a_restore_without_the_backups_of_a_successor_keeps_the_keys_of_people_w
     back_up_changes(cluster)
     earlier, original = cluster.revision(), site.first.stored_cluster_id()
     erase(cluster, 2)
-    run(cluster, "put person/1/notes returned", "put person/2/notes returned", "retention set person/2/ --until 2151-03-14 --reason child")
+    run(
+        cluster,
+        "put person/1/notes returned",
+        "put person/2/notes returned",
+        "retention set person/2/ --until 2151-03-14 --reason child",
+    )
     back_up_changes(cluster)
     later = cluster.revision()
     site.first.kill()
@@ -311,7 +365,9 @@ def test_a_restore_without_the_backups_of_a_successor_keeps_the_keys_of_people_w
 
     def restore(point):
         new = site.spare()
-        done = accept_losses(site.restore_on(new, "--cluster", original, "--at", str(point)), SERVED_SINCE, UNREADABLE_BACKUPS)
+        done = accept_losses(
+            site.restore_on(new, "--cluster", original, "--at", str(point)), SERVED_SINCE, UNREADABLE_BACKUPS
+        )
         assert done.returncode == 0, done.stdout + done.stderr
         new.start()
         return new, done.stderr
@@ -349,7 +405,12 @@ def test_a_restore_without_subject_keys_marks_the_date_of_the_remaining_records_
     site.run()
     site.cluster.put("person/1/notes", "older than its pattern")
     site.cluster.apply_policy({"erasure.subjects": ["staff/*/", PATTERN]})
-    run(site.cluster, "put person/1/letter new", "retention set person/1/ --until 2151-03-14 --reason child", "backup create")
+    run(
+        site.cluster,
+        "put person/1/letter new",
+        "retention set person/1/ --until 2151-03-14 --reason child",
+        "backup create",
+    )
     back_up_changes(site.cluster)
     site.first.kill()
     shutil.rmtree(site.target / "subjects")
@@ -406,7 +467,9 @@ def test_overlapping_patterns_of_two_histories_are_a_loss(site):
 
     move(site.first, "recovered")
     rejected = recover(site.cluster, site.first, [stale], "--takeover-key", site.key)
-    assert any("the subject pattern staff/*/*/, which overlaps staff/*/" in loss for loss in losses(rejected)), rejected.stdout
+    assert any("the subject pattern staff/*/*/, which overlaps staff/*/" in loss for loss in losses(rejected)), (
+        rejected.stdout
+    )
     assert accept_losses(rejected, "which overlaps", SERVED_SINCE, LATER_BACKUPS).returncode == 0
     site.cluster.start()
     site.cluster.put("staff/1/pay/b", "2")
@@ -417,7 +480,9 @@ def assert_adds_no_user(site, untrusted, *other_losses):
     """Restores the first cluster, although the target has backups of the cluster with the ID untrusted."""
     new = site.spare()
     rejected = site.restore_on(new, "--cluster", site.first.stored_cluster_id())
-    assert any(f"has backups of cluster {untrusted} {UNREADABLE_BACKUPS}" in loss for loss in losses(rejected)), rejected.stdout
+    assert any(f"has backups of cluster {untrusted} {UNREADABLE_BACKUPS}" in loss for loss in losses(rejected)), (
+        rejected.stdout
+    )
     assert "nothing shows that their signer" in rejected.stdout
     done = accept_losses(rejected, UNREADABLE_BACKUPS, *other_losses)
     assert done.returncode == 0 and "merged" not in done.stdout, done.stdout + done.stderr
@@ -456,7 +521,9 @@ def test_a_successor_that_no_takeover_key_has_signed_adds_no_user(site):
     back_up_changes(second)
     second.nodes[0].kill()
     site.key = listed_key
-    assert_adds_no_user(site, second.nodes[0].stored_cluster_id(), SERVED_SINCE, "which no known takeover key has signed")
+    assert_adds_no_user(
+        site, second.nodes[0].stored_cluster_id(), SERVED_SINCE, "which no known takeover key has signed"
+    )
 
 
 def test_a_recovery_has_later_revocations_and_reinstatements_of_identities(site):
@@ -466,14 +533,23 @@ def test_a_recovery_has_later_revocations_and_reinstatements_of_identities(site)
     run(cluster, "identity revoke returner", "identity revoke waiter")
     stale = copy_disk(site)
     [request] = cli_json(cluster, "identity", "reinstate", "returner")
-    run(cluster, f"pending confirm {request['pending_id']}", "identity revoke leaver", "identity reinstate waiter", client="root")
+    run(
+        cluster,
+        f"pending confirm {request['pending_id']}",
+        "identity revoke leaver",
+        "identity reinstate waiter",
+        client="root",
+    )
     cluster.put("bed/7", "taken")
     site.back_up(cluster)
     node.kill()
     move(node, "recovered")
     accept_losses(recover(cluster, node, [stale], "--takeover-key", site.key, "-o", "json"), LATER_BACKUPS, CONFLICT)
     cluster.start()
-    assert {row["identity"]: row["by"] for row in cli_json(cluster, "identity", "list")} == {"waiter": "app", "leaver": "root"}
+    assert {row["identity"]: row["by"] for row in cli_json(cluster, "identity", "list")} == {
+        "waiter": "app",
+        "leaver": "root",
+    }
     assert [action["identity"] for action in cli_json(cluster, "pending", "list")] == ["waiter"]
     assert not connect(cluster.tls_context("leaver", alpn=()), node.client_port)
 
@@ -493,4 +569,6 @@ def test_a_restore_names_the_subjects_and_the_author_of_merged_dates(site):
     new.start()
     found = [audited.search(new, "--operation", "restore.merge", "--key", f"person/{i}/notes") for i in (1, 2, 3)]
     assert (counts, [len(entries) for entries in found]) == ({"dates": 2}, [1, 0, 1])
-    assert "sets=retain_until" in found[0][0]["detail"] and "root" in found[0][0]["detail"] and "2151-03" not in str(found)
+    assert (
+        "sets=retain_until" in found[0][0]["detail"] and "root" in found[0][0]["detail"] and "2151-03" not in str(found)
+    )

@@ -38,7 +38,15 @@ from harness.backup.recover import RecoverySource, backdate, recover
 from harness.backup.remainders import wait_inherited, wait_remainder
 from harness.backup.restore import time_between_writes
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import KEYLESS, LOST_KEYS, SERVED_SINCE, UNREADABLE_BACKUPS, accept_losses, digest_of, losses
+from harness.backup.takeover import (
+    KEYLESS,
+    LOST_KEYS,
+    SERVED_SINCE,
+    UNREADABLE_BACKUPS,
+    accept_losses,
+    digest_of,
+    losses,
+)
 from harness.backup.witnesses import wait_witnessed
 from harness.cluster import wait_for
 from harness.command import cli_json
@@ -73,8 +81,12 @@ def test_dropping_an_offline_target_ends_the_wait_for_it(site):
     site.back_up(cluster)
     with unreachable(second):
         erase(cluster, 1)
-        wait_for(lambda: any("until the target second has the erasure" in holder.error for holder in status(site.first).holders),
-                 "the reason for keeping the key")
+        wait_for(
+            lambda: any(
+                "until the target second has the erasure" in holder.error for holder in status(site.first).holders
+            ),
+            "the reason for keeping the key",
+        )
         assert has_key()
         cluster.apply_policy({"backup.targets": site.first.backup["targets"][:1]})
         wait_witnessed(cluster)
@@ -113,8 +125,18 @@ def test_a_restore_to_before_an_attack_undoes_its_writes_but_not_its_changes_of_
     weakened.write_text(json.dumps(wanted))
     before = time_between_writes()
 
-    run(cluster, "put person/1/notes ransom", "del bed/7", "erase person/2/ --reason ransom --yes", "user delete nurse",
-        "user add intruder --no-password", f"policy apply {weakened}", "key rotate backup", "backup create", **thief)
+    run(
+        cluster,
+        "put person/1/notes ransom",
+        "del bed/7",
+        "erase person/2/ --reason ransom --yes",
+        "user delete nurse",
+        "user add intruder --no-password",
+        f"policy apply {weakened}",
+        "key rotate backup",
+        "backup create",
+        **thief,
+    )
     cluster.etcdctl("compact", str(cluster.revision()), "--physical")
     assert sorted(action["kind"] for action in cli_json(cluster, "pending", "list")) == ["erasure", "policy"]
     stolen = cluster.tls_context("root", alpn=())
@@ -212,7 +234,13 @@ def test_a_takeover_key_that_the_policy_has_dropped_stops_nothing(site):
 def test_an_old_disk_revives_nothing_after_the_backups_of_the_changes_are_gone(site):
     """The recovery also has another CA than the clusters that it stops."""
     site.run()
-    run(site.cluster, "user add leaver --no-password", "user add stayer --no-password", "put person/1/notes a", "put person/2/notes b")
+    run(
+        site.cluster,
+        "user add leaver --no-password",
+        "user add stayer --no-password",
+        "put person/1/notes a",
+        "put person/2/notes b",
+    )
     assert site.first.stop() == 0
     old, disk = site.first.stored_cluster_id(), RecoverySource(site.first)
     disk.data_dir = shutil.copytree(site.first.data_dir, site.path / "old-disk")

@@ -22,7 +22,10 @@ def test_a_former_target_is_restored_only_on_request(tmp_path):
     def use_targets(**urls):
         def is_backed_up():
             created = cluster.strongroom("backup", "create", check=False)
-            return created.returncode == 0 and {name for name in ("far", "new") if f"{name}: " in created.stdout} == set(urls)
+            return created.returncode == 0 and {
+                name for name in ("far", "new") if f"{name}: " in created.stdout
+            } == set(urls)
+
         cluster.apply_policy({"backup.targets": [{"name": name, "url": url} for name, url in urls.items()]})
         wait_for(is_backed_up, f"a backup to exactly {list(urls)}")
 
@@ -39,8 +42,17 @@ def test_a_former_target_is_restored_only_on_request(tmp_path):
 
     def restore(*options):
         shutil.rmtree(node.data_dir, ignore_errors=True)
-        return cluster.strongroom("backup", "restore", "--config", node.config_path, "--recovery-key", deployment.key,
-                                  "--json", *options, check=False)
+        return cluster.strongroom(
+            "backup",
+            "restore",
+            "--config",
+            node.config_path,
+            "--recovery-key",
+            deployment.key,
+            "--json",
+            *options,
+            check=False,
+        )
 
     def restored_revision(result):
         assert result.returncode == 0, result.stderr

@@ -76,8 +76,14 @@ def test_a_discard_and_the_changes_of_indexes_wait_for_the_witnesses(site):
     back_up_changes(cluster)
     wait_remainder(cluster, old)
     with unreachable(site.target):
-        unwitnessed(cluster, f"backup discard {old}", "index create nhs --keys staff/* --field $.nhs --unique --allow-empty", "index drop nhs",
-                    "index create ward --keys staff/* --field $.ward --allow-empty --no-wait", "index drop ward")
+        unwitnessed(
+            cluster,
+            f"backup discard {old}",
+            "index create nhs --keys staff/* --field $.nhs --unique --allow-empty",
+            "index drop nhs",
+            "index create ward --keys staff/* --field $.ward --allow-empty --no-wait",
+            "index drop ward",
+        )
     assert len(cli_json(cluster, "pending", "list")) == 2
 
 
@@ -153,6 +159,7 @@ def test_an_idle_cluster_with_a_pending_action_uploads_no_backup(site):
             return True
         stored = latest
         return False
+
     wait_for(has_advanced, "the grace period to advance")
     for _ in range(4):  # several intervals of incremental backups
         known = listing(site.target / "heartbeats").keys()

@@ -20,8 +20,14 @@ from harness.clients.web import Web
 from harness.cluster import Cluster, wait_for
 from harness.command import Command, cli_json
 from harness.encryption.rotation import wait_destroyed
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import erase, records, restore_new_cluster, start_with_subjects, wait_complete
+from harness.erasure.cluster import (
+    deployment as deployment,
+    erase,
+    records,
+    restore_new_cluster,
+    start_with_subjects,
+    wait_complete,
+)
 from harness.faults.clock import DAY_S
 from harness.faults.inject import give_clocks, set_clock
 
@@ -30,7 +36,9 @@ DATA = random.Random(1).randbytes(MIB) + b"compressible" * 100_000
 
 
 def digest(data):
-    return hashlib.sha256(b"".join(hashlib.sha256(data[at:at + MIB]).digest() for at in range(0, len(data), MIB))).hexdigest()
+    return hashlib.sha256(
+        b"".join(hashlib.sha256(data[at : at + MIB]).digest() for at in range(0, len(data), MIB))
+    ).hexdigest()
 
 
 def descriptor(data):
@@ -52,8 +60,14 @@ def test_http(web):
     path, size, tag = f"blobs/a/b%00?revision={first}", len(DATA), f'"{len(DATA)}-{digest(DATA)}"'
     status, body, headers = web.send("HEAD", path)
     assert (status, body, headers["etag"], headers["content-length"]) == (200, b"", tag, str(size))
-    for text, start, end in (("0-0", 0, 1), (f"{MIB - 1}-{MIB}", MIB - 1, MIB + 1), ("-7", size - 7, size), ("5-", 5, size),
-                             ("5-" + "9" * 30, 5, size), ("-" + "9" * 30, 0, size)):
+    for text, start, end in (
+        ("0-0", 0, 1),
+        (f"{MIB - 1}-{MIB}", MIB - 1, MIB + 1),
+        ("-7", size - 7, size),
+        ("5-", 5, size),
+        ("5-" + "9" * 30, 5, size),
+        ("-" + "9" * 30, 0, size),
+    ):
         status, body, headers = web.send("GET", path, None, {"Range": "bytes=" + text, "If-Range": tag})
         assert (status, headers["content-range"], body) == (206, f"bytes {start}-{end - 1}/{size}", DATA[start:end])
     for text, status in ((f"{size}-", 416), ("-0", 416), ("2-1", 200), ("0-1,3-4", 200), ("", 200), ("-", 200)):
@@ -65,8 +79,18 @@ def test_http(web):
         assert web.send("GET", path, None, {name: "pages.example"})[0] == 403
 
     pki = web.node.cluster.pki
-    curl = ["curl", "-sSf", "--http2", "--cacert", pki.path("ca.crt"), "--cert", pki.path("app.crt"), "--key", pki.path("app.key"),
-            web.node.endpoint + "/v3/blobs/h2"]
+    curl = [
+        "curl",
+        "-sSf",
+        "--http2",
+        "--cacert",
+        pki.path("ca.crt"),
+        "--cert",
+        pki.path("app.crt"),
+        "--key",
+        pki.path("app.key"),
+        web.node.endpoint + "/v3/blobs/h2",
+    ]
     subprocess.run([*curl, "-T-"], input=DATA, check=True)
     assert subprocess.run([*curl, "-T-", "-H", "Content-Length: 9"], input=b"short", check=False).returncode != 0
     assert subprocess.check_output(curl) == DATA
@@ -175,7 +199,11 @@ def test_a_blob_keeps_its_media_type(one_node):
     command("del", "c")
     assert "media type" in command.fails(1, "import", "-", stdin=exported.replace(b"image/", b""))
     command("import", "-", stdin=exported)
-    assert command.json("blob", "get", "c", "--info")[0]["media_type"] == web.blob("read", key=b"c")["media_type"] == "image/png"
+    assert (
+        command.json("blob", "get", "c", "--info")[0]["media_type"]
+        == web.blob("read", key=b"c")["media_type"]
+        == "image/png"
+    )
     assert command("get", "c") == descriptor(b"x") + b" type=image/png"
 
 
@@ -189,7 +217,11 @@ def test_http_delete(one_node):
         web.send("PUT", "blobs/person/1/a", b"x", headers)
         for other in f"1-{number - 1:064x}", f"1-{number + 1:064x}", f"1-{number // 16:063x}", f"11-{number:064x}":
             assert delete({"If-Match": f'"{other}"'}) == 412
-        assert [delete({"If-Match": "x"}), delete(query="?revision=2"), delete({"Origin": "pages.example"})] == [400, 400, 403]
+        assert [delete({"If-Match": "x"}), delete(query="?revision=2"), delete({"Origin": "pages.example"})] == [
+            400,
+            400,
+            403,
+        ]
         assert web.get("person/1/a") == b"x"
         assert delete({"If-Match": f'"1-{number:064x}"'}) == 200
         assert [web.get("person/1/a"), delete(), delete({"If-Match": "*"})] == [404, 404, 412]
@@ -216,20 +248,32 @@ def test_a_blob_is_one_record_that_cannot_be_forged(web):
     web.call("kv/put", key=b"\xff\xff\xff")
     for value in (descriptor(DATA), descriptor(DATA) + bytes(100_000)):
         web.call("kv/put", "descriptor", key=b"b", value=value)
-        web.call("kv/txn", "descriptor", success=[{"request_txn": {"success": [{"request_put": {"key": b"b", "value": value}}]}}])
+        web.call(
+            "kv/txn",
+            "descriptor",
+            success=[{"request_txn": {"success": [{"request_put": {"key": b"b", "value": value}}]}}],
+        )
         web.call("kv/put", "value is provided", key=b"a", value=value, ignore_value=True)
         web.call("kv/put", "needs either", key=b"b", value=value, blob={"copy": b"a"})
     web.call("kv/put", "needs either", key=b"b", blob={"id": bytes(16), "revision": revision})
     web.call("kv/put", "needs either", key=b"a", blob={"copy": b"a"}, ignore_value=True)
     assert records(web.node) == {b"a": descriptor(DATA), b"\xff\xff\xff": b""}
     assert web.call("kv/range", count_only=True, **everything)["count"] == "2"
-    assert web.call("kv/txn", compare=[{"target": "MOD", "result": "GREATER", "mod_revision": revision - 1, **everything},
-                                       {"target": "VALUE", "key": b"a", "value": descriptor(DATA)}])["succeeded"]
+    assert web.call(
+        "kv/txn",
+        compare=[
+            {"target": "MOD", "result": "GREATER", "mod_revision": revision - 1, **everything},
+            {"target": "VALUE", "key": b"a", "value": descriptor(DATA)},
+        ],
+    )["succeeded"]
     assert web.call("kv/deleterange", **everything)["deleted"] == "2"
     assert len(web.call("strongroom/history/list", **everything)["versions"]) == 4
     with web.connect() as connection:
-        connection.request("POST", "/v3/watch", json.dumps(
-            {"create_request": {"key": "AA==", "range_end": "AA==", "start_revision": 1, "prev_kv": True}}))
+        connection.request(
+            "POST",
+            "/v3/watch",
+            json.dumps({"create_request": {"key": "AA==", "range_end": "AA==", "start_revision": 1, "prev_kv": True}}),
+        )
         events = next(filter(None, (json.loads(line)["result"].get("events") for line in connection.getresponse())))
     assert len(events) == 4 and events[2]["prev_kv"] == events[0]["kv"]
     assert base64.b64decode(events[0]["kv"]["value"]) == descriptor(DATA)
@@ -258,15 +302,27 @@ def test_uploads_are_checked_authorized_and_audited(web):
         caller.blob("write", "another user or key", key=other, upload=upload, offset=2 * MIB, data=b"y")
         caller.call("kv/put", "another user or key", key=other, blob=source)
         caller.blob("abort", key=other, upload=upload)
-    first, again = (writer.call("kv/put", None, {"strongroom-request-id": "1" * 32}, key=key, blob=source) for _ in range(2))
+    first, again = (
+        writer.call("kv/put", None, {"strongroom-request-id": "1" * 32}, key=key, blob=source) for _ in range(2)
+    )
     writer.blob("write", "is closed", key=key, upload=upload, offset=2 * MIB, data=b"y")
     assert first == again and reader.get("care/a") == DATA[:MIB] + b"z"
-    assert reader.get("secret") == reader.send("PUT", "blobs/care/a", DATA)[0] == reader.send("DELETE", "blobs/care/a")[0] == 403
+    assert (
+        reader.get("secret")
+        == reader.send("PUT", "blobs/care/a", DATA)[0]
+        == reader.send("DELETE", "blobs/care/a")[0]
+        == 403
+    )
     writer.call("kv/put", "permission denied", key=key, blob={"copy": b"secret"})
-    writer.call("kv/txn", success=[{"request_put": {"key": b"care/b", "blob": {"copy": key}}}],
-                failure=[{"request_put": {"key": b"care/b", "blob": {"copy": b"care/none"}}}])
+    writer.call(
+        "kv/txn",
+        success=[{"request_put": {"key": b"care/b", "blob": {"copy": key}}}],
+        failure=[{"request_put": {"key": b"care/b", "blob": {"copy": b"care/none"}}}],
+    )
     assert {(entry["user"], entry["operation"]) for entry in search(cluster, "--key", "care/a", "--reads")} == {
-        ("reader", "blob.read"), ("writer", "txn")}
+        ("reader", "blob.read"),
+        ("writer", "txn"),
+    }
 
 
 def test_a_blob_has_no_index_entry(web):
@@ -306,7 +362,10 @@ def test_space_returns(web):
         connection.request("PUT", "/v3/blobs/d", data, {"Content-Length": str(len(data) + 1)})
         wait_for(lambda: cluster.revision() == before + 5, "four chunks")
     upload = web.blob("create", key=b"e", ttl=1)["upload"]
-    wait_for(lambda: "expired" in web.call("kv/put", "upload", key=b"e", blob={"upload": upload, "size": 1})["message"], "the expiry")
+    wait_for(
+        lambda: "expired" in web.call("kv/put", "upload", key=b"e", blob={"upload": upload, "size": 1})["message"],
+        "the expiry",
+    )
 
     def used():
         return int(web.call("maintenance/status")["dbSizeInUse"])
@@ -323,7 +382,10 @@ def test_uploads_last_while_the_leaders_clock_is_ahead(one_node):
     set_clock(web.node, DAY_S)
     wait_for(lambda: metric(web.node, "clock_jumped") == 1, "the jump")
     long, short = (web.blob("create", key=b"a", ttl=ttl)["upload"] for ttl in (600, 1))
-    wait_for(lambda: "expired" in web.call("kv/put", "upload", key=b"a", blob={"upload": short, "size": 1})["message"], "the expiry")
+    wait_for(
+        lambda: "expired" in web.call("kv/put", "upload", key=b"a", blob={"upload": short, "size": 1})["message"],
+        "the expiry",
+    )
     web.blob("write", key=b"a", upload=long, data=b"x")
 
 
@@ -350,7 +412,9 @@ def test_the_end_of_a_retention_deletes_chunks_without_a_new_compaction(web):
     web.compact()
     collected = wait_for(lambda: search(cluster, "--operation", "blob.collect"), "the inbox's chunk to be deleted")
     cluster.apply_policy({"storage.retention": None})
-    wait_for(lambda: len(search(cluster, "--operation", "blob.collect")) > len(collected), "the other chunk to be deleted")
+    wait_for(
+        lambda: len(search(cluster, "--operation", "blob.collect")) > len(collected), "the other chunk to be deleted"
+    )
 
 
 def test_an_upload_survives_the_loss_of_the_leader(tmp_path):

@@ -74,13 +74,23 @@ def test_each_option_is_completed():
     assert candidates("role", "grant-permission", "carer", "") == {"read", "write", "readwrite", "erase"}
 
 
-@pytest.mark.parametrize("line, error", [
-    ("erase due/", "strongroom erase: specify SUBJECT"), ("erase -- due", "strongroom erase: specify SUBJECT"),
-    ("erase person/1/ status", "too many arguments"), ("erase due person/1/ --reason x", "too many arguments"),
-    ("erase due --reason x --yes", "both --all and --reason"), ("erase due --all", "both --all and --reason"),
-    ("erase wiped 1f", "missing option: --reason"), ("erase wiped person/1/ --reason x", "former key holder"),
-    ("pending confirm --reason x", "specify the number"), ("pending cancel person/1/ --from list --reason x", "specify the number"),
-    ("pending confirm 3 --from list", "only for erasures"), ("pending cancel 3 --wait 0", "only for erasures")])
+@pytest.mark.parametrize(
+    "line, error",
+    [
+        ("erase due/", "strongroom erase: specify SUBJECT"),
+        ("erase -- due", "strongroom erase: specify SUBJECT"),
+        ("erase person/1/ status", "too many arguments"),
+        ("erase due person/1/ --reason x", "too many arguments"),
+        ("erase due --reason x --yes", "both --all and --reason"),
+        ("erase due --all", "both --all and --reason"),
+        ("erase wiped 1f", "missing option: --reason"),
+        ("erase wiped person/1/ --reason x", "former key holder"),
+        ("pending confirm --reason x", "specify the number"),
+        ("pending cancel person/1/ --from list --reason x", "specify the number"),
+        ("pending confirm 3 --from list", "only for erasures"),
+        ("pending cancel 3 --wait 0", "only for erasures"),
+    ],
+)
 def test_subjects_commands_and_numbers_are_not_confused(line, error):
     result = subprocess.run([STRONGROOM, *line.split()], capture_output=True, text=True, check=False)
     assert result.returncode == 2 and error in result.stderr, result.stderr
@@ -94,22 +104,39 @@ def test_each_option_that_the_code_reads_is_defined():
     assert "--config" in read and read <= defined
 
 
-TYPED = [("cluster move-l", "move-leader"), ("lease --endpoints a:1 kee", "keep-alive"), ("get a --rev", "--revision"),
-         ("status -o j", "json"), ("status --output=j", "--output=json"), ("profile use s", "staging"),
-         ("put a --file pro", "profiles"), ("import pro", "profiles")]
+TYPED = [
+    ("cluster move-l", "move-leader"),
+    ("lease --endpoints a:1 kee", "keep-alive"),
+    ("get a --rev", "--revision"),
+    ("status -o j", "json"),
+    ("status --output=j", "--output=json"),
+    ("profile use s", "staging"),
+    ("put a --file pro", "profiles"),
+    ("import pro", "profiles"),
+]
 
 
 @pytest.fixture
 def env(prefix, tmp_path):
     (tmp_path / "profiles").write_text('{"profiles": {"staging": {}}}')
-    return {"PATH": f"{prefix}/bin:{os.environ['PATH']}", "HOME": tmp_path, "TERM": "xterm", "PS1": "ready> ",
-            "STRONGROOM_PROFILES": tmp_path / "profiles", "XDG_DATA_DIRS": prefix / "share"}
+    return {
+        "PATH": f"{prefix}/bin:{os.environ['PATH']}",
+        "HOME": tmp_path,
+        "TERM": "xterm",
+        "PS1": "ready> ",
+        "STRONGROOM_PROFILES": tmp_path / "profiles",
+        "XDG_DATA_DIRS": prefix / "share",
+    }
 
 
-@pytest.mark.parametrize("shell, setup", [
-    (["bash", "--norc"], ". $XDG_DATA_DIRS/bash-completion/completions/strongroom"),
-    (["zsh", "-f"], "fpath+=$XDG_DATA_DIRS/zsh/site-functions; autoload compinit; compinit -uD; bindkey -e"),
-], ids=["bash", "zsh"])
+@pytest.mark.parametrize(
+    "shell, setup",
+    [
+        (["bash", "--norc"], ". $XDG_DATA_DIRS/bash-completion/completions/strongroom"),
+        (["zsh", "-f"], "fpath+=$XDG_DATA_DIRS/zsh/site-functions; autoload compinit; compinit -uD; bindkey -e"),
+    ],
+    ids=["bash", "zsh"],
+)
 def test_tab_completion(env, tmp_path, shell, setup):
     with Terminal(shell, env, tmp_path) as terminal:
         terminal.expect("ready> ")

@@ -8,14 +8,25 @@ from harness import messages
 from harness.auth.declared import DECLARED
 
 # The names of the request and the response, by the path of their method.
-TYPES = {method.path: tuple("." + messages.BY_C_NAME[name].DESCRIPTOR.full_name for name in (method.request, method.response))
-         for method in DECLARED}
+TYPES = {
+    method.path: tuple(
+        "." + messages.BY_C_NAME[name].DESCRIPTOR.full_name for name in (method.request, method.response)
+    )
+    for method in DECLARED
+}
 
 
 def signatures(services):
-    return {f"/{package}.{service.name}/{method.name}":
-            (method.input_type, method.output_type, method.client_streaming, method.server_streaming)
-            for package, service in services for method in service.method}
+    return {
+        f"/{package}.{service.name}/{method.name}": (
+            method.input_type,
+            method.output_type,
+            method.client_streaming,
+            method.server_streaming,
+        )
+        for package, service in services
+        for method in service.method
+    }
 
 
 def test_the_methods_are_those_of_the_proto_files():

@@ -31,8 +31,14 @@ def grpc_error(cluster, path, packed, metadata=()):
 
 def json_info(cluster, method, path, body, headers=()):
     """Returns the ErrorInfo in the last line of the response, in the form of info_of."""
-    with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", cluster.nodes[0].client_port, timeout=WAIT_TIMEOUT_S,
-                                                        context=cluster.tls_context(alpn=("http/1.1",)))) as connection:
+    with contextlib.closing(
+        http.client.HTTPSConnection(
+            "127.0.0.1",
+            cluster.nodes[0].client_port,
+            timeout=WAIT_TIMEOUT_S,
+            context=cluster.tls_context(alpn=("http/1.1",)),
+        )
+    ) as connection:
         connection.request(method, path, body, dict(headers))
         error = json.loads(connection.getresponse().read().splitlines()[-1])
     (info,) = error.get("details") or error["error"]["details"]
@@ -48,11 +54,13 @@ def test_etcds_errors_have_details_in_grpc_only_in_strict_mode(shared):
 
 
 def test_errors_of_the_transport_and_of_locks_have_reasons(shared):
-    for reason, *call in [("METHOD_NOT_FOUND", "/no.Such/Method", b""),
-                          ("REQUEST_MALFORMED", PUT, b"\xff"),
-                          ("MESSAGE_TOO_LARGE", PUT, bytes(3 << 20)),
-                          ("METADATA_INVALID", PUT, b"", [("strongroom-strict", "yes")]),
-                          ("ELECTION_NO_LEADER", "/v3electionpb.Election/Leader", m.LeaderRequest(name=b"vacant").SerializeToString())]:
+    for reason, *call in [
+        ("METHOD_NOT_FOUND", "/no.Such/Method", b""),
+        ("REQUEST_MALFORMED", PUT, b"\xff"),
+        ("MESSAGE_TOO_LARGE", PUT, bytes(3 << 20)),
+        ("METADATA_INVALID", PUT, b"", [("strongroom-strict", "yes")]),
+        ("ELECTION_NO_LEADER", "/v3electionpb.Election/Leader", m.LeaderRequest(name=b"vacant").SerializeToString()),
+    ]:
         assert info_of(grpc_error(shared, *call)) == rejected(reason)
 
 
@@ -61,7 +69,9 @@ def test_errors_of_json_streams_and_transfers_have_reasons(shared):
     assert json_info(shared, "POST", "/v3/lease/keepalive", '{"ID": 1}{"ID": true}') == rejected("JSON_INVALID")
     assert json_info(shared, "GET", BLOBS + "absent", None) == rejected("BLOB_NOT_FOUND")
     assert json_info(shared, "GET", BLOBS + "absent?what", None) == rejected("TRANSFER_INVALID")
-    assert json_info(shared, "PUT", BLOBS + "absent", "data", [("If-Match", "*"), *m.with_id(0xE1)]) == rejected("BLOB_CONDITION", settled="true")
+    assert json_info(shared, "PUT", BLOBS + "absent", "data", [("If-Match", "*"), *m.with_id(0xE1)]) == rejected(
+        "BLOB_CONDITION", settled="true"
+    )
 
 
 def test_an_administrative_command_prints_the_reason(shared):
@@ -83,7 +93,11 @@ def test_a_rejection_is_settled_only_if_it_is_stored(one_node):
     assert json_info(one_node, "POST", "/v3/kv/put", json_format.MessageToJson(second), m.with_id(2)) == settled
 
     printed = json.loads(one_node.strongroom("put", "person/2", second.value.decode(), "--json", check=False).stderr)
-    assert (printed["reason"], printed["outcome"], printed["details"]) == ("INDEX_DUPLICATE", "not_applied", {"index": "nhs"})
+    assert (printed["reason"], printed["outcome"], printed["details"]) == (
+        "INDEX_DUPLICATE",
+        "not_applied",
+        {"index": "nhs"},
+    )
 
     # A retry gets the stored detail, but not the key, which must not outlast an erasure.
     send(node, m.DeleteRangeRequest(key=first.key))

@@ -62,7 +62,7 @@ def test_txn(shared):
     assert shared.get("ctl/t") == "3"
     read_only = 'version("ctl/t") > "0"\n\nget ctl/t\n\nget nothing\n\n'
     assert shared.etcdctl("txn", stdin=read_only).stdout.split() == ["SUCCESS", "ctl/t", "3"]
-    twice = '\nput ctl/t 4\nput ctl/t 5\n\n\n'
+    twice = "\nput ctl/t 4\nput ctl/t 5\n\n\n"
     failed = shared.etcdctl("txn", stdin=twice, check=False)
     assert "duplicate key given in txn request" in failed.stderr
 

@@ -29,8 +29,9 @@ def connection(shared):
 
 
 def connect(cluster, alpn=("http/1.1",), node=0):
-    return http.client.HTTPSConnection("127.0.0.1", cluster.nodes[node].client_port, timeout=WAIT_TIMEOUT_S,
-                                       context=cluster.tls_context(alpn=alpn))
+    return http.client.HTTPSConnection(
+        "127.0.0.1", cluster.nodes[node].client_port, timeout=WAIT_TIMEOUT_S, context=cluster.tls_context(alpn=alpn)
+    )
 
 
 def post(connection, path, body=None, headers=None):
@@ -62,15 +63,25 @@ def test_every_method_of_strongroom_has_a_path(connection):
     for method in (path.removeprefix("/strongroom.v1.") for path in SERVED if path.startswith("/strongroom.v1.")):
         path = "/v3/strongroom/" + re.sub("(?<=[a-z])(?=[A-Z])", "-", method).lower()
         assert post(connection, path, [1])[0] == 400, path  # known, but not run
-    for path in ("audit/status", "erasure/status", "erasure/list-due", "policy/list-holds",
-                 "backup/status", "encryption/list", "cluster/member-status"):
+    for path in (
+        "audit/status",
+        "erasure/status",
+        "erasure/list-due",
+        "policy/list-holds",
+        "backup/status",
+        "encryption/list",
+        "cluster/member-status",
+    ):
         assert post(connection, "/v3/strongroom/" + path)[0] == 200, path
     revision = post(connection, "/v3/kv/put", {"key": b64("gw/h"), "value": b64("1")})[1]["header"]["revision"]
     [version] = post(connection, "/v3/strongroom/history/list", {"key": b64("gw/h")})[1]["versions"]
     bounded = {"key": b64("gw/h"), "oldest_first": True, "min_time_ms": version["time_ms"]}
     assert post(connection, "/v3/strongroom/history/list", bounded)[1]["versions"] == [version]
     assert "versions" not in post(connection, "/v3/strongroom/history/list", {**bounded, "max_revision": 1})[1]
-    assert post(connection, "/v3/strongroom/history/revision-at", {"time_ms": version["time_ms"]})[1]["revision"] == revision
+    assert (
+        post(connection, "/v3/strongroom/history/revision-at", {"time_ms": version["time_ms"]})[1]["revision"]
+        == revision
+    )
     status, error = post(connection, "/v3/strongroom/history/revision-at", {"time": version["time_ms"]})[:2]
     assert status == 400 and 'unknown field "time"' in error["message"]
     assert post(connection, "/v3/kv/range", {"key": b64("gw/h")}, {"On-Behalf-Of": "x" * 256})[0] == 400
@@ -78,9 +89,11 @@ def test_every_method_of_strongroom_has_a_path(connection):
 
 def test_transaction(connection):
     key = b64("gw/t")
-    create = {"compare": [{"result": "EQUAL", "target": "CREATE", "key": key, "create_revision": 0}],
-              "success": [{"request_put": {"key": key, "value": b64("1")}}],
-              "failure": [{"request_txn": {"success": [{"requestRange": {"key": key}}]}}]}
+    create = {
+        "compare": [{"result": "EQUAL", "target": "CREATE", "key": key, "create_revision": 0}],
+        "success": [{"request_put": {"key": key, "value": b64("1")}}],
+        "failure": [{"request_txn": {"success": [{"requestRange": {"key": key}}]}}],
+    }
     _, response = post(connection, "/v3/kv/txn", create)
     assert response["succeeded"] is True
     revision = response["header"]["revision"]
@@ -96,27 +109,39 @@ def test_transaction(connection):
 @pytest.mark.parametrize("revision", [9007199254740993, "9007199254740993", 9223372036854775807])
 def test_numbers_keep_their_value(connection, revision):
     status, response = post(connection, "/v3/kv/range", {"key": b64("a"), "revision": revision})
-    assert status == 400 and response["message"] == ("etcdserver: mvcc: required revision is a future"
-                                                     " revision")
+    assert status == 400 and response["message"] == ("etcdserver: mvcc: required revision is a future revision")
 
 
-@pytest.mark.parametrize("path, body, status, code, message", [
-    ("kv/put", {}, 400, 3, "etcdserver: key is not provided"),
-    ("kv/put", {"key": "?"}, 400, 3, "key: not base64"),
-    ("kv/range", {"key": "YQ==", "limit": 1.5}, 400, 3,
-     "limit: not an integer in the field's range"),
-    ("kv/range", {"key": "YQ==", "sort_order": "UP"}, 400, 3,
-     "sort_order: unknown enum name"),
-    ("kv/put", {"key": "YQ==", "value": "A" * 2200000}, 400, 3, "etcdserver: request is too large"),
-    ("kv/put", {"key": "YQ==", "value": "A" * 2800000}, 429, 8,
-     "grpc: received message larger than max (2100008 vs. 2097152)"),
-    ("kv/put", {"key": "YQ==", "value": "A" * 4000000}, 429, 8,
-     "grpc: received message larger than max (4000028 vs. 2861736)"),
-    ("cluster/member/remove", {"ID": 18446744073709551615}, 404, 5, "etcdserver: member not found"),
-])
+@pytest.mark.parametrize(
+    "path, body, status, code, message",
+    [
+        ("kv/put", {}, 400, 3, "etcdserver: key is not provided"),
+        ("kv/put", {"key": "?"}, 400, 3, "key: not base64"),
+        ("kv/range", {"key": "YQ==", "limit": 1.5}, 400, 3, "limit: not an integer in the field's range"),
+        ("kv/range", {"key": "YQ==", "sort_order": "UP"}, 400, 3, "sort_order: unknown enum name"),
+        ("kv/put", {"key": "YQ==", "value": "A" * 2200000}, 400, 3, "etcdserver: request is too large"),
+        (
+            "kv/put",
+            {"key": "YQ==", "value": "A" * 2800000},
+            429,
+            8,
+            "grpc: received message larger than max (2100008 vs. 2097152)",
+        ),
+        (
+            "kv/put",
+            {"key": "YQ==", "value": "A" * 4000000},
+            429,
+            8,
+            "grpc: received message larger than max (4000028 vs. 2861736)",
+        ),
+        ("cluster/member/remove", {"ID": 18446744073709551615}, 404, 5, "etcdserver: member not found"),
+    ],
+)
 def test_errors(connection, path, body, status, code, message):
     assert post(connection, f"/v3/{path}", body) == (
-        status, {"error": message, "code": code, "message": message, "details": ANY})
+        status,
+        {"error": message, "code": code, "message": message, "details": ANY},
+    )
     assert post(connection, "/v3/kv/range", {"key": b64("gw/none")})[0] == 200
 
 
@@ -139,13 +164,17 @@ def test_pages(connection):
         status, kind, text = get(connection, "/version", body="{}")
         assert (status, kind, json.loads(text)) == (200, "application/json", version)
     assert get(connection, "/health?serializable=true&exclude=NOSPACE") == (
-        200, "text/plain; charset=utf-8", '{"health":"true","reason":""}')
+        200,
+        "text/plain; charset=utf-8",
+        '{"health":"true","reason":""}',
+    )
     assert get(connection, "/livez")[2] == "ok\n"
     assert get(connection, "/readyz/linearizable_read")[0] == 200
     assert get(connection, "/livez?verbose")[2] == "[+]serializable_read ok\nok\n"
     assert get(connection, "/readyz/data_corruption?verbose")[2] == "[+]data_corruption ok\nok\n"
     assert get(connection, "/readyz?verbose&exclude=data_corruption&exclude=serializable_read")[2] == (
-        "[+]linearizable_read ok\n[+]non_learner ok\nok\n")
+        "[+]linearizable_read ok\n[+]non_learner ok\nok\n"
+    )
     status, _, text = get(connection, "/metrics")
     assert status == 200 and "\netcd_server_has_leader 1\n" in text
     assert "\nstrongroom_has_leader 1\n" in text
@@ -156,8 +185,9 @@ def test_pages(connection):
 def test_a_learner_is_not_ready(one_node):
     one_node.start()
     learner = one_node.new_node("n2", "b")
-    one_node.etcdctl("member", "add", "n2", "--learner", f"--peer-urls=https://{learner.peer_address}",
-                     nodes=one_node.nodes[:1])
+    one_node.etcdctl(
+        "member", "add", "n2", "--learner", f"--peer-urls=https://{learner.peer_address}", nodes=one_node.nodes[:1]
+    )
     learner.start()
 
     def fetch(path):
@@ -165,9 +195,15 @@ def test_a_learner_is_not_ready(one_node):
             return get(connect(one_node, node=1), path)[::2]
         except OSError:
             return None
+
     not_ready = (503, "[-]non_learner failed: not supported for learner\n")
-    wait_for(lambda: fetch("/readyz") == fetch("/readyz/non_learner") == not_ready and
-             fetch("/readyz?exclude=non_learner") == (200, "ok\n"), "the learner's pages")
+    wait_for(
+        lambda: (
+            fetch("/readyz") == fetch("/readyz/non_learner") == not_ready
+            and fetch("/readyz?exclude=non_learner") == (200, "ok\n")
+        ),
+        "the learner's pages",
+    )
 
 
 def test_unknown_paths_and_methods(connection):
@@ -185,8 +221,12 @@ def test_unknown_paths_and_methods(connection):
 @pytest.mark.parametrize("content_type", ["text/plain", "application/grpc"])
 def test_a_web_page_cannot_write(shared, connection, content_type):
     """A browser sends text/plain to another site without a preflight request, and with its client certificate."""
-    connection.request("POST", "/v3/kv/put", '{"key": "d2Vi", "value": "d2Vi"}',
-                       {"Origin": "https://site.example", "Content-Type": content_type})
+    connection.request(
+        "POST",
+        "/v3/kv/put",
+        '{"key": "d2Vi", "value": "d2Vi"}',
+        {"Origin": "https://site.example", "Content-Type": content_type},
+    )
     response = connection.getresponse()
     assert (response.status, response.read()) == (403, b"requests from web pages are not allowed\n")
     assert response.getheader("access-control-allow-origin") is None and shared.get("web") == ""
@@ -195,8 +235,22 @@ def test_a_web_page_cannot_write(shared, connection, content_type):
 def curl(cluster, *arguments, **options):
     pki = cluster.pki
     return subprocess.run(
-        ["curl", "-sS", "--cacert", pki.path("ca.crt"), "--cert", pki.path("app.crt"), "--key",
-         pki.path("app.key"), *arguments], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, **options)
+        [
+            "curl",
+            "-sS",
+            "--cacert",
+            pki.path("ca.crt"),
+            "--cert",
+            pki.path("app.crt"),
+            "--key",
+            pki.path("app.key"),
+            *arguments,
+        ],
+        capture_output=True,
+        text=True,
+        timeout=WAIT_TIMEOUT_S,
+        **options,
+    )
 
 
 @pytest.mark.parametrize("version, negotiated", [("1.0", "1.1"), ("1.1", "1.1"), ("2", "2")])
@@ -205,14 +259,20 @@ def test_curl(shared, version, negotiated):
     key = b64(f"gw/{version}")
     version = f"--http{version}"
     value = "A" * 1400000
-    put = curl(shared, version, "-d", "@-", url + "put",
-               input=json.dumps({"key": key, "value": value}))
+    put = curl(shared, version, "-d", "@-", url + "put", input=json.dumps({"key": key, "value": value}))
     assert "revision" in json.loads(put.stdout)["header"], put
-    put = curl(shared, version, "-d", "@-", "-H", "Transfer-Encoding: chunked", url + "put",
-               input=json.dumps({"key": key, "value": value}))
+    put = curl(
+        shared,
+        version,
+        "-d",
+        "@-",
+        "-H",
+        "Transfer-Encoding: chunked",
+        url + "put",
+        input=json.dumps({"key": key, "value": value}),
+    )
     assert "revision" in json.loads(put.stdout)["header"], put
-    found = curl(shared, version, "-w", "%{http_version}", "-d", json.dumps({"key": key}),
-                 url + "range")
+    found = curl(shared, version, "-w", "%{http_version}", "-d", json.dumps({"key": key}), url + "range")
     assert found.stdout.endswith(negotiated)
     response, _ = json.JSONDecoder().raw_decode(found.stdout)
     assert response["kvs"][0]["value"] == value and response["kvs"][0]["version"] == "2"
@@ -222,10 +282,10 @@ def test_pipelined_requests(shared):
     """Sends all requests before it reads the first response, and the last one in fragments."""
     context = shared.tls_context(alpn=())
     body = json.dumps({"key": b64("gw/none")}).encode()
-    request = (b"POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % len(body) +
-               body)
-    with context.wrap_socket(socket.create_connection(
-            ("127.0.0.1", shared.nodes[0].client_port)), server_hostname="127.0.0.1") as client:
+    request = b"POST /v3/kv/range HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % len(body) + body
+    with context.wrap_socket(
+        socket.create_connection(("127.0.0.1", shared.nodes[0].client_port)), server_hostname="127.0.0.1"
+    ) as client:
         client.settimeout(WAIT_TIMEOUT_S)
         client.sendall(request * 3 + request[:60])
         time.sleep(0.05)
@@ -247,9 +307,9 @@ class Stream:
         context = cluster.tls_context(alpn=())
         self.socket = context.wrap_socket(
             socket.create_connection(("127.0.0.1", cluster.nodes[0].client_port), timeout=WAIT_TIMEOUT_S),
-            server_hostname="127.0.0.1")
-        self.socket.sendall(b"POST %s HTTP/1.1\r\nContent-Length: %d\r\n\r\n" %
-                            (path.encode(), len(body)) + body)
+            server_hostname="127.0.0.1",
+        )
+        self.socket.sendall(b"POST %s HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % (path.encode(), len(body)) + body)
         self.file = self.socket.makefile("rb")
 
     def __enter__(self):
@@ -288,8 +348,8 @@ def test_watch(shared, connection):
             assert message["header"]["revision"] == put["header"]["revision"]
         _, deleted = post(connection, "/v3/kv/deleterange", {"key": b64("gw/w")})
         assert stream.next()["events"] == [
-            {"type": "DELETE", "kv": {"key": b64("gw/w"),
-                                      "mod_revision": deleted["header"]["revision"]}}]
+            {"type": "DELETE", "kv": {"key": b64("gw/w"), "mod_revision": deleted["header"]["revision"]}}
+        ]
 
 
 def test_a_watch_stream_without_watchers_is_closed(shared):
@@ -332,13 +392,14 @@ def test_leases(shared, connection):
     assert post(connection, "/v3/lease/revoke", {"ID": lease})[0] == 200
     message = "etcdserver: requested lease not found"
     assert post(connection, "/v3/lease/revoke", {"ID": lease}) == (
-        404, {"error": message, "code": 5, "message": message, "details": ANY})
+        404,
+        {"error": message, "code": 5, "message": message, "details": ANY},
+    )
 
 
 def test_users(shared, connection):
     def call(path, body=None, token=None):
-        status, response = post(connection, f"/v3/{path}", body,
-                                {} if token is None else {"Authorization": token})
+        status, response = post(connection, f"/v3/{path}", body, {} if token is None else {"Authorization": token})
         return status, response.get("message", response)
 
     root = {"name": "root", "password": "only-for-tests"}
@@ -349,7 +410,9 @@ def test_users(shared, connection):
     try:
         wrong = root | {"password": "wrong"}
         assert call("auth/authenticate", wrong) == (
-            400, "etcdserver: authentication failed, invalid user ID or password")
+            400,
+            "etcdserver: authentication failed, invalid user ID or password",
+        )
         token = call("auth/authenticate", root)[1]["token"]
         assert call("kv/range", {"key": "YQ=="}, token)[0] == 200
         assert call("kv/range", {"key": "YQ=="}, "x.1") == (401, "etcdserver: invalid auth token")
@@ -362,8 +425,7 @@ def test_users(shared, connection):
 
 def test_streams_over_http2(shared):
     url = f"https://127.0.0.1:{shared.nodes[0].client_port}/v3/"
-    rejected = curl(shared, "--http2", "-d", '{"create_request":{"key":"Yg==","range_end":"YQ=="}}',
-                    url + "watch")
+    rejected = curl(shared, "--http2", "-d", '{"create_request":{"key":"Yg==","range_end":"YQ=="}}', url + "watch")
     lines = rejected.stdout.splitlines()
     assert len(lines) == 1 and json.loads(lines[0])["result"]["canceled"] is True
     renewed = curl(shared, "--http2", "-d", '{"ID":5}{"ID":6}', url + "lease/keepalive")

@@ -14,8 +14,10 @@ from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, Cluster
 def kv(tmp_path_factory):
     """Its requests may wait in the queue for as long as they need."""
     client = {"request_timeout": f"{LONG_TIMEOUT_S}s"}
-    with contextlib.closing(Cluster(tmp_path_factory.mktemp("grpc"), 3, client=client)) as cluster, \
-            cluster.nodes[0].channel() as channel:
+    with (
+        contextlib.closing(Cluster(tmp_path_factory.mktemp("grpc"), 3, client=client)) as cluster,
+        cluster.nodes[0].channel() as channel,
+    ):
         cluster.start()
         yield rpc_pb2_grpc.KVStub(channel)
 
@@ -31,8 +33,10 @@ def test_compressed_requests(kv, compression):
 def test_many_large_puts_at_once_on_one_connection(kv):
     """The puts total 100 MB. They are queued, and none is rejected."""
     value = b"v" * 1000000
-    calls = [kv.Put.future(rpc_pb2.PutRequest(key=b"large/%d" % (i % 10), value=value), timeout=LONG_TIMEOUT_S)
-             for i in range(100)]
+    calls = [
+        kv.Put.future(rpc_pb2.PutRequest(key=b"large/%d" % (i % 10), value=value), timeout=LONG_TIMEOUT_S)
+        for i in range(100)
+    ]
     for call in calls:
         call.result()
     kv.DeleteRange(rpc_pb2.DeleteRangeRequest(key=b"large/", range_end=b"large0"), timeout=WAIT_TIMEOUT_S)

@@ -20,8 +20,14 @@ PROGRAMS = pathlib.Path(os.environ.get("STRONGROOM_LIBRARY_BUILD", BUILD)) / "te
 
 
 def run(name, environment):
-    done = subprocess.run([PROGRAMS / f"api_{name}"], env=environment, timeout=LONG_TIMEOUT_S,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace")
+    done = subprocess.run(
+        [PROGRAMS / f"api_{name}"],
+        env=environment,
+        timeout=LONG_TIMEOUT_S,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        errors="replace",
+    )
     print(done.stdout)
     assert done.returncode == 0, f"exit code {done.returncode}: {reason_in(done.stdout)}"
 

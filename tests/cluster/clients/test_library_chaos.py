@@ -20,10 +20,12 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import ROOT, WAIT_TIMEOUT_S, wait_for
 from harness.external import go
-from harness.faults.chaos import make_chaos_cluster as make_chaos_cluster
-from harness.faults.chaos import needs_network  # noqa: F401
-from harness.faults.chaos import one_fault  # noqa: F401
-from harness.faults.chaos import shuffled_forever  # noqa: F401
+from harness.faults.chaos import (
+    make_chaos_cluster as make_chaos_cluster,
+    needs_network,
+    one_fault,
+    shuffled_forever,
+)
 from harness.library import python
 from harness.library.client import PROGRAMS, REPEATABLE, percentile
 from harness.runner.soak import SOAK, seed_of_run, soak_only
@@ -38,8 +40,9 @@ class Load(contextlib.AbstractContextManager):
     def __init__(self, cluster, command):
         self.output = collections.defaultdict(list)  # first word of an output line: the remaining words
         self.written_ns = []
-        self.process = subprocess.Popen(command, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        env=cluster.environment())
+        self.process = subprocess.Popen(
+            command, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=cluster.environment()
+        )
         self.reader = threading.Thread(target=self._read)
         self.reader.start()
 
@@ -88,15 +91,20 @@ def run(cluster, seconds, flags=0, unknown_min=1):
 def stored(cluster, prefix):
     """Returns [key, value] pairs, read with a client other than libstrongroom."""
     with cluster.wait_leader().channel() as channel:
-        found = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(
-            key=prefix.encode(), range_end=prefix.encode() + b"~"), timeout=WAIT_TIMEOUT_S)
+        found = rpc_pb2_grpc.KVStub(channel).Range(
+            rpc_pb2.RangeRequest(key=prefix.encode(), range_end=prefix.encode() + b"~"), timeout=WAIT_TIMEOUT_S
+        )
     return [[record.key.decode(), record.value.decode()] for record in found.kvs]
 
 
 def version_of(cluster, key):
     with cluster.wait_leader().channel() as channel:
-        return rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=key.encode()),
-                                                  timeout=WAIT_TIMEOUT_S).kvs[0].version
+        return (
+            rpc_pb2_grpc.KVStub(channel)
+            .Range(rpc_pb2.RangeRequest(key=key.encode()), timeout=WAIT_TIMEOUT_S)
+            .kvs[0]
+            .version
+        )
 
 
 def lost_and_duplicated(cluster, load, kinds=KINDS):
@@ -104,9 +112,13 @@ def lost_and_duplicated(cluster, load, kinds=KINDS):
     write. A write without its own number was lost, and a number without a write is a duplicate."""
     lost = duplicated = 0
     for kind in kinds:
-        last = (len(stored(cluster, "journal/")) if kind == "journal"
-                else version_of(cluster, kind) if kind not in KINDS
-                else int(stored(cluster, kind)[0][1]))
+        last = (
+            len(stored(cluster, "journal/"))
+            if kind == "journal"
+            else version_of(cluster, kind)
+            if kind not in KINDS
+            else int(stored(cluster, kind)[0][1])
+        )
         owned = len({number for number, _ in load.done(kind) if 1 <= number <= last})
         lost += len(load.done(kind)) - owned
         duplicated += last - owned
@@ -116,8 +128,15 @@ def lost_and_duplicated(cluster, load, kinds=KINDS):
 @pytest.fixture(scope="module")
 def other_writers():
     """Maps the kinds of writes of the other languages to their commands."""
-    writers = {("python", "asyncio"): ["env", f"PYTHONPATH={python.package()}", sys.executable, "-u",
-                                       ROOT / "tests" / "harness" / "programs" / "python_writer.py"]}
+    writers = {
+        ("python", "asyncio"): [
+            "env",
+            f"PYTHONPATH={python.package()}",
+            sys.executable,
+            "-u",
+            ROOT / "tests" / "harness" / "programs" / "python_writer.py",
+        ]
+    }
     try:
         writers["go",] = [go.program("writer")]
     except pytest.skip.Exception as skipped:
@@ -138,11 +157,13 @@ def test_library_writes_are_applied_once_under_faults(other_writers, make_chaos_
         record_property("figures", f"{kind} {len(other.done(kind))}, {other.output['repeated'].count([kind])} repeats")
         assert lost_and_duplicated(cluster, other, [kind]) == (0, 0), kind
     lost, duplicated = lost_and_duplicated(cluster, load)
-    late = [float(ms) for ms, in load.output["late"]]
-    figures = (", ".join(f"{kind} {len(load.done(kind))}" for kind in KINDS) +
-               f"; lost {lost}, duplicated {duplicated}; {len(load.output['unknown'])} unknown, "
-               f"{len(load.output['resolved'])} resolved; {len(late)} deadlines passed, overshoot "
-               f"p99 {percentile(late, 0.99):.1f} ms, worst {max(late):.1f} ms")
+    late = [float(ms) for (ms,) in load.output["late"]]
+    figures = (
+        ", ".join(f"{kind} {len(load.done(kind))}" for kind in KINDS)
+        + f"; lost {lost}, duplicated {duplicated}; {len(load.output['unknown'])} unknown, "
+        f"{len(load.output['resolved'])} resolved; {len(late)} deadlines passed, overshoot "
+        f"p99 {percentile(late, 0.99):.1f} ms, worst {max(late):.1f} ms"
+    )
     print(figures)
     record_property("figures", figures)
     assert not collections.Counter(map(" ".join, load.output["wrong"]))

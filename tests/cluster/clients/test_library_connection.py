@@ -74,6 +74,7 @@ def test_a_client_behind_a_load_balancer_leaves_a_node_without_a_leader(cluster)
 
 # ---- Broken connections ----
 
+
 def test_an_outcome_stays_unknown_until_a_retry_gets_a_response(single, relay, client):
     relay.spoil = lambda _: b""
     # The write must reach the node and be proposed before its deadline cancels it.
@@ -82,8 +83,9 @@ def test_an_outcome_stays_unknown_until_a_retry_gets_a_response(single, relay, c
     revision = single.revision()
     with cut_off(relay):
         for flags in (0, FAIL_FAST):
-            again = client.put("once", "1", repeat=unknown.request_id, timeout_ms=50, flags=flags,
-                               expect="OUTCOME_UNKNOWN")
+            again = client.put(
+                "once", "1", repeat=unknown.request_id, timeout_ms=50, flags=flags, expect="OUTCOME_UNKNOWN"
+            )
             assert again.request_id == unknown.request_id
         client.put("never", timeout_ms=50, expect="TIMEOUT")
     with connect(single) as other:
@@ -92,8 +94,7 @@ def test_an_outcome_stays_unknown_until_a_retry_gets_a_response(single, relay, c
     assert single.get("once") == "2"
 
 
-@pytest.mark.parametrize("call, code", [("put", "OK"), ("counter_add", "TIMEOUT"),
-                                        ("journal_append", "TIMEOUT")])
+@pytest.mark.parametrize("call, code", [("put", "OK"), ("counter_add", "TIMEOUT"), ("journal_append", "TIMEOUT")])
 def test_a_request_id_is_valid_for_nine_minutes_and_many_retries(client, call, code):
     def aged(minutes):
         """Returns a request ID of the given age that the cluster has never received."""
@@ -107,8 +108,7 @@ def test_a_request_id_is_valid_for_nine_minutes_and_many_retries(client, call, c
     young = aged(8)
     for _ in range(2):
         write(call, repeat=young, expect=code)
-    assert [record.version for record in client.get(call, expect=None).records] == (
-        [1] if code == "OK" else [])
+    assert [record.version for record in client.get(call, expect=None).records] == ([1] if code == "OK" else [])
 
 
 def test_a_watch_reports_compaction(single, relay, client):
@@ -132,7 +132,9 @@ def test_an_outage_is_not_reported_as_a_held_lock(single, relay, client):
     with connect(single) as holder:
         holder.acquire("held", ttl=600)
         assert client.acquire("held", ttl=600, flags=TRY, expect="UNAVAILABLE").count == 1
-        wait_for(lambda: client.acquire("held", ttl=600, timeout_ms=1000, expect=None).count == 1, "a timeout in the queue")
+        wait_for(
+            lambda: client.acquire("held", ttl=600, timeout_ms=1000, expect=None).count == 1, "a timeout in the queue"
+        )
     with cut_off(relay):
         failed = client.acquire("free", ttl=600, timeout_ms=300, expect=None)
     assert failed.code in ("TIMEOUT", "UNAVAILABLE") and failed.count == 0
@@ -155,8 +157,12 @@ def test_reconnects_leak_no_resources(relay, client, record_property):
             relay.lead_to(relay.port)
             number = client.counter_add("reconnects").number
             assert client.values(1) == [str(number)]
-            usage.append([client.heap().number, *(len(os.listdir(
-                f"/proc/{client.process.pid}/{what}")) for what in ("fd", "task"))])
+            usage.append(
+                [
+                    client.heap().number,
+                    *(len(os.listdir(f"/proc/{client.process.pid}/{what}")) for what in ("fd", "task")),
+                ]
+            )
         return [min(column) for column in zip(*usage[-10:])]
 
     count = 10_000 if SOAK else 300
@@ -170,6 +176,7 @@ def test_reconnects_leak_no_resources(relay, client, record_property):
 
 
 # ---- Certificates, cluster identity, and logins ----
+
 
 def connect_error(client):
     result = client.put("rejected", flags=FAIL_FAST, expect="UNAVAILABLE")
@@ -202,8 +209,9 @@ def test_an_address_that_leads_to_another_cluster_is_not_used(single, relay, cli
         shutil.copytree(single.pki.dir, other.pki.dir, dirs_exist_ok=True)
         other.start()
         relay.lead_to(other.nodes[0].client_port)
-        wait_for(lambda: "another cluster" in client.put("misrouted", timeout_ms=100,
-                                                         expect=None).message, "the reason")
+        wait_for(
+            lambda: "another cluster" in client.put("misrouted", timeout_ms=100, expect=None).message, "the reason"
+        )
         assert other.revision() == 1
     relay.lead_to(single.nodes[0].client_port)
     client.put("home")
@@ -211,8 +219,9 @@ def test_an_address_that_leads_to_another_cluster_is_not_used(single, relay, cli
 
 @pytest.fixture(scope="module")
 def with_auth(tmp_path_factory):
-    with contextlib.closing(Cluster(tmp_path_factory.mktemp("auth"), 1,
-                                    auth={"token_max_age": "2s", "max_login_attempts": 4})) as cluster:
+    with contextlib.closing(
+        Cluster(tmp_path_factory.mktemp("auth"), 1, auth={"token_max_age": "2s", "max_login_attempts": 4})
+    ) as cluster:
         cluster.start()
         setup_users(cluster)
         yield cluster
@@ -225,13 +234,18 @@ def earliest_expiry(cluster, lease):
 
 
 def test_tokens_are_renewed(with_auth):
-    with connect(with_auth, user="writer", password="www") as writer, \
-            connect(with_auth, user="reader", password="rrr") as reader:
+    with (
+        connect(with_auth, user="writer", password="www") as writer,
+        connect(with_auth, user="reader", password="rrr") as reader,
+    ):
         reader.watch("care/n")
         lease = writer.lease_grant(ttl=30).lease  # a short one would expire whenever the machine stalls
         first_expiry = time.monotonic() + 30
         writer.counter_add("care/n")
-        wait_for(lambda: earliest_expiry(with_auth, lease) > first_expiry + 4, "a keep-alive after the first token has expired")
+        wait_for(
+            lambda: earliest_expiry(with_auth, lease) > first_expiry + 4,
+            "a keep-alive after the first token has expired",
+        )
         writer.lease_wait(id=lease, timeout_ms=1, expect="TIMEOUT")
         writer.counter_add("care/n")
         assert reader.values(2) == ["1", "2"]

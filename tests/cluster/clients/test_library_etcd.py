@@ -45,8 +45,18 @@ def test_etcd_with_and_without_tls_and_users(tmp_path):
     pki.node("e1")
     pki.client("app")
     secure = f"https://127.0.0.1:{free_port()}"
-    with Etcd(tmp_path / "data", "--cert-file", pki.path("e1.crt"), "--key-file", pki.path("e1.key"),
-              "--trusted-ca-file", pki.path("ca.crt"), "--bcrypt-cost", "4", also_at=secure) as etcd:
+    with Etcd(
+        tmp_path / "data",
+        "--cert-file",
+        pki.path("e1.crt"),
+        "--key-file",
+        pki.path("e1.key"),
+        "--trusted-ca-file",
+        pki.path("ca.crt"),
+        "--bcrypt-cost",
+        "4",
+        also_at=secure,
+    ) as etcd:
         configs = [{"endpoints": url(etcd.port)}, {"endpoints": secure, **identity(pki)}]
         for config in configs:
             with Client(**config) as client:
@@ -99,8 +109,7 @@ def test_our_locks_and_those_of_etcdctl_exclude_each_other(etcd, tmp_path):
     output_path = tmp_path / "output"
     with Client(endpoints=url(etcd.port)) as client, output_path.open("w") as output:
         client.acquire("door", ttl=60)
-        with subprocess.Popen(["etcdctl", "--endpoints", url(etcd.port), "lock", "door"],
-                              stdout=output) as other:
+        with subprocess.Popen(["etcdctl", "--endpoints", url(etcd.port), "lock", "door"], stdout=output) as other:
             try:
                 wait_for(lambda: len(client.get("door/", flags=PREFIX).records) == 2, "etcdctl to create its lock key")
                 client.put("inside", fence=True)
@@ -115,9 +124,12 @@ def test_our_locks_and_those_of_etcdctl_exclude_each_other(etcd, tmp_path):
 
 # ---- Malformed responses ----
 
-@pytest.mark.parametrize("garbage", [
-    b"", b"HTTP/1.1 400 Bad Request\r\n\r\n", b"\0\0\0\4\0\0\0\0\0" + b"\xff" * 100],
-    ids=["silence", "http1", "frames"])
+
+@pytest.mark.parametrize(
+    "garbage",
+    [b"", b"HTTP/1.1 400 Bad Request\r\n\r\n", b"\0\0\0\4\0\0\0\0\0" + b"\xff" * 100],
+    ids=["silence", "http1", "frames"],
+)
 def test_a_server_that_speaks_no_http2(etcd, garbage):
     with Relay(None, "http") as relay, Client(**relay.config) as client:
         relay.spoil = lambda _: garbage
@@ -145,6 +157,7 @@ class CorruptingProxy(grpc.GenericRpcHandler):
             except grpc.RpcError as error:
                 context.set_trailing_metadata(error.trailing_metadata() or ())
                 context.abort(error.code(), error.details())
+
         return grpc.stream_stream_rpc_method_handler(handle)
 
 
@@ -171,17 +184,38 @@ def test_corrupt_responses_cause_no_crash_or_hang(proxy):
 
     def spoil(_, response):
         at = chooser.randrange(len(response))
-        header = response[:2 + response[1]]
-        return chooser.choice([[response]] * 8 + [
-            [b""], [header], [header + b"\x10\1"], [response[len(header):]], [response, response],
-            [response * 2], [response[:at]], [response[:at] + chooser.randbytes(1) + response[at + 1:]]])
+        header = response[: 2 + response[1]]
+        return chooser.choice(
+            [[response]] * 8
+            + [
+                [b""],
+                [header],
+                [header + b"\x10\1"],
+                [response[len(header) :]],
+                [response, response],
+                [response * 2],
+                [response[:at]],
+                [response[:at] + chooser.randbytes(1) + response[at + 1 :]],
+            ]
+        )
 
     proxy.spoil = spoil
     codes = set()
     for number in range(100 if SOAK else 4):
         with Client(**proxy.config, timeout_ms=100) as client:
-            for call in ("status", "members", "watch", "counter_add", "next", "get",
-                         "journal_append", "range", "next", "delete", "lease_grant"):
+            for call in (
+                "status",
+                "members",
+                "watch",
+                "counter_add",
+                "next",
+                "get",
+                "journal_append",
+                "range",
+                "next",
+                "delete",
+                "lease_grant",
+            ):
                 codes.add(getattr(client, call)(f"mangle{number}", ttl=2, expect=None).code)
             client.acquire(f"lock{number}", ttl=2, expect=None)
     assert codes - {"OK"}

@@ -9,8 +9,10 @@ import pytest
 from harness.auth.users import setup_users
 from harness.cluster import Cluster, wait_for
 from harness.faults import inject as faults
-from harness.faults.chaos import make_chaos_cluster as make_chaos_cluster
-from harness.faults.chaos import needs_network  # noqa: F401
+from harness.faults.chaos import (
+    make_chaos_cluster as make_chaos_cluster,
+    needs_network,
+)
 from harness.faults.network import Network
 from harness.library.client import PREFIX, Repeating, connect, is_from
 from harness.library.faults import inject_fault, kill, part, pause
@@ -20,8 +22,10 @@ from harness.runner.soak import SOAK, soak_only
 
 @pytest.fixture(scope="module")
 def zoned(tmp_path_factory):
-    with contextlib.closing(Network("abc")) as network, contextlib.closing(
-            Cluster(tmp_path_factory.mktemp("zoned"), zones="abc", network=network)) as cluster:
+    with (
+        contextlib.closing(Network("abc")) as network,
+        contextlib.closing(Cluster(tmp_path_factory.mktemp("zoned"), zones="abc", network=network)) as cluster,
+    ):
         cluster.start()
         yield cluster
 
@@ -42,13 +46,18 @@ def test_one_endpoint_is_enough_to_find_the_leader_and_the_local_zone(shared):
 
 
 @needs_network
-@pytest.mark.parametrize("fault, leads", [
-    (fault, leads) for fault in (pause, part, cut, kill) for leads in (True, False)
-    if SOAK or (fault, leads) in ((pause, True), (part, False))])
+@pytest.mark.parametrize(
+    "fault, leads",
+    [
+        (fault, leads)
+        for fault in (pause, part, cut, kill)
+        for leads in (True, False)
+        if SOAK or (fault, leads) in ((pause, True), (part, False))
+    ],
+)
 def test_calls_and_watches_fail_over_and_back(zoned, fault, leads):
     node = zoned.wait_ready() if leads else zoned.followers()[0]
-    with connect(zoned, [node], zone=node.zone) as client, \
-            connect(zoned, [node], zone=node.zone) as watcher:
+    with connect(zoned, [node], zone=node.zone) as client, connect(zoned, [node], zone=node.zone) as watcher:
         client.delete("n")
         watcher.wait_reads_at(node)
         watcher.watch("n")  # this client makes no other call that could reveal the fault

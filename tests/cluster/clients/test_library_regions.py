@@ -113,8 +113,12 @@ def test_standbys_serve_only_local_stale_reads_and_a_switchover_fails_no_call(st
     # Without the voters, only a client in the standbys' region can read.
     home = open_client(stack, cluster, cluster.nodes, region="primary")
     wait_for(lambda: is_from_any(home.get("care/a", flags=STALE), cluster.primary), "a read from a former voter")
-    wait_for(lambda: all(admin(cluster, "member", "list", nodes=[node]).stdout.count(" standby ") == 3 for node in cluster.primary),
-             "the new roles")
+    wait_for(
+        lambda: all(
+            admin(cluster, "member", "list", nodes=[node]).stdout.count(" standby ") == 3 for node in cluster.primary
+        ),
+        "the new roles",
+    )
     for node in cluster.secondary:
         node.kill()
     home.get("care/a", flags=STALE)
@@ -134,12 +138,19 @@ def test_clients_leave_a_predecessor_that_still_serves(stack, tmp_path):
     start(cluster)
 
     # No client is configured with the standby's address, except the one that must not return through the old one.
-    kept, erased, unleased, overtaking, previous = (open_client(stack, cluster, [old], follows_successor=True) for _ in range(5))
+    kept, erased, unleased, overtaking, previous = (
+        open_client(stack, cluster, [old], follows_successor=True) for _ in range(5)
+    )
     both = open_client(stack, cluster, cluster.nodes, follows_successor=True, follows=True)
     staying, unused = (open_client(stack, cluster, [old]) for _ in range(2))
-    script = stack.enter_context(subprocess.Popen(
-        [sys.executable, "-c", FOLLOWER], stdout=subprocess.PIPE, text=True,
-        env={**cluster.environment([old], "root"), "PYTHONPATH": os.fspath(python.package())}))
+    script = stack.enter_context(
+        subprocess.Popen(
+            [sys.executable, "-c", FOLLOWER],
+            stdout=subprocess.PIPE,
+            text=True,
+            env={**cluster.environment([old], "root"), "PYTHONPATH": os.fspath(python.package())},
+        )
+    )
     stack.callback(script.kill)
     assert script.stdout.readline() == "ready\n"
 
@@ -166,7 +177,9 @@ def test_clients_leave_a_predecessor_that_still_serves(stack, tmp_path):
     erased.blob_write(value="x" * (1 << 20))
     wait_for(lambda: both.get("care/a").revision > before, "the chunk")
     lost = kept.put("care/a", "lost")
-    logged_in = [open_client(stack, cluster, [old], follows_successor=True, **login) for login in (PASSWORD, PASSWORD_ONLY)]
+    logged_in = [
+        open_client(stack, cluster, [old], follows_successor=True, **login) for login in (PASSWORD, PASSWORD_ONLY)
+    ]
     for client in logged_in:
         client.get("care/a")
 
@@ -180,7 +193,7 @@ def test_clients_leave_a_predecessor_that_still_serves(stack, tmp_path):
     assert kept.get("care/a", flags=STALE).records[0].value == "replicated"
     kept.next(expect="COMPACTED")
     assert kept.counter_add("care/n", repeat=added.request_id).revision == added.revision
-    assert kept.put("care/a", "lost", repeat=lost.request_id, fence=True).revision > lost.revision + 10 ** 6
+    assert kept.put("care/a", "lost", repeat=lost.request_id, fence=True).revision > lost.revision + 10**6
     kept.lease_wait(id=leases.pop(kept), timeout_ms=10, expect="TIMEOUT")
     for client in erased, overtaking:
         client.put("care/a", "fenced", fence=True, expect="EXPIRED")

@@ -28,10 +28,15 @@ def test_watches_and_leases_of_the_old_cluster_are_invalidated(cluster, successo
     survivor, *lost = cluster.nodes
     with contextlib.ExitStack() as stack:
         relay = stack.enter_context(Relay(lost[0].client_port))
-        config = {"endpoints": f"{relay.config['endpoints']},{survivor.endpoint}", "only_endpoints": True,
-                  "user": "writer", "password": "www"}
-        staying, following = clients = [stack.enter_context(connect(cluster, **config, follows=follows))
-                                        for follows in (False, True)]
+        config = {
+            "endpoints": f"{relay.config['endpoints']},{survivor.endpoint}",
+            "only_endpoints": True,
+            "user": "writer",
+            "password": "www",
+        }
+        staying, following = clients = [
+            stack.enter_context(connect(cluster, **config, follows=follows)) for follows in (False, True)
+        ]
         leases = []
         for number, client in enumerate(clients):
             client.watch("care/a")

@@ -34,7 +34,9 @@ def post(environment):
 
     def call(path, body, headers=None, method="POST"):
         with closing(http.client.HTTPSConnection(address, context=context, timeout=WAIT_TIMEOUT_S)) as connection:
-            connection.request(method, f"/v3/{path}", body if isinstance(body, str) else json.dumps(body), headers or {})
+            connection.request(
+                method, f"/v3/{path}", body if isinstance(body, str) else json.dumps(body), headers or {}
+            )
             return json.load(connection.getresponse())
 
     return call
@@ -44,8 +46,15 @@ def revision(post):
     return post("kv/range", {"key": b64("none")})["header"]["revision"]
 
 
-@pytest.mark.parametrize("key", ["person/00000000-0000-0000-0000-000000000001/Patient", "person/4711/care_plans", "person/471/plan",
-                                 "person/4711/plan"])
+@pytest.mark.parametrize(
+    "key",
+    [
+        "person/00000000-0000-0000-0000-000000000001/Patient",
+        "person/4711/care_plans",
+        "person/471/plan",
+        "person/4711/plan",
+    ],
+)
 def test_a_key_that_was_not_encoded_is_rejected(post, key):
     before = revision(post)
     nested = {"failure": [{"request_txn": {"success": [{"request_put": {"key": key}}]}}]}
@@ -57,13 +66,19 @@ def test_a_key_that_was_not_encoded_is_rejected(post, key):
 PUT = {"success": [{"request_put": {"key": b64("written")}}]}
 
 
-@pytest.mark.parametrize("body, cause", [
-    ({"compares": [{"key": b64("a"), "version": 7}], **PUT}, 'unknown field "compares"'),
-    ({"compare": [{"key": b64("a"), "mod_revision": 7}], **PUT}, "target"),
-    ({"success": [{"request_txn": {"compare": [{"key": b64("a"), "target": "MOD", "version": 7}], **PUT}}]}, "target"),
-    ({"compare": [{"key": b64("a"), "result": 9}], **PUT}, "enum"),
-    (json.dumps(PUT) + ', "compare": []}', "after"),
-])
+@pytest.mark.parametrize(
+    "body, cause",
+    [
+        ({"compares": [{"key": b64("a"), "version": 7}], **PUT}, 'unknown field "compares"'),
+        ({"compare": [{"key": b64("a"), "mod_revision": 7}], **PUT}, "target"),
+        (
+            {"success": [{"request_txn": {"compare": [{"key": b64("a"), "target": "MOD", "version": 7}], **PUT}}]},
+            "target",
+        ),
+        ({"compare": [{"key": b64("a"), "result": 9}], **PUT}, "enum"),
+        (json.dumps(PUT) + ', "compare": []}', "after"),
+    ],
+)
 def test_strict_mode_rejects_a_transaction_that_would_lose_its_condition(post, body, cause):
     before = revision(post)
     assert cause in post("kv/txn", body, STRICT)["message"] and revision(post) == before
@@ -71,9 +86,17 @@ def test_strict_mode_rejects_a_transaction_that_would_lose_its_condition(post, b
 
 
 def test_strict_mode_accepts_each_target(post):
-    values = {"VERSION": "version", "CREATE": "create_revision", "MOD": "mod_revision", "LEASE": "lease", "VALUE": "value"}
+    values = {
+        "VERSION": "version",
+        "CREATE": "create_revision",
+        "MOD": "mod_revision",
+        "LEASE": "lease",
+        "VALUE": "value",
+    }
     compares = [{"key": b64("a"), "target": target, field: "0000"} for target, field in values.items()]
-    assert "error" not in post("kv/txn", json.dumps({"compare": [*compares, {"key": b64("a"), "target": "MOD"}]}) + "\n", STRICT)
+    assert "error" not in post(
+        "kv/txn", json.dumps({"compare": [*compares, {"key": b64("a"), "target": "MOD"}]}) + "\n", STRICT
+    )
 
 
 def new_id():
@@ -85,8 +108,16 @@ def error_of(response):
     return info["reason"], info["metadata"]["outcome"], "settled" in info["metadata"]
 
 
-@pytest.mark.parametrize("metadata", [{"Strongroom-RequestId": "0" * 32}, {"Grpc-Metadata-Strongroom-Cancel": "true"}, {"Strongroom-Retained": "True"},
-                                      {"Strongroom-Request-Tag": "0" * 32}, {"Strongroom-Cluster-Id": ""}])
+@pytest.mark.parametrize(
+    "metadata",
+    [
+        {"Strongroom-RequestId": "0" * 32},
+        {"Grpc-Metadata-Strongroom-Cancel": "true"},
+        {"Strongroom-Retained": "True"},
+        {"Strongroom-Request-Tag": "0" * 32},
+        {"Strongroom-Cluster-Id": ""},
+    ],
+)
 def test_strict_mode_rejects_metadata_that_would_have_no_effect(post, metadata):
     assert error_of(post("kv/txn", PUT, STRICT | metadata))[0] == "METADATA_INVALID"
 
@@ -115,14 +146,28 @@ def test_no_retry_of_an_applied_write_is_settled_as_not_applied(post):
     assert error_of(post("kv/txn", {"success": PUT["success"] * 2}, tagged)) == ("DUPLICATE_KEY", "not_applied", False)
 
 
-@pytest.mark.parametrize("path, body", [("lock/unlock", {"key": b64("written")}), ("strongroom/blob/create", {"key": b64("scan")}),
-                                        ("maintenance/defragment", {})])
+@pytest.mark.parametrize(
+    "path, body",
+    [
+        ("lock/unlock", {"key": b64("written")}),
+        ("strongroom/blob/create", {"key": b64("scan")}),
+        ("maintenance/defragment", {}),
+    ],
+)
 def test_a_cancellation_is_not_executed_by_a_method_without_request_ids(post, path, body):
     assert error_of(post(path, body, new_id() | {"Strongroom-Request-Cancel": "true"}))[0] == "NOT_CANCELABLE"
 
 
-@pytest.mark.parametrize("path, body", [("kv/put", {"key": b64("canceled")}), ("kv/txn", PUT), ("kv/deleterange", {"key": b64("canceled")}),
-                                        ("lease/grant", {"TTL": 3600}), ("auth/user/add", {"name": "ann", "password": "only-for-tests"})])
+@pytest.mark.parametrize(
+    "path, body",
+    [
+        ("kv/put", {"key": b64("canceled")}),
+        ("kv/txn", PUT),
+        ("kv/deleterange", {"key": b64("canceled")}),
+        ("lease/grant", {"TTL": 3600}),
+        ("auth/user/add", {"name": "ann", "password": "only-for-tests"}),
+    ],
+)
 def test_the_first_of_a_write_and_its_cancellation_decides(post, path, body):
     early, late, cancel = new_id(), new_id(), {"Strongroom-Request-Cancel": "true"}
     for metadata in (early | cancel, early, early | cancel):
@@ -142,19 +187,26 @@ def large_records(post, environment):
     """The first two records exceed 4 MiB together, and the first alone does not fill a page."""
     run(STRONGROOM, *"index create n --keys large/ --field $.n --allow-empty".split(), env=environment)
     for number, size in enumerate(SIZES):
-        assert "error" not in post("kv/put", {"key": b64(f"large/{number}"), "value": b64(json.dumps({"n": number, "text": "x" * size}))})
+        assert "error" not in post(
+            "kv/put", {"key": b64(f"large/{number}"), "value": b64(json.dumps({"n": number, "text": "x" * size}))}
+        )
 
 
-@pytest.mark.parametrize("path, body, items, token", [
-    ("history/list", {**LARGE, "with_values": True}, "versions", "page_token"),
-    ("history/export", LARGE, "items", "after"),
-    ("index/find", {"index": "n", "all": True}, "kvs", "page_token"),
-])
+@pytest.mark.parametrize(
+    "path, body, items, token",
+    [
+        ("history/list", {**LARGE, "with_values": True}, "versions", "page_token"),
+        ("history/export", LARGE, "items", "after"),
+        ("index/find", {"index": "n", "all": True}, "kvs", "page_token"),
+    ],
+)
 def test_a_large_record_has_a_page_of_its_own(post, large_records, path, body, items, token):
     pages = [post(f"strongroom/{path}", body)]
     while position := pages[-1].get(f"next_{token}"):
         pages.append(post(f"strongroom/{path}", {**body, token: position}))
-    keys = [[item.get("kv", item.get("record", item))["key"] for item in page[items]] for page in pages if items in page]
+    keys = [
+        [item.get("kv", item.get("record", item))["key"] for item in page[items]] for page in pages if items in page
+    ]
     assert keys == [[b64(f"large/{number}")] for number in range(len(SIZES))]
 
 

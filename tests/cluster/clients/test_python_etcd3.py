@@ -10,9 +10,14 @@ from harness.cluster import WAIT_TIMEOUT_S
 @pytest.fixture(scope="module")
 def client(shared):
     pki = shared.pki
-    client = etcd3.client(host="127.0.0.1", port=shared.nodes[0].client_port,
-                          ca_cert=pki.path("ca.crt"), cert_cert=pki.path("app.crt"),
-                          cert_key=pki.path("app.key"), timeout=WAIT_TIMEOUT_S)
+    client = etcd3.client(
+        host="127.0.0.1",
+        port=shared.nodes[0].client_port,
+        ca_cert=pki.path("ca.crt"),
+        cert_cert=pki.path("app.crt"),
+        cert_key=pki.path("app.key"),
+        timeout=WAIT_TIMEOUT_S,
+    )
     yield client
     client.close()
 
@@ -42,14 +47,14 @@ def test_prefix(client):
 def test_transaction(client):
     client.put("py/t", "1")
     succeeded, responses = client.transaction(
-        compare=[client.transactions.value("py/t") == "1",
-                 client.transactions.version("py/t") > 0],
+        compare=[client.transactions.value("py/t") == "1", client.transactions.version("py/t") > 0],
         success=[client.transactions.put("py/t", "2"), client.transactions.get("py/t")],
-        failure=[client.transactions.delete("py/t")])
+        failure=[client.transactions.delete("py/t")],
+    )
     assert succeeded and responses[1][0][0] == b"2"
     succeeded, _ = client.transaction(
-        compare=[client.transactions.value("py/t") == "1"],
-        success=[], failure=[client.transactions.delete("py/t")])
+        compare=[client.transactions.value("py/t") == "1"], success=[], failure=[client.transactions.delete("py/t")]
+    )
     assert not succeeded
     assert client.get("py/t")[0] is None
 

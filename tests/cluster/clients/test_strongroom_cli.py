@@ -12,8 +12,8 @@ import grpc
 import pytest
 
 from harness.cluster import ROOT, WAIT_TIMEOUT_S, Pki, free_port, wait_for
-from harness.errors import abort
 from harness.command import Command
+from harness.errors import abort
 from harness.faults import disk
 
 
@@ -78,17 +78,20 @@ def test_move_leader(shared):
     wait_for(lambda: shared.leader() is leader, "the old leader")
 
 
-@pytest.mark.parametrize("words, message", [
-    (["status", "extra"], "too many arguments"),
-    (["status", "--timeout", "0"], "not a number of seconds"),
-    (["status", "--endpoints", "http://127.0.0.1:1"], "not an https:// address"),
-    (["member"], "missing command"),
-    (["member", "add", "n9"], "missing option: --zone"),
-    (["member", "remove"], "missing argument: NAME|ID"),
-    (["member", "list", "--zone", "a"], "unknown option: --zone"),
-    (["member", "drain"], "missing argument: NAME|ID"),
-    (["cluster", "move-leader", "n1", "--force"], "unknown option: --force"),
-])
+@pytest.mark.parametrize(
+    "words, message",
+    [
+        (["status", "extra"], "too many arguments"),
+        (["status", "--timeout", "0"], "not a number of seconds"),
+        (["status", "--endpoints", "http://127.0.0.1:1"], "not an https:// address"),
+        (["member"], "missing command"),
+        (["member", "add", "n9"], "missing option: --zone"),
+        (["member", "remove"], "missing argument: NAME|ID"),
+        (["member", "list", "--zone", "a"], "unknown option: --zone"),
+        (["member", "drain"], "missing argument: NAME|ID"),
+        (["cluster", "move-leader", "n1", "--force"], "unknown option: --force"),
+    ],
+)
 def test_usage(shared, words, message):
     result = shared.strongroom(*words, check=False)
     assert result.returncode == 2
@@ -113,11 +116,11 @@ def test_an_untrusted_certificate_is_rejected(shared, tmp_path):
     """The certificate is from another CA."""
     other = Pki(tmp_path / "other")
     other.client("app")
-    result = shared.strongroom("status", "--cert", other.path("app.crt"), "--key",
-                               other.path("app.key"), nodes=[shared.nodes[0]], check=False)
+    result = shared.strongroom(
+        "status", "--cert", other.path("app.crt"), "--key", other.path("app.key"), nodes=[shared.nodes[0]], check=False
+    )
     assert result.returncode == 1 and shared.nodes[0].endpoint in result.stderr
-    result = shared.strongroom("status", "--cacert", other.path("ca.crt"),
-                               nodes=[shared.nodes[0]], check=False)
+    result = shared.strongroom("status", "--cacert", other.path("ca.crt"), nodes=[shared.nodes[0]], check=False)
     assert result.returncode == 1 and "certificate" in result.stderr
 
 
@@ -134,7 +137,8 @@ class Starting(grpc.GenericRpcHandler):
     def service(self, details):
         if details.method.endswith(".Backup/Status"):
             return grpc.unary_unary_rpc_method_handler(
-                lambda _, context: context.abort(grpc.StatusCode.UNAVAILABLE, "etcdserver: request timed out"))
+                lambda _, context: context.abort(grpc.StatusCode.UNAVAILABLE, "etcdserver: request timed out")
+            )
         if details.method != "/strongroom.v1.Cluster/MemberAdd":
             return None
         return grpc.unary_unary_rpc_method_handler(self.add_member)
@@ -144,7 +148,14 @@ class Starting(grpc.GenericRpcHandler):
         self.calls += 1
         if self.left > 0:
             self.left -= 1
-            abort(context, grpc.StatusCode.UNAVAILABLE, NOT_YET, "MEMBERSHIP_UNKNOWN", outcome="not_applied", retry="any_node")
+            abort(
+                context,
+                grpc.StatusCode.UNAVAILABLE,
+                NOT_YET,
+                "MEMBERSHIP_UNKNOWN",
+                outcome="not_applied",
+                retry="any_node",
+            )
         member = b"\x08\x07\x12\x02n9\x1a\x01a"
         return b"\x12" + bytes([len(member)]) + member + b"\x1a\x05token"
 
@@ -161,14 +172,20 @@ def starting(tmp_path):
         handler = Starting(times)
         server = grpc.server(futures.ThreadPoolExecutor(1))
         server.add_generic_rpc_handlers((handler,))
-        credentials = grpc.ssl_server_credentials([(pki.read("n1.key"), pki.read("n1.crt"))],
-                                                  pki.read("ca.crt"), True)
+        credentials = grpc.ssl_server_credentials([(pki.read("n1.key"), pki.read("n1.crt"))], pki.read("ca.crt"), True)
         port = server.add_secure_port("127.0.0.1:0", credentials)
         server.start()
         servers.append(server)
-        return handler, ["--endpoints", f"https://127.0.0.1:{port}", "--cacert",
-                         pki.path("ca.crt"), "--cert", pki.path("app.crt"), "--key",
-                         pki.path("app.key")]
+        return handler, [
+            "--endpoints",
+            f"https://127.0.0.1:{port}",
+            "--cacert",
+            pki.path("ca.crt"),
+            "--cert",
+            pki.path("app.crt"),
+            "--key",
+            pki.path("app.key"),
+        ]
 
     yield make
     for server in servers:
@@ -225,8 +242,7 @@ def test_rebuild_on_a_mount_point(cluster):
         node.data_dir = mounted.mountpoint
         node.write_config()
         member = cluster.members(others)["members"][node.name]
-        wait_for(lambda: not cluster.members(others)["members"][node.name]["up"],
-                 "the node to be reported as down")
+        wait_for(lambda: not cluster.members(others)["members"][node.name]["up"], "the node to be reported as down")
         result = cluster.strongroom("node", "rebuild", "--config", node.config_path, nodes=others)
         aside = pathlib.Path(re.search(r"^moved .* to (.*)$", result.stdout, re.M).group(1))
         assert aside.is_relative_to(mounted.mountpoint) and (aside / "format").exists()
@@ -278,7 +294,7 @@ def test_drain_applies_only_to_the_named_member(cluster):
         member_id = int(cluster.members()["members"][first.name]["id"], 16)
         request = b"\x08"
         while member_id >= 0x80:
-            request += bytes([member_id & 0x7f | 0x80])
+            request += bytes([member_id & 0x7F | 0x80])
             member_id >>= 7
         request += bytes([member_id])
         with pytest.raises(Exception, match="this is member"):
@@ -299,8 +315,12 @@ def test_the_only_member_stops_without_a_warning(one_node):
 
 def test_quickstart_avoids_the_ports_of_outgoing_connections(tmp_path):
     low = pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0]
-    result = subprocess.run([ROOT / "deploy/quickstart", "--dir", tmp_path / "q", "--port-base", low],
-                            capture_output=True, text=True, check=False)
+    result = subprocess.run(
+        [ROOT / "deploy/quickstart", "--dir", tmp_path / "q", "--port-base", low],
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert result.returncode != 0 and "outgoing connections" in result.stderr
     assert not (tmp_path / "q").exists()
 
@@ -309,8 +329,21 @@ def test_a_node_that_has_joined_finds_its_cluster(cluster):
     sr = Command(cluster)
     bare = {f"STRONGROOM_{name}": None for name in ("ENDPOINTS", "CACERT", "CERT", "KEY")}
     node = cluster.new_node("n4", "a", cluster.dir / "token")
-    sr("member", "add", "n4", "--zone", "a", "--peer-address", node.peer_address, "--learner",
-       "--token-file", cluster.dir / "token", "--node-config", cluster.nodes[0].config_path, **bare)
+    sr(
+        "member",
+        "add",
+        "n4",
+        "--zone",
+        "a",
+        "--peer-address",
+        node.peer_address,
+        "--learner",
+        "--token-file",
+        cluster.dir / "token",
+        "--node-config",
+        cluster.nodes[0].config_path,
+        **bare,
+    )
     node.start()
     sr("member", "wait", "n4")
     promoted = cluster.strongroom("member", "promote", "n4", "-o", "json")

@@ -149,8 +149,19 @@ def test_a_member_that_joined_later_is_evidence_too(one_node):
     one_node.start()
     existing = cluster_id(first)
     later = one_node.new_node("n2", "b", one_node.dir / "token")
-    one_node.strongroom("member", "add", "n2", "--zone", "b", "--peer-address", later.peer_address,
-                        "--token-file", one_node.dir / "token", "--force", nodes=[first])
+    one_node.strongroom(
+        "member",
+        "add",
+        "n2",
+        "--zone",
+        "b",
+        "--peer-address",
+        later.peer_address,
+        "--token-file",
+        one_node.dir / "token",
+        "--force",
+        nodes=[first],
+    )
     later.start()
     one_node.strongroom("member", "wait", "n2", nodes=[first])
     wipe(first)

@@ -39,8 +39,10 @@ def test_a_clone_is_detected_and_does_not_tear_down_links(cluster):
         try:
             for node in others:
                 wait_for(lambda node=node: DETECTED in node.log(), "the clone to be detected")
-            wait_for(lambda: "another node is also running as member" in (directory / "log").read_text(),
-                     "the clone to log the conflict")
+            wait_for(
+                lambda: "another node is also running as member" in (directory / "log").read_text(),
+                "the clone to log the conflict",
+            )
             links = [node.log().count("link up") for node in others]
             time.sleep(4)
             after = [node.log().count("link up") for node in others]

@@ -19,7 +19,9 @@ def checked(tmp_path):
     for node in cluster.nodes:
         config = node.config
         node.config = lambda config=config: {
-            **config(), "cluster": {**config()["cluster"], "consistency_check_interval": "1s"}}
+            **config(),
+            "cluster": {**config()["cluster"], "consistency_check_interval": "1s"},
+        }
         node.write_config()
     try:
         cluster.start()
@@ -31,7 +33,8 @@ def checked(tmp_path):
 def read(node):
     with node.channel() as channel:
         return rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=b"k", serializable=True), timeout=WAIT_TIMEOUT_S)
+            rpc_pb2.RangeRequest(key=b"k", serializable=True), timeout=WAIT_TIMEOUT_S
+        )
 
 
 def test_consistent_members_raise_no_alarm(checked):
@@ -51,14 +54,16 @@ def test_a_diverged_member_is_identified_and_quarantined(checked):
     def alarms():
         result = checked.etcdctl("alarm", "list", nodes=others)
         return result.stdout.strip()
+
     assert wait_for(alarms, "the alarm") == f"memberID:{diverged_id} alarm:CORRUPT"
     wait_for(lambda: "node quarantined" in diverged.log(), "the node to log its quarantine")
     with pytest.raises(grpc.RpcError) as raised:
         read(diverged)
     assert raised.value.code() == grpc.StatusCode.UNAVAILABLE
     assert "differs from the other members" in raised.value.details()
-    probe = subprocess.run(["curl", "-s", f"http://127.0.0.1:{diverged.admin_port}/readyz"],
-                           capture_output=True, text=True, check=True).stdout
+    probe = subprocess.run(
+        ["curl", "-s", f"http://127.0.0.1:{diverged.admin_port}/readyz"], capture_output=True, text=True, check=True
+    ).stdout
     assert "replica failed" in probe
 
     # As in etcd, writes fail until an operator intervenes. The other members still serve reads.
@@ -68,8 +73,10 @@ def test_a_diverged_member_is_identified_and_quarantined(checked):
 
     # Removing the member clears the alarm.
     diverged.kill()
-    removed = wait_for(lambda: checked.etcdctl("member", "remove", f"{diverged_id:x}", nodes=others,
-                                               check=False).returncode == 0, "the member to be removed")
+    removed = wait_for(
+        lambda: checked.etcdctl("member", "remove", f"{diverged_id:x}", nodes=others, check=False).returncode == 0,
+        "the member to be removed",
+    )
     assert removed
     checked.put("k", "after", nodes=others)
     assert checked.get("k", nodes=others) == "after"

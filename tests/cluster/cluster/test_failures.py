@@ -5,13 +5,13 @@ import os
 import random
 import signal
 
+import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.consistency import everything, wait_equal
 from harness.runner.soak import SOAK, seed_of_run
 from harness.workload import Workload
-import pytest
 
 pytestmark = pytest.mark.on_disk
 
@@ -55,8 +55,7 @@ def test_without_a_quorum_nothing_is_acknowledged(cluster):
     assert failed.returncode != 0
     failed = cluster.etcdctl("get", "minority", nodes=[survivor], check=False, timeout=3)
     assert failed.returncode != 0
-    stale = cluster.etcdctl("get", "minority", "--consistency=s", "--print-value-only",
-                            nodes=[survivor])
+    stale = cluster.etcdctl("get", "minority", "--consistency=s", "--print-value-only", nodes=[survivor])
     assert stale.stdout == "1\n"
     for node in others:
         node.start()
@@ -71,7 +70,9 @@ def test_restart_of_all_keeps_everything(cluster):
         cluster.put(f"kept/{i}", f"value {i}")
     cluster.etcdctl("del", "kept/7")
     leader = cluster.wait_leader()
-    assert cluster.get("kept/7", nodes=[leader]) == ""  # so it has applied the delete, even if a follower acknowledged it
+    assert (
+        cluster.get("kept/7", nodes=[leader]) == ""
+    )  # so it has applied the delete, even if a follower acknowledged it
     revision, before = everything(leader)
     for node in cluster.nodes:
         node.kill()

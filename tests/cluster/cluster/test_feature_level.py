@@ -73,8 +73,16 @@ def test_the_previous_command_takes_over_nothing_of_a_later_level(tmp_path):
         assert node.stop() == 0
 
         disk = node.data_dir.rename(tmp_path / "disk")
-        recovered = cluster.strongroom("cluster", "recover", "--report", "--config", node.config_path,
-                                       "--from-dir", f"{disk}={node.master_key_path}", check=False)
+        recovered = cluster.strongroom(
+            "cluster",
+            "recover",
+            "--report",
+            "--config",
+            node.config_path,
+            "--from-dir",
+            f"{disk}={node.master_key_path}",
+            check=False,
+        )
         restored = site.restore()
         assert (recovered.returncode, restored.returncode) == (1, 1), recovered.stderr + restored.stderr
         assert f"feature level {NEXT_LEVEL}, which needs a later version" in recovered.stderr
@@ -82,8 +90,17 @@ def test_the_previous_command_takes_over_nothing_of_a_later_level(tmp_path):
         assert "need a later version" in listed and SKIPPED_BACKUPS not in listed, restored.stdout + restored.stderr
 
         # A source of its own level is readable, but the writes in the later backups would be lost.
-        stale = cluster.strongroom("cluster", "recover", "--config", node.config_path, "--takeover-key", site.key,
-                                   "--from-dir", f"{earlier_disk}={node.master_key_path}", check=False)
+        stale = cluster.strongroom(
+            "cluster",
+            "recover",
+            "--config",
+            node.config_path,
+            "--takeover-key",
+            site.key,
+            "--from-dir",
+            f"{earlier_disk}={node.master_key_path}",
+            check=False,
+        )
         assert LATER_BACKUPS in "\n".join(losses(stale)), stale.stdout + stale.stderr
         assert not node.data_dir.exists()
     finally:

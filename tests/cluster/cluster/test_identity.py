@@ -50,8 +50,10 @@ def test_a_member_without_its_data_cannot_help_elect_a_leader(cluster, holder_re
     resume = pause(holder)
     lost.start()
     away.start()
-    wait_for(lambda: "data_dir is empty, but a cluster exists" in lost.log(),
-             "the empty node to learn of the cluster from the member that was down")
+    wait_for(
+        lambda: "data_dir is empty, but a cluster exists" in lost.log(),
+        "the empty node to learn of the cluster from the member that was down",
+    )
     time.sleep(3)  # long enough for many elections
     for node in (lost, away):
         assert not cluster.can_read(node)

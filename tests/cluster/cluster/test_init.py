@@ -30,8 +30,9 @@ def run(*words):
 
 
 def findings(node, *prefix):
-    result = subprocess.run([*prefix, STRONGROOMD, "--config", node.config_path, "--check"],
-                            capture_output=True, text=True)
+    result = subprocess.run(
+        [*prefix, STRONGROOMD, "--config", node.config_path, "--check"], capture_output=True, text=True
+    )
     assert (result.returncode, result.stdout) == (2, ""), result.stderr
     return result.stderr
 
@@ -64,8 +65,19 @@ def test_init_with_standbys():
 def test_init_lists_disabled_features():
     printed = run(*INIT, "--node=c,c,c", "--subjects=person/*/").stdout
     assert re.findall(r"^# Off: .*?\((--.*?)\)", printed, re.M) == ["--backup", "--audit-reads", "--user"]
-    made = run(*INIT, "--node=c,c,c", "--out=all", "--json", "--backup=file:///b", "--subjects=person/*/",
-               "--subjects=staff/*/", '--audit-reads=a": #', "--history-days=30", "--audit-days=2", "--user=care=person/")
+    made = run(
+        *INIT,
+        "--node=c,c,c",
+        "--out=all",
+        "--json",
+        "--backup=file:///b",
+        "--subjects=person/*/",
+        "--subjects=staff/*/",
+        '--audit-reads=a": #',
+        "--history-days=30",
+        "--audit-days=2",
+        "--user=care=person/",
+    )
     assert json.loads(made.stdout)["off"] == []
     text = pathlib.Path("all/a/policy.yaml").read_text()
     for part in ('["person/*/", "staff/*/"]', r'["a\": #"]', "history_retention: 30d", "retention: 2d"):
@@ -80,21 +92,35 @@ def test_init_with_ipv6_and_backups_passes_the_check(tmp_path):
     keys = "[default]\naws_access_key_id = id\naws_secret_access_key = secret\n"
     (tmp_path / "aws").write_text(keys + keys.replace("default", "other"))
     os.chmod("aws", 0o600)
-    made = run(*INIT, "--node=c,c,::1", "--backup=s3://bucket/r", "--region=eu-west-3",
-               "--endpoint=https://s3.example", "--credentials=aws")
+    made = run(
+        *INIT,
+        "--node=c,c,::1",
+        "--backup=s3://bucket/r",
+        "--region=eu-west-3",
+        "--endpoint=https://s3.example",
+        "--credentials=aws",
+    )
     assert (made.returncode, made.stderr) == (0, "") and "root@[::1]:" in made.stdout
     etc = tmp_path / "r/c"
     assert (etc / "backup.credentials").read_text() == keys
     text = (etc / "strongroom.yaml").read_text()
     assert all(part in text for part in ("[::]:2380", "[::1]:2380", "backup.credentials"))
-    assert all(part in (etc / "policy.yaml").read_text() for part in ("eu-west-3", "s3.example", "strongroom-recovery-public-"))
+    assert all(
+        part in (etc / "policy.yaml").read_text() for part in ("eu-west-3", "s3.example", "strongroom-recovery-public-")
+    )
     text = text.replace("/etc/strongroom", str(etc)).replace("/var/lib", str(tmp_path))
     (etc / "here").write_text(re.sub(r":23\d\d", lambda _: f":{free_port()}", text))
     subprocess.run([STRONGROOMD, "--config", etc / "here", "--check"], check=True)
 
 
-@pytest.mark.parametrize("url, text", [("azure://account/container/r", f"AccountName=account;AccountKey={'A' * 86}==\n"),
-                                       ("gs://bucket/r", '{"access_token": "token"}')], ids=["azure", "gs"])
+@pytest.mark.parametrize(
+    "url, text",
+    [
+        ("azure://account/container/r", f"AccountName=account;AccountKey={'A' * 86}==\n"),
+        ("gs://bucket/r", '{"access_token": "token"}'),
+    ],
+    ids=["azure", "gs"],
+)
 def test_init_copies_only_credentials_for_the_cloud_of_the_target(tmp_path, url, text):
     words, path = [*INIT, "--node=c,c,c", f"--backup={url}", "--credentials=keys"], tmp_path / "keys"
     path.touch(0o600)
@@ -103,13 +129,17 @@ def test_init_copies_only_credentials_for_the_cloud_of_the_target(tmp_path, url,
     path.write_text(text)
     made = run(*words)
     assert (made.returncode, made.stderr) == (0, "")
-    assert (tmp_path / "r/c/backup.credentials").read_text() == text and url in (tmp_path / "r/c/policy.yaml").read_text()
+    assert (tmp_path / "r/c/backup.credentials").read_text() == text and url in (
+        tmp_path / "r/c/policy.yaml"
+    ).read_text()
 
 
 def test_init_prompts_at_a_terminal():
     keyboard, terminal = os.openpty()
     os.write(keyboard, b"No Name\nr\na,a,a\nb,b,b:1\nb,b,b\nc,c,c\n\n")
-    made = subprocess.run([STRONGROOM, "cluster", "init"], stdin=terminal, capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
+    made = subprocess.run(
+        [STRONGROOM, "cluster", "init"], stdin=terminal, capture_output=True, text=True, timeout=WAIT_TIMEOUT_S
+    )
     os.close(keyboard)
     os.close(terminal)
     assert made.returncode == 0 and made.stderr.count("Name of") == 2 and "not have a port" in made.stderr
@@ -123,13 +153,24 @@ def test_init_warns():
     assert made.returncode == 0 and "zone b fails" in made.stderr and "--backup" in made.stderr
 
 
-@pytest.mark.parametrize("word, reason", [
-    ("--backup=ftp://x", "must be s3://"), ("--backup=s3://bucket --credentials=none", "file none"),
-    ("--subject-keys-url=gs://keys", "require --backup"), ("--backup=gs://bucket --subject-keys-url=s3://keys", "same scheme"),
-    ("--backup=gs://bucket --subject-keys-url=keys", "subject_keys_url"),
-    ("--region=x", "require --backup"), ("--node=d,d,d:1", "not have a port"), ("--name=r-", "--name"),
-    ("--subjects=person", "--subjects"), ("--subjects=a/*/ --subjects=a/b/*/", "overlaps"),
-    ("--history-days=366", "1 to 365"), ("--ca-cert=x", "each other"), ("--ca-cert=x --ca-key=y", "No such file")])
+@pytest.mark.parametrize(
+    "word, reason",
+    [
+        ("--backup=ftp://x", "must be s3://"),
+        ("--backup=s3://bucket --credentials=none", "file none"),
+        ("--subject-keys-url=gs://keys", "require --backup"),
+        ("--backup=gs://bucket --subject-keys-url=s3://keys", "same scheme"),
+        ("--backup=gs://bucket --subject-keys-url=keys", "subject_keys_url"),
+        ("--region=x", "require --backup"),
+        ("--node=d,d,d:1", "not have a port"),
+        ("--name=r-", "--name"),
+        ("--subjects=person", "--subjects"),
+        ("--subjects=a/*/ --subjects=a/b/*/", "overlaps"),
+        ("--history-days=366", "1 to 365"),
+        ("--ca-cert=x", "each other"),
+        ("--ca-cert=x --ca-key=y", "No such file"),
+    ],
+)
 def test_a_failed_init_leaves_nothing(word, reason):
     made = run(*INIT, "--node=c,c,c", *word.split())
     assert made.returncode in (1, 2) and reason in made.stderr and not os.listdir()
@@ -171,8 +212,9 @@ def test_check_of_dates(one_node, shift):
     libraries = glob.glob("/usr/lib/*/faketime/libfaketime.so.1")
     if not libraries or is_sanitized():
         pytest.skip("needs libfaketime, and a build without sanitizers")
-    assert "expired or not yet valid" in findings(one_node.nodes[0], "env", f"LD_PRELOAD={libraries[0]}",
-                                       f"FAKETIME={shift}")
+    assert "expired or not yet valid" in findings(
+        one_node.nodes[0], "env", f"LD_PRELOAD={libraries[0]}", f"FAKETIME={shift}"
+    )
 
 
 def test_check_of_name_and_chain(one_node):
@@ -203,8 +245,10 @@ def test_check_of_a_stopped_node(one_node):
 
 def test_check_of_backup_files(one_node):
     node = one_node.nodes[0]
-    node.backup = {"recovery_keys": ["/no/key"], "targets": [
-        {"name": "t", "url": "s3://bucket", "credentials_file": "/no/login", "ca_file": "/no/ca"}]}
+    node.backup = {
+        "recovery_keys": ["/no/key"],
+        "targets": [{"name": "t", "url": "s3://bucket", "credentials_file": "/no/login", "ca_file": "/no/ca"}],
+    }
     node.write_config()
     assert "/no/key" in findings(node)
     node.backup["recovery_keys"] = backup_settings(node)["backup"]["recovery_keys"]

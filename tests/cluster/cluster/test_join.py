@@ -8,7 +8,18 @@ import pytest
 
 from harness.cluster import Cluster, Pki, wait_for
 from harness.members import etcdctl_add
-from harness.peer.join import HELLO, RETRYABLE, MEMBER_ID, REJECTION, JoinClient, request_join, frame, has_joined, add_member_slot, number
+from harness.peer.join import (
+    HELLO,
+    MEMBER_ID,
+    REJECTION,
+    RETRYABLE,
+    JoinClient,
+    add_member_slot,
+    frame,
+    has_joined,
+    number,
+    request_join,
+)
 from harness.peer.wire import FORMAT
 
 
@@ -67,6 +78,7 @@ def slow_elections(tmp_path):
 
 def freeze(nodes):
     """Pauses the nodes and waits until all of their threads have stopped, because SIGSTOP is asynchronous."""
+
     def has_stopped(thread):
         return (thread / "stat").read_text().rpartition(")")[2].split()[0] == "T"
 
@@ -74,8 +86,9 @@ def freeze(nodes):
         node.process.send_signal(signal.SIGSTOP)
     for node in nodes:
         threads = pathlib.Path(f"/proc/{node.process.pid}/task")
-        wait_for(lambda threads=threads: all(has_stopped(one) for one in threads.iterdir()),
-                 f"{node.name} to be paused")
+        wait_for(
+            lambda threads=threads: all(has_stopped(one) for one in threads.iterdir()), f"{node.name} to be paused"
+        )
 
 
 def test_one_claim_does_not_wait_for_another(slow_elections):
@@ -112,9 +125,8 @@ def test_a_malformed_join_request_is_rejected(cluster):
     with pytest.raises((AssertionError, OSError)):
         client.receive()
     client.close()
-    wait_for(lambda: "expected a join request, but received message type 1" in first.log(),
-             "the reason in the log")
-    node.name = "n4\" forged=\"yes"
+    wait_for(lambda: "expected a join request, but received message type 1" in first.log(), "the reason in the log")
+    node.name = 'n4" forged="yes'
     client = JoinClient(first, "n4", cluster.pki)
     client.send(node, token)
     assert b"invalid" in client.reply()[REJECTION]
@@ -127,7 +139,9 @@ def test_a_node_may_start_shortly_before_it_is_added(cluster):
     """The member that the node contacts may not have applied the new member slot yet."""
     node = cluster.new_node("n4", "a")
     node.start()
-    wait_for(lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "the join to be rejected")
+    wait_for(
+        lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "the join to be rejected"
+    )
     etcdctl_add(cluster, node)
     cluster.strongroom("member", "wait", node.name)
     cluster.wait_ready()

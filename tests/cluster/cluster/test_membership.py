@@ -31,17 +31,22 @@ def test_etcdctl(cluster):
     assert result.returncode != 0 and "in sync with leader" in result.stderr
 
     node.start()
-    wait_for(lambda: etcd_members(cluster, nodes=initial_members).get(member_id, {}).get("name") == "n4",
-             "the member slot to be claimed")
+    wait_for(
+        lambda: etcd_members(cluster, nodes=initial_members).get(member_id, {}).get("name") == "n4",
+        "the member slot to be claimed",
+    )
     assert cli_json(cluster, "member", "wait", "n4") == [{"done": "ready", "name": "n4"}]
-    assert cli_json(cluster, "member", "update", "n4", "--peer-address", f"localhost:{node.peer_port}",
-                nodes=initial_members) == [{"done": "updated", "name": "n4", "id": member_id}]
+    assert cli_json(
+        cluster, "member", "update", "n4", "--peer-address", f"localhost:{node.peer_port}", nodes=initial_members
+    ) == [{"done": "updated", "name": "n4", "id": member_id}]
     cluster.wait_caught_up()
     local = cluster.etcdctl("get", "key/49", "--consistency=s", "--print-value-only", nodes=[node])
     assert local.stdout == "49\n"
     cluster.etcdctl("member", "promote", member_id, nodes=initial_members)
-    wait_for(lambda: not etcd_members(cluster, nodes=initial_members)[member_id].get("isLearner", False),
-             "the member to be listed as a voter")
+    wait_for(
+        lambda: not etcd_members(cluster, nodes=initial_members)[member_id].get("isLearner", False),
+        "the member to be listed as a voter",
+    )
     cluster.wait_ready()
     assert cluster.get("key/49", nodes=[node]) == "49"
     result = cluster.etcdctl("member", "promote", member_id, nodes=initial_members, check=False)
@@ -160,13 +165,24 @@ def test_a_restarted_node_finds_a_member_that_is_being_removed(cluster):
     first, second, third = cluster.nodes
     leaving = replace(cluster, third)
     second.kill()
-    wait_for(lambda: not cluster.members([first])["members"][second.name]["up"],
-             "the node to be reported as down")
+    wait_for(lambda: not cluster.members([first])["members"][second.name]["up"], "the node to be reported as down")
     cluster.strongroom("member", "remove", "n4", "--force", nodes=[first])
     assert "n4" not in cluster.members([first])["members"]
     # The others would drop their links to it, and so lose the quorum.
-    taken = cluster.strongroom("member", "add", "n5", "--zone", "c", "--peer-address", leaving.peer_address, "--force",
-                               "--timeout", "1", nodes=[first], check=False)
+    taken = cluster.strongroom(
+        "member",
+        "add",
+        "n5",
+        "--zone",
+        "c",
+        "--peer-address",
+        leaving.peer_address,
+        "--force",
+        "--timeout",
+        "1",
+        nodes=[first],
+        check=False,
+    )
     assert taken.returncode != 0 and "n5" not in cluster.members([first])["members"]
     cluster.put("key", "while it leaves", nodes=[first])
 
@@ -186,14 +202,16 @@ def test_a_change_that_reduces_zone_tolerance_is_rejected(cluster):
     result = cluster.strongroom("member", "remove", first.name, check=False)
     assert result.returncode == 1
     assert "FAILED_PRECONDITION" in result.stderr and "zone" in result.stderr
-    result = cluster.etcdctl("member", "remove", cluster.members()["members"][first.name]["id"],
-                             check=False)
+    result = cluster.etcdctl("member", "remove", cluster.members()["members"][first.name]["id"], check=False)
     assert result.returncode != 0 and "zone" in result.stderr
     assert len(cluster.members()["members"]) == 3
 
     first.kill()
     for node in second, third:  # each applies the rules to its own copy of the leader's report
-        wait_for(lambda node=node: not cluster.members([node])["members"][first.name]["up"], "the node to be reported as down")
+        wait_for(
+            lambda node=node: not cluster.members([node])["members"][first.name]["up"],
+            "the node to be reported as down",
+        )
     for verb in (["member", "drain"], ["member", "remove"]):
         result = cluster.strongroom(*verb, second.name, nodes=[third], check=False)
         assert result.returncode == 1 and "FAILED_PRECONDITION" in result.stderr, result.stderr
@@ -210,8 +228,7 @@ def test_a_change_that_reduces_zone_tolerance_is_rejected(cluster):
 def test_an_unsafe_stop_is_logged_but_never_rejected(cluster):
     first, second, third = cluster.nodes
     first.kill()
-    wait_for(lambda: not cluster.members([second])["members"][first.name]["up"],
-             "the node to be reported as down")
+    wait_for(lambda: not cluster.members([second])["members"][first.name]["up"], "the node to be reported as down")
     assert second.stop() == 0
     assert "rule overridden" in second.log()
     first.start()
@@ -221,14 +238,13 @@ def test_an_unsafe_stop_is_logged_but_never_rejected(cluster):
 
 def test_names_and_addresses_are_unique(cluster):
     node = cluster.new_node("n4", "a")
-    result = cluster.strongroom("member", "add", "n1", "--zone", "a", "--peer-address",
-                                node.peer_address, check=False)
+    result = cluster.strongroom("member", "add", "n1", "--zone", "a", "--peer-address", node.peer_address, check=False)
     assert result.returncode == 1 and "name" in result.stderr
-    result = cluster.strongroom("member", "add", "n4", "--zone", "a", "--peer-address",
-                                cluster.nodes[0].peer_address, check=False)
+    result = cluster.strongroom(
+        "member", "add", "n4", "--zone", "a", "--peer-address", cluster.nodes[0].peer_address, check=False
+    )
     assert result.returncode == 1 and "already exists" in result.stderr
-    result = cluster.strongroom("member", "add", "N4", "--zone", "a", "--peer-address",
-                                node.peer_address, check=False)
+    result = cluster.strongroom("member", "add", "N4", "--zone", "a", "--peer-address", node.peer_address, check=False)
     assert result.returncode == 1 and "INVALID_ARGUMENT" in result.stderr
     cluster.untrack(node)
 
@@ -253,12 +269,16 @@ def test_only_the_intended_node_can_claim_a_member_slot(cluster, tmp_path):
     other = Pki(tmp_path / "foreign")
     other.node("n4", node.address)
     config = node.config()
-    config["peer"]["tls"] = {"certificate": other.path("n4.crt"),
-                             "private_key": other.path("n4.key"),
-                             "ca": cluster.pki.path("ca.crt")}
+    config["peer"]["tls"] = {
+        "certificate": other.path("n4.crt"),
+        "private_key": other.path("n4.key"),
+        "ca": cluster.pki.path("ca.crt"),
+    }
     node.write_config(config)
     node.start()
-    wait_for(lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "the join to be rejected")
+    wait_for(
+        lambda: 'component=join msg="failed to join the cluster; retrying"' in node.log(), "the join to be rejected"
+    )
     node.kill()
     assert not (node.data_dir / "joined").exists()
     node.write_config()
@@ -302,13 +322,34 @@ def make_expired(pki, name):
     """Returns the path of a certificate that is correct except that it expired a day ago."""
     request = pki.dir / f"{name}.csr"
     extensions = pki.dir / f"{name}.ext"
-    extensions.write_text(f"subjectAltName=DNS:{name},IP:127.0.0.1\n"
-                          "extendedKeyUsage=serverAuth,clientAuth\n")
-    subprocess.run(["openssl", "req", "-new", "-key", pki.path(f"{name}.key"), "-subj",
-                    f"/CN={name}", "-out", request], check=True, capture_output=True)
-    subprocess.run(["openssl", "x509", "-req", "-in", request, "-CA", pki.path("ca.crt"), "-CAkey",
-                    pki.path("ca.key"), "-CAcreateserial", "-days", "-1", "-extfile", extensions,
-                    "-out", pki.dir / f"{name}-expired.crt"], check=True, capture_output=True)
+    extensions.write_text(f"subjectAltName=DNS:{name},IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n")
+    subprocess.run(
+        ["openssl", "req", "-new", "-key", pki.path(f"{name}.key"), "-subj", f"/CN={name}", "-out", request],
+        check=True,
+        capture_output=True,
+    )
+    subprocess.run(
+        [
+            "openssl",
+            "x509",
+            "-req",
+            "-in",
+            request,
+            "-CA",
+            pki.path("ca.crt"),
+            "-CAkey",
+            pki.path("ca.key"),
+            "-CAcreateserial",
+            "-days",
+            "-1",
+            "-extfile",
+            extensions,
+            "-out",
+            pki.dir / f"{name}-expired.crt",
+        ],
+        check=True,
+        capture_output=True,
+    )
     return pki.path(f"{name}-expired.crt")
 
 

@@ -40,7 +40,9 @@ def test_a_rolling_upgrade_under_load(old):
                 replace(old, node, NEXT_LEVEL)
             workload.wait_writes(10)
         for each in old.nodes:
-            wait_for(lambda each=each: feature_level(old, each) == NEXT_LEVEL, f"{each.name} to report level {NEXT_LEVEL}")
+            wait_for(
+                lambda each=each: feature_level(old, each) == NEXT_LEVEL, f"{each.name} to report level {NEXT_LEVEL}"
+            )
         workload.wait_writes(10)
         assert workload.violations == []
     for each in old.nodes:

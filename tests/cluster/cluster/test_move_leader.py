@@ -16,7 +16,8 @@ def member_id(node):
 def move(node, target, timeout=WAIT_TIMEOUT_S):
     with node.channel() as channel:
         return rpc_pb2_grpc.MaintenanceStub(channel).MoveLeader(
-            rpc_pb2.MoveLeaderRequest(targetID=target), timeout=timeout)
+            rpc_pb2.MoveLeaderRequest(targetID=target), timeout=timeout
+        )
 
 
 def failure(node, target):
@@ -43,12 +44,9 @@ def test_with_etcdctl_under_load(cluster):
 def test_invalid_transfers_are_rejected(shared):
     leader = shared.wait_leader()
     follower = shared.followers()[0]
-    assert failure(follower, member_id(follower)) == (
-        grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: not leader")
-    assert failure(leader, 1234) == (
-        grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: bad leader transferee")
-    assert failure(leader, 0) == (
-        grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: bad leader transferee")
+    assert failure(follower, member_id(follower)) == (grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: not leader")
+    assert failure(leader, 1234) == (grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: bad leader transferee")
+    assert failure(leader, 0) == (grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: bad leader transferee")
     assert shared.wait_leader() is leader
     assert not move(leader, member_id(leader)).HasField("header")  # it is already the leader
 
@@ -60,6 +58,7 @@ def test_a_member_that_is_down_does_not_stop_the_leader(cluster):
     target.kill()
     assert failure(leader, target_id) == (
         grpc.StatusCode.UNKNOWN,
-        "etcdserver: request timed out, leader transfer took too long")
+        "etcdserver: request timed out, leader transfer took too long",
+    )
     assert cluster.wait_leader() is leader
     cluster.still_serves()

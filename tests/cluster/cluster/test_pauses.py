@@ -99,15 +99,18 @@ def test_a_leader_with_a_stalled_disk_steps_down(disks):
     with Workload(disks) as workload:
         workload.wait_writes(20)
         leader.disk.freeze()
-        wait_for(lambda: any(node.status().leader == node.status().header.member_id
-                             for node in disks.nodes if node is not leader), "another leader")
+        wait_for(
+            lambda: any(
+                node.status().leader == node.status().header.member_id for node in disks.nodes if node is not leader
+            ),
+            "another leader",
+        )
         wait_for(lambda: admin(leader, "/readyz")[0] == 503, "the old leader to report that it is not ready")
         wait_for(lambda: "disk write stalled" in admin(leader, "/readyz")[1], "the reason")
         assert admin(leader, "/livez")[0] == 200
         workload.wait_writes(100)
         assert write_is_rejected(leader)  # immediately, so that the client can try another node
-        local = disks.etcdctl("get", "read", "--consistency=s", "--print-value-only",
-                              nodes=[leader])
+        local = disks.etcdctl("get", "read", "--consistency=s", "--print-value-only", nodes=[leader])
         assert local.stdout == "locally\n"
         leader.disk.thaw()
         wait_for(lambda: admin(leader, "/readyz")[0] == 200, "the old leader to be ready again")

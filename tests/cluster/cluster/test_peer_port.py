@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the peer port authenticates members and rejects mismatched handshakes."""
 
-
 import pytest
 
-from harness.peer.wire import hello, ids, exchange
+from harness.peer.wire import exchange, hello, ids
 
 
 @pytest.fixture(autouse=True)
@@ -13,12 +12,15 @@ def still_serves(shared):
     shared.still_serves()
 
 
-@pytest.mark.parametrize("certificate, claim, text", [
-    ("n2", "n3", "certificate"),    # a member that claims to be another
-    ("app", "n2", "certificate"),   # a client that claims to be a member
-    ("n2", "unknown", "member"),     # not in the configuration
-    ("n1", "n1", "member"),         # the receiving member itself
-])
+@pytest.mark.parametrize(
+    "certificate, claim, text",
+    [
+        ("n2", "n3", "certificate"),  # a member that claims to be another
+        ("app", "n2", "certificate"),  # a client that claims to be a member
+        ("n2", "unknown", "member"),  # not in the configuration
+        ("n1", "n1", "member"),  # the receiving member itself
+    ],
+)
 def test_an_invalid_member_identity_is_rejected(shared, certificate, claim, text):
     cluster, members = ids(shared)
     response = exchange(shared, certificate, hello(cluster, members.get(claim, 4711), members["n1"]))

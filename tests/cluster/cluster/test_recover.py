@@ -13,7 +13,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.backup.recover import RecoverySource, add, backdate, move, recover
 from harness.backup.takeover import JUST_STOPPED, accept_losses, losses
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.command import findings
 from harness.consistency import everything, wait_equal
 
@@ -22,9 +22,11 @@ KEYS = 300
 
 def fingerprint(directory):
     """Returns the hash and modification time of every file."""
-    return {str(path.relative_to(directory)):
-            (hashlib.sha256(path.read_bytes()).hexdigest(), path.stat().st_mtime_ns)
-            for path in sorted(directory.rglob("*")) if path.is_file()}
+    return {
+        str(path.relative_to(directory)): (hashlib.sha256(path.read_bytes()).hexdigest(), path.stat().st_mtime_ns)
+        for path in sorted(directory.rglob("*"))
+        if path.is_file()
+    }
 
 
 @pytest.fixture
@@ -33,8 +35,7 @@ def lost_cluster(cluster):
     with cluster.wait_leader().channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(KEYS):
-            stub.Put(rpc_pb2.PutRequest(key=f"k/{i}".encode(), value=f"value {i}".encode()),
-                     timeout=WAIT_TIMEOUT_S)
+            stub.Put(rpc_pb2.PutRequest(key=f"k/{i}".encode(), value=f"value {i}".encode()), timeout=WAIT_TIMEOUT_S)
         stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=b"k/7"), timeout=WAIT_TIMEOUT_S)
     wait_equal(cluster.nodes)
     cluster.before = everything(cluster.nodes[0])
@@ -200,8 +201,13 @@ def test_an_unreadable_source_is_reported(lost_cluster):
 
 
 def check(node, *options):
-    return subprocess.run([STRONGROOM, "node", "check", "--config", node.config_path, *options],
-                          capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
+    return subprocess.run(
+        [STRONGROOM, "node", "check", "--config", node.config_path, *options],
+        capture_output=True,
+        text=True,
+        timeout=WAIT_TIMEOUT_S,
+        check=False,
+    )
 
 
 def test_check_reads_everything(cluster):
@@ -220,7 +226,7 @@ def test_check_reads_everything(cluster):
     path = node.data_dir / "state" / "data.mdb"
     content = bytearray(path.read_bytes())
     for start in range(2 * 4096, len(content), 4096):
-        if len(set(content[start:start + 4096])) > 250:
+        if len(set(content[start : start + 4096])) > 250:
             content[start + 3000] ^= 1
     path.write_bytes(content)
     result = check(node)

@@ -54,14 +54,22 @@ def contents(node):
     return {path: path.is_file() and path.read_bytes() for path in node.data_dir.rglob("*")}
 
 
-@pytest.mark.parametrize("script, code, reason", [
-    ("rm -rf ../moved; mv $PWD ../moved; rm -rf ../moved", 4, "data_dir changed|was removed|is missing"),  # the scrub may be first
-    ("rm -rf ../moved; mv $PWD ../moved; cp -a ../moved $PWD", 4, "was removed, replaced, or unmounted"),
-    ("rm state/data.mdb", 4, "data.mdb was removed"),
-    ("printf x | dd of=keyring bs=1 seek=3 conv=notrunc", 4, "keyring was modified"),
-    ("rm format", 4, "format was removed"),
-    ("rm lock", 1, "lock was removed"),
-], ids=["deleted", "replaced", "database", "keyring", "format", "lock"])
+@pytest.mark.parametrize(
+    "script, code, reason",
+    [
+        (
+            "rm -rf ../moved; mv $PWD ../moved; rm -rf ../moved",
+            4,
+            "data_dir changed|was removed|is missing",
+        ),  # the scrub may be first
+        ("rm -rf ../moved; mv $PWD ../moved; cp -a ../moved $PWD", 4, "was removed, replaced, or unmounted"),
+        ("rm state/data.mdb", 4, "data.mdb was removed"),
+        ("printf x | dd of=keyring bs=1 seek=3 conv=notrunc", 4, "keyring was modified"),
+        ("rm format", 4, "format was removed"),
+        ("rm lock", 1, "lock was removed"),
+    ],
+    ids=["deleted", "replaced", "database", "keyring", "format", "lock"],
+)
 def test_a_node_stops_when_its_files_are_lost(node, script, code, reason):
     node.cluster.start()
     change(node, script)
@@ -73,8 +81,11 @@ def test_a_node_spares_the_subject_keys_of_a_directory_that_replaced_its_own(nod
     """As when a volume is mounted late. The node's last flush must not write or destroy keys there."""
     node.cluster.start()
     node.cluster.put("person/2/a", "v")
-    change(node, "rm -rf ../moved; mv $PWD ../moved; cp -a ../saved $PWD; "
-                 "for f in $PWD/state/subjects.*; do mv $f $PWD/state/subjects.99; done")
+    change(
+        node,
+        "rm -rf ../moved; mv $PWD ../moved; cp -a ../saved $PWD; "
+        "for f in $PWD/state/subjects.*; do mv $f $PWD/state/subjects.99; done",
+    )
     assert node.wait_exit() == 4
     assert [path.name for path in node.data_dir.glob("state/subjects.*")] == ["subjects.99"]
 
@@ -107,6 +118,7 @@ def test_a_node_warns_while_other_files_would_fail_a_start(node):
 
 def test_a_blocked_check_does_not_block_a_stop(node):
     """A file lease blocks the node's open() of its configuration, as a hung mount would."""
+
     def take_lease():
         with suppress(BlockingIOError):  # the node has the file open
             return fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK) == 0
@@ -123,15 +135,19 @@ def test_a_blocked_check_does_not_block_a_stop(node):
     assert "a restart check is blocked" in node.log()
 
 
-@pytest.mark.parametrize("script", [
-    "rm $(ls log/*.seg | head -1)",
-    "printf corrupt | dd of=log/vote bs=1 seek=100 conv=notrunc",
-    "echo >log/manifest",
-    "rm -r log; cp -a ../older/log log",
-    ": >state/data.mdb",
-    "truncate -s 8192 state/data.mdb",
-    "rm state/subjects.*",
-], ids=["segment", "vote", "manifest", "older-log", "empty-database", "truncated-database", "subjects"])
+@pytest.mark.parametrize(
+    "script",
+    [
+        "rm $(ls log/*.seg | head -1)",
+        "printf corrupt | dd of=log/vote bs=1 seek=100 conv=notrunc",
+        "echo >log/manifest",
+        "rm -r log; cp -a ../older/log log",
+        ": >state/data.mdb",
+        "truncate -s 8192 state/data.mdb",
+        "rm state/subjects.*",
+    ],
+    ids=["segment", "vote", "manifest", "older-log", "empty-database", "truncated-database", "subjects"],
+)
 def test_check_rejects_what_a_start_rejects(node, script):
     change(node, script)
     assert node.run_once("--check").returncode == 2
@@ -183,8 +199,13 @@ def test_check_detects_a_removal_while_the_node_was_stopped(cluster):
 def test_check_and_start_name_a_missing_algorithm(tmp_path, monkeypatch):
     node = BackedUpCluster(tmp_path).nodes[0]
     node.write_config()
-    (tmp_path / "openssl.cnf").write_text("openssl_conf = a\n[a]\nalg_section = b\n[b]\ndefault_properties = provider=none\n")
-    for algorithm, environment in ("X25519", preload("no_x25519")), ("SHA-256", {"OPENSSL_CONF": tmp_path / "openssl.cnf"}):
+    (tmp_path / "openssl.cnf").write_text(
+        "openssl_conf = a\n[a]\nalg_section = b\n[b]\ndefault_properties = provider=none\n"
+    )
+    for algorithm, environment in (
+        ("X25519", preload("no_x25519")),
+        ("SHA-256", {"OPENSSL_CONF": tmp_path / "openssl.cnf"}),
+    ):
         for name, value in environment.items():
             monkeypatch.setenv(name, str(value))
         for result in node.run_once("--check"), node.run_once():

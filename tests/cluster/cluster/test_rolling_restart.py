@@ -50,8 +50,11 @@ def test_rolling_restart_under_load(cluster, record_property):
             wait_for(lambda done=done: len(load.written) >= done + 50, "writes after a restart")
             gaps.append(load.longest_gap())
     record_property("longest_gap_s", [round(gap, 3) for gap in gaps])
-    print("longest gap in writes for each restart:", ", ".join(f"{gap:.3f} s" for gap in gaps),
-          f"; {load.reads} reads, {etcdctl.count} by etcdctl, {load.retries} retries")
+    print(
+        "longest gap in writes for each restart:",
+        ", ".join(f"{gap:.3f} s" for gap in gaps),
+        f"; {load.reads} reads, {etcdctl.count} by etcdctl, {load.retries} retries",
+    )
     assert load.failures == []
     assert etcdctl.failures == []
     assert max(gaps) < GAP_BOUND_S

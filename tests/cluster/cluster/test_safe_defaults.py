@@ -11,8 +11,7 @@ import pytest
 import yaml
 
 from harness.cluster import ROOT
-from harness.initialized import stack as stack
-from harness.initialized import NODES, Initialized, openssl, run
+from harness.initialized import NODES, Initialized, openssl, run, stack as stack
 
 
 def test_a_new_cluster_authenticates_and_audits_from_its_first_call(stack):
@@ -76,5 +75,13 @@ def test_an_existing_intermediate_ca_issues_the_certificates(stack, algorithm):
     assert not any(key in path.read_text() for path in pathlib.Path("r").rglob("*") if path.is_file())
     cluster.start_all()
     assert cluster.root("put", "a", "b").returncode == 0
-    leaf = run("cluster", "init", "--name=r", "--out=s", *NODES, "--ca-cert=r/operator/root.crt", "--ca-key=r/operator/root.key")
+    leaf = run(
+        "cluster",
+        "init",
+        "--name=r",
+        "--out=s",
+        *NODES,
+        "--ca-cert=r/operator/root.crt",
+        "--ca-key=r/operator/root.key",
+    )
     assert "not a CA" in leaf.stderr and not pathlib.Path("s").exists()

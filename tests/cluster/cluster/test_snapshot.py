@@ -17,8 +17,9 @@ from harness.snapshot import lagging as lagging
 def read_all(node):
     """Returns the node's local records, with a serializable read."""
     with node.channel() as channel:
-        response = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(
-            key=b"large/", range_end=b"large0", serializable=True), timeout=WAIT_TIMEOUT_S)
+        response = rpc_pb2_grpc.KVStub(channel).Range(
+            rpc_pb2.RangeRequest(key=b"large/", range_end=b"large0", serializable=True), timeout=WAIT_TIMEOUT_S
+        )
     return {pair.key: (pair.value, pair.mod_revision, pair.version) for pair in response.kvs}
 
 
@@ -36,20 +37,27 @@ def check_equal(cluster, node):
 
 def check_pages(cluster, node):
     """Checks that /status and /metrics agree that the transfer is complete."""
+
     def caught_up():
         return json.loads(page(node, "status"))["zones_survivable"] == 1
+
     wait_for(caught_up, "all to be caught up")
     status = json.loads(page(node, "status"))
     assert status["node"] == node.name and not status["is_leader"] and status["alarms"] == []
     assert status["receiving_snapshot"] is None
     assert {member["name"]: member["zone"] for member in status["members"]} == {
-        node.name: node.zone for node in cluster.nodes}
-    assert all(member["role"] == "voter" and member["up"] and member["snapshot_total_bytes"] == 0
-               for member in status["members"])
+        node.name: node.zone for node in cluster.nodes
+    }
+    assert all(
+        member["role"] == "voter" and member["up"] and member["snapshot_total_bytes"] == 0
+        for member in status["members"]
+    )
     assert "\nstrongroom_cluster_zones_survivable 1\n" in page(node, "metrics")
     assert "\nstrongroom_cluster_zone_failure_tolerance 1\n" in page(node, "metrics")
-    sent = sum(int(page(other, "metrics").split("\nstrongroom_snapshot_sent_bytes_total ")[1]
-                   .split()[0]) for other in cluster.nodes)
+    sent = sum(
+        int(page(other, "metrics").split("\nstrongroom_snapshot_sent_bytes_total ")[1].split()[0])
+        for other in cluster.nodes
+    )
     assert sent > 1_000_000
 
 
@@ -86,32 +94,45 @@ def test_the_receiver_is_killed_at_random_times(lagging):
     limit_rate(cluster, 8 << 20)
     follower.start()
     for _ in range(6):
-        wait_for(lambda: 'component=snapshot' in follower.log(), "the snapshot transfer to start")
+        wait_for(lambda: "component=snapshot" in follower.log(), "the snapshot transfer to start")
         time.sleep(random.uniform(0, 1.2))
         if installed(follower):
             break
         follower.kill()
         follower.start()
     if not installed(follower):
-        leader = wait_for(lambda: next((node for node in cluster.nodes if node is not follower and
-                                        node.status().leader == node.status().header.member_id), None), "a leader")
+        leader = wait_for(
+            lambda: next(
+                (
+                    node
+                    for node in cluster.nodes
+                    if node is not follower and node.status().leader == node.status().header.member_id
+                ),
+                None,
+            ),
+            "a leader",
+        )
         leader.kill()
         leader.start()
     cluster.wait_leader()
     # If it was killed after the transfer, it installs the snapshot at its next start, without a restart of its own.
-    wait_for(lambda: installed(follower) or 'msg="snapshot installed"' in follower.log(), "the follower to install a snapshot", LONG_TIMEOUT_S)
+    wait_for(
+        lambda: installed(follower) or 'msg="snapshot installed"' in follower.log(),
+        "the follower to install a snapshot",
+        LONG_TIMEOUT_S,
+    )
     check_equal(cluster, follower)
 
 
 def wait_sender(cluster, follower):
     """Starts the follower and waits until it has received part of a snapshot. Returns the sender."""
     follower.start()
-    wait_for(lambda: 'component=snapshot' in follower.log(), "the snapshot transfer to start")
+    wait_for(lambda: "component=snapshot" in follower.log(), "the snapshot transfer to start")
     wait_for(lambda: 'msg="up"' in follower.log().rpartition('msg="storage open"')[2], "the follower's admin port")
-    wait_for(lambda: metric(follower, "snapshot_received_bytes_total") > 4 << 20,
-             "part of the snapshot")
-    senders = [node for node in cluster.nodes
-               if node is not follower and metric(node, "snapshot_sends_in_progress") == 1]
+    wait_for(lambda: metric(follower, "snapshot_received_bytes_total") > 4 << 20, "part of the snapshot")
+    senders = [
+        node for node in cluster.nodes if node is not follower and metric(node, "snapshot_sends_in_progress") == 1
+    ]
     assert len(senders) == 1
     return senders[0]
 
@@ -165,12 +186,14 @@ def test_writes_and_compactions_during_a_transfer(lagging):
             i = 0
             while not stop.is_set():
                 try:
-                    put = stub.Put(rpc_pb2.PutRequest(key=b"busy/%d" % (i % 50), value=b"%d" % i),
-                                   timeout=WAIT_TIMEOUT_S)
+                    put = stub.Put(
+                        rpc_pb2.PutRequest(key=b"busy/%d" % (i % 50), value=b"%d" % i), timeout=WAIT_TIMEOUT_S
+                    )
                     if i % 40 == 39:
-                        stub.Compact(rpc_pb2.CompactionRequest(revision=put.header.revision - 5),
-                                     timeout=WAIT_TIMEOUT_S)
-                except Exception as error:  # noqa: BLE001
+                        stub.Compact(
+                            rpc_pb2.CompactionRequest(revision=put.header.revision - 5), timeout=WAIT_TIMEOUT_S
+                        )
+                except Exception as error:
                     failures.append(error)
                     return
                 i += 1

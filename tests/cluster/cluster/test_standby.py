@@ -48,8 +48,11 @@ def test_standbys_receive_the_log_and_never_vote(regions):
     add(regions, added, "--token-file", regions.dir / "token")
     added.start()
     regions.strongroom("member", "wait", "s2")
-    assert roles(regions) == {"n1": ("voter", "primary"), "s1": ("standby", "secondary"),
-                              "s2": ("standby", "secondary")}
+    assert roles(regions) == {
+        "n1": ("voter", "primary"),
+        "s1": ("standby", "secondary"),
+        "s2": ("standby", "secondary"),
+    }
     assert "only a switchover or a promotion" in regions.strongroom("member", "promote", "s2", check=False).stderr
     listed = regions.etcdctl_json("member", "list", nodes=[added])["members"]
     assert {member["name"] for member in listed if member.get("isLearner")} == {"s1", "s2"}
@@ -80,7 +83,10 @@ def test_an_unreachable_standby_delays_only_what_needs_it(regions):
     erasure.put(voter, b"person/1/name", b"secret")
     regions.wait_member("s1", lag_ms=0, caught_up=True)
     report = Report(regions)
-    assert "standbys" not in report.not_proved() and 'A promotion in region "secondary" would lose' in report.conclusion("standbys")
+    assert (
+        "standbys" not in report.not_proved()
+        and 'A promotion in region "secondary" would lose' in report.conclusion("standbys")
+    )
 
     standby.process.send_signal(signal.SIGSTOP)
     regions.wait_member("s1", up=False)
@@ -137,7 +143,9 @@ def test_a_switchover_compares_the_state_hashes(regions):
     wait_for(lambda: regions.can_read(standby), "the standby to catch up")
     regions.wait_caught_up()
     for node, options in (voter, []), (standby, ["--force"]):
-        result = regions.strongroom("cluster", "switchover", "--region", "secondary", *options, nodes=[node], check=False)
+        result = regions.strongroom(
+            "cluster", "switchover", "--region", "secondary", *options, nodes=[node], check=False
+        )
         assert "differs from the voters'" in result.stderr
 
 
@@ -177,8 +185,11 @@ def test_standbys_must_be_in_allowed_regions(regions):
     key = regions.dir / "recovery.pub"
     regions.strongroom("key", "generate", "recovery", "--out", key)
     (regions.dir / "target").mkdir()
-    voter.backup = {"recovery_keys": [key], "allowed_regions": ["home", "primary"],
-                    "targets": [{"name": "t", "url": f"file://{regions.dir}/target", "region": "home"}]}
+    voter.backup = {
+        "recovery_keys": [key],
+        "allowed_regions": ["home", "primary"],
+        "targets": [{"name": "t", "url": f"file://{regions.dir}/target", "region": "home"}],
+    }
     voter.write_config()
     assert 'members[1].region: "secondary" is not in backup.allowed_regions' in voter.run_once("--check").stderr
     voter.backup["allowed_regions"].append("secondary")

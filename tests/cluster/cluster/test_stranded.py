@@ -30,14 +30,14 @@ def test_a_stranded_node_is_rebuilt(cluster):
 
     away.start()
     wait_for(lambda: "is not a known peer" in away.log(), "the stranded node to log the unknown peers")
-    wait_for(lambda: "is not a known peer" in present[0].log() + present[1].log(),
-             "the new members to log the rejection")
+    wait_for(
+        lambda: "is not a known peer" in present[0].log() + present[1].log(), "the new members to log the rejection"
+    )
     assert cluster.etcdctl("get", "key", nodes=[away], check=False, timeout=ATTEMPT_TIMEOUT_S).returncode != 0
     assert away.stop() == 0
 
     endpoints = ",".join(node.endpoint for node in present)
-    cluster.strongroom("node", "rebuild", "--config", away.config_path, "--endpoints", endpoints,
-                       nodes=present)
+    cluster.strongroom("node", "rebuild", "--config", away.config_path, "--endpoints", endpoints, nodes=present)
     away.start()
     cluster.strongroom("member", "wait", away.name, nodes=present)
     assert cluster.get("key", nodes=[away]) == "after"

@@ -68,7 +68,9 @@ def test_a_switchover_and_back_loses_nothing(regions, record_property):
     assert regions.etcdctl_json("get", "retried")["kvs"][0]["version"] == len(puts)
     entries = [entry for entry in audited.search(regions) if entry["operation"] == "cluster.switchover"]
     assert [("secondary" in entry["detail"], "primary" in entry["detail"]) for entry in entries] == [
-        (True, False), (False, True)]
+        (True, False),
+        (False, True),
+    ]
 
 
 def test_an_interrupted_switchover_is_reversed_or_finished(regions):
@@ -78,7 +80,10 @@ def test_an_interrupted_switchover_is_reversed_or_finished(regions):
     third.kill()
     regions.put("k", "before")
     for node in *regions.primary, first:  # any of them may validate the switchover
-        wait_for(lambda node=node: regions.members([node])["members"]["s2"]["up"] is False, f"{node.name} to report s2 as down")
+        wait_for(
+            lambda node=node: regions.members([node])["members"]["s2"]["up"] is False,
+            f"{node.name} to report s2 as down",
+        )
     assert "a voter, but it is down" in switch(regions, "secondary", check=False).stderr
     stuck = switch(regions, "secondary", "--force", "--wait-timeout", "1", check=False)
     assert stuck.returncode == 1 and "run the command again" in stuck.stderr

@@ -33,6 +33,7 @@ def five(tmp_path):
 
 def lead_from(cluster, zone):
     """Moves leadership to the zone, so that losing the zone also loses the leader."""
+
     def leads():
         leader = leader_of(cluster)
         if leader.zone == zone:
@@ -41,9 +42,10 @@ def lead_from(cluster, zone):
         if target is not None:
             with leader.channel() as channel:
                 rpc_pb2_grpc.MaintenanceStub(channel).MoveLeader.future(
-                    rpc_pb2.MoveLeaderRequest(targetID=target.header.member_id),
-                    timeout=6).exception()
+                    rpc_pb2.MoveLeaderRequest(targetID=target.header.member_id), timeout=6
+                ).exception()
         return False
+
     wait_for(leads, f"a leader in zone {zone}")
 
 
@@ -77,13 +79,15 @@ def test_writes_survive_the_loss_of_any_zone(five, record_property):
                 leads = leader_of(five).zone == zone
                 gap_s = lose_zone(five, load, zone)
                 gaps.append(gap_s)
-                print(f"zone {zone}{', which led,' if leads else ''} lost: "
-                      f"no write for {gap_s:.2f} s", flush=True)
+                print(f"zone {zone}{', which led,' if leads else ''} lost: no write for {gap_s:.2f} s", flush=True)
     for node in five.nodes:
         load.read_all(node)
     wait_equal(five.nodes)
     check_run("zones", load.history.ops, record_property)
     gaps.sort()
-    record_property("figures", f"{len(gaps)} times a zone lost: no write for "
-                               f"{gaps[len(gaps) // 2]:.2f} s at the median, {gaps[-1]:.2f} s at most")
+    record_property(
+        "figures",
+        f"{len(gaps)} times a zone lost: no write for "
+        f"{gaps[len(gaps) // 2]:.2f} s at the median, {gaps[-1]:.2f} s at most",
+    )
     assert gaps[-1] <= GAP_MAX_S

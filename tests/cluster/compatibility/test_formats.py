@@ -19,7 +19,9 @@ RECORDS = {
     "long/" + "-".join(map(str, range(1, 501))): "long",
     "leased": "x",
     "inherited": "from the first cluster",
-    "person/4711/observations": " ".join(f'{{"resourceType": "Observation", "status": "final", "value": {i}}}' for i in (1, 2, 3)),
+    "person/4711/observations": " ".join(
+        f'{{"resourceType": "Observation", "status": "final", "value": {i}}}' for i in (1, 2, 3)
+    ),
     "incremental": "after the full backup",
 }
 ARCHIVES = sorted(pathlib.Path(__file__).parent.glob("*.tar.gz"))
@@ -76,7 +78,9 @@ def assert_records(cluster):
     assert "person/4711/" in run(cluster, "hold", "list").stdout
     assert "2151-03-14" in run(cluster, "retention", "show", "person/4711/").stdout
     assert cluster.etcdctl_json("get", "leased")["kvs"][0]["lease"]
-    assert run(cluster, "find", "visits", "7", "2026-10-25T00:30:00Z", "--keys-only").stdout.split() == ["person/4711/Visit"]
+    assert run(cluster, "find", "visits", "7", "2026-10-25T00:30:00Z", "--keys-only").stdout.split() == [
+        "person/4711/Visit"
+    ]
     assert lines(cluster, "export", "person/4711/scan")[0]["media_type"] == "image/png"
     assert lines(cluster, "history", "person/4711/allergy")[0]["on_behalf_of"] == "ann"
     assert "wrong" not in run(cluster, "history", "person/4714/misfiled", "--values", "--json").stdout
@@ -111,7 +115,15 @@ def test_the_data_directory(released):
     changes = lines(released, "changes", "person/*/", "--cursor", released.dir / "feed.cursor")
     assert {change["type"] for change in changes} - {"hide"} == {"erase", "current"}
     released.still_serves()
-    run(released, "audit", "verify", "--from", f"file://{released.dir}/backups", "--recovery-key", released.dir / "recovery.key")
+    run(
+        released,
+        "audit",
+        "verify",
+        "--from",
+        f"file://{released.dir}/backups",
+        "--recovery-key",
+        released.dir / "recovery.key",
+    )
     run(released, "put", "person/4711/allergy", "changed")
     run(released, "import", released.dir / "records.export", "--with-erased")
     assert run(released, "get", "person/4711/allergy").stdout == "penicillin"
@@ -128,7 +140,9 @@ def test_the_backups(released):
     source = ["--from", f"file://{released.dir}/backups", "--recovery-key", released.dir / "recovery.key"]
     run(released, "backup", "verify", *source)
     # The policy in the backup names the target where the archive was made.
-    restored = accept_losses(run(released, "backup", "restore", *source, "--config", node.config_path, check=False), "cannot be read")
+    restored = accept_losses(
+        run(released, "backup", "restore", *source, "--config", node.config_path, check=False), "cannot be read"
+    )
     assert restored.returncode == 0, restored.stderr
     released.start()
     assert_records(released)

@@ -35,16 +35,24 @@ def install(tmp_path):
         (tmp_path / "installed").write_text("".join(f"installed {n} {v}\n" for n, v in (installed or {}).items()))
         for name, version in (offers or {}).items():
             (tmp_path / "offers" / name).write_text(f"{version}\n")
-        done = subprocess.run(["deploy/dependencies", *options], cwd=tmp_path, env={"PATH": f"{tmp_path}/bin:/usr/bin:/bin"},
-                              capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
+        done = subprocess.run(
+            ["deploy/dependencies", *options],
+            cwd=tmp_path,
+            env={"PATH": f"{tmp_path}/bin:/usr/bin:/bin"},
+            capture_output=True,
+            text=True,
+            timeout=WAIT_TIMEOUT_S,
+        )
         assert (done.returncode != 0) == bool(error) and (error or "") in done.stderr, done.stderr
         lists = re.findall(r"--no-install-recommends (.*)", (tmp_path / "calls").read_text())
         return {word.rpartition("/")[2] for word in " ".join(lists).split()}
+
     return run
 
 
-@pytest.mark.parametrize("llhttp, parser", [("9.2.1", "libllhttp-dev"), ("9.1.3", "libhttp-parser-dev"),
-                                            ("(none)", "libhttp-parser-dev")])
+@pytest.mark.parametrize(
+    "llhttp, parser", [("9.2.1", "libllhttp-dev"), ("9.1.3", "libhttp-parser-dev"), ("(none)", "libhttp-parser-dev")]
+)
 def test_the_first_sufficient_alternative_is_chosen(install, llhttp, parser):
     assert install(offers={"libllhttp-dev": llhttp}) & {"libllhttp-dev", "libhttp-parser-dev"} == {parser}
 
@@ -56,8 +64,10 @@ def test_libraft_is_built_only_if_apt_lacks_it(install, version, is_built):
 
 
 def test_unmet_requirements_are_named_and_nothing_is_installed(install):
-    assert not install(offers={"cmake": "3.22.1", "libisal-dev": "(none)"},
-                       error="cmake>=3.25: apt offers only cmake 3.22.1\n    libisal-dev: apt offers no such package")
+    assert not install(
+        offers={"cmake": "3.22.1", "libisal-dev": "(none)"},
+        error="cmake>=3.25: apt offers only cmake 3.22.1\n    libisal-dev: apt offers no such package",
+    )
 
 
 def test_a_package_source_that_is_gone_is_tolerated(install, tmp_path):

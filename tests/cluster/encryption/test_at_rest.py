@@ -12,7 +12,7 @@ import sys
 import pytest
 
 from harness import search
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.process import is_sanitized
 from harness.search import files, found_in
 
@@ -29,8 +29,7 @@ def test_names_and_values_are_not_on_disk(cluster):
     cluster.etcdctl("txn", stdin=f'value("{NAME}-1") = "{VALUE}"\n\n\nput {NAME}-t {VALUE}-t\n\n')
     cluster.etcdctl("del", f"{NAME}-1")
 
-    wait_for(lambda: all(node.status().dbSize > 200_000 for node in cluster.nodes),
-             "the state to reach the disk")
+    wait_for(lambda: all(node.status().dbSize > 200_000 for node in cluster.nodes), "the state to reach the disk")
     for node in cluster.nodes:
         assert node.stop() == 0, node.log()
     for node in cluster.nodes:
@@ -38,8 +37,7 @@ def test_names_and_values_are_not_on_disk(cluster):
             for directory in (node.data_dir, node.log_path.parent):
                 assert found_in(directory, needle.encode()) == []
         # Controls: the search finds a known string, and the searched files are not trivially small.
-        assert found_in(node.data_dir, b"strongroom data directory") == [
-            str(node.data_dir / "format")]
+        assert found_in(node.data_dir, b"strongroom data directory") == [str(node.data_dir / "format")]
         assert sum(os.path.getsize(path) for path in files(node.data_dir / "state")) > 200_000
     for node in cluster.nodes:
         node.start()
@@ -65,12 +63,17 @@ def core_dir(tmp_path):
     """A directory in which an aborting process leaves a core dump, as verified with Python."""
     path = tmp_path / "cores"
     path.mkdir()
-    subprocess.run([*UNLIMITED, path, sys.executable, "-c", "import os; os.abort()"],
-                   check=False, timeout=WAIT_TIMEOUT_S, capture_output=True)
+    subprocess.run(
+        [*UNLIMITED, path, sys.executable, "-c", "import os; os.abort()"],
+        check=False,
+        timeout=WAIT_TIMEOUT_S,
+        capture_output=True,
+    )
     cores = list(path.iterdir())
     if not cores:
-        pytest.skip("cores do not go to the working directory here: kernel.core_pattern, or a "
-                    "limit that cannot be raised")
+        pytest.skip(
+            "cores do not go to the working directory here: kernel.core_pattern, or a limit that cannot be raised"
+        )
     for core in cores:
         core.unlink()
     return path
@@ -82,8 +85,7 @@ def test_a_node_that_aborts_leaves_no_core(one_node, core_dir):
     one_node.start()
     one_node.put(NAME, VALUE)
     limits = open(f"/proc/{node.process.pid}/limits", encoding="ascii").read()
-    assert [line.split()[4:6] for line in limits.splitlines() if line.startswith("Max core")] \
-        == [["0", "0"]]
+    assert [line.split()[4:6] for line in limits.splitlines() if line.startswith("Max core")] == [["0", "0"]]
     node.process.send_signal(signal.SIGABRT)
     assert node.wait_exit() == -signal.SIGABRT
     assert list(core_dir.iterdir()) == []
@@ -91,19 +93,36 @@ def test_a_node_that_aborts_leaves_no_core(one_node, core_dir):
 
 def test_a_command_with_a_recovery_key_leaves_no_core(one_node, core_dir):
     node = one_node.nodes[0]
-    made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", one_node.dir / "public"],
-                          check=True, capture_output=True, text=True)
+    made = subprocess.run(
+        [STRONGROOM, "key", "generate", "recovery", "--out", one_node.dir / "public"],
+        check=True,
+        capture_output=True,
+        text=True,
+    )
     key = one_node.dir / "private"
     key.touch(mode=0o600)
-    key.write_text(next(line for line in made.stdout.splitlines()
-                        if line.startswith("strongroom-recovery-private-")))
+    key.write_text(next(line for line in made.stdout.splitlines() if line.startswith("strongroom-recovery-private-")))
     # A target that never responds.
     with socket.create_server(("127.0.0.1", 0)) as server:
         with subprocess.Popen(
-                [*UNLIMITED, core_dir, STRONGROOM, "backup", "restore", "--from", "s3://bucket/prefix",
-                 "--endpoint", f"http://127.0.0.1:{server.getsockname()[1]}", "--recovery-key",
-                 key, "--config", node.config_path], stderr=subprocess.DEVNULL,
-                env={**os.environ, "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"}) as process:
+            [
+                *UNLIMITED,
+                core_dir,
+                STRONGROOM,
+                "backup",
+                "restore",
+                "--from",
+                "s3://bucket/prefix",
+                "--endpoint",
+                f"http://127.0.0.1:{server.getsockname()[1]}",
+                "--recovery-key",
+                key,
+                "--config",
+                node.config_path,
+            ],
+            stderr=subprocess.DEVNULL,
+            env={**os.environ, "AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"},
+        ) as process:
             server.settimeout(WAIT_TIMEOUT_S)
             server.accept()[0].recv(1)
             process.send_signal(signal.SIGABRT)

@@ -22,7 +22,7 @@ from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.backup.takeover import JUST_STOPPED, accept_losses
 from harness.cloud.kms import CloudKms, KeyVault
-from harness.cluster import STRONGROOM, STRONGROOMD, WAIT_TIMEOUT_S, ROOT, free_port, wait_for
+from harness.cluster import ROOT, STRONGROOM, STRONGROOMD, WAIT_TIMEOUT_S, free_port, wait_for
 from harness.encryption.rotation import change_master_key, keys
 from harness.runner.environment import user_program
 from harness.runner.soak import soak_only
@@ -59,8 +59,15 @@ def write_keys(path, *lines):
 
 
 def rotate_key(node, *options):
-    return node.cluster.strongroom("node", "rotate-key", "--config", node.config_path, *options, check=False,
-                                   env={"STRONGROOM_CERT": "", "STRONGROOM_KEY": ""})
+    return node.cluster.strongroom(
+        "node",
+        "rotate-key",
+        "--config",
+        node.config_path,
+        *options,
+        check=False,
+        env={"STRONGROOM_CERT": "", "STRONGROOM_KEY": ""},
+    )
 
 
 def test_the_runbook_replaces_the_key_without_a_restart(one_node):
@@ -133,9 +140,24 @@ def test_the_packaged_key_file_is_preferred_to_the_copy_of_systemd(one_node):
     (stale / "master.key").write_text("ab" * 32)
 
     def check(credentials, prepare):
-        return subprocess.run(["unshare", "-rm", "sh", "-ec", f'mount -t tmpfs none /etc; mkdir /etc/strongroom; {prepare}; exec "$@"',
-                               "-", STRONGROOMD, "--config", node.config_path, "--check"], capture_output=True, text=True,
-                              env={**os.environ, "CREDENTIALS_DIRECTORY": str(credentials)}, check=False)
+        return subprocess.run(
+            [
+                "unshare",
+                "-rm",
+                "sh",
+                "-ec",
+                f'mount -t tmpfs none /etc; mkdir /etc/strongroom; {prepare}; exec "$@"',
+                "-",
+                STRONGROOMD,
+                "--config",
+                node.config_path,
+                "--check",
+            ],
+            capture_output=True,
+            text=True,
+            env={**os.environ, "CREDENTIALS_DIRECTORY": str(credentials)},
+            check=False,
+        )
 
     if subprocess.run(["unshare", "-rm", "true"], capture_output=True, check=False).returncode != 0:
         pytest.skip("needs a mount namespace")
@@ -160,12 +182,20 @@ def test_a_systemd_credential_changes_only_on_restart(one_node, monkeypatch):
 def test_the_report_does_not_vouch_for_a_key_command(one_node):
     start_with(one_node, command=f"env TOKEN=hunter2 cat {one_node.nodes[0].master_key_path}")
     report = Report(one_node)
-    report.expect("encryption", "not verifiable", "The master key of n1 comes from a command, whose source this report cannot determine")
+    report.expect(
+        "encryption",
+        "not verifiable",
+        "The master key of n1 comes from a command, whose source this report cannot determine",
+    )
     report.expect_no("encryption", "by its machine")
     assert [row["source"] for row in report["Decryption keys"]] == ["encryption.master_key.command"]
     assert "hunter2" not in str(report.report)
     report = Report(one_node, "--key-service", "Vault in London")
-    report.expect("encryption", "not verifiable", "The operator states that it uses the following service, which this report has not verified: Vault in London")
+    report.expect(
+        "encryption",
+        "not verifiable",
+        "The operator states that it uses the following service, which this report has not verified: Vault in London",
+    )
 
 
 def test_a_command_that_misbehaves_changes_nothing(one_node):
@@ -173,25 +203,33 @@ def test_a_command_that_misbehaves_changes_nothing(one_node):
     script.write_text(good := f"cat {one_node.nodes[0].master_key_path}")
     node = start_with(one_node, command=f"sh {script}")
     keyring = (node.data_dir / "keyring").read_bytes()
-    for text, reason in ((f"{good}; echo hunter2 >&2; exit 3", "exit code 3"), ("echo hunter2", "8 bytes"),
-                         ("true", "0 bytes"), ("yes", "too large"), (f"{good};" * 5, "up to 4 lines"),
-                         ("head -c 32 /dev/urandom", "a different master key each time")):
+    for text, reason in (
+        (f"{good}; echo hunter2 >&2; exit 3", "exit code 3"),
+        ("echo hunter2", "8 bytes"),
+        ("true", "0 bytes"),
+        ("yes", "too large"),
+        (f"{good};" * 5, "up to 4 lines"),
+        ("head -c 32 /dev/urandom", "a different master key each time"),
+    ):
         script.write_text(text)
         rejected = one_node.strongroom("key", "rewrap", check=False)
         checked = node.run_once("--check")
         assert rejected.returncode == 1 and reason in rejected.stderr
         assert checked.returncode == 2 and "encryption.master_key.command" in checked.stderr
         assert "hunter2" not in rejected.stderr + checked.stderr + node.log()
-    wait_for(lambda: "could not restart" in one_node.strongroom("key", "rotate", "data", check=False).stderr,
-             "a new data key to be rejected")
+    wait_for(
+        lambda: "could not restart" in one_node.strongroom("key", "rotate", "data", check=False).stderr,
+        "a new data key to be rejected",
+    )
     assert (node.data_dir / "keyring").read_bytes() == keyring
 
     script.write_text(good)
     assert node.stop() == 0
     one_node.strongroom("node", "check", "--config", node.config_path)
     survivor = node.data_dir.rename(node.dir / "survivor")
-    rejected = one_node.strongroom("cluster", "recover", "--config", node.config_path, "--from-dir",
-                                   f"{survivor}=command:A=b {good}", check=False)
+    rejected = one_node.strongroom(
+        "cluster", "recover", "--config", node.config_path, "--from-dir", f"{survivor}=command:A=b {good}", check=False
+    )
     assert accept_losses(rejected, JUST_STOPPED).returncode == 0
     one_node.start()
     assert one_node.get("kept") == "yes"
@@ -222,7 +260,10 @@ def test_a_running_node_tests_its_command(one_node):
         new.write_text(text)
         new.replace(script)
 
-    for text, reason in ("echo hunter2 >&2; exit 3", "exit code 3"), ("head -c 32 /dev/zero", "failed to decrypt keyring"):
+    for text, reason in (
+        ("echo hunter2 >&2; exit 3", "exit code 3"),
+        ("head -c 32 /dev/zero", "failed to decrypt keyring"),
+    ):
         replace_script(text)
         wait_for(lambda: metric(node, "restart_check_failed") == 1, "the check to fail")
         wait_for(lambda reason=reason: reason in node.log(), "its reason")
@@ -239,7 +280,9 @@ def test_a_failed_check_persists_until_the_command_runs_again(one_node):
     one_node.storage["scrub_interval"] = "100ms"
     node = start_with(one_node)
     node.kill()
-    node.master_key = {"command": f"echo >>{runs}; test $(wc -l <{runs}) = 1 && cat {node.master_key_path}"}  # works once
+    node.master_key = {
+        "command": f"echo >>{runs}; test $(wc -l <{runs}) = 1 && cat {node.master_key_path}"
+    }  # works once
     node.write_config()
     node.start()
     wait_for(lambda: "the next restart may fail" in node.log(), "the check to fail")
@@ -260,6 +303,7 @@ def test_a_rewrap_waits_for_a_slow_command(one_node):
 
 
 # ---- The scripts in deploy/master-key ----
+
 
 def serve_and_rotate(cluster, example, *words):
     wrapped = cluster.dir / "wrapped"
@@ -293,6 +337,7 @@ def server(port, *words):
     def listens():
         with socket.socket() as probe:
             return probe.connect_ex(("127.0.0.1", port)) == 0
+
     with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
         try:
             wait_for(listens, words[0])
@@ -307,8 +352,14 @@ def test_the_tpm_command_fails_without_a_tpm(tmp_path, monkeypatch):
         pytest.skip("this machine has a TPM")
     command = re.search(r"systemd-creds encrypt .*", (ROOT / "docs/operations/keys.md").read_text())[0]
     (tmp_path / "KEY_FILE").write_bytes(os.urandom(32))
-    done = subprocess.run(command.replace("/etc/strongroom/", "").split(), cwd=tmp_path, capture_output=True, text=True,
-                          env={**os.environ, "SYSTEMD_CREDENTIAL_SECRET": str(tmp_path / "secret")}, check=False)
+    done = subprocess.run(
+        command.replace("/etc/strongroom/", "").split(),
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        env={**os.environ, "SYSTEMD_CREDENTIAL_SECRET": str(tmp_path / "secret")},
+        check=False,
+    )
     assert done.returncode != 0 and not (tmp_path / "master.cred").exists()
 
 
@@ -333,9 +384,16 @@ def test_vault_transit_prints_the_reason_of_the_server(tmp_path, monkeypatch):
         assert run(EXAMPLES / "vault-transit", "open", file) == "000102\n"
 
 
-@pytest.mark.parametrize("name, address, prefix", [
-    ("VAULT_ADDR", "http://127.0.0.1:{port}/", ""), ("VAULT_ADDR", "http://127.0.0.1:{port}/vault/", "/vault"),
-    ("VAULT_ADDR", "unix://{path}", ""), ("VAULT_AGENT_ADDR", "unix://{path}", ""), ("BAO_ADDR", "http://127.0.0.1:{port}", "")])
+@pytest.mark.parametrize(
+    "name, address, prefix",
+    [
+        ("VAULT_ADDR", "http://127.0.0.1:{port}/", ""),
+        ("VAULT_ADDR", "http://127.0.0.1:{port}/vault/", "/vault"),
+        ("VAULT_ADDR", "unix://{path}", ""),
+        ("VAULT_AGENT_ADDR", "unix://{path}", ""),
+        ("BAO_ADDR", "http://127.0.0.1:{port}", ""),
+    ],
+)
 def test_vault_transit_accepts_the_addresses_of_the_vault_command(tmp_path, monkeypatch, name, address, prefix):
     need(monkeypatch, "curl", "jq")
     requests = []
@@ -360,8 +418,13 @@ def test_pkcs11(one_node, tmp_path, monkeypatch):
     (tmp_path / "tokens").mkdir()
     (tmp_path / "softhsm").write_text(f"directories.tokendir = {tmp_path}/tokens\n")
     (tmp_path / "pin").write_text("123456\n")
-    export(monkeypatch, SOFTHSM2_CONF=tmp_path / "softhsm", PKCS11_MODULE=SOFTHSM,
-           PKCS11_PIN_FILE=tmp_path / "pin", PKCS11_HASH="SHA-1")
+    export(
+        monkeypatch,
+        SOFTHSM2_CONF=tmp_path / "softhsm",
+        PKCS11_MODULE=SOFTHSM,
+        PKCS11_PIN_FILE=tmp_path / "pin",
+        PKCS11_HASH="SHA-1",
+    )
     run(*"softhsm2-util --init-token --free --label strongroom --pin 123456 --so-pin 654321".split())
     run(*f"pkcs11-tool --module {SOFTHSM} --pin 123456 --keypairgen --key-type rsa:2048 --id 01".split())
     node = serve_and_rotate(one_node, "pkcs11")
@@ -373,8 +436,13 @@ def test_pkcs11(one_node, tmp_path, monkeypatch):
 def test_aws_kms(one_node, monkeypatch):
     need(monkeypatch, "moto_server", "aws")
     port = free_port()
-    export(monkeypatch, AWS_ENDPOINT_URL=f"http://127.0.0.1:{port}", AWS_DEFAULT_REGION="eu-west-2",
-           AWS_ACCESS_KEY_ID="a", AWS_SECRET_ACCESS_KEY="b")
+    export(
+        monkeypatch,
+        AWS_ENDPOINT_URL=f"http://127.0.0.1:{port}",
+        AWS_DEFAULT_REGION="eu-west-2",
+        AWS_ACCESS_KEY_ID="a",
+        AWS_SECRET_ACCESS_KEY="b",
+    )
     with server(port, "moto_server", "-p", str(port)):
         key = run(*"aws kms create-key --query KeyMetadata.KeyId --output text".split())
         serve_and_rotate(one_node, "aws-kms", key.strip())
@@ -420,10 +488,19 @@ def test_vault_transit(one_node, tmp_path, monkeypatch):
     port = free_port()
     (tmp_path / "token").write_text("root")
     export(monkeypatch, VAULT_ADDR=f"http://127.0.0.1:{port}", VAULT_TOKEN="root", VAULT_TOKEN_FILE=tmp_path / "token")
-    with server(port, vault, "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root",
-                f"-dev-listen-address=127.0.0.1:{port}"):
-        wait_for(lambda: subprocess.run([vault, "secrets", "enable", "transit"], check=False).returncode == 0,
-                 "the transit engine")
+    with server(
+        port,
+        vault,
+        "server",
+        "-dev",
+        "-dev-no-store-token",
+        "-dev-root-token-id=root",
+        f"-dev-listen-address=127.0.0.1:{port}",
+    ):
+        wait_for(
+            lambda: subprocess.run([vault, "secrets", "enable", "transit"], check=False).returncode == 0,
+            "the transit engine",
+        )
         run(vault, "write", "-f", "transit/keys/strongroom")
         node = serve_and_rotate(one_node, "vault-transit")
     assert "exit code" in node.run_once("--check").stderr

@@ -86,8 +86,13 @@ def test_clients_and_members_negotiate_a_hybrid_key_exchange(deployment):
     config.write_text("openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nGroups = X25519MLKEM768\n")
 
     def handshake(port, groups):
-        return subprocess.run(["openssl", "s_client", "-connect", f"127.0.0.1:{port}", "-alpn", "h2,strongroom-peer",
-                               "-groups", groups], input="", capture_output=True, text=True, check=False).stdout
+        return subprocess.run(
+            ["openssl", "s_client", "-connect", f"127.0.0.1:{port}", "-alpn", "h2,strongroom-peer", "-groups", groups],
+            input="",
+            capture_output=True,
+            text=True,
+            check=False,
+        ).stdout
 
     cluster.start()
     for port in default.client_port, default.peer_port:  # even if the other side prefers X25519
@@ -97,6 +102,8 @@ def test_clients_and_members_negotiate_a_hybrid_key_exchange(deployment):
     strict.stop()
     strict.environment = {"OPENSSL_CONF": str(config)}
     strict.start()
-    wait_for(lambda: cluster.strongroom("put", "ada", "penicillin", nodes=[strict], check=False).returncode == 0, "a write")
+    wait_for(
+        lambda: cluster.strongroom("put", "ada", "penicillin", nodes=[strict], check=False).returncode == 0, "a write"
+    )
     for port in strict.client_port, strict.peer_port:
         assert "Cipher is (NONE)" in handshake(port, "X25519")

@@ -6,21 +6,23 @@ import re
 
 from harness.audit.cluster import configure
 from harness.cluster import wait_for
-from harness.erasure.cluster import put  # noqa: F401
-from harness.erasure.cluster import deployment as deployment
+from harness.erasure.cluster import (
+    deployment as deployment,
+    put,
+)
 from harness.erasure.investigator import Investigator, u32
 
 STATE_HASH_AT = {"full": 69, "incremental": 70}  # in the first chunk (docs/formats/archive.md)
 
 
-def start_alone(deployment):  # noqa: F811
+def start_alone(deployment):
     del deployment.cluster.nodes[1:]
     configure(deployment.nodes)
     deployment.cluster.start()
     return deployment.nodes[0]
 
 
-def test_only_keyed_hashes_are_published(deployment):  # noqa: F811
+def test_only_keyed_hashes_are_published(deployment):
     node = start_alone(deployment)
     put(node, b"person/1/hiv", b"positive")
     deployment.wait_backed_up()
@@ -37,18 +39,18 @@ def test_only_keyed_hashes_are_published(deployment):  # noqa: F811
         found = Investigator(deployment.key)
         found.read_archive(archive.read_bytes())
         [stream] = found.texts
-        for plain in stream[-32:], stream[4 + STATE_HASH_AT[archive.parent.name]:][:32]:
+        for plain in stream[-32:], stream[4 + STATE_HASH_AT[archive.parent.name] :][:32]:
             assert len(set(plain)) > 16 or not any(plain), "this is no hash"
             assert not any(plain) or (plain not in files and plain.hex() not in shown)
 
 
-def test_audit_blocks_have_secret_salts(deployment):  # noqa: F811
+def test_audit_blocks_have_secret_salts(deployment):
     put(start_alone(deployment), b"person/1/hiv", b"positive")
     deployment.cluster.strongroom("audit", "export", deployment.path / "export")
     rest, pieces = (deployment.path / "export").read_bytes(), []
     while rest:
-        pieces.append(rest[4:4 + u32(rest)])
-        rest = rest[4 + u32(rest):]
+        pieces.append(rest[4 : 4 + u32(rest)])
+        rest = rest[4 + u32(rest) :]
     assert b"audit.replace" in pieces[1][26:], "the entries follow the salt"
     before, salts = bytes(32), set()
     for block in pieces[1:]:

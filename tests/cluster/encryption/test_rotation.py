@@ -69,8 +69,11 @@ def log_keys(node):
 
 
 def assert_restarts_did_not_overlap(cluster):
-    absences = sorted(absence for node in cluster.nodes for absence in re.findall(
-        r'ts=(\S+)[^\n]*msg="?draining.*?ts=(\S+)[^\n]*msg="?up\b', node.log(), re.S))
+    absences = sorted(
+        absence
+        for node in cluster.nodes
+        for absence in re.findall(r'ts=(\S+)[^\n]*msg="?draining.*?ts=(\S+)[^\n]*msg="?up\b', node.log(), re.S)
+    )
     assert len(absences) == len(cluster.nodes)
     assert all(back < gone for (_, back), (gone, _) in zip(absences, absences[1:]))
 
@@ -99,15 +102,20 @@ def test_all_keys_rotate_under_load(three, record_property):
         change_data_keys(three)
         change_ca(three, load.reconnect)
     assert load.failures == []
-    record_property("figures", f"{len(load.threads)} clients, {len(load.written)} writes, {load.reads} reads, "
-                    f"{load.retries} retries, longest gap {load.longest_gap():.2f} s")
+    record_property(
+        "figures",
+        f"{len(load.threads)} clients, {len(load.written)} writes, {load.reads} reads, "
+        f"{load.retries} retries, longest gap {load.longest_gap():.2f} s",
+    )
 
     assert_restarts_did_not_overlap(three)
     for node, needles in old.items():
         assert search.in_directory(node.dir, needles) == {}
         del needles["check value of the old key"]  # it is not a secret
-        wait_for(lambda: "tls little" not in search.in_memory(node.process.pid, needles) or time.sleep(1),
-                 "the connections of the old certificate to close")
+        wait_for(
+            lambda: "tls little" not in search.in_memory(node.process.pid, needles) or time.sleep(1),
+            "the connections of the old certificate to close",
+        )
         assert search.in_memory(node.process.pid, needles) == {}
         assert list(search.data_keys(node)) == [2] and log_keys(node) == {2}
         with pytest.raises(InvalidTag):
@@ -158,7 +166,9 @@ def test_a_rotation_waits_for_a_safe_restart_and_resumes_after_crashes(three):
     node.start()
     wait_for(lambda: "cannot safely restart" in previous_key(node).get("blocked_reason", ""), "the node to wait")
     assert previous_key(node)["state"] == "waiting" and "re-encrypted state installed" not in node.log()
-    assert "cannot safely restart" in three.strongroom("key", "wait", node.name, "--wait-timeout", "1", check=False).stderr
+    assert (
+        "cannot safely restart" in three.strongroom("key", "wait", node.name, "--wait-timeout", "1", check=False).stderr
+    )
     three.strongroom("key", "rotate", "data", node.name)  # this makes the re-encrypted copy obsolete
 
     hidden = node.master_key_path.rename(node.dir / "hidden")
@@ -223,8 +233,10 @@ def test_key_uses_persist_across_restarts_and_a_rotation_needs_space(one_node, s
     start(one_node)
     wait_for(lambda: "of free disk" in previous_key(node).get("blocked_reason", ""), "the lack of space")
     one_node.put("still", "writes")
-    wait_for(lambda: any(name.startswith("records 2.") for name in search.node_keys(node)),
-             "the old state to be written with the new key")
+    wait_for(
+        lambda: any(name.startswith("records 2.") for name in search.node_keys(node)),
+        "the old state to be written with the new key",
+    )
     with urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/metrics") as page:
         assert re.findall(rb'key_overdue{kind="(.*)"} 1', page.read()) == [b"data"]
     assert node.stop() == 0
@@ -289,13 +301,18 @@ def test_a_restore_follows_backup_secret_rotations(one_node):
     private.touch(mode=0o600)
     made = one_node.strongroom("key", "generate", "recovery", "--out", public).stdout
     private.write_text(re.search("^strongroom-recovery-private-.*", made, re.M)[0])
-    node.backup = {"recovery_keys": [public], "jitter": "0", "incremental_interval": "500ms", "restore_test": {"enabled": "false"},
-                   "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}]}
+    node.backup = {
+        "recovery_keys": [public],
+        "jitter": "0",
+        "incremental_interval": "500ms",
+        "restore_test": {"enabled": "false"},
+        "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}],
+    }
     node.encryption = {"backup_secret.max_uses": 8, "backup_secret.max_age": "1d"}
     audited.configure([node])
     start(one_node)
     assert [key["source"] for key in keys(one_node, "recovery")] == ["policy"]
-    first, = wait_for(lambda: keys(one_node, "backup"), "the first secret")
+    (first,) = wait_for(lambda: keys(one_node, "backup"), "the first secret")
     one_node.put("k", "first")
     revision = one_node.revision()
     one_node.strongroom("backup", "create")
@@ -304,8 +321,10 @@ def test_a_restore_follows_backup_secret_rotations(one_node):
     second, old = keys(one_node, "backup")
     assert (old["state"], old["fingerprint"]) == ("retired", first["fingerprint"])
     assert second["fingerprint"] != first["fingerprint"] and second["due_ms"] > second["created_ms"] > 0
-    wait_for(lambda: one_node.put("k", "last") or time.sleep(0.4) or len(keys(one_node, "backup")) > 2,
-             "the secret to be used up")
+    wait_for(
+        lambda: one_node.put("k", "last") or time.sleep(0.4) or len(keys(one_node, "backup")) > 2,
+        "the secret to be used up",
+    )
     one_node.strongroom("backup", "create")
     newest = keys(one_node, "backup")[0]["fingerprint"]
     one_node.strongroom("key", "generate", "recovery", "--out", another := one_node.dir / "another")
@@ -318,8 +337,18 @@ def test_a_restore_follows_backup_secret_rotations(one_node):
     for words, value in (([], "last"), (["--signed-by", newest, "--at", str(revision)], "first")):
         node.kill()
         shutil.rmtree(node.data_dir)
-        one_node.strongroom("backup", "restore", "--from", f"file://{target}", "--recovery-key", private,
-                            "--config", node.config_path, "--new-policy", *words)
+        one_node.strongroom(
+            "backup",
+            "restore",
+            "--from",
+            f"file://{target}",
+            "--recovery-key",
+            private,
+            "--config",
+            node.config_path,
+            "--new-policy",
+            *words,
+        )
         one_node.start()
         assert one_node.get("k") == value
         assert audited.verify(one_node)

@@ -22,7 +22,7 @@ from harness.cluster import STRONGROOMD, Cluster, wait_for
 from harness.command import Command, cli_json
 from harness.encryption.seal import is_sealed, unseal, wait_sealed
 from harness.faults import disk
-from harness.process import wait_notification, start_managed
+from harness.process import start_managed, wait_notification
 from harness.runbook import Runbook, blocks
 from harness.runner.soak import SOAK
 from harness.settings import configure, reload
@@ -34,27 +34,37 @@ RECORD = "a strictly confidential finding"
 
 def secrets_of(node):
     key = load_pem_private_key(node.cluster.pki.read(f"{node.name}.key"), None)
-    return {**search.node_keys(node), "record": RECORD.encode(),
-            "tls": key.private_numbers().private_value.to_bytes(32, "little")}
+    return {
+        **search.node_keys(node),
+        "record": RECORD.encode(),
+        "tls": key.private_numbers().private_value.to_bytes(32, "little"),
+    }
 
 
 def open_ports(node):
     """Returns the node's listening and connected client and peer sockets."""
     rows = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
-    return [row for row in rows if int(row[1][-4:], 16) in (node.client_port, node.peer_port)
-            and row[3] in ("01", "0A")]
+    return [
+        row for row in rows if int(row[1][-4:], 16) in (node.client_port, node.peer_port) and row[3] in ("01", "0A")
+    ]
 
 
 def children(node):
-    return [int(pid) for path in Path(f"/proc/{node.process.pid}/task").glob("*/children")
-            for pid in path.read_text().split()]
+    return [
+        int(pid)
+        for path in Path(f"/proc/{node.process.pid}/task").glob("*/children")
+        for pid in path.read_text().split()
+    ]
 
 
 def wait_entry(node, operation, detail):
-    wait_for(lambda: any((entry["operation"], entry.get("certificate")) == (operation, node.name)
-                         and detail in entry["detail"]
-                         for entry in audited.search(node.cluster, "--user", node.name, nodes=[node])),
-             f"{operation} in the audit")
+    wait_for(
+        lambda: any(
+            (entry["operation"], entry.get("certificate")) == (operation, node.name) and detail in entry["detail"]
+            for entry in audited.search(node.cluster, "--user", node.name, nodes=[node])
+        ),
+        f"{operation} in the audit",
+    )
 
 
 @pytest.fixture
@@ -93,15 +103,18 @@ def test_sealed_under_load(three, record_property):
                 assert {"data 1", "tls", "record"} <= set(search.in_memory(node.process.pid, secrets[node]))
                 assert open_ports(node)
             began = time.monotonic()
-            Runbook(three, "seal", None, REASON="an exercise",
-                    STRONGROOM_ENDPOINTS=three.nodes[0].endpoint).run_block(blocks("seal")[0])
+            Runbook(three, "seal", None, REASON="an exercise", STRONGROOM_ENDPOINTS=three.nodes[0].endpoint).run_block(
+                blocks("seal")[0]
+            )
             for node in three.nodes:
                 wait_sealed(node)
                 wait_for(lambda: not children(node), "the wiper to exit")
             workload.wait_all_failed()
             last_response_at = workload.last_response_at
             for node in three.nodes:
-                assert list(search.in_memory(node.process.pid, {**secrets[node], "control": b"an exercise"})) == ["control"]
+                assert list(search.in_memory(node.process.pid, {**secrets[node], "control": b"an exercise"})) == [
+                    "control"
+                ]
                 assert not open_ports(node)
                 assert "data.mdb" not in subprocess.getoutput(f"ls -l /proc/{node.process.pid}/fd")
                 assert admin(node, "/livez")[0] == 200 and "strongroom_sealed 1" in admin(node, "/metrics")[1]
@@ -132,7 +145,10 @@ def test_a_seal_needs_no_quorum_and_lists_unreachable_nodes(three):
         output, errors = command.communicate()
     assert command.returncode == 1 and b"2 of the nodes MAY STILL BE SERVING" in errors
     assert [line.split(b": ")[:2] for line in output.splitlines()] == [
-        [b"n1", b"NOT CONFIRMED"], [b"n2", b"NOT CONFIRMED"], [b"n3", b"sealed"]]
+        [b"n1", b"NOT CONFIRMED"],
+        [b"n2", b"NOT CONFIRMED"],
+        [b"n3", b"sealed"],
+    ]
     (dead.data_dir / "sealed").touch()
     dead.start()
     wait_sealed(dead)
@@ -149,7 +165,9 @@ def test_a_rebuild_keeps_the_seal(three):
     *others, node = three.nodes
     node.kill()
     (node.data_dir / "sealed").write_text("incident 4711")
-    (node.data_dir / "audit-spool").write_bytes(b"node.unseal_failed".ljust(32, b"\0") + b"before the rebuild".ljust(992, b"\0"))
+    (node.data_dir / "audit-spool").write_bytes(
+        b"node.unseal_failed".ljust(32, b"\0") + b"before the rebuild".ljust(992, b"\0")
+    )
     result = three.strongroom("node", "rebuild", "--config", node.config_path, nodes=others)
     assert "n3 stays sealed" in result.stderr
     node.start()
@@ -168,16 +186,26 @@ def test_a_malicious_member_cannot_confirm_for_another(tmp_path):
         configure(honest, SEALERS)
         honest.start()
         wait_for(honest.status, "its port")
-        victim = {"id": int(cluster.members([honest])["members"]["n2"]["id"], 16), "name": "n2",
-                  "client_urls": [away.endpoint, f"https://127.0.0.1:{liar.peer_port}"]}
+        victim = {
+            "id": int(cluster.members([honest])["members"]["n2"]["id"], 16),
+            "name": "n2",
+            "client_urls": [away.endpoint, f"https://127.0.0.1:{liar.peer_port}"],
+        }
         pair = grpc.ssl_server_credentials([(cluster.pki.read("n3.key"), cluster.pki.read("n3.crt"))])
 
         def pose(port, member):
             def confirm(*_):
                 server.stop(10)
                 return messages.SealResponse(header={"member_id": member}, members=[victim]).SerializeToString()
-            server = grpc.server(ThreadPoolExecutor(1), [grpc.method_handlers_generic_handler(
-                "strongroom.v1.Node", {"Seal": grpc.unary_unary_rpc_method_handler(confirm)})])
+
+            server = grpc.server(
+                ThreadPoolExecutor(1),
+                [
+                    grpc.method_handlers_generic_handler(
+                        "strongroom.v1.Node", {"Seal": grpc.unary_unary_rpc_method_handler(confirm)}
+                    )
+                ],
+            )
             server.add_secure_port(f"127.0.0.1:{port}", pair)
             server.start()
             return server
@@ -234,8 +262,11 @@ def test_a_node_stays_sealed_until_an_unseal_succeeds(one_node):
     one_node.strongroom("key", "generate", "master", "--out", node.master_key_path)
     assert "stays sealed" in fails()
     away.replace(node.master_key_path)
-    node.config_path.write_text(node.config_path.read_text().replace(
-        f"file: {node.master_key_path}", f"command: until test -e {away}; do sleep 0.1; done; false"))
+    node.config_path.write_text(
+        node.config_path.read_text().replace(
+            f"file: {node.master_key_path}", f"command: until test -e {away}; do sleep 0.1; done; false"
+        )
+    )
     with Command(one_node).start("node", "unseal", "--config", node.config_path) as command:
         wait_for(lambda: is_sealed(node, "unsealing"), "the node to report that it is unsealing")
         away.touch()
@@ -259,8 +290,9 @@ def test_the_admin_port_opens_if_the_configuration_is_repaired_just_before_an_un
     node.config_path.write_text("half: [")
     node.process.send_signal(signal.SIGUSR2)
     wait_for(lambda: "setup is incomplete" in node.log(), "a seal without a configuration")
-    node.config_path.write_text(valid.replace(
-        f"file: {node.master_key_path}", f"command: until test -e {go}; do sleep 0.1; done; false"))
+    node.config_path.write_text(
+        valid.replace(f"file: {node.master_key_path}", f"command: until test -e {go}; do sleep 0.1; done; false")
+    )
     with Command(one_node).start("node", "unseal", "--config", node.config_path):
         wait_for(lambda: is_sealed(node, "unsealing"), "the node to report that it is unsealing")
         go.touch()
@@ -271,8 +303,10 @@ def test_a_seal_works_under_systemd_after_an_upgrade_with_a_hung_target(one_node
     binary = shutil.copy(STRONGROOMD, node.dir)
     monkeypatch.setattr("harness.cluster.STRONGROOMD", Path(binary))
     one_node.strongroom("key", "generate", "recovery", "--out", node.dir / "recovery")
-    node.backup = {"recovery_keys": [node.dir / "recovery"], "targets": [
-        {"name": "far", "url": "s3://bucket/x", "region": "far", "credentials_command": "sleep 600"}]}
+    node.backup = {
+        "recovery_keys": [node.dir / "recovery"],
+        "targets": [{"name": "far", "url": "s3://bucket/x", "region": "far", "credentials_command": "sleep 600"}],
+    }
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         start_managed(node, manager)
         wait_for(lambda: wait_notification(manager, "") or children(node), "the command for credentials")

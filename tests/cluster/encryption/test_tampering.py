@@ -28,15 +28,25 @@ STORED_DATA_ERRORS = (1, 2, 3, 4)  # exit codes that are not crashes
 
 
 def call(channel, method, request, **options):
-    return channel.unary_unary(f"/etcdserverpb.{method}")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S, **options)
+    return channel.unary_unary(f"/etcdserverpb.{method}")(
+        request.SerializeToString(), timeout=WAIT_TIMEOUT_S, **options
+    )
 
 
 class Victim:
     """A node with every kind of stored data, and copies of its directory from two moments."""
 
     def __init__(self, directory):
-        self.cluster = Cluster(directory, 1, storage={
-            "index_buffer_entries": 16, "memtable_entries": 16, "log_segment_bytes": 1 << 20, "log_retention_entries": 1})
+        self.cluster = Cluster(
+            directory,
+            1,
+            storage={
+                "index_buffer_entries": 16,
+                "memtable_entries": 16,
+                "log_segment_bytes": 1 << 20,
+                "log_retention_entries": 1,
+            },
+        )
         self.node = self.cluster.nodes[0]
         self.node.audit = {"enabled": "true"}
         self.node.subjects = ["'person/*/'"]
@@ -52,8 +62,12 @@ class Victim:
             for i in range(30):
                 value = b"%d" % round_number * (3000 if i == 0 else i)
                 key = b"person/%d/note" % i if i % 2 else b"open/%d" % i
-                call(channel, "KV/Put", m.PutRequest(key=key, value=value, lease=LEASE if i % 7 == 6 else 0),
-                     metadata=[("strongroom-request-id", os.urandom(16).hex())])
+                call(
+                    channel,
+                    "KV/Put",
+                    m.PutRequest(key=key, value=value, lease=LEASE if i % 7 == 6 else 0),
+                    metadata=[("strongroom-request-id", os.urandom(16).hex())],
+                )
             call(channel, "KV/Put", m.PutRequest(key=b"indexed/%d" % round_number, value=b'{"n": 1}'))
             call(channel, "KV/DeleteRange", m.DeleteRangeRequest(key=b"open/%d" % (2 * round_number)))
 
@@ -90,6 +104,7 @@ class Victim:
 
     def observe(self):
         """Returns the response to each of a fixed set of reads, or None for a read that failed."""
+
         def read(client, method, request, response_type):
             try:
                 response = response_type.FromString(call(channels[client], method, request))
@@ -101,12 +116,22 @@ class Victim:
             return (revision, response.grantedTTL, list(response.keys)) if "Lease" in method else (revision, response)
 
         channels = {name: self.node.channel(client=name) for name in ("root", "app", "outsider")}
-        reads = [("root", EVERYTHING), ("root", {**EVERYTHING, "revision": self.old_revision}),
-                 ("app", {"key": b"open/", "range_end": b"open0"}), ("app", {"key": b"person/1/note"}),
-                 ("outsider", {"key": b"open/4"})]
+        reads = [
+            ("root", EVERYTHING),
+            ("root", {**EVERYTHING, "revision": self.old_revision}),
+            ("app", {"key": b"open/", "range_end": b"open0"}),
+            ("app", {"key": b"person/1/note"}),
+            ("outsider", {"key": b"open/4"}),
+        ]
         responses = [read(client, "KV/Range", m.RangeRequest(**fields), m.RangeResponse) for client, fields in reads]
-        responses.append(read("root", "Lease/LeaseTimeToLive", m.LeaseTimeToLiveRequest(ID=LEASE, keys=True),
-                              m.LeaseTimeToLiveResponse))
+        responses.append(
+            read(
+                "root",
+                "Lease/LeaseTimeToLive",
+                m.LeaseTimeToLiveRequest(ID=LEASE, keys=True),
+                m.LeaseTimeToLiveResponse,
+            )
+        )
         for channel in channels.values():
             channel.close()
         return responses
@@ -191,12 +216,12 @@ def test_rows_are_removed(victim):
     tables = victim.tables()
     for name in ("idx", "log", "request", "lease", "attached"):
         for position in {0, len(tables[name]) // 2, len(tables[name]) - 1}:
-            rows = tables[name][:position] + tables[name][position + 1:]
+            rows = tables[name][:position] + tables[name][position + 1 :]
             victim.start_with(f"row {position} of {name} removed", {**tables, name: rows})
     for rows in tables["entries"][1:], tables["entries"][:-1], victim.tables(victim.earlier)["entries"]:
         assert not victim.start_with("index entries removed", {**tables, "entries": rows})
     # The newest version of the first key, from the index and from the log.
-    revision = bytes(byte ^ 0xff for byte in tables["idx"][0][0][-8:])
+    revision = bytes(byte ^ 0xFF for byte in tables["idx"][0][0][-8:])
     log = [row for row in tables["log"] if not row[0].startswith(revision)]
     assert len(log) < len(tables["log"])
     assert not victim.start_with("a version removed", {**tables, "idx": tables["idx"][1:], "log": log})
@@ -225,9 +250,11 @@ def test_files_are_removed_emptied_swapped_and_replayed(victim):
 
 
 def test_random_bits_are_flipped(victim):
-    contents = {name: (victim.intact / name).read_bytes() for name in victim.files() if (victim.intact / name).is_file()}
+    contents = {
+        name: (victim.intact / name).read_bytes() for name in victim.files() if (victim.intact / name).is_file()
+    }
     # Preallocated and unused space is mostly zeros. Flip bits where there is content.
-    used = {name: [at for at in range(0, len(data), 16) if any(data[at:at + 16])] for name, data in contents.items()}
+    used = {name: [at for at in range(0, len(data), 16) if any(data[at : at + 16])] for name, data in contents.items()}
     names = [name for name in used if used[name]]
     generator = random.Random(FLIPS)
     rejected = 0
@@ -236,7 +263,8 @@ def test_random_bits_are_flipped(victim):
         data = bytearray(contents[name])
         at, bit = min(generator.choice(used[name]) + generator.randrange(16), len(data) - 1), generator.randrange(8)
         data[at] ^= 1 << bit
-        rejected += not victim.start_after(f"bit {bit} of byte {at} in {name}",
-                                           lambda: (victim.data / name).write_bytes(data))
+        rejected += not victim.start_after(
+            f"bit {bit} of byte {at} in {name}", lambda: (victim.data / name).write_bytes(data)
+        )
     print(f"{FLIPS} flips: {rejected} rejected, {FLIPS - rejected} without effect")
     assert rejected > 0

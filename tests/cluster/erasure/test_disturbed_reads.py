@@ -24,13 +24,19 @@ def node(one_node, request):
 def test_streams_report_an_erasure(node):
     pki = node.cluster.pki
     credentials = grpc.ssl_channel_credentials(*map(pki.read, ("ca.crt", "app.key", "app.crt")))
-    with grpc.secure_channel(f"ipv4:127.0.0.1:{node.client_port}", credentials, [("grpc.http2.bdp_probe", 0)]) as channel:
+    with grpc.secure_channel(
+        f"ipv4:127.0.0.1:{node.client_port}", credentials, [("grpc.http2.bdp_probe", 0)]
+    ) as channel:
         for i in range(32):  # more than the flow control window and the node's buffers
             call(channel, messages.PutRequest(key=b"person/1/%d" % i, value=bytes(1 << 20)))
         put(node, b"person/2/notes", b"gout")
-        streams = [channel.unary_stream(f"/etcdserverpb.{path}")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
-                   for path, request in (("KV/RangeStream", messages.RangeRequest(key=b"p", range_end=b"q")),
-                                         ("Maintenance/Snapshot", messages.SnapshotRequest()))]
+        streams = [
+            channel.unary_stream(f"/etcdserverpb.{path}")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
+            for path, request in (
+                ("KV/RangeStream", messages.RangeRequest(key=b"p", range_end=b"q")),
+                ("Maintenance/Snapshot", messages.SnapshotRequest()),
+            )
+        ]
         assert all(next(stream) for stream in streams)
         send(node, ERASE)
         for stream in streams:

@@ -13,15 +13,18 @@ from harness.backup.restore import listing
 from harness.backup.takeover import KEYLESS, LOST_KEYS, SERVED_SINCE, STALE_KEYS, accept_losses, digest_of
 from harness.cluster import wait_for
 from harness.encryption.seal import unseal, wait_sealed
-from harness.erasure.cluster import send  # noqa: F401
-from harness.erasure.cluster import erase  # noqa: F401
-from harness.erasure.cluster import put  # noqa: F401
-from harness.erasure.cluster import records  # noqa: F401
-from harness.erasure.cluster import start_with_subjects  # noqa: F401
-from harness.erasure.cluster import status  # noqa: F401
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import wait_complete  # noqa: F401
-from harness.erasure.cluster import record_wipes, restore_new_cluster
+from harness.erasure.cluster import (
+    deployment as deployment,
+    erase,
+    put,
+    record_wipes,
+    records,
+    restore_new_cluster,
+    send,
+    start_with_subjects,
+    status,
+    wait_complete,
+)
 from harness.erasure.investigator import Investigator, derive
 from harness.faults.inject import give_clocks, set_clock
 from harness.runbook import Runbook
@@ -50,8 +53,11 @@ def back_up_for_a_year(deployment, count):
         # The subject's value is also in a compare, in a branch that is not taken, and in a deduplication entry.
         write = {"request_put": {"key": SUBJECT + b"notes", "value": SECRET + b" %d" % i, "prev_kv": True}}
         expected = {"key": SUBJECT + b"notes", "target": "VALUE", "value": SECRET + b" before %d" % i}
-        response = send(node, messages.TxnRequest(compare=[expected], success=[write], failure=[write]),
-                        metadata=[("strongroom-request-id", f"{i:032x}")])
+        response = send(
+            node,
+            messages.TxnRequest(compare=[expected], success=[write], failure=[write]),
+            metadata=[("strongroom-request-id", f"{i:032x}")],
+        )
         assert response.succeeded
         revision = response.header.revision
         states[revision] = records(node)
@@ -82,13 +88,14 @@ def test_only_the_erased_subject_is_unreadable_in_a_year_of_backups(deployment, 
     assert before.finds(needles) == set(needles) - {"subject value"}
     traces = os.geteuid() == 0
     assert not traces or set(search.in_memory(here[0].process.pid, keys)) == set(keys)
-    backups = {name: digest for name, digest in listing(deployment.target).items()
-               if name.endswith((".sra", ".srm"))}
+    backups = {name: digest for name, digest in listing(deployment.target).items() if name.endswith((".sra", ".srm"))}
 
     result = erase(cluster, SUBJECT.decode(), "--wait", "1", code=5)
     assert result["records"] == 1 and result["had_key"] and not result["complete"]
-    wait_for(lambda: [one.name for one in status(here[0]).holders if not one.destroyed] == [away.name],
-             "all but the member that is away")
+    wait_for(
+        lambda: [one.name for one in status(here[0]).holders if not one.destroyed] == [away.name],
+        "all but the member that is away",
+    )
     assert status(here[0]).state.completed == 0
     away.start()
     wait_complete(here[0], 1)
@@ -106,8 +113,11 @@ def test_only_the_erased_subject_is_unreadable_in_a_year_of_backups(deployment, 
         cluster.wait_ready()
         assert records(here[0]) == others(states[last])
 
-    requested, completed = [entry for entry in audited.search(cluster, "--key", SUBJECT.decode() + "notes")
-                        if entry["operation"].startswith("erasure")]
+    requested, completed = [
+        entry
+        for entry in audited.search(cluster, "--key", SUBJECT.decode() + "notes")
+        if entry["operation"].startswith("erasure")
+    ]
     assert requested["operation"] == "erasure.erase" and "article 17" in requested["detail"]
     assert completed["operation"] == "erasure.complete" and completed["outcome"] == "ok"
 
@@ -130,8 +140,11 @@ def test_only_the_erased_subject_is_unreadable_in_a_year_of_backups(deployment, 
     assert after.encrypted >= before.encrypted
     assert after.finds(needles) == {"no subject"} and after.decrypts(SUBJECT) == {}
     assert len(after.decrypts(b"person/47110/")) == len(states)
-    record_property("figures", f"{len(backups) // 2} archives, {len(states)} restored; 0 of "
-                               f"{len(values)} erased values decrypt with any of {len(after.keys)} keys")
+    record_property(
+        "figures",
+        f"{len(backups) // 2} archives, {len(states)} restored; 0 of "
+        f"{len(values)} erased values decrypt with any of {len(after.keys)} keys",
+    )
 
 
 def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deployment):
@@ -268,11 +281,14 @@ def test_erasures_complete_during_key_rotations(deployment):
     deployment.wait_backed_up()
     old = set(search.data_keys(node))
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        changes = pool.submit(lambda: [cluster.strongroom("key", "rotate", kind)
-                                       for kind in ("data", "backup")])
+        changes = pool.submit(lambda: [cluster.strongroom("key", "rotate", kind) for kind in ("data", "backup")])
         for number in range(8):
-            while cluster.strongroom("erase", f"person/{number}/", "--reason", "x", "--yes", "--wait",
-                                     str(number % 2), check=False).stdout == "":
+            while (
+                cluster.strongroom(
+                    "erase", f"person/{number}/", "--reason", "x", "--yes", "--wait", str(number % 2), check=False
+                ).stdout
+                == ""
+            ):
                 cluster.check_alive()
         changes.result()
     wait_for(lambda: not any(old & set(search.data_keys(one)) for one in cluster.nodes), "new keys")

@@ -9,14 +9,24 @@ from harness import messages
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import wait_for
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import PATTERN, erase, put, record_wipes, restore_new_cluster, send, start_with_subjects, status, wait_complete
+from harness.erasure.cluster import (
+    PATTERN,
+    deployment as deployment,
+    erase,
+    put,
+    record_wipes,
+    restore_new_cluster,
+    send,
+    start_with_subjects,
+    status,
+    wait_complete,
+)
 from harness.erasure.investigator import Investigator
 
 SUBJECT = "person/1/"
 
 
-def start(deployment, size):  # noqa: F811
+def start(deployment, size):
     cluster = deployment.cluster
     cluster.nodes = cluster.nodes[:size]
     cluster.nodes[0].backup["claim_timeout"] = "2s"
@@ -39,7 +49,7 @@ def check_waits_for_a_wipe(cluster, node, kind, name):
     assert name in entry["detail"] and "shredded" in entry["detail"] and entry["certificate"] == "app"
 
 
-def test_an_erasure_waits_for_a_removed_member(deployment):  # noqa: F811
+def test_an_erasure_waits_for_a_removed_member(deployment):
     cluster, leader = start(deployment, 3)
     removed = cluster.followers()[0]
     assert removed.stop() == 0
@@ -49,7 +59,7 @@ def test_an_erasure_waits_for_a_removed_member(deployment):  # noqa: F811
     assert Investigator(deployment.key).read_node(removed).decrypts(SUBJECT.encode())
 
 
-def test_complete_erasures_are_distinguished_from_more_pending_ones_than_are_listed(deployment):  # noqa: F811
+def test_complete_erasures_are_distinguished_from_more_pending_ones_than_are_listed(deployment):
     cluster, leader = start(deployment, 3)
 
     def request(*numbers):
@@ -86,7 +96,7 @@ def test_complete_erasures_are_distinguished_from_more_pending_ones_than_are_lis
 
 
 @pytest.mark.parametrize("change", ["removed", "copied to another URL", "replaced"])
-def test_an_erasure_waits_for_a_former_location(deployment, change):  # noqa: F811
+def test_an_erasure_waits_for_a_former_location(deployment, change):
     cluster, node = start(deployment, 1)
     old, other = deployment.target, deployment.path / "other"
     assert node.stop() == 0
@@ -101,12 +111,14 @@ def test_an_erasure_waits_for_a_former_location(deployment, change):  # noqa: F8
         node.backup["targets"][0]["url"] = f"file://{shutil.copytree(old, other)}"
     start_with_subjects(cluster)
     if change != "copied to another URL":
-        wait_for(lambda: cluster.strongroom("backup", "remove-target", "far", check=False).returncode == 0, "the removal")
+        wait_for(
+            lambda: cluster.strongroom("backup", "remove-target", "far", check=False).returncode == 0, "the removal"
+        )
     check_waits_for_a_wipe(cluster, node, "location", deployment.url)
     assert Investigator(deployment.key).read_target(old).decrypts(SUBJECT.encode())
 
 
-def test_the_cluster_destroys_the_keys_at_a_location_that_returns(deployment):  # noqa: F811
+def test_the_cluster_destroys_the_keys_at_a_location_that_returns(deployment):
     cluster, node = start(deployment, 1)
     [in_use] = status(node).state.copies
     rejected = cluster.strongroom("erase", "wiped", f"{in_use.id:x}", "--reason", "false", check=False)
@@ -128,7 +140,7 @@ def test_the_cluster_destroys_the_keys_at_a_location_that_returns(deployment):  
     assert not Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
 
 
-def test_an_erasure_waits_for_a_member_that_left_before_the_pattern(deployment):  # noqa: F811
+def test_an_erasure_waits_for_a_member_that_left_before_the_pattern(deployment):
     cluster = deployment.cluster
     for node in cluster.nodes:
         node.backup, node.subjects = None, []
@@ -151,11 +163,19 @@ def test_an_erasure_waits_for_a_member_that_left_before_the_pattern(deployment):
     wait_complete(node, 1)
 
 
-def test_an_erasure_waits_for_the_copy_of_an_interrupted_recovery(deployment):  # noqa: F811
+def test_an_erasure_waits_for_the_copy_of_an_interrupted_recovery(deployment):
     cluster, node = start(deployment, 1)
     assert node.stop() == 0
-    cluster.strongroom("cluster", "recover", "--report", "--config", node.config_path,
-                       "--from-dir", f"{node.data_dir}=command:kill -KILL $PPID", check=False)
+    cluster.strongroom(
+        "cluster",
+        "recover",
+        "--report",
+        "--config",
+        node.config_path,
+        "--from-dir",
+        f"{node.data_dir}=command:kill -KILL $PPID",
+        check=False,
+    )
     work = node.data_dir.with_suffix(".recovering")
     assert list(work.rglob("subjects.*"))
     cluster.start()
@@ -166,7 +186,7 @@ def test_an_erasure_waits_for_the_copy_of_an_interrupted_recovery(deployment):  
     wait_complete(node, 1)
 
 
-def test_a_target_is_no_former_holder_before_the_first_backup_of_a_restored_cluster(deployment):  # noqa: F811
+def test_a_target_is_no_former_holder_before_the_first_backup_of_a_restored_cluster(deployment):
     _, node = start(deployment, 1)
     assert restore_new_cluster(deployment, "--rehearsal").returncode == 0  # it never makes one
     deployment.start(node.backup)

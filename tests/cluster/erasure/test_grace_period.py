@@ -11,16 +11,21 @@ from harness.admin import metric
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import wait_for
-from harness.erasure.cluster import send  # noqa: F401
-from harness.erasure.cluster import erase  # noqa: F401
-from harness.erasure.cluster import put  # noqa: F401
-from harness.erasure.cluster import records  # noqa: F401
-from harness.erasure.cluster import rejection  # noqa: F401
-from harness.erasure.cluster import start_with_subjects  # noqa: F401
-from harness.erasure.cluster import status  # noqa: F401
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import wait_complete  # noqa: F401
-from harness.erasure.cluster import cancel_erasure, history, record_wipes, restore_new_cluster
+from harness.erasure.cluster import (
+    cancel_erasure,
+    deployment as deployment,
+    erase,
+    history,
+    put,
+    record_wipes,
+    records,
+    rejection,
+    restore_new_cluster,
+    send,
+    start_with_subjects,
+    status,
+    wait_complete,
+)
 from harness.erasure.investigator import Investigator
 from harness.faults.clock import DAY_S, confirm, wait_rounds
 from harness.faults.inject import give_clocks, set_clock
@@ -52,14 +57,19 @@ def as_client(cluster, name, command="erase --yes"):
 
 
 def steps(cluster):
-    return [(entry["operation"], entry["outcome"]) for entry in audited.search(cluster, "--key", SUBJECT + "notes")
-            if entry["operation"].startswith("erasure")]
+    return [
+        (entry["operation"], entry["outcome"])
+        for entry in audited.search(cluster, "--key", SUBJECT + "notes")
+        if entry["operation"].startswith("erasure")
+    ]
 
 
 def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp_path):
     cluster = deployment.cluster
-    repeat = {"request": messages.PutRequest(key=b"person/1/notes", value=b"gout", prev_kv=True),
-              "metadata": [("strongroom-request-id", "1" * 32)]}
+    repeat = {
+        "request": messages.PutRequest(key=b"person/1/notes", value=b"gout", prev_kv=True),
+        "metadata": [("strongroom-request-id", "1" * 32)],
+    }
     before = send(node, **repeat).header.revision
     result = erase(cluster, SUBJECT)
     assert result["hidden"] and result["witnessed"] and result["records"] == 1
@@ -70,7 +80,9 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp
 
     assert records(node) == records(node, revision=before) == OTHERS
     assert [(event.type, event.kv.key, event.kv.value, event.prev_kv.value) for event in history(node, 2)] == [
-        (0, b"person/2/notes", b"flu", b""), (1, b"person/1/notes", b"", b"")]
+        (0, b"person/2/notes", b"flu", b""),
+        (1, b"person/1/notes", b"", b""),
+    ]
     assert "response" in rejection(node, **repeat)
     assert "being erased" in cluster.strongroom("put", SUBJECT + "new", "v", check=False).stderr
     cluster.etcdctl("snapshot", "save", tmp_path / "etcd.db")
@@ -83,8 +95,11 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp
     assert records(node) == records(node, revision=before) == ALL_RECORDS
     assert send(node, **repeat).prev_kv.value == b"gout"
     assert "no erasure in its grace period" in as_client(cluster, "root", "pending cancel").stderr
-    assert steps(cluster) == [("erasure.erase", "ok"), ("erasure.cancel", "ok"),
-                              ("erasure.cancel", "SUBJECT_NOT_HIDDEN")]
+    assert steps(cluster) == [
+        ("erasure.erase", "ok"),
+        ("erasure.cancel", "ok"),
+        ("erasure.cancel", "SUBJECT_NOT_HIDDEN"),
+    ]
     assert restore_new_cluster(deployment).returncode == 0 and records(deployment.start()) == ALL_RECORDS
 
 
@@ -93,10 +108,14 @@ def test_only_a_second_listed_administrator_confirms(deployment, node):
     assert as_client(cluster, "root").returncode == 0
     assert as_client(cluster, "app").returncode == 0  # does not change the requester
     assert "other than its requester" in as_client(cluster, "root", "pending confirm --yes").stderr
-    assert status(node).state.erasures == 0 and Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
+    assert status(node).state.erasures == 0 and Investigator(deployment.key).read_target(deployment.target).decrypts(
+        SUBJECT.encode()
+    )
 
     assert "complete." in as_client(cluster, "app", "pending confirm --yes").stdout
-    assert records(node) == OTHERS and not Investigator(deployment.key).read_target(deployment.target).decrypts(SUBJECT.encode())
+    assert records(node) == OTHERS and not Investigator(deployment.key).read_target(deployment.target).decrypts(
+        SUBJECT.encode()
+    )
     assert steps(cluster)[-2:] == [("erasure.confirm", "ok"), ("erasure.complete", "ok")]
     put(node, b"person/1/notes", b"a new record")
 
@@ -209,6 +228,7 @@ def test_values_older_than_their_pattern_are_removed_and_their_backups_named(dep
         put(node, b"ward/1", b"v")
         cluster.strongroom("backup", "create")
         return not status(node).readable_backups
+
     wait_for(have_expired, "the old backups to expire")
     Report(cluster).expect_no("erasure", "recovery key")
     wait_for(lambda: not list(deployment.target.glob(f"*/full/*-{old}.sra")), "their removal")

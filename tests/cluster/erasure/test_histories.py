@@ -12,7 +12,16 @@ from harness.backup.restore import BackedUpCluster
 from harness.backup.takeover import LATER_BACKUPS, losses, wait_announced
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
-from harness.erasure.cluster import cancel_erasure, erase, put, record_wipes, records, restore_new_cluster, start_with_subjects, status
+from harness.erasure.cluster import (
+    cancel_erasure,
+    erase,
+    put,
+    record_wipes,
+    records,
+    restore_new_cluster,
+    start_with_subjects,
+    status,
+)
 from harness.failover import promote, replicate, wait_leaderless
 
 FIRST, SECOND = {b"person/1/notes": b"1"}, {b"person/2/notes": b"2"}
@@ -75,7 +84,12 @@ def test_a_promotion_and_its_undoing_restart_the_grace_periods_and_list_the_othe
         put(primary, b"other", value)
     assert json.loads(cluster.strongroom("purge", "other", *purge[2:]).stdout)["pending_id"] > inherited
     assert holders == [("cluster", ""), ("member", primary.name)]
-    assert record_wipes(cluster) == [("cluster", ""), ("cluster", ""), ("member", primary.name), ("member", standby.name)]
+    assert record_wipes(cluster) == [
+        ("cluster", ""),
+        ("cluster", ""),
+        ("member", primary.name),
+        ("member", standby.name),
+    ]
 
 
 def test_verify_and_restore_do_not_select_an_undone_promotion(regions):
@@ -85,7 +99,9 @@ def test_verify_and_restore_do_not_select_an_undone_promotion(regions):
     put(primary, b"after", b"")
     regions.wait_backed_up()
     primary.kill()
-    tested = cluster.strongroom("backup", "test", "--from", regions.url, "--recovery-key", regions.key, "--work", regions.path)
+    tested = cluster.strongroom(
+        "backup", "test", "--from", regions.url, "--recovery-key", regions.key, "--work", regions.path
+    )
     assert f"of cluster {primary.stored_cluster_id()}" in tested.stdout
     max((regions.target / primary.stored_cluster_id()).glob("full/*.sra")).write_bytes(b"corrupt")
     verified = cluster.strongroom("backup", "verify", "--from", regions.url, check=False)
@@ -108,7 +124,9 @@ def test_a_restore_of_a_predecessor_uses_the_keys_that_have_the_last_erasure(reg
         erase(cluster, "person/2/")
     standby.kill()
     cluster.nodes = [primary]
-    restored = restore_new_cluster(regions, "--rehearsal", "--cluster", primary.stored_cluster_id(), "--at", regions.before)
+    restored = restore_new_cluster(
+        regions, "--rehearsal", "--cluster", primary.stored_cluster_id(), "--at", regions.before
+    )
     assert restored.returncode == 0, restored.stderr
     assert records(regions.start()) == ({} if loses_erasure else FIRST)
 
@@ -136,8 +154,9 @@ def test_a_restore_stops_if_its_target_missed_a_hold(tmp_path):
 
     def restore(*options):
         shutil.rmtree(node.data_dir, ignore_errors=True)
-        return cluster.strongroom("backup", "restore", "--config", node.config_path, "--recovery-key", deployment.key,
-                                  *options, check=False)
+        return cluster.strongroom(
+            "backup", "restore", "--config", node.config_path, "--recovery-key", deployment.key, *options, check=False
+        )
 
     behind = restore("--from", deployment.url)
     [loss] = losses(behind)

@@ -23,13 +23,15 @@ def start(cluster, keys, value, batch=40):
     start_with_subjects(cluster)
     with node.channel() as channel:
         for first in range(0, len(keys), batch):
-            puts = [{"request_put": {"key": key, "value": value}} for key in keys[first:first + batch]]
+            puts = [{"request_put": {"key": key, "value": value}} for key in keys[first : first + batch]]
             rpc_pb2_grpc.KVStub(channel).Txn(rpc_pb2.TxnRequest(success=puts), timeout=LONG_TIMEOUT_S)
     return node
 
 
 def watch(channel, **create):
-    call = channel.stream_stream("/etcdserverpb.Watch/Watch", messages.WatchRequest.SerializeToString, messages.WatchResponse.FromString)
+    call = channel.stream_stream(
+        "/etcdserverpb.Watch/Watch", messages.WatchRequest.SerializeToString, messages.WatchResponse.FromString
+    )
     stream = call(iter([messages.WatchRequest(create_request=create)]), timeout=LONG_TIMEOUT_S)
     assert next(stream).created
     return stream
@@ -51,8 +53,14 @@ def test_watchers_get_an_event_for_each_record(one_node):
     node = start(one_node, keys, value)
     before = put(node, b"other", b"")
     everything = {"key": b"person/", "range_end": b"person0"}
-    selections = [(everything, keys), ({**everything, "fragment": True}, keys), ({**everything, "filters": ["NODELETE"]}, keys),
-                  ({"key": keys[-1]}, keys[-1:]), ({"key": keys[3500], "range_end": b"q"}, keys[3500:]), ({"key": b"z"}, [])]
+    selections = [
+        (everything, keys),
+        ({**everything, "fragment": True}, keys),
+        ({**everything, "filters": ["NODELETE"]}, keys),
+        ({"key": keys[-1]}, keys[-1:]),
+        ({"key": keys[3500], "range_end": b"q"}, keys[3500:]),
+        ({"key": b"z"}, []),
+    ]
     with node.channel() as channel:
         live = [watch(channel, **create) for create, _ in selections]
         erase(one_node, SUBJECT)
@@ -112,7 +120,9 @@ def test_a_large_subject_that_is_due_is_erased_after_its_period(one_node):
     one_node.strongroom("purge", "person/1/plan", "--reason", "misfiled")
     purge = json.loads(one_node.strongroom("pending", "list", "--json").stdout)
     assert purge["retained_until_ms"] == due.subjects[0].last_write_ms + 1000 and "retention_unknown" not in purge
-    hidden = send(node, messages.EraseRequest(subject=SUBJECT.encode(), reason="due", unchanged_since=due.header.revision)).hidden
+    hidden = send(
+        node, messages.EraseRequest(subject=SUBJECT.encode(), reason="due", unchanged_since=due.header.revision)
+    ).hidden
     assert hidden.has_more_records and hidden.retained_until_ms == due.subjects[0].last_write_ms + 1000
 
 
@@ -131,4 +141,6 @@ def test_an_unknown_last_write_is_not_reported_as_an_early_erasure(one_node):
     assert json.loads(done.stdout)["retention_unknown"]
     detail = audited.search(one_node, "--operation", "erasure.confirm")[-1]["detail"]
     assert "retention_unknown=1" in detail and "retained_until" not in detail
-    Report(one_node).expect("retention", "not verifiable", f"unknown whether the retention period had expired: {SUBJECT}")
+    Report(one_node).expect(
+        "retention", "not verifiable", f"unknown whether the retention period had expired: {SUBJECT}"
+    )

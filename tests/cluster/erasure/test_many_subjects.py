@@ -9,13 +9,25 @@ from harness.audit.cluster import configure
 from harness.audit.review import pages as review_pages
 from harness.backup.takeover import KEYLESS, LOST_KEYS, accept_losses
 from harness.cluster import Cluster, wait_for
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import (PATTERN, call, erase, put, records, restore_new_cluster, send, start_with_subjects,
-                                     status, wait_complete)
+from harness.erasure.cluster import (
+    PATTERN,
+    call,
+    deployment as deployment,
+    erase,
+    put,
+    records,
+    restore_new_cluster,
+    send,
+    start_with_subjects,
+    status,
+    wait_complete,
+)
 
 PAGE_ROWS = 4096
-SHORT_RETENTION = {"retention": {"last": 3, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0},
-                   "restore_test": {"enabled": False}}
+SHORT_RETENTION = {
+    "retention": {"last": 3, "daily": 0, "monthly": 0, "yearly": 0, "incremental_days": 0},
+    "restore_test": {"enabled": False},
+}
 
 
 def subject(number):
@@ -25,7 +37,9 @@ def subject(number):
 def add(node, numbers):
     with node.channel() as channel:
         for at in range(0, len(numbers), 128):
-            puts = [{"request_put": {"key": subject(number).encode(), "value": b"v"}} for number in numbers[at:at + 128]]
+            puts = [
+                {"request_put": {"key": subject(number).encode(), "value": b"v"}} for number in numbers[at : at + 128]
+            ]
             revision = call(channel, messages.TxnRequest(success=puts)).header.revision
     return revision
 
@@ -34,7 +48,7 @@ def query(node, number):
     return send(node, messages.ErasureQueryRequest(subject=subject(number).encode()))
 
 
-def start_alone(deployment, **backup):  # noqa: F811
+def start_alone(deployment, **backup):
     node = deployment.nodes[0]
     deployment.cluster.nodes = [node]
     node.backup.update(backup)
@@ -42,7 +56,7 @@ def start_alone(deployment, **backup):  # noqa: F811
     return node
 
 
-def test_only_changed_pages_are_replaced_and_lost_ones_are_repaired(deployment):  # noqa: F811
+def test_only_changed_pages_are_replaced_and_lost_ones_are_repaired(deployment):
     cluster, node = deployment.cluster, start_alone(deployment)
 
     def pages():
@@ -78,7 +92,9 @@ def test_only_changed_pages_are_replaced_and_lost_ones_are_repaired(deployment):
     assert "is missing" in restore_new_cluster(deployment).stdout and not node.data_dir.exists()
     third.write_bytes(contents[second])
     assert "edited" in cluster.strongroom("backup", "verify", "--from", deployment.url, check=False).stdout
-    assert f"{PAGE_ROWS} whose keys are lost" in accept_losses(restore_new_cluster(deployment), LOST_KEYS, KEYLESS).stdout
+    assert (
+        f"{PAGE_ROWS} whose keys are lost" in accept_losses(restore_new_cluster(deployment), LOST_KEYS, KEYLESS).stdout
+    )
     third.write_bytes(contents[third])
     assert restore_new_cluster(deployment).returncode == 0
     assert len(records(deployment.start())) == 3 * PAGE_ROWS - 1
@@ -97,8 +113,16 @@ def test_one_command_erases_a_list_of_subjects(tmp_path):
 
         def run(numbers, *options, command="erase", last="", **how):
             (tmp_path / "list").write_text("".join(subject(number) + "\r\n" for number in numbers) + last)
-            return cluster.strongroom(*command.split(), "--from", tmp_path / "list", "--reason", "the provider left", "--json",
-                                      *options, **how)
+            return cluster.strongroom(
+                *command.split(),
+                "--from",
+                tmp_path / "list",
+                "--reason",
+                "the provider left",
+                "--json",
+                *options,
+                **how,
+            )
 
         assert "person/typo" in run(range(count), "--yes", last="person/typo", check=False).stderr
         assert run(range(count), check=False).returncode == 2 and not status(node).hidden
@@ -112,7 +136,10 @@ def test_one_command_erases_a_list_of_subjects(tmp_path):
 
         run(range(100), command="pending cancel")
         assert "after 100 of 400" in run(range(400), "--yes", command="pending confirm", check=False).stderr
-        assert "100 subjects were not hidden" in run(range(200), "--yes", command="pending confirm", client="officer", check=False).stderr
+        assert (
+            "100 subjects were not hidden"
+            in run(range(200), "--yes", command="pending confirm", client="officer", check=False).stderr
+        )
         for changed in 200, 0:
             done = json.loads(run(range(100, 400), "--yes", command="pending confirm", client="officer").stdout)
             assert (done["subjects"], done["skipped"], done["complete"]) == (changed, 300 - changed, True)
@@ -125,7 +152,7 @@ def test_one_command_erases_a_list_of_subjects(tmp_path):
         assert len(records(node)) == 51 and status(node).state.hidden_count == count - 400
 
 
-def test_a_subject_is_removed_when_its_last_backup_has_expired(deployment):  # noqa: F811
+def test_a_subject_is_removed_when_its_last_backup_has_expired(deployment):
     cluster = deployment.cluster
     cluster.storage["sweep_min_subjects"] = 1
     configure(cluster.nodes)
@@ -145,7 +172,9 @@ def test_a_subject_is_removed_when_its_last_backup_has_expired(deployment):  # n
         put(node, b"ward/1", b"")
         deployment.wait_backed_up()
         cluster.strongroom("backup", "create")
-    wait_for(lambda: (status(node).subjects, query(node, 0).state) == (1, messages.ErasureQueryResponse.NONE), "the removal")
+    wait_for(
+        lambda: (status(node).subjects, query(node, 0).state) == (1, messages.ErasureQueryResponse.NONE), "the removal"
+    )
     evidence = review_pages([node], "DescribeErasure", subject=subject(0).encode())[-1]  # the audit log still has it
     assert (evidence.state, evidence.records) == (messages.ErasureQueryResponse.COMPLETE, 1)
     put(node, subject(1).encode(), b"back")
@@ -157,7 +186,7 @@ def test_a_subject_is_removed_when_its_last_backup_has_expired(deployment):  # n
     assert restore_new_cluster(deployment).returncode == 0 and records(deployment.start()) == state
 
 
-def test_backups_outside_the_catalog_keep_their_subjects_and_never_undo_an_erasure(deployment):  # noqa: F811
+def test_backups_outside_the_catalog_keep_their_subjects_and_never_undo_an_erasure(deployment):
     cluster, node = deployment.cluster, deployment.nodes[0]
     cluster.nodes, cluster.storage["sweep_min_subjects"] = [node], 1
     node.backup.update(SHORT_RETENTION)

@@ -10,8 +10,15 @@ import pytest
 
 from harness.audit import cluster as audited
 from harness.cluster import BUILD, STRONGROOM, WAIT_TIMEOUT_S
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import erase, put, records, restore_new_cluster, start_with_subjects, wait_complete
+from harness.erasure.cluster import (
+    deployment as deployment,
+    erase,
+    put,
+    records,
+    restore_new_cluster,
+    start_with_subjects,
+    wait_complete,
+)
 
 LETTER = random.Random(1).randbytes((2 << 20) + 5)
 PLAN, SCAN, PROFILE = "person/1/plan", "person/1/scan", "person/1/profile"
@@ -24,8 +31,14 @@ class Client:
         self.cluster = cluster
 
     def run(self, *words, code=0, program=STRONGROOM, **options):
-        done = subprocess.run([program, *map(str, words)], env=self.cluster.environment(), capture_output=True,
-                              timeout=WAIT_TIMEOUT_S, check=False, **options)
+        done = subprocess.run(
+            [program, *map(str, words)],
+            env=self.cluster.environment(),
+            capture_output=True,
+            timeout=WAIT_TIMEOUT_S,
+            check=False,
+            **options,
+        )
         assert done.returncode == code, done.stderr
         return done.stdout if code == 0 else done.stderr
 
@@ -117,23 +130,39 @@ def test_an_export_has_everything_of_one_person_only(deployment, client, tmp_pat
     lines = list(map(json.loads, text.splitlines()))
     versions = [line for line in lines if line["type"] in ("record", "blob")]
     assert [(line["key"], line.get("value"), line["current"]) for line in versions] == [
-        (PLAN, None, False), (PLAN, "walk", False), (PLAN, "rest", False), (PROFILE, '{"nhs":943}', True),
-        (SCAN, None, True), (SCAN, None, False)]
-    assert [b"".join(base64.b64decode(line["data_base64"]) if "data_base64" in line else line["data"].encode()
-                     for line in lines if line["type"] == "blob_data" and line["mod_revision"] == blob["mod_revision"])
-            for blob in versions[-2:]] == [b"newer", LETTER]
+        (PLAN, None, False),
+        (PLAN, "walk", False),
+        (PLAN, "rest", False),
+        (PROFILE, '{"nhs":943}', True),
+        (SCAN, None, True),
+        (SCAN, None, False),
+    ]
+    assert [
+        b"".join(
+            base64.b64decode(line["data_base64"]) if "data_base64" in line else line["data"].encode()
+            for line in lines
+            if line["type"] == "blob_data" and line["mod_revision"] == blob["mod_revision"]
+        )
+        for blob in versions[-2:]
+    ] == [b"newer", LETTER]
     accesses = [(line["certificate"], line["keys"]) for line in lines if line["type"] == "access"]
     assert ("app", [{"use": "read", "key": PLAN}]) in accesses
     assert ("app", [{"use": "read", "key": "person/1/", "range": True}]) in accesses
     assert [(line["purpose"], line["keys"]) for line in lines if line.get("on_behalf_of") == "dr-bo"] == [
-        ("direct-care", [{"use": "read", "key": SCAN}])] * 2  # the size and the chunk
+        ("direct-care", [{"use": "read", "key": SCAN}])
+    ] * 2  # the size and the chunk
     assert (lines[-1]["type"], lines[-1]["audit"], lines[-1]["accesses"]) == ("summary", "complete", len(accesses))
 
 
 def test_the_blob_command(deployment, client):
-    assert client.run("blob", "get", SCAN, "--offset", (1 << 20) - 2, "--length", 4) == LETTER[(1 << 20) - 2:][:4]
+    assert client.run("blob", "get", SCAN, "--offset", (1 << 20) - 2, "--length", 4) == LETTER[(1 << 20) - 2 :][:4]
     assert client.lines("blob", "get", SCAN, "--info")[0]["size"] == len(LETTER)
     for value in (LETTER, 2 * LETTER):
-        done = subprocess.run([STRONGROOM, "put", "large"], input=value, env=deployment.cluster.environment(),
-                              capture_output=True, check=False)
+        done = subprocess.run(
+            [STRONGROOM, "put", "large"],
+            input=value,
+            env=deployment.cluster.environment(),
+            capture_output=True,
+            check=False,
+        )
         assert done.returncode != 0 and b"strongroom blob put" in done.stderr

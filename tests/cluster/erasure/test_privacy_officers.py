@@ -23,17 +23,23 @@ from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.command import Command
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import send, start_with_subjects
+from harness.erasure.cluster import deployment as deployment, send, start_with_subjects
 
 PERIOD = datetime.timedelta(days=3000)
 POLICY = {
     "auth.required": True,
     "storage.retention": [{"keys": "person/a-", "period": f"{PERIOD.days}d"}, {"keys": "person/old-", "period": "1s"}],
-    "access": {"users": [{"name": "app", "roles": ["care"]}, {"name": "ward", "roles": ["care"]},
-                         {"name": "portal", "roles": ["eraser"]},
-                         {"name": "ann", "roles": ["privacy-officer"]}, {"name": "bea", "roles": ["privacy-officer"]}],
-               "roles": [{"name": "care", "readwrite": [""]}, {"name": "eraser", "erase": ["person/a-"]}]}}
+    "access": {
+        "users": [
+            {"name": "app", "roles": ["care"]},
+            {"name": "ward", "roles": ["care"]},
+            {"name": "portal", "roles": ["eraser"]},
+            {"name": "ann", "roles": ["privacy-officer"]},
+            {"name": "bea", "roles": ["privacy-officer"]},
+        ],
+        "roles": [{"name": "care", "readwrite": [""]}, {"name": "eraser", "erase": ["person/a-"]}],
+    },
+}
 
 
 class Office:
@@ -104,7 +110,12 @@ def test_a_prefix_holds_hidden_present_and_future_subjects(office):
     office.text("ann", "erase person/a-2/ --reason request --yes")
     office.text("ann", "hold place person/a- --prefix --case inquiry --reason order")
     office.text("app", "put person/a-3/notes later")
-    for line in "erase person/a-1/ --yes", "erase person/a-3/ --yes", "pending confirm person/a-2/ --yes", "purge person/a-1/plan":
+    for line in (
+        "erase person/a-1/ --yes",
+        "erase person/a-3/ --yes",
+        "pending confirm person/a-2/ --yes",
+        "purge person/a-1/plan",
+    ):
         assert "legal hold" in office.error("bea", line + " --reason request")
     assert [len(office.rows("ann", f"hold list person/{name}/")) for name in ("a-3", "b-1")] == [1, 0]
     office.text("ann", "erase person/b-1/ --reason request --yes")
@@ -115,9 +126,14 @@ def test_a_prefix_holds_hidden_present_and_future_subjects(office):
 
 def test_a_hold_that_covers_nothing_is_rejected(office):
     place = "hold place --case claim --reason order "
-    for name, error in [("person/A-1/", "check the spelling"), ("person/A- --prefix", "check the spelling"), ("person/", "subject"),
-                        ("staff/ --prefix", "start of a subject"), ("person/a-1/no --prefix", "start of a subject"),
-                        ("person/* --prefix", "without a star")]:
+    for name, error in [
+        ("person/A-1/", "check the spelling"),
+        ("person/A- --prefix", "check the spelling"),
+        ("person/", "subject"),
+        ("staff/ --prefix", "start of a subject"),
+        ("person/a-1/no --prefix", "start of a subject"),
+        ("person/* --prefix", "without a star"),
+    ]:
         assert error in office.error("ann", place + name)
     assert office.rows("ann", "hold list") == []
     office.text("app", "del person/a-2/notes")
@@ -139,7 +155,9 @@ def test_a_confirmation_shows_the_reason_the_records_and_the_retention(office):
     assert (action["reason"], action["records"], action["retained_until_ms"]) == ("request 9", 2, milliseconds(until))
     confirm = "pending confirm person/a-1/ --reason checked --yes"
     assert "other than its requester" in office.error("ann", confirm)
-    shown += [office.text("bea", line) for line in ("pending list", "erase status", "erase status person/a-1/", confirm)]
+    shown += [
+        office.text("bea", line) for line in ("pending list", "erase status", "erase status person/a-1/", confirm)
+    ]
     for text in shown:
         assert "request 9" in text and "2 current" in text and f"NOT EXPIRED, retained until {until:%FT%T}" in text
     for operation in "erasure.erase", "erasure.confirm":
@@ -153,9 +171,15 @@ def test_a_confirmation_does_not_apply_to_a_request_that_replaced_the_reviewed_o
         keyboard, terminal = pty.openpty()
         stack.callback(os.close, keyboard)
         stack.callback(os.close, terminal)
-        prompt = stack.enter_context(subprocess.Popen(
-            [STRONGROOM, "pending", "confirm", "person/a-1/", "--reason", "checked"], stdin=terminal, stderr=subprocess.PIPE,
-            text=True, env=office.cluster.environment(None, "bea")))
+        prompt = stack.enter_context(
+            subprocess.Popen(
+                [STRONGROOM, "pending", "confirm", "person/a-1/", "--reason", "checked"],
+                stdin=terminal,
+                stderr=subprocess.PIPE,
+                text=True,
+                env=office.cluster.environment(None, "bea"),
+            )
+        )
         stack.callback(prompt.kill)
         assert "first" in next(line for line in prompt.stderr if "reason:" in line or "Once their key" in line)
         office.text("ann", "pending cancel person/a-1/ --reason mistake")
@@ -191,8 +215,15 @@ def test_an_export_states_what_it_covers_and_marks_misfiled_versions(office):
         done = office.cluster.strongroom("export", "--subject", subject, client="app")
         *lines, summary = map(json.loads, done.stdout.splitlines())
         return [(line["key"], line["value"]) for line in lines if line.get("purge_pending")], summary, done.stderr
-    office.cluster.apply_policy({"access": {**POLICY["access"], "users": [{"name": "app", "roles": ["care", "compact"]},
-                                                                          *POLICY["access"]["users"][1:]]}})
+
+    office.cluster.apply_policy(
+        {
+            "access": {
+                **POLICY["access"],
+                "users": [{"name": "app", "roles": ["care", "compact"]}, *POLICY["access"]["users"][1:]],
+            }
+        }
+    )
     office.text("app", "put person/a-1/plan corrected")
     office.text("ann", "purge person/a-1/plan --reason misfiled")
     revision = office.rows("app", "history person/a-1/plan")[0]["mod_revision"]
@@ -202,7 +233,11 @@ def test_an_export_states_what_it_covers_and_marks_misfiled_versions(office):
     assert (summary["purge_pending"], summary["compact_revision"]) == (1, 0)
     assert summary["audit_since"] == audited.search(office.cluster, client="ann")[0]["time"]
     marked, summary, warnings = export("person/b-1/")  # it has no retention
-    assert (marked, summary["purge_pending"], summary["compact_revision"]) == ([], 0, revision) and "spelling" not in warnings
+    assert (marked, summary["purge_pending"], summary["compact_revision"]) == (
+        [],
+        0,
+        revision,
+    ) and "spelling" not in warnings
     assert "check the spelling" in export("person/A-1/")[2]
 
 
@@ -212,7 +247,9 @@ def test_the_report_takes_no_request_for_an_erasure_and_no_star_for_a_pattern(of
     office.text("ann", "erase person/a-1/ --reason repeated --yes")  # this does not end its grace period
     office.text("ann", "pending cancel person/a-1/ --reason withdrawn")
     report = Report(office.cluster, "--prefix", "person/*/", client="ann")
-    assert "No erasure is recorded" in report.conclusion("erasure") and "No early removal" in report.conclusion("retention")
+    assert "No erasure is recorded" in report.conclusion("erasure") and "No early removal" in report.conclusion(
+        "retention"
+    )
     report.expect("record", "not verifiable", "not as a pattern")
     assert "may be incomplete" in office.error("ann", "audit search --prefix person/*/ --writes")
 
@@ -220,6 +257,7 @@ def test_the_report_takes_no_request_for_an_erasure_and_no_star_for_a_pattern(of
 def test_a_subject_that_is_written_again_no_longer_counts_as_erased(office, tmp_path):
     def state():
         return office.rows("portal", "erase status person/a-1/")[0]["state"]
+
     office.text("app", f"export person/ --file {tmp_path}/old")
     office.text("ann", "erase person/a-1/ --reason request --yes")
     assert "erase status SUBJECT" in office.error("app", "put person/a-1/notes x")
@@ -241,8 +279,9 @@ def test_a_subject_that_is_written_again_no_longer_counts_as_erased(office, tmp_
     assert "hold list SUBJECT" in office.error("ann", "erase person/a-1/ --reason again --yes")
     office.release("person/a-1/", "inquest")
     (tmp_path / "list").write_text("person/a-1/\n")
-    done = office.cluster.strongroom(*f"pending confirm --from {tmp_path}/list --reason checked --yes --json".split(),
-                                     client="bea", check=False)
+    done = office.cluster.strongroom(
+        *f"pending confirm --from {tmp_path}/list --reason checked --yes --json".split(), client="bea", check=False
+    )
     assert done.returncode == 1 and "NOT erased" in done.stderr and not json.loads(done.stdout)["complete"]
 
 
@@ -258,6 +297,7 @@ def test_an_officer_lists_but_does_not_decide_other_actions(office):
 def test_the_rule_erase_suffices_for_the_command(office, tmp_path):
     def state():
         return office.rows("portal", "erase status person/a-1/")[0]["state"]
+
     office.text("portal", "erase person/a-1/ --reason request --yes")
     assert state() == "hidden"
     office.text("portal", "pending cancel person/a-1/ --reason mistake")
@@ -273,16 +313,23 @@ def test_the_rule_erase_suffices_for_the_command(office, tmp_path):
 
 def test_an_application_extends_a_retention_and_an_officer_confirms_a_shortening(office):
     assert office.text("ward", "retention set person/a-1/ --until 2151-03-14 --reason child") == "set\n"
-    assert json.loads(office.text("ward", "export --subject person/a-1/ --no-audit").splitlines()[-1])["retain_until"] == "2151-03-14"
+    assert (
+        json.loads(office.text("ward", "export --subject person/a-1/ --no-audit").splitlines()[-1])["retain_until"]
+        == "2151-03-14"
+    )
     assert "permission denied" in office.error("portal", "retention set person/a-1/ --until 2152-01-01 --reason child")
     office.text("ward", "retention set person/a-1/ --until 2001-02-03 --reason death")
     [action] = office.rows("bea", "pending list")
     assert (action["kind"], action["current"], action["requested"]) == ("retention", "2151-03-14", "2001-02-03")
-    assert office.rows("ward", "retention show person/a-1/") == [{"retain_until": "2151-03-14", "pending_id": action["id"]}]
+    assert office.rows("ward", "retention show person/a-1/") == [
+        {"retain_until": "2151-03-14", "pending_id": action["id"]}
+    ]
     assert office.rows("ann", "erase due") == []
     office.error("ward", f"pending confirm {action['id']}")
     office.text("bea", f"pending confirm {action['id']}")
-    assert [(due["subject"], due["retain_until"]) for due in office.rows("ann", "erase due")] == [("person/a-1/", "2001-02-03")]
+    assert [(due["subject"], due["retain_until"]) for due in office.rows("ann", "erase due")] == [
+        ("person/a-1/", "2001-02-03")
+    ]
 
     office.text("ann", "erase due --all --reason schedule --yes")
     extend = "retention set person/a-1/ --until 2151-03-14 --reason inquiry"
@@ -306,16 +353,41 @@ def test_an_application_extends_a_retention_and_an_officer_confirms_a_shortening
 
 def test_a_mistyped_subject_or_date_is_rejected_in_json(office):
     def call(verb, subject="person/a-1/", **request):
-        with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", office.cluster.nodes[0].client_port, timeout=WAIT_TIMEOUT_S,
-                                                            context=office.cluster.tls_context(alpn=("http/1.1",)))) as connection:
-            connection.request("POST", f"/v3/strongroom/policy/{verb}-retention",
-                               json.dumps({"subject": base64.b64encode(subject.encode()).decode(), **request}))
+        with contextlib.closing(
+            http.client.HTTPSConnection(
+                "127.0.0.1",
+                office.cluster.nodes[0].client_port,
+                timeout=WAIT_TIMEOUT_S,
+                context=office.cluster.tls_context(alpn=("http/1.1",)),
+            )
+        ) as connection:
+            connection.request(
+                "POST",
+                f"/v3/strongroom/policy/{verb}-retention",
+                json.dumps({"subject": base64.b64encode(subject.encode()).decode(), **request}),
+            )
             return json.load(connection.getresponse())
+
     assert call("set", retain_until="2151-03-14", reason="child")["changed"]
-    for date in "", "2151-02-29", "2151-14-03", "14.03.2151", "2151", "5718038400", "1969-12-31", "9151-03-14", "2151-03-14T00:00:00Z":
+    for date in (
+        "",
+        "2151-02-29",
+        "2151-14-03",
+        "14.03.2151",
+        "2151",
+        "5718038400",
+        "1969-12-31",
+        "9151-03-14",
+        "2151-03-14T00:00:00Z",
+    ):
         assert "YYYY-MM-DD" in call("set", retain_until=date, reason="child")["message"], date
     assert "YYYY-MM-DD" in call("set", retain_until="2151-03-14", remove=True, reason="child")["message"]
-    for subject, error in ("person/A-1/", "spelling"), ("person/*/", "spelling"), ("person/a-1", "pattern"), ("person/", "pattern"):
+    for subject, error in (
+        ("person/A-1/", "spelling"),
+        ("person/*/", "spelling"),
+        ("person/a-1", "pattern"),
+        ("person/", "pattern"),
+    ):
         assert error in call("set", subject, retain_until="2151-03-14", reason="child")["message"]
         assert error in call("get", subject)["message"]
     assert call("get")["retain_until"] == "2151-03-14"
@@ -329,8 +401,14 @@ def test_the_rule_erase_does_not_reveal_a_date(office):
 
 
 def test_a_user_who_may_only_write_cannot_probe_for_a_date(office):
-    office.cluster.apply_policy({"access": {**POLICY["access"], "roles": [{"name": "care", "readwrite": [""]},
-                                                                          {"name": "eraser", "write": ["person/"]}]}})
+    office.cluster.apply_policy(
+        {
+            "access": {
+                **POLICY["access"],
+                "roles": [{"name": "care", "readwrite": [""]}, {"name": "eraser", "write": ["person/"]}],
+            }
+        }
+    )
     office.text("portal", "put person/a-1/letter text")
     office.text("ward", "retention set person/a-1/ --until 2151-03-14 --reason child")
     for change in *(f"set person/a-1/ --until 2151-03-{day}" for day in (13, 14, 15)), "remove person/a-1/":

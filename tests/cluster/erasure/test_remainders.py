@@ -9,15 +9,40 @@ import pytest
 from harness.audit import cluster as audited
 from harness.backup.access import back_up_changes, hidden, hide, holds, run
 from harness.backup.recover import RecoverySource, backdate, move, recover
-from harness.backup.remainders import (HELD_WITH_RECORDS, MAY_LACK_HOLDS, UNREAD, discard, superseded, targets, wait_inherited,
-                                       wait_remainder)
+from harness.backup.remainders import (
+    HELD_WITH_RECORDS,
+    MAY_LACK_HOLDS,
+    UNREAD,
+    discard,
+    superseded,
+    targets,
+    wait_inherited,
+    wait_remainder,
+)
 from harness.backup.restore import listing
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import JUST_STOPPED, LATER_BACKUPS, SERVED_SINCE, UNREACHABLE_TARGET, accept_losses, digest_of, losses
+from harness.backup.takeover import (
+    JUST_STOPPED,
+    LATER_BACKUPS,
+    SERVED_SINCE,
+    UNREACHABLE_TARGET,
+    accept_losses,
+    digest_of,
+    losses,
+)
 from harness.backup.witnesses import unwitnessed, wait_witnessed
 from harness.cluster import wait_for
 from harness.command import cli_json
-from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, restore_new_cluster, status, wait_complete
+from harness.erasure.cluster import (
+    PATTERN,
+    erase,
+    put,
+    record_wipes,
+    records,
+    restore_new_cluster,
+    status,
+    wait_complete,
+)
 from harness.erasure.investigator import Investigator
 from harness.settings import reload
 
@@ -43,7 +68,9 @@ def decrypts(site, subject, target=None):
 
 
 def superseded_backups(node):
-    return {f"{backup.cluster_id:016x}": backup.expires_ms for backup in status(node).readable_backups if backup.cluster_id}
+    return {
+        f"{backup.cluster_id:016x}": backup.expires_ms for backup in status(node).readable_backups if backup.cluster_id
+    }
 
 
 @pytest.mark.parametrize("way", ["restore", "recovery"])
@@ -96,10 +123,16 @@ def test_no_erasure_completes_until_the_records_after_a_restore_point_are_discar
     stored = listing(site.target / old)
     assert record_wipes(cluster) == [("cluster", ""), ("member", "n1")]
     remainder = wait_remainder(cluster, old)
-    assert remainder.items() >= {"remainder": "records", "has_keys": True}.items() and remainder["revision"] >= revisions[2]
+    assert (
+        remainder.items() >= {"remainder": "records", "has_keys": True}.items()
+        and remainder["revision"] >= revisions[2]
+    )
     assert not targets(cluster)["far"]["blocks_erasures"]
     erase(cluster, "person/1/", "--wait", "0")
-    wait_for(lambda: f"the superseded cluster {old} still has keys" in status(node).holders[-1].error, "the erasure to be stuck")
+    wait_for(
+        lambda: f"the superseded cluster {old} still has keys" in status(node).holders[-1].error,
+        "the erasure to be stuck",
+    )
     assert superseded_backups(node) == {old: 0}  # they do not expire
     assert decrypts(site, b"person/1/") and decrypts(site, b"person/3/") and status(node).state.completed == 0
 
@@ -125,7 +158,9 @@ def test_a_hold_at_a_target_that_the_restore_could_not_read_blocks_the_erasure(s
     new.pki.client("root")
 
     def assert_is_blocked():
-        rejected = new.strongroom(*"pending confirm person/1/ --reason checked --yes --wait 0".split(), client="root", check=False)
+        rejected = new.strongroom(
+            *"pending confirm person/1/ --reason checked --yes --wait 0".split(), client="root", check=False
+        )
         assert rejected.returncode != 0 and MAY_LACK_HOLDS in rejected.stderr, rejected.stderr
         assert targets(new)["second"]["blocks_erasures"]
         assert hidden(new) == [1] and status(new.nodes[0]).state.erasures == 0
@@ -190,7 +225,9 @@ def test_a_new_hold_cancels_a_pending_discard(site):
     assert cli_json(cluster, "pending", "list") == []
 
     with node.channel() as channel, pytest.raises(grpc.RpcError, match="the legal holds have changed"):
-        channel.unary_unary("/strongroom.v1.Backup/Discard")(b"\x09" + int(old, 16).to_bytes(8, "little"))  # no hold_digest
+        channel.unary_unary("/strongroom.v1.Backup/Discard")(
+            b"\x09" + int(old, 16).to_bytes(8, "little")
+        )  # no hold_digest
 
     digest = digest_of(cluster.strongroom("backup", "discard", old, check=False), "has a legal hold")
     run(cluster, f"backup discard {old} --accept {digest}")
@@ -228,7 +265,9 @@ def test_an_object_with_the_name_of_the_newest_manifest_is_a_remainder(site, pla
     with unreachable(second):
         assert accept_losses(site.restore_on(new), UNREACHABLE_TARGET).returncode == 0
     inherited = max(site.target.glob(f"{old}/full/*.srm")).read_bytes()
-    (second / old / "full" / "0000009999-999999.srm").write_bytes(bytes(40 << 20) if planted == "a huge object" else inherited)
+    (second / old / "full" / "0000009999-999999.srm").write_bytes(
+        bytes(40 << 20) if planted == "a huge object" else inherited
+    )
     new.start()
     back_up_changes(new)
     wait_inherited(new, old)
@@ -274,8 +313,10 @@ def test_no_keys_are_deleted_while_another_remainder_may_need_them(site):
     back_up_changes(site.cluster)
     wait_remainder(site.cluster, first)
     discard(site.cluster, second)
-    wait_for(lambda: f"remainder of cluster {first}" in superseded(site.cluster, second).get("error", ""),
-             lambda: f"the reason: {superseded(site.cluster, second)}")
+    wait_for(
+        lambda: f"remainder of cluster {first}" in superseded(site.cluster, second).get("error", ""),
+        lambda: f"the reason: {superseded(site.cluster, second)}",
+    )
     assert decrypts(site, b"person/2/")
     discard(site.cluster, first)
     wait_inherited(site.cluster, second)

@@ -48,8 +48,12 @@ def record(person, phase):
 
 def expected(written, done):
     """Returns the records of the phases up to `written` that no erasure has followed in the phases up to `done`."""
-    return {record(person, phase) for person in PEOPLE for phase in range(written + 1)
-            if person[phase] in PUTS and not any(action in ERASES for action in person[phase + 1:done + 1])}
+    return {
+        record(person, phase)
+        for person in PEOPLE
+        for phase in range(written + 1)
+        if person[phase] in PUTS and not any(action in ERASES for action in person[phase + 1 : done + 1])
+    }
 
 
 def readable(cluster, **options):
@@ -67,7 +71,7 @@ def run_phase(site, cluster, phase):
     assert not status(node).hidden
     keys = [record(person, phase) for person in PEOPLE if person[phase] in PUTS]
     for start in range(0, len(keys), PUTS_PER_TRANSACTION):
-        puts = [{"request_put": {"key": key, "value": key}} for key in keys[start:start + PUTS_PER_TRANSACTION]]
+        puts = [{"request_put": {"key": key, "value": key}} for key in keys[start : start + PUTS_PER_TRANSACTION]]
         revision = send(node, messages.TxnRequest(success=puts)).header.revision
     return revision
 
@@ -108,7 +112,7 @@ def test_every_sequence_of_puts_and_erasures_survives_a_chain_of_restores(site):
 
     def check(cluster, lost, written, done):
         assert (readable(cluster) ^ expected(written, done), lost) == (set(), 0)
-        for phase, point in enumerate(points[:written + 1]):
+        for phase, point in enumerate(points[: written + 1]):
             assert readable(cluster, revision=point) ^ expected(phase, done) == set()
 
     b, lost = restore(site)

@@ -7,8 +7,7 @@ import urllib.parse
 from harness.backup.fake_bucket import Bucket, serving
 from harness.cluster import wait_for
 from harness.command import cli_json
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import erase, put, start_with_subjects, status, wait_complete
+from harness.erasure.cluster import deployment as deployment, erase, put, start_with_subjects, status, wait_complete
 
 
 class CloudStorage(Bucket):
@@ -19,8 +18,11 @@ class CloudStorage(Bucket):
             return "<VersioningConfiguration/>"
         if "uploads" in query:
             return "<ListMultipartUploadsResult><IsTruncated>false</IsTruncated></ListMultipartUploadsResult>"
-        entries = [f"<Contents><Key>{path.removeprefix('/bucket/')}</Key><Size>{len(data)}</Size></Contents>"
-                   for path, data in sorted(self.objects.copy().items()) if path.startswith("/bucket/" + query.get("prefix", ""))]
+        entries = [
+            f"<Contents><Key>{path.removeprefix('/bucket/')}</Key><Size>{len(data)}</Size></Contents>"
+            for path, data in sorted(self.objects.copy().items())
+            if path.startswith("/bucket/" + query.get("prefix", ""))
+        ]
         return f"<ListBucketResult><IsTruncated>false</IsTruncated>{''.join(entries)}</ListBucketResult>"
 
     def serve(self, method, path, query, body, request_headers):
@@ -30,7 +32,7 @@ class CloudStorage(Bucket):
         elif code == 200 and (wanted := re.fullmatch(r"bytes=(\d+)-(\d*)", request_headers.get("Range", ""))):
             first, last = int(wanted[1]), min(int(wanted[2] or len(content)), len(content) - 1)
             headers["Content-Range"] = f"bytes {first}-{last}/{len(content)}"
-            code, content = 206, content[first:last + 1]
+            code, content = 206, content[first : last + 1]
         return code, {**headers, "X-GUploader-UploadID": "ABPtcP"}, content
 
 

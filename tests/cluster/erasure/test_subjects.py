@@ -14,9 +14,20 @@ from harness.audit import cluster as audited
 from harness.backup.recover import backdate
 from harness.cluster import Cluster, wait_for
 from harness.command import Command
-from harness.erasure.cluster import (PATTERN, send, call, erase, history, put, records, rejection, start_with_subjects,
-                                     status, wait_complete)
-from harness.erasure.cluster import deployment as deployment
+from harness.erasure.cluster import (
+    PATTERN,
+    call,
+    deployment as deployment,
+    erase,
+    history,
+    put,
+    records,
+    rejection,
+    send,
+    start_with_subjects,
+    status,
+    wait_complete,
+)
 from harness.erasure.investigator import Investigator
 
 
@@ -28,18 +39,32 @@ def random_request(chooser):
         return chooser.choice([b"", b"a", b"b", bytes(28) + b"\0\0\0\1\0\x09"])  # looks like an encrypted value
 
     def operation(depth):
-        return chooser.choice([
-            {"request_put": {"key": key(), "value": value(), "prev_kv": True}},
-            {"request_put": {"key": key(), "value": value()}},
-            {"request_put": {"key": key(), "ignore_value": True}},
-            {"request_delete_range": {"key": key(), "prev_kv": True}},
-            {"request_range": {"key": b"p", "range_end": b"q", "sort_target": "VALUE", "limit": 3}},
-            *([{"request_txn": transaction(0)}] if depth else [])])
+        return chooser.choice(
+            [
+                {"request_put": {"key": key(), "value": value(), "prev_kv": True}},
+                {"request_put": {"key": key(), "value": value()}},
+                {"request_put": {"key": key(), "ignore_value": True}},
+                {"request_delete_range": {"key": key(), "prev_kv": True}},
+                {"request_range": {"key": b"p", "range_end": b"q", "sort_target": "VALUE", "limit": 3}},
+                *([{"request_txn": transaction(0)}] if depth else []),
+            ]
+        )
 
     def transaction(depth):
-        return {"compare": [{"key": key(), "range_end": chooser.choice([b"", b"q"]), "target": "VALUE",
-                             "result": chooser.randrange(4), "value": value()}],
-                "success": [operation(depth)], "failure": [operation(depth)]}
+        return {
+            "compare": [
+                {
+                    "key": key(),
+                    "range_end": chooser.choice([b"", b"q"]),
+                    "target": "VALUE",
+                    "result": chooser.randrange(4),
+                    "value": value(),
+                }
+            ],
+            "success": [operation(depth)],
+            "failure": [operation(depth)],
+        }
+
     return messages.TxnRequest(**transaction(1))
 
 
@@ -68,8 +93,9 @@ def test_responses_match_those_of_a_cluster_without_subjects(one_node, tmp_path)
                 assert outcome(ours, request, metadata=again) == expected, request
             assert status(node).subjects == 3 and history(node, 60) == history(other, 60)
             assert call(ours, messages.HashKVRequest()).hash == call(theirs, messages.HashKVRequest()).hash
-            requests = [messages.PutRequest(key=b"person/1/a", value=bytes(1536 * 1024 - less))
-                        for less in range(30, 130, 25)]
+            requests = [
+                messages.PutRequest(key=b"person/1/a", value=bytes(1536 * 1024 - less)) for less in range(30, 130, 25)
+            ]
             limits = [outcome(theirs, request) for request in requests]
             assert "too large" in limits[0] and limits[-1] == messages.PutResponse()
             assert [outcome(ours, request) for request in requests] == limits
@@ -100,12 +126,15 @@ def test_erase_validates_its_input_and_removes_only_the_subject(one_node, tmp_pa
 
     assert send(node, **repeats[2]).prev_kv.value == b"first of 2"
     assert "response" in rejection(node, **repeats[1])
-    assert "already used" in rejection(node, **{**repeats[2], "request": messages.PutRequest(
-        key=b"person/2/a", value=b"third", prev_kv=True)})
+    assert "already used" in rejection(
+        node, **{**repeats[2], "request": messages.PutRequest(key=b"person/2/a", value=b"third", prev_kv=True)}
+    )
     assert records(node) == {b"person/2/a": b"second"}
     assert [(event.kv.key, event.kv.value, event.prev_kv.value) for event in history(node, 3)] == [
-        (b"person/2/a", b"first of 2", b""), (b"person/2/a", b"second", b"first of 2"),
-        (b"person/1/a", b"", b"")]
+        (b"person/2/a", b"first of 2", b""),
+        (b"person/2/a", b"second", b"first of 2"),
+        (b"person/1/a", b"", b""),
+    ]
     one_node.etcdctl("snapshot", "save", tmp_path / "etcd.db")
     exported = (tmp_path / "etcd.db").read_bytes()
     assert b"first of 2" in exported and b"first of 1" not in exported
@@ -213,8 +242,16 @@ def test_other_subjects_keep_their_keys_through_crashes(deployment, record_prope
     first.kill()
     first.data_dir.rename(first.dir / "restored")
     backdate(first.dir / "old")
-    cluster.strongroom("cluster", "recover", "--config", first.config_path, "--takeover-key", deployment.key,
-                       "--from-dir", f"{first.dir}/old={first.master_key_path}")
+    cluster.strongroom(
+        "cluster",
+        "recover",
+        "--config",
+        first.config_path,
+        "--takeover-key",
+        deployment.key,
+        "--from-dir",
+        f"{first.dir}/old={first.master_key_path}",
+    )
     assert is_intact(deployment.start())
     wait_for(lambda: status(first).state.previous_clusters, "the erasure state to list the previous cluster")
     assert erase(cluster, next(iter(kept)).decode(), "--wait", "0")["had_key"]

@@ -24,8 +24,14 @@ from harness.cluster import wait_for
 from harness.consistency import wait_equal, wait_everything
 from harness.erasure.cluster import PATTERN
 from harness.faults.access import Access
-from harness.faults.chaos import make_chaos_cluster as make_chaos_cluster
-from harness.faults.chaos import LONG_MINUTES, MINUTES, needs_network, run_chaos, shuffled_forever
+from harness.faults.chaos import (
+    LONG_MINUTES,
+    MINUTES,
+    make_chaos_cluster as make_chaos_cluster,
+    needs_network,
+    run_chaos,
+    shuffled_forever,
+)
 from harness.faults.charts import CHARTS, Charts
 from harness.faults.consumer import Consumer
 from harness.faults.takeovers import TAKEOVERS, take_over
@@ -100,7 +106,10 @@ class Administrator:
         stopping = threading.Event()
         self.to_erase.append(self.charts.next_round())
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
-            workers = [pool.submit(work, stopping) for work in (self.work, self.charts.work, self.consumer.work, self.access.work)]
+            workers = [
+                pool.submit(work, stopping)
+                for work in (self.work, self.charts.work, self.consumer.work, self.access.work)
+            ]
             try:
                 yield
             finally:
@@ -132,8 +141,11 @@ class Administrator:
             while not self.succeeded[task.__name__] or (task == self.erase and self.to_erase):
                 self.succeeded[task.__name__] += wait_for(task, f"{task.__name__} to succeed", SETTLE_TIMEOUT_S)
         try:
-            wait_for(lambda: self.run("key", "wait", "--wait-timeout", "10"), "the old keys to be destroyed",
-                     SETTLE_TIMEOUT_S)
+            wait_for(
+                lambda: self.run("key", "wait", "--wait-timeout", "10"),
+                "the old keys to be destroyed",
+                SETTLE_TIMEOUT_S,
+            )
         finally:  # shows what blocks a rotation
             for words in (("key", "list"), ("status",)):
                 result = self.cluster.strongroom(*words, check=False)
@@ -162,7 +174,9 @@ def check_backups(deployment):
     """Checks every stored backup, and that no restore test found a corrupt one."""
     deployment.wait_backed_up()
     assert [node.name for node in deployment.nodes if "backup is not restorable" in node.log()] == []
-    return deployment.cluster.strongroom("backup", "verify", "--from", deployment.url, "--recovery-key", deployment.key).stdout
+    return deployment.cluster.strongroom(
+        "backup", "verify", "--from", deployment.url, "--recovery-key", deployment.key
+    ).stdout
 
 
 @needs_network
@@ -171,8 +185,16 @@ def test_all_features_under_faults(make_chaos_cluster, record_property):
     deployment, (standby,), restored = cluster.deployment, cluster.secondary, cluster.primary[0]
     charts = Charts(cluster, pause_s=1 if IS_LONG else 0.1)
     administrator = Administrator(cluster, charts)
-    run_chaos(cluster, "all", MINUTES * 60 / (1 if IS_LONG else 3), record_property, administrator.during, administrator.take_over,
-              clients=8, pause_s=0.02)
+    run_chaos(
+        cluster,
+        "all",
+        MINUTES * 60 / (1 if IS_LONG else 3),
+        record_property,
+        administrator.during,
+        administrator.take_over,
+        clients=8,
+        pause_s=0.02,
+    )
     record_property("figures", f"commands that succeeded: {json.dumps(administrator.succeeded)}")
     for name, worker in ("charts", charts), ("change feed", administrator.consumer), ("access", administrator.access):
         record_property("figures", f"{name}: {json.dumps(worker.counts)}")

@@ -14,9 +14,24 @@ from harness import members, messages
 from harness.admin import wait_durable
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, Pki, wait_for
 from harness.erasure.cluster import put, records
-from harness.failover import (DECISION, EXIT_SUPERSEDED, PROPOSAL, call, export_lost, lose, new_decision, promote,
-                              rejected_promotion, replicate, second_certificate, sign_status, signed, step,
-                              wait_leaderless, writes)
+from harness.failover import (
+    DECISION,
+    EXIT_SUPERSEDED,
+    PROPOSAL,
+    call,
+    export_lost,
+    lose,
+    new_decision,
+    promote,
+    rejected_promotion,
+    replicate,
+    second_certificate,
+    sign_status,
+    signed,
+    step,
+    wait_leaderless,
+    writes,
+)
 from harness.settings import configure
 
 SUPERSEDED = 20  # a field of Envelope
@@ -47,7 +62,9 @@ def test_other_runs_finish_the_decision_while_its_source_restarts(cluster):
     cluster.wait_ready()
     lose(cluster.primary)
     blocked.touch()
-    with subprocess.Popen([STRONGROOM, "cluster", "promote"], env=cluster.environment(cluster.secondary, "failover")) as run:
+    with subprocess.Popen(
+        [STRONGROOM, "cluster", "promote"], env=cluster.environment(cluster.secondary, "failover")
+    ) as run:
         try:
             wait_for(lambda: any("stopped; restarting" in node.log() for node in cluster.secondary), "the source")
             run.kill()
@@ -145,11 +162,22 @@ def test_only_an_operators_signature_stops_the_cluster(cluster, tmp_path):
     renamed, altered = signed(cluster.pki, decision, DECISION, "s1"), signed(cluster.pki, decision, DECISION)
     renamed.signature.name = "failover"
     altered.cluster_id += 1
-    forged = [decision, renamed, altered, signed(cluster.pki, decision, DECISION, "s1"),
-              signed(other_ca, decision, DECISION), signed(cluster.pki, decision, PROPOSAL)]
+    forged = [
+        decision,
+        renamed,
+        altered,
+        signed(cluster.pki, decision, DECISION, "s1"),
+        signed(other_ca, decision, DECISION),
+        signed(cluster.pki, decision, PROPOSAL),
+    ]
     before = rejected_count(n1)
-    with speak_as(cluster, "s1", n1, *(frame(SUPERSEDED, {1: one.SerializeToString()}) for one in forged),
-                  forward(n1.status().raftTerm, b"garbage")) as stream:
+    with speak_as(
+        cluster,
+        "s1",
+        n1,
+        *(frame(SUPERSEDED, {1: one.SerializeToString()}) for one in forged),
+        forward(n1.status().raftTerm, b"garbage"),
+    ) as stream:
         wait_for(lambda: not n1.is_running() or rejected_count(n1) > before, "it to receive all")
         wait_for(lambda: not n1.is_running() or "ignoring a successor" in n1.log(), "the reason in the log")
         assert "ignoring a successor" in n1.log() and "has a successor" not in n1.log()
@@ -160,8 +188,13 @@ def test_only_an_operators_signature_stops_the_cluster(cluster, tmp_path):
 @pytest.mark.parametrize("cluster", [1], indirect=True)
 def test_the_leader_accepts_no_administrative_command_from_a_standby(cluster):
     [n1], [s1] = cluster.primary, cluster.secondary
-    wait_for(lambda: "no administrative command" in cluster.etcdctl("role", "add", "a", nodes=[s1], check=False).stderr
-             or cluster.etcdctl("role", "list").stdout, "the standby to forward calls")
+    wait_for(
+        lambda: (
+            "no administrative command" in cluster.etcdctl("role", "add", "a", nodes=[s1], check=False).stderr
+            or cluster.etcdctl("role", "list").stdout
+        ),
+        "the standby to forward calls",
+    )
     cluster.strongroom("role", "add", "b", nodes=[s1])  # the command finds the voters
     voter, standby = (node.status().header.member_id for node in (n1, s1))
     s1.kill()
@@ -173,11 +206,14 @@ def test_the_leader_accepts_no_administrative_command_from_a_standby(cluster):
         {10: message({13: "secondary"})},  # switch over
         {14: message({8: message({1: "c"})})},  # add a role
         {16: message({3: b""})},  # replace the audit policy
-        *({20: message({field: b""})} for field in (2, 3, 7, 8, 11))]  # erase, report, confirm, destroy, wiped
+        *({20: message({field: b""})} for field in (2, 3, 7, 8, 11)),
+    ]  # erase, report, confirm, destroy, wiped
     own_disk = {10: message({10: message({1: standby, 2: 1})})}  # NOSPACE, which blocks no write
     write = {6: messages.PutRequest(key=b"k", value=b"v").SerializeToString()}
     before = rejected_count(n1)
-    with speak_as(cluster, "s1", n1, *(forward(n1.status().raftTerm, message(one)) for one in [*commands, own_disk, write])):
+    with speak_as(
+        cluster, "s1", n1, *(forward(n1.status().raftTerm, message(one)) for one in [*commands, own_disk, write])
+    ):
         wait_for(lambda: records(n1), "the write")
     assert rejected_count(n1) == before + len(commands)
     assert cluster.etcdctl("role", "list").stdout.split() == ["b"]
@@ -207,9 +243,33 @@ def test_a_standby_that_the_endpoint_does_not_know_can_be_the_source(cluster):
 def test_an_administrator_approves_and_any_type_of_key_signs(cluster):
     [n1], pki = cluster.primary, cluster.pki
     for name, kind in (("failover", "rsa:2048"), ("root", "ed25519")):
-        subprocess.run(["openssl", "req", "-x509", "-newkey", kind, "-nodes", "-subj", f"/CN={name}", "-config", "/dev/null",
-                        "-addext", "extendedKeyUsage=clientAuth", "-CA", "ca.crt", "-CAkey", "ca.key",
-                        "-keyout", f"{name}.key", "-out", f"{name}.crt"], cwd=pki.dir, check=True, capture_output=True)
+        subprocess.run(
+            [
+                "openssl",
+                "req",
+                "-x509",
+                "-newkey",
+                kind,
+                "-nodes",
+                "-subj",
+                f"/CN={name}",
+                "-config",
+                "/dev/null",
+                "-addext",
+                "extendedKeyUsage=clientAuth",
+                "-CA",
+                "ca.crt",
+                "-CAkey",
+                "ca.key",
+                "-keyout",
+                f"{name}.key",
+                "-out",
+                f"{name}.crt",
+            ],
+            cwd=pki.dir,
+            check=True,
+            capture_output=True,
+        )
     (pki.dir / "failover.key").chmod(0o644)  # as in a mounted secret
     cluster.apply_policy({"cluster.administrators": ["app", "root"]})
     promote(cluster, "--force", *second_certificate(cluster, "root"))
@@ -253,8 +313,12 @@ def test_a_revoked_signer_fences_only_with_a_majority_of_the_standbys(cluster, c
     for node in (s2, s3):
         node.stop()
     cluster.pki.make("revoke", cluster.pki.path("failover.crt"))
-    configure(n1, {"client.tls.crl": cluster.pki.path("ca.crl")} if change == "revoked" else
-              {"client.tls.ca": Pki(cluster.dir / "new").path("ca.crt")})
+    configure(
+        n1,
+        {"client.tls.crl": cluster.pki.path("ca.crl")}
+        if change == "revoked"
+        else {"client.tls.ca": Pki(cluster.dir / "new").path("ca.crt")},
+    )
     n1.start()
     wait_for(lambda: "ignoring a successor" in n1.log(), "the report of one standby")
     if change == "revoked":

@@ -21,8 +21,21 @@ from harness.backup.witnesses import unwitnessed
 from harness.cluster import STRONGROOM, Cluster, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, erase, put, records, rejection
-from harness.failover import EXIT_SUPERSEDED, REVISION_BUMP, call, lose, new_decision, promote, rejected_promotion, step
-from harness.failover import export_lost, replicate, second_certificate, wait_leaderless, writes
+from harness.failover import (
+    EXIT_SUPERSEDED,
+    REVISION_BUMP,
+    call,
+    export_lost,
+    lose,
+    new_decision,
+    promote,
+    rejected_promotion,
+    replicate,
+    second_certificate,
+    step,
+    wait_leaderless,
+    writes,
+)
 from harness.process import preload
 
 
@@ -129,7 +142,7 @@ def test_failover_fencing_and_rebuilding(make):
     for node in cluster.primary:
         assert node.wait_exit() == EXIT_SUPERSEDED and "takeovers.md to review its last writes" in node.log()
     exports += [export_lost(cluster, node) for node in (n1, n2)]
-    assert all(writes(lines) == lost[:len(writes(lines))] for lines in exports)
+    assert all(writes(lines) == lost[: len(writes(lines))] for lines in exports)
     complete = max(exports, key=len)
     assert writes(complete) == lost and complete[0]["previous_value"] == "2"
     assert [line["data"][:6] for line in complete if line["type"] == "blob_data"] == ["# SPDX"]
@@ -293,7 +306,9 @@ def test_standbys_that_the_first_endpoint_does_not_know_are_surveyed(make):
     s1.start()
     wait_leaderless([s1, *added])
     # The command keeps waiting for s1, which knows no other member and must be rebuilt.
-    with subprocess.Popen([STRONGROOM, "cluster", "promote"], env=cluster.environment([s1, *added], "failover")) as command:
+    with subprocess.Popen(
+        [STRONGROOM, "cluster", "promote"], env=cluster.environment([s1, *added], "failover")
+    ) as command:
         try:
             wait_for(lambda: all(map(cluster.can_read, added)), "both members of the new cluster")
         finally:
@@ -315,7 +330,11 @@ def test_lost_writes_include_those_of_a_hidden_subject(make):
     promote(cluster)
     lines = export_lost(cluster, old)
     assert [write[:2] for write in writes(lines)] == [
-        ("put", "person/1/scan"), ("blob_data", "person/1/scan"), ("hide", "person/1/name"), ("hide", "person/1/scan")]
+        ("put", "person/1/scan"),
+        ("blob_data", "person/1/scan"),
+        ("hide", "person/1/name"),
+        ("hide", "person/1/scan"),
+    ]
     assert not any("replicated" in line.values() for line in lines)
 
 

@@ -83,14 +83,24 @@ def test_every_member_has_the_changes_that_were_backed_up_later(site):
     cluster = site.cluster
     audited.configure(site.nodes)
     site.run()
-    run(cluster, "user add leaver --no-password", "user add stayer --no-password", *(f"put person/{i}/notes {NOTES}" for i in range(1, 6)))
+    run(
+        cluster,
+        "user add leaver --no-password",
+        "user add stayer --no-password",
+        *(f"put person/{i}/notes {NOTES}" for i in range(1, 6)),
+    )
     before = cluster.revision()
     hide(cluster, 3)
     hide(cluster, 4)
     stop_standbys(site)
 
-    unwitnessed(cluster, "pending cancel person/3/ --reason mistake", "hold place person/4/ --case claim --reason case", "user delete leaver",
-                "index create ward --keys person/*/notes --field $.ward")
+    unwitnessed(
+        cluster,
+        "pending cancel person/3/ --reason mistake",
+        "hold place person/4/ --case claim --reason case",
+        "user delete leaver",
+        "index create ward --keys person/*/notes --field $.ward",
+    )
     hide(cluster, 1, "--wait 0")
     erase(cluster, 2)
     back_up_changes(cluster)
@@ -104,7 +114,9 @@ def test_every_member_has_the_changes_that_were_backed_up_later(site):
         assert (users(new), holds(new), hidden(new), new.get("mark")) == (["stayer"], ["person/4/"], [1], "")
         assert readable(new) == readable(new, revision=before) == [3, 4, 5]
         wait_for(lambda: cli_json(new, "index", "list")[0]["state"] == "ready", "the index")
-        assert sorted(one["key"] for one in cli_json(new, "find", "ward", "east")) == [f"person/{i}/notes" for i in (3, 4, 5)]
+        assert sorted(one["key"] for one in cli_json(new, "find", "ward", "east")) == [
+            f"person/{i}/notes" for i in (3, 4, 5)
+        ]
         audited.verify(new)
 
     assert_has_the_changes(cluster)
@@ -129,7 +141,13 @@ def test_a_later_policy_takes_effect_and_its_targets_are_read(site):
     run(cluster, "user add leaver --no-password", "put staff/1/notes a")
     stop_standbys(site)
     second = site.add_target("second")
-    cluster.apply_policy({"erasure.subjects": [PATTERN, "staff/*/"], "audit.enabled": True, "backup.targets": site.first.backup["targets"]})
+    cluster.apply_policy(
+        {
+            "erasure.subjects": [PATTERN, "staff/*/"],
+            "audit.enabled": True,
+            "backup.targets": site.first.backup["targets"],
+        }
+    )
     back_up_changes(cluster)
     with unreachable(site.target):
         unwitnessed(cluster, "user delete leaver")
@@ -236,7 +254,9 @@ def log_in(node, name, password):
 def is_valid(node, token):
     with node.channel() as channel:
         try:
-            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"bed/7"), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S)
+            rpc_pb2_grpc.KVStub(channel).Range(
+                rpc_pb2.RangeRequest(key=b"bed/7"), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S
+            )
         except grpc.RpcError as error:
             assert error.code() == grpc.StatusCode.UNAUTHENTICATED
             return False
@@ -246,8 +266,16 @@ def is_valid(node, token):
 def test_a_later_password_or_deletion_ends_the_sessions_of_that_user(site):
     cluster, names, password = site.cluster, ("changed", "deleted", "unchanged"), "old-password-123456"
     site.run()
-    run(cluster, "role add root", "user add root --no-password", "user add app --no-password", "user grant-role root root",
-        "user grant-role app root", "role add beds", "role grant-permission beds read bed/ --prefix")
+    run(
+        cluster,
+        "role add root",
+        "user add root --no-password",
+        "user add app --no-password",
+        "user grant-role root root",
+        "user grant-role app root",
+        "role add beds",
+        "role grant-permission beds read bed/ --prefix",
+    )
     for name in names:
         cluster.etcdctl("user", "add", f"{name}:{password}")
         run(cluster, f"user grant-role {name} beds")

@@ -15,7 +15,16 @@ from harness.backup.restore import BackedUpCluster
 from harness.backup.takeover import wait_announced
 from harness.cluster import wait_for
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, wait_complete
-from harness.failover import EXIT_SUPERSEDED, lose, promote, rejected_promotion, replicate, step, wait_leaderless, writes
+from harness.failover import (
+    EXIT_SUPERSEDED,
+    lose,
+    promote,
+    rejected_promotion,
+    replicate,
+    step,
+    wait_leaderless,
+    writes,
+)
 from harness.runbook import Runbook, blocks
 
 # The regions of the voters, and of the initial standbys. Without the latter, one joins later.
@@ -48,9 +57,15 @@ def make(tmp_path):
 
 
 def run(cluster, block, node=None, **variables):
-    Runbook(cluster, "regions", node, STRONGROOM_ENDPOINTS=cluster.endpoints(cluster.secondary),
-            FAILOVER_CERT=cluster.pki.path("failover.crt"), FAILOVER_KEY=cluster.pki.path("failover.key"),
-            **variables).run_block(block)
+    Runbook(
+        cluster,
+        "regions",
+        node,
+        STRONGROOM_ENDPOINTS=cluster.endpoints(cluster.secondary),
+        FAILOVER_CERT=cluster.pki.path("failover.crt"),
+        FAILOVER_KEY=cluster.pki.path("failover.key"),
+        **variables,
+    ).run_block(block)
 
 
 def switch_over(cluster, block, region):
@@ -126,8 +141,15 @@ def test_the_runbooks_run_twice(make, layout):
     assert sorted(records(cluster.wait_leader())) == [b"after/1", b"after/2", b"before/1", b"before/2"]
 
 
-@pytest.mark.parametrize("layout, runbook", [(layout, runbook) for layout in LAYOUTS for runbook in (restore, recover)
-                                             if LAYOUTS[layout][1] or runbook is recover])
+@pytest.mark.parametrize(
+    "layout, runbook",
+    [
+        (layout, runbook)
+        for layout in LAYOUTS
+        for runbook in (restore, recover)
+        if LAYOUTS[layout][1] or runbook is recover
+    ],
+)
 def test_a_new_cluster_is_created_twice(make, layout, runbook):
     deployment = start(make, layout)
     cluster, [switchover] = deployment.cluster, blocks("standby")
@@ -263,8 +285,13 @@ def test_erasures_complete_without_a_target_that_only_the_old_region_used(make):
     replicate(cluster)
     n1.kill()
     promote(cluster)
-    cluster.apply_policy({"backup.targets": [{"name": "near", "url": f"file://{deployment.path}/near", "region": "vault"}]})
-    wait_for(lambda: cluster.strongroom("backup", "remove-target", "far", nodes=[s1], check=False).returncode == 0, "the removal")
+    cluster.apply_policy(
+        {"backup.targets": [{"name": "near", "url": f"file://{deployment.path}/near", "region": "vault"}]}
+    )
+    wait_for(
+        lambda: cluster.strongroom("backup", "remove-target", "far", nodes=[s1], check=False).returncode == 0,
+        "the removal",
+    )
     record_wipes(cluster)
     erase(cluster, "person/1/", "--wait", "0")
     wait_complete(s1, 1)

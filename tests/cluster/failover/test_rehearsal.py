@@ -57,12 +57,21 @@ def test_a_running_cluster_allows_only_a_rehearsal(deployment):
         shutil.copytree(disk, standby.data_dir)
         start_isolated(primary, standby)
         if is_first:
-            wait_for(lambda: (found := step(standby, "Status")).heartbeat_ms > found.contact_ms + 6000, "a later heartbeat")
+            wait_for(
+                lambda: (found := step(standby, "Status")).heartbeat_ms > found.contact_ms + 6000, "a later heartbeat"
+            )
             assert f"cluster {primary.stored_cluster_id()} (" in rejected_promotion(cluster)
             with pytest.raises(Exception, match="needs a second certificate"):
                 call(standby, "Detach", new_decision([standby]))
-        book = Runbook(cluster, "rehearsal", standby, STRONGROOM_ENDPOINTS=standby.endpoint, REPORT=evidence,
-                       FAILOVER_CERT=cluster.pki.path("failover.crt"), FAILOVER_KEY=cluster.pki.path("failover.key"))
+        book = Runbook(
+            cluster,
+            "rehearsal",
+            standby,
+            STRONGROOM_ENDPOINTS=standby.endpoint,
+            REPORT=evidence,
+            FAILOVER_CERT=cluster.pki.path("failover.crt"),
+            FAILOVER_KEY=cluster.pki.path("failover.key"),
+        )
         for block in blocks("rehearsal")[1:]:
             book.run_block(block)
         report = json.loads(evidence.read_text())

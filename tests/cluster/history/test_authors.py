@@ -4,8 +4,7 @@
 import json
 
 from harness.encryption.rotation import wait_destroyed
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import restore_new_cluster, start_with_subjects
+from harness.erasure.cluster import deployment as deployment, restore_new_cluster, start_with_subjects
 
 KEY = "person/1/plan"
 
@@ -17,7 +16,9 @@ def test_authors_survive_a_data_key_rotation_and_a_restore(deployment):
     expected = []
 
     def write(end_user, purpose, *words):
-        cluster.strongroom(*words, *(["--on-behalf-of", end_user] if end_user else []), *(["--purpose", purpose] if purpose else []))
+        cluster.strongroom(
+            *words, *(["--on-behalf-of", end_user] if end_user else []), *(["--purpose", purpose] if purpose else [])
+        )
         expected.insert(0, ("app", end_user, purpose))
 
     def listed():

@@ -15,8 +15,16 @@ from harness.backup.restore import time_between_writes
 from harness.backup.takeover import KEYLESS, STALE_KEYS, accept_losses
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import erase, put, records, rejection, restore_new_cluster, send, start_with_subjects
+from harness.erasure.cluster import (
+    deployment as deployment,
+    erase,
+    put,
+    records,
+    rejection,
+    restore_new_cluster,
+    send,
+    start_with_subjects,
+)
 from harness.faults.clock import DAY_S, confirm, wait_rounds
 from harness.faults.inject import give_clocks, set_clock
 
@@ -80,7 +88,9 @@ def test_retained_versions_survive_compactions_and_restores(deployment, tmp_path
     put(node, KEY.encode(), b"run")
     cluster.strongroom("del", KEY)
     listed = run(cluster, "history", KEY, "--values")
-    assert [(one.get("value"), one["author"]) for one in listed] == [(value, "app") for value in (None, "run", "walk", "bed rest")]
+    assert [(one.get("value"), one["author"]) for one in listed] == [
+        (value, "app") for value in (None, "run", "walk", "bed rest")
+    ]
     compact(node)
 
     def check():
@@ -132,11 +142,20 @@ def test_a_hold_stops_an_erasure_and_is_audited_and_reported(deployment):
     erase(cluster, SUBJECT)
     run(cluster, "hold", "place", SUBJECT, "--case", "claim", "--reason", "case 17")
     assert records(node) == {KEY.encode(): b"rest"}
-    assert "legal hold" in cluster.strongroom("pending", "confirm", SUBJECT, "--yes", "--reason", "x", client="root", check=False).stderr
+    assert (
+        "legal hold"
+        in cluster.strongroom(
+            "pending", "confirm", SUBJECT, "--yes", "--reason", "x", client="root", check=False
+        ).stderr
+    )
     assert [(row["subject"], row["reason"]) for row in Report(cluster)["Legal holds"]] == [(SUBJECT, "case 17")]
     request_and_confirm(cluster, "hold", "release", SUBJECT, "--case", "claim")
     assert [entry["operation"] for entry in audited.search(cluster, "--key", KEY) if "case 17" in str(entry)] == [
-        "erasure.cancel", "policy.hold", "policy.release_hold", "pending.confirm"]
+        "erasure.cancel",
+        "policy.hold",
+        "policy.release_hold",
+        "pending.confirm",
+    ]
 
     subjects = [f"person/{i}/" for i in range(260)]  # two pages
     with node.channel() as channel:
@@ -202,7 +221,10 @@ def test_a_restore_to_an_earlier_point_has_the_latest_holds_and_no_canceled_purg
     deployment.wait_backed_up()
     deployment.policy_options = []
     restore(deployment, "--at", str(point))
-    assert ([one["subject"] for one in run(cluster, "hold", "list")], run(cluster, "pending", "list")) == (["person/3/"], [])
+    assert ([one["subject"] for one in run(cluster, "hold", "list")], run(cluster, "pending", "list")) == (
+        ["person/3/"],
+        [],
+    )
 
 
 @pytest.mark.parametrize("compacts_again", [False, True])
@@ -241,12 +263,16 @@ def test_a_restore_removes_the_erased_version_that_a_purge_had_left(deployment):
     cluster, node = start(deployment)
     put(node, b"old/1/plan", b"misfiled")
     put(node, b"old/1/plan", b"older than its subject's key")
-    cluster.apply_policy({"erasure.subjects": ["person/*/", "old/*/"], "storage.retention": [{"keys": "old/*/", "period": "8y"}]})
+    cluster.apply_policy(
+        {"erasure.subjects": ["person/*/", "old/*/"], "storage.retention": [{"keys": "old/*/", "period": "8y"}]}
+    )
     request_and_confirm(cluster, "purge", "old/1/plan")
     cluster.strongroom("del", "old/1/plan")
     point = deployment.wait_backed_up()
     erase(cluster, "old/1/")
-    cluster.strongroom("pending", "confirm", "old/1/", "--yes", "--reason", "checked", "--wait", "0", client="root", check=False)
+    cluster.strongroom(
+        "pending", "confirm", "old/1/", "--yes", "--reason", "checked", "--wait", "0", client="root", check=False
+    )
     put(node, b"lock", b"")
     deployment.wait_backed_up()
     deployment.policy_options = []

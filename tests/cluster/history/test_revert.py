@@ -35,9 +35,16 @@ def guarded_site(one_node):
 
 def write(site, changes):
     """Puts each value, or deletes its key if it is None. Returns the last revision."""
-    ops = [{"request_delete_range": {"key": key.encode()}} if value is None else
-           {"request_put": {"key": key.encode(), "value": value.encode()}} for key, value in changes.items()]
-    return [send(site.nodes[0], messages.TxnRequest(success=ops[at:at + 128])).header.revision for at in range(0, len(ops), 128)][-1]
+    ops = [
+        {"request_delete_range": {"key": key.encode()}}
+        if value is None
+        else {"request_put": {"key": key.encode(), "value": value.encode()}}
+        for key, value in changes.items()
+    ]
+    return [
+        send(site.nodes[0], messages.TxnRequest(success=ops[at : at + 128])).header.revision
+        for at in range(0, len(ops), 128)
+    ][-1]
 
 
 def stored(site):
@@ -52,8 +59,10 @@ def parse(output):
     """Returns what is listed for each key, and the numbers of rewritten, deleted, and unchanged records."""
     *lines, summary = map(json.loads, output.splitlines())
     assert summary["skipped"] == sum(line["type"] == "skip" for line in lines)
-    return ({line["key"]: line.get("reason", line["type"]) for line in lines},
-            (summary["rewritten"], summary["deleted"], summary["unchanged"]))
+    return (
+        {line["key"]: line.get("reason", line["type"]) for line in lines},
+        (summary["rewritten"], summary["deleted"], summary["unchanged"]),
+    )
 
 
 def revert(site, *words):
@@ -63,12 +72,23 @@ def revert(site, *words):
 
 
 def test_only_the_selected_writes_are_undone(site):
-    before = write(site, dict.fromkeys(["a/twice", "a/deleted", "a/recreated", "a/later", "a/between", "a/first", "a/other", "b"], "good"))
+    before = write(
+        site,
+        dict.fromkeys(
+            ["a/twice", "a/deleted", "a/recreated", "a/later", "a/between", "a/first", "a/other", "b"], "good"
+        ),
+    )
     since = time_between_writes()
     for key in "a/first", "a/other":
         site.strongroom("put", key, "edit", client="root")
-    write(site, {**dict.fromkeys(["a/twice", "a/new", "a/brief", "a/later", "a/between", "a/first", "b"], "bad"),
-                 "a/deleted": None, "a/recreated": None})
+    write(
+        site,
+        {
+            **dict.fromkeys(["a/twice", "a/new", "a/brief", "a/later", "a/between", "a/first", "b"], "bad"),
+            "a/deleted": None,
+            "a/recreated": None,
+        },
+    )
     site.strongroom("put", "a/between", "edit", client="root")
     last = write(site, {**dict.fromkeys(["a/twice", "a/recreated", "a/between"], "worse"), "a/brief": None})
     words = "a/", "--since", since, "--until", time_between_writes(), "--author", "app"
@@ -80,16 +100,31 @@ def test_only_the_selected_writes_are_undone(site):
     for nothing in (*words, "--end-user", "dr-jones"), (*words[:-1], "ap"), ("c/", *words[1:]):
         done = site.strongroom("revert", *nothing, check=False)
         assert done.returncode == 3 and "no write" in done.stderr
-    for wrong in (("a/", "--since", since), ("a/", "--since", since, "--until", "2999-01-01"), ("", *period(before, last)),
-                  ("a/", *period(before, revision + 1)), (*words, "--author", "")):
+    for wrong in (
+        ("a/", "--since", since),
+        ("a/", "--since", since, "--until", "2999-01-01"),
+        ("", *period(before, last)),
+        ("a/", *period(before, revision + 1)),
+        (*words, "--author", ""),
+    ):
         assert site.strongroom("revert", *wrong, check=False).returncode == 2
     assert site.revision() == revision
 
     assert revert(site, *words, "--on-behalf-of", "dr-jones") == (skipped, (4, 1, 1))
-    assert stored(site) == {"a/twice": "good", "a/deleted": "good", "a/recreated": "good", "a/later": "edit",
-                            "a/between": "worse", "a/first": "edit", "a/other": "edit", "b": "bad"}
+    assert stored(site) == {
+        "a/twice": "good",
+        "a/deleted": "good",
+        "a/recreated": "good",
+        "a/later": "edit",
+        "a/between": "worse",
+        "a/first": "edit",
+        "a/other": "edit",
+        "b": "bad",
+    }
     assert revert(site, *words) == (skipped, (0, 0, 6)) and site.revision() == revision + 1
-    entries = audited.search(site, "--correlation-id", f"revert-{before + 1}-{last}", "--key", "a/new", "--operation", "txn")
+    entries = audited.search(
+        site, "--correlation-id", f"revert-{before + 1}-{last}", "--key", "a/new", "--operation", "txn"
+    )
     assert [entry["purpose"] for entry in entries] == ["revert"]
     assert revert(site, "a/", *period(before, revision + 1), "--end-user", "dr-jones") == ({}, (4, 1, 0))
     assert stored(site)["a/new"] == "bad"
@@ -128,8 +163,10 @@ def test_blobs_and_leases_come_back(site, tmp_path):
     send(node, messages.CompactionRequest(revision=put(node, b"b", b""), physical=True))
     for key in "person/1/replaced", "person/1/deleted":
         assert site.strongroom("blob", "get", key).stdout == "good" * 300_000
-    for revision in blob_revision, -1, 2 ** 62:
-        assert rejection(node, messages.PutRequest(key=b"person/1/x", blob={"copy": b"person/1/deleted", "copy_revision": revision}))
+    for revision in blob_revision, -1, 2**62:
+        assert rejection(
+            node, messages.PutRequest(key=b"person/1/x", blob={"copy": b"person/1/deleted", "copy_revision": revision})
+        )
 
 
 def test_unique_values_return_across_batches(site):
@@ -157,8 +194,13 @@ EDITED = [f"person/5/{number}" + "x" * 4000 for number in range(12)]
 def paused_revert(site, *words):
     """Runs a revert up to the keys of EDITED, which it cannot finish listing until its output is read. It has then
     decided about the keys before them, but has written only full batches."""
-    with subprocess.Popen([STRONGROOM, "revert", *words, "--json"], env=site.environment(None, "app"), stdout=subprocess.PIPE,
-                          bufsize=0, pipesize=4096) as process:
+    with subprocess.Popen(
+        [STRONGROOM, "revert", *words, "--json"],
+        env=site.environment(None, "app"),
+        stdout=subprocess.PIPE,
+        bufsize=0,
+        pipesize=4096,
+    ) as process:
         try:
             assert process.stdout.read(1) == b"{"
             yield process
@@ -171,7 +213,9 @@ def test_edits_and_erasures_during_a_revert_stay(site):
     keys = ["person/1/edited", "person/1/plain", *EDITED, *after, "person/7/erased"]
     deleted = ["person/1/deleted again", "person/2/erased"]
     before = write(site, dict.fromkeys(keys + deleted, "good"))
-    last = write(site, {**dict.fromkeys(keys, "bad"), **dict.fromkeys(deleted), "person/1/new": "bad", "person/2/new": "bad"})
+    last = write(
+        site, {**dict.fromkeys(keys, "bad"), **dict.fromkeys(deleted), "person/1/new": "bad", "person/2/new": "bad"}
+    )
     write(site, dict.fromkeys(EDITED, "edit"))
     with paused_revert(site, "person/", *period(before, last)) as process:
         write(site, dict.fromkeys(["person/1/edited", "person/1/new", "person/1/deleted again"], "edit"))
@@ -191,13 +235,18 @@ def test_a_second_run_completes_a_killed_one(site):
     write(site, dict.fromkeys(EDITED, "edit"))
     with paused_revert(site, "person/", *period(before, last)):
         write(site, {keys[0]: "edit"})
-    assert revert(site, "person/", *period(before, last)) == (dict.fromkeys([keys[0], *EDITED], "changed"), (22, 0, 127))
+    assert revert(site, "person/", *period(before, last)) == (
+        dict.fromkeys([keys[0], *EDITED], "changed"),
+        (22, 0, 127),
+    )
     assert [stored(site)[key] for key in (keys[0], keys[1], keys[99])] == ["edit", "good", "good"]
 
 
 def test_a_purged_value_never_comes_back(guarded_site):
     site = guarded_site
-    early, late, done, deleted, older = keys = [f"person/1/{name}" for name in ("early", "late", "done", "deleted", "older")]
+    early, late, done, deleted, older = keys = [
+        f"person/1/{name}" for name in ("early", "late", "done", "deleted", "older")
+    ]
     write(site, dict.fromkeys(keys, "misfiled"))
     before = write(site, {older: "good"})
     purges = [request_purge(site, older)]  # this one does not cover the earlier version
@@ -209,7 +258,12 @@ def test_a_purged_value_never_comes_back(guarded_site):
         purges += [request_purge(site, late), request_purge(site, deleted)]
         confirm(site, request_purge(site, done))
         listed, counts = parse(b"{" + process.communicate(timeout=WAIT_TIMEOUT_S)[0])
-    assert listed == {early: "purge_pending", late: "unavailable", done: "unavailable", **dict.fromkeys([deleted, *EDITED], "changed")}
+    assert listed == {
+        early: "purge_pending",
+        late: "unavailable",
+        done: "unavailable",
+        **dict.fromkeys([deleted, *EDITED], "changed"),
+    }
     assert counts == (1, 0, 0)
     for purge in purges:
         confirm(site, purge)
@@ -218,9 +272,18 @@ def test_a_purged_value_never_comes_back(guarded_site):
 
 def test_a_compare_requires_exactly_the_retained_version(site):
     def holds(key, revision, **more):
-        compare = {"key": key, "target": "VERSION", "result": "GREATER", "version": -1, "retained_revision": revision, **more}
-        read, applied = (send(site.nodes[0], messages.TxnRequest(compare=[compare], success=ops)).succeeded
-                         for ops in ([], [{"request_put": {"key": b"other"}}]))
+        compare = {
+            "key": key,
+            "target": "VERSION",
+            "result": "GREATER",
+            "version": -1,
+            "retained_revision": revision,
+            **more,
+        }
+        read, applied = (
+            send(site.nodes[0], messages.TxnRequest(compare=[compare], success=ops)).succeeded
+            for ops in ([], [{"request_put": {"key": b"other"}}])
+        )
         assert read == applied
         return applied
 
@@ -228,7 +291,7 @@ def test_a_compare_requires_exactly_the_retained_version(site):
     between = write(site, {"b": "1"})
     deletion = write(site, {"a": None})
     assert holds(b"a", first) and holds(b"person/1/a", first) and not holds(b"a", first, range_end=b"b")
-    assert not any(holds(b"a", revision) for revision in (between, deletion, -1, 2 ** 62))
+    assert not any(holds(b"a", revision) for revision in (between, deletion, -1, 2**62))
     erase(site, "person/1/")
     assert not holds(b"person/1/a", first)
     send(site.nodes[0], messages.CompactionRequest(revision=site.revision()))
@@ -238,7 +301,9 @@ def test_a_compare_requires_exactly_the_retained_version(site):
 def test_writes_that_cannot_be_examined_are_listed(guarded_site):
     site = guarded_site
     purged, newer = "person/1/purged", "person/1/newer"
-    before = write(site, dict.fromkeys([purged, "person/2/a", "person/2/b", "person/3/deleted", "person/4/untouched"], "good"))
+    before = write(
+        site, dict.fromkeys([purged, "person/2/a", "person/2/b", "person/3/deleted", "person/4/untouched"], "good")
+    )
     last = write(site, {**dict.fromkeys([purged, "person/2/a", "person/2/b"], "bad"), "person/3/deleted": None})
     write(site, {newer: "created after the period"})
     write(site, {purged: "bad, and edited", newer: "edit"})
@@ -247,7 +312,10 @@ def test_writes_that_cannot_be_examined_are_listed(guarded_site):
     subjects = ["person/2/", "person/3/", "person/4/"]
     for subject in subjects:
         erase(site, subject)
-    assert revert(site, "person/", *period(before, last)) == ({purged: "unavailable", **dict.fromkeys(subjects[:2], "hidden")}, (0, 0, 0))
+    assert revert(site, "person/", *period(before, last)) == (
+        {purged: "unavailable", **dict.fromkeys(subjects[:2], "hidden")},
+        (0, 0, 0),
+    )
     for subject in subjects:
         cancel_erasure(site, subject)
     assert revert(site, "person/", *period(before, last)) == ({purged: "unavailable"}, (3, 0, 0))

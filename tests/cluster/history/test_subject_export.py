@@ -22,7 +22,8 @@ MIB = 1 << 20
 def read_page(node, subject=b"person/1/", **fields):
     with node.channel() as channel:
         packed = channel.unary_unary("/strongroom.v1.Subject/Export")(
-            m.SubjectExportRequest(subject=subject, **fields).SerializeToString(), timeout=WAIT_TIMEOUT_S)
+            m.SubjectExportRequest(subject=subject, **fields).SerializeToString(), timeout=WAIT_TIMEOUT_S
+        )
     assert len(packed) < 4 * MIB
     return m.SubjectExportResponse.FromString(packed)
 
@@ -43,12 +44,23 @@ def test_pages_are_bounded_and_show_one_revision(one_node):
     start_with_subjects(one_node)
     web = Web(one_node.nodes[0])
     values = {f"person/1/{i:03}": b"small" for i in range(600)}
-    Command(one_node)("import", "-", stdin="\n".join(json.dumps({"key": key, "value": "small"}) for key in values).encode())
+    Command(one_node)(
+        "import", "-", stdin="\n".join(json.dumps({"key": key, "value": "small"}) for key in values).encode()
+    )
     # Quotes take twice their size.
-    large = {"person/1/300a": b'"' * 450_000, "person/1/300b": b'"' * 1_500_000, "person/1/300c": b"\1" * 1_500_000, "person/1/e": b""}
+    large = {
+        "person/1/300a": b'"' * 450_000,
+        "person/1/300b": b'"' * 1_500_000,
+        "person/1/300c": b"\1" * 1_500_000,
+        "person/1/e": b"",
+    }
     for key, value in large.items():
         web.call("kv/put", key=key.encode(), value=value)
-    blobs = {"person/1/300d": b'"' * 2 * MIB + b"end", "person/1/y": b"", "person/1/z": random.Random(1).randbytes(2 * MIB)}
+    blobs = {
+        "person/1/300d": b'"' * 2 * MIB + b"end",
+        "person/1/y": b"",
+        "person/1/z": random.Random(1).randbytes(2 * MIB),
+    }
     for key, data in blobs.items():
         web.send("PUT", "blobs/" + key, data, {"Content-Type": "image/png"})
     web.put("person/10/a", b"another person")
@@ -56,11 +68,17 @@ def test_pages_are_bounded_and_show_one_revision(one_node):
     for page in pages(web.node):
         lines += page
         web.put("person/1/z", b"later")
-    assert [(line["key"], bytes_in(line, "value")) for line in lines if line["type"] == "record"] == sorted((values | large).items())
-    assert [(line["key"], line["size"], line["media_type"], line["current"]) for line in lines if line["type"] == "blob"] == [
-        (key, len(data), "image/png", True) for key, data in blobs.items()]
+    assert [(line["key"], bytes_in(line, "value")) for line in lines if line["type"] == "record"] == sorted(
+        (values | large).items()
+    )
+    assert [
+        (line["key"], line["size"], line["media_type"], line["current"]) for line in lines if line["type"] == "blob"
+    ] == [(key, len(data), "image/png", True) for key, data in blobs.items()]
     for key, data in blobs.items():
-        assert b"".join(bytes_in(line, "data") for line in lines if line["type"] == "blob_data" and line["key"] == key) == data
+        assert (
+            b"".join(bytes_in(line, "data") for line in lines if line["type"] == "blob_data" and line["key"] == key)
+            == data
+        )
     assert [(line["revision"], line["versions"]) for line in lines if line["type"] == "summary"] == [(revision, 607)]
 
 
@@ -76,7 +94,9 @@ def test_accesses_span_pages_and_each_page_is_audited(one_node):
     entries = search(one_node, "--prefix", "person/1/")
     assert [line["entry"] for line in lines if line["type"] == "access"] == [entry["entry"] for entry in entries]
     assert len(read) == sum(entry["operation"] == "subject.export" for entry in entries) > 2
-    assert (summary["accesses"], summary["audit"]) == (len(entries), "partial") and "not audited" in summary["audit_gaps"][-1]
+    assert (summary["accesses"], summary["audit"]) == (len(entries), "partial") and "not audited" in summary[
+        "audit_gaps"
+    ][-1]
 
     page = web.call("strongroom/subject/export", subject=b"person/1/", no_audit=True)
     assert [json.loads(line)["type"] for line in page["lines"].splitlines()] == ["record", "summary"]
@@ -95,12 +115,16 @@ def test_a_token_reaches_no_other_subject_and_no_erased_one(one_node):
     token = read_page(node).next_page_token
     for subject in b"", b"person/1", b"person/\0/":
         assert "slash" in error_of(subject=subject)
-    for fields in ({"subject": b"person/2/"}, {"no_audit": True}, {"page_token": token[:-1]},
-                   {"page_token": token.replace(b"person/1/a", b"person/2/a")}):
+    for fields in (
+        {"subject": b"person/2/"},
+        {"no_audit": True},
+        {"page_token": token[:-1]},
+        {"page_token": token.replace(b"person/1/a", b"person/2/a")},
+    ):
         assert "token" in error_of(**{"page_token": token, **fields})
     for at in range(0, 14 * 8, 8):
         with contextlib.suppress(grpc.RpcError):
-            assert "person/2/" not in read_page(node, page_token=token[:at] + b"\xff" * 8 + token[at + 8:]).lines
+            assert "person/2/" not in read_page(node, page_token=token[:at] + b"\xff" * 8 + token[at + 8 :]).lines
     erase(one_node, "person/2/")
     assert '"data":"person/1/a"' in read_page(node, page_token=token).lines
     erase(one_node, "person/1/")

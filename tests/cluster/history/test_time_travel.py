@@ -6,8 +6,7 @@ import json
 import time
 
 from harness.audit import cluster as audited
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import restore_new_cluster
+from harness.erasure.cluster import deployment as deployment, restore_new_cluster
 
 KEY = "person/1/plan"
 
@@ -36,26 +35,43 @@ def test_history_and_reads_by_time_survive_a_restore(deployment):
     cluster.nodes = [node]
     audited.configure([node])
     cluster.start()
-    times = [write(cluster, *words) for words in (
-        ("put", "other", "x"), ("put", KEY, "rest"), ("put", KEY, "walk" * 2000), ("del", KEY), ("put", KEY, "run"))]
+    times = [
+        write(cluster, *words)
+        for words in (
+            ("put", "other", "x"),
+            ("put", KEY, "rest"),
+            ("put", KEY, "walk" * 2000),
+            ("del", KEY),
+            ("put", KEY, "run"),
+        )
+    ]
 
     def check():
         assert [value_at(cluster, when) for when in times] == [None, "rest", "walk" * 2000, None, "run"]
         assert cluster.strongroom("list", "person/", "--at", times[1]).stdout == f"{KEY}\trest\n"
         listed = changes(cluster, KEY, "--values")
         assert [(one.get("value"), one["size"], one["deleted"], one["author"]) for one in listed] == [
-            ("run", 3, False, "app"), (None, 0, True, "app"), ("walk" * 2000, 8000, False, "app"),
-            ("rest", 4, False, "app")]
+            ("run", 3, False, "app"),
+            (None, 0, True, "app"),
+            ("walk" * 2000, 8000, False, "app"),
+            ("rest", 4, False, "app"),
+        ]
         assert [value_at(cluster, one["time"]) for one in listed] == [one.get("value") for one in listed]
         for order, step in (([], 1), (["--oldest-first"], -1)):
             assert changes(cluster, KEY, "--values", *order) == listed[::step]
-            for bounds in (["--since", times[1], "--until", times[3]],
-                           ["--min-revision", str(listed[2]["mod_revision"]), "--max-revision", str(listed[1]["mod_revision"])]):
+            for bounds in (
+                ["--since", times[1], "--until", times[3]],
+                ["--min-revision", str(listed[2]["mod_revision"]), "--max-revision", str(listed[1]["mod_revision"])],
+            ):
                 assert changes(cluster, KEY, "--values", *order, *bounds) == listed[1:3][::step]
         return listed
 
     before = check()
-    for bounds in (["--since", "yesterday"], ["--since", times[3], "--until", times[1]], ["--min-revision", "3", "--max-revision", "2"]):
+    for bounds in (
+        ["--since", "yesterday"],
+        ["--since", times[3], "--until", times[1]],
+        ["--min-revision", "3", "--max-revision", "2"],
+    ):
         assert cluster.strongroom("history", KEY, *bounds, check=False).returncode == 2
     cluster.strongroom("history", KEY, "--oldest-first", "--min-revision", "4", "--purpose", "bounded")
     entry = cluster.strongroom("audit", "search", "--key", KEY, "--reads").stdout.splitlines()[-1]

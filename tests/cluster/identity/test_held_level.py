@@ -58,7 +58,9 @@ def test_a_restore_or_recovery_does_not_lower_the_level(tmp_path, later):
         if later == "rule":
             assert require_verified_end_user(node, "care") == "ok"
         else:
-            (tmp_path / "later.yaml").write_text(node.policy_path.read_text() + f"auth: {{required: true, issuers: [{ISSUER}]}}\n")
+            (tmp_path / "later.yaml").write_text(
+                node.policy_path.read_text() + f"auth: {{required: true, issuers: [{ISSUER}]}}\n"
+            )
             applied = cluster.strongroom("policy", "apply", tmp_path / "later.yaml").stdout
             assert ("not in effect yet" in applied) == (later == "pending issuer")
         back_up_changes(cluster)
@@ -67,8 +69,17 @@ def test_a_restore_or_recovery_does_not_lower_the_level(tmp_path, later):
 
         def recover(disk):
             backdate(disk)
-            done = cluster.strongroom("cluster", "recover", "--config", node.config_path, "--takeover-key", site.key,
-                                      "--from-dir", f"{disk}={node.master_key_path}", check=False)
+            done = cluster.strongroom(
+                "cluster",
+                "recover",
+                "--config",
+                node.config_path,
+                "--takeover-key",
+                site.key,
+                "--from-dir",
+                f"{disk}={node.master_key_path}",
+                check=False,
+            )
             return accept_losses(done, LATER_BACKUPS, SERVED_SINCE) if losses(done) else done
 
         hold(node, 1)
@@ -103,7 +114,9 @@ def test_a_promotion_merges_later_rules_only_if_the_standbys_have_their_level(tm
         cluster.nodes = [standby]
         standby.start()
         failover.wait_leaderless([standby])
-        wait_for(lambda: "running cluster" not in (failover.promote(cluster, "--dry-run")["obstacle"] or ""),
-                 "the last heartbeat to time out")
+        wait_for(
+            lambda: "running cluster" not in (failover.promote(cluster, "--dry-run")["obstacle"] or ""),
+            "the last heartbeat to time out",
+        )
         failover.promote(cluster, loss=None if is_upgraded else UNREADABLE_BACKUPS)
         assert users(cluster) == (["late"] if is_upgraded else [])

@@ -22,8 +22,12 @@ def test_a_new_key_signs_at_once_on_every_member(tmp_path):
             with concurrent.futures.ThreadPoolExecutor(8) as pool:
                 tokens = [cluster.issuer.token(f"pod-{number}") for number in range(8)]
                 assert set(pool.map(lambda token, node=node: cluster.outcome(token, node=node), tokens)) == {"ok"}
-        entries = [line for line in cluster.run("root", "audit search --operation policy.set_issuer_keys") if "detail" in line]
-        assert [("added_key" in entry["detail"], "removed_key" in entry["detail"]) for entry in entries] == [(True, False)] + [(True, True)] * 4
+        entries = [
+            line for line in cluster.run("root", "audit search --operation policy.set_issuer_keys") if "detail" in line
+        ]
+        assert [("added_key" in entry["detail"], "removed_key" in entry["detail"]) for entry in entries] == [
+            (True, False)
+        ] + [(True, True)] * 4
 
 
 def test_a_rotation_without_a_quorum_denies_nothing_for_good(tmp_path):
@@ -43,12 +47,22 @@ def test_moved_withdrawn_and_unusable_keys(tmp_path):
         issuer = cluster.issuer
         withdrawn, short, encrypting = issuer.token(), Key(bits=1024), Key()
         cluster.describe(withdrawn)
-        issuer.other_jwks = [{"kty": "OKP", "crv": "Ed25519", "x": "A" * 43}, short.jwk, {**encrypting.jwk, "use": "enc"}, 7]
+        issuer.other_jwks = [
+            {"kty": "OKP", "crv": "Ed25519", "x": "A" * 43},
+            short.jwk,
+            {**encrypting.jwk, "use": "enc"},
+            7,
+        ]
         issuer.keys, issuer.keys_path = [Key()], "/moved"
         cluster.describe(issuer.token())
         assert len(cluster.issuer_keys()["key_ids"]) == 1
 
-        tokens = [withdrawn, issuer.token(key=short), issuer.token(key=encrypting), *(issuer.token(header={"kid": str(n)}) for n in range(30))]
+        tokens = [
+            withdrawn,
+            issuer.token(key=short),
+            issuer.token(key=encrypting),
+            *(issuer.token(header={"kid": str(n)}) for n in range(30)),
+        ]
         issuer.requests.clear()
         with concurrent.futures.ThreadPoolExecutor(len(tokens)) as pool:
             assert all("selects no RS256 key" in outcome for outcome in pool.map(cluster.outcome, tokens))
@@ -62,12 +76,18 @@ def test_keys_of_a_former_source_stop_at_once(tmp_path):
         cluster.set_issuers({**cluster.entry, "keys_url": cluster.issuer.url + "/absent"})
         assert "HTTP status 404" in cluster.issuer_keys()["error"]
         assert cluster.outcome(token).startswith("ISSUER_KEY_UNAVAILABLE")
-        wait_for(lambda: "ISSUER_KEY_UNAVAILABLE" in cluster.strongroom("audit", "search", client="root").stdout, "its audit entry")
+        wait_for(
+            lambda: "ISSUER_KEY_UNAVAILABLE" in cluster.strongroom("audit", "search", client="root").stdout,
+            "its audit entry",
+        )
 
 
 def test_a_faulty_key_set_still_withdraws_keys(tmp_path):
     with TokenCluster(tmp_path, settings={"refresh_interval": "1s"}) as cluster:
-        for others, error in (([{"kty": "oct", "k": "AA"}], "secret key"), ([Key("ES256").jwk for _ in range(33)], "more signing keys")):
+        for others, error in (
+            ([{"kty": "oct", "k": "AA"}], "secret key"),
+            ([Key("ES256").jwk for _ in range(33)], "more signing keys"),
+        ):
             before = set(cluster.issuer_keys()["key_ids"])
             cluster.issuer.keys, cluster.issuer.other_jwks = [Key()], others
             wait_for(lambda error=error: error in cluster.issuer_keys().get("error", ""), "the fetch")
@@ -88,11 +108,20 @@ def test_sources_of_keys(tmp_path):
         issuer = cluster.issuer
         # Entra ID has two forms of its issuer, with the same keys. Others are no URL, or end with a slash.
         issuer.name += "/"
-        entries = [issuer.settings(name="slash", rules=RULES),
-                   issuer.settings(name="v1", issuer="https://sts.example.org/tenant/", keys_url=issuer.url + "/keys", rules=RULES),
-                   issuer.settings(name="static", issuer="kubernetes/serviceaccount", keys=json.dumps(issuer.key_set()), rules=RULES)]
-        cluster.set_issuers(*entries, issuer.settings(name="mismatch", issuer=issuer.url),
-                            issuer.settings(name="untrusted", issuer=issuer.url + "/x", ca=cluster.pki.read("ca.crt").decode()))
+        entries = [
+            issuer.settings(name="slash", rules=RULES),
+            issuer.settings(
+                name="v1", issuer="https://sts.example.org/tenant/", keys_url=issuer.url + "/keys", rules=RULES
+            ),
+            issuer.settings(
+                name="static", issuer="kubernetes/serviceaccount", keys=json.dumps(issuer.key_set()), rules=RULES
+            ),
+        ]
+        cluster.set_issuers(
+            *entries,
+            issuer.settings(name="mismatch", issuer=issuer.url),
+            issuer.settings(name="untrusted", issuer=issuer.url + "/x", ca=cluster.pki.read("ca.crt").decode()),
+        )
         for entry in entries:
             assert cluster.describe(issuer.token(iss=entry["issuer"]))["user"] == f"oidc:{entry['name']}:billing"
         assert f"names another issuer: {issuer.name}" in cluster.issuer_keys("mismatch")["error"]
@@ -106,7 +135,9 @@ def test_sources_of_keys(tmp_path):
 def test_the_token_of_a_node_goes_only_to_the_configured_urls(tmp_path):
     cluster = TokenCluster(tmp_path)
     (tmp_path / "token").write_text("node-token\n")
-    cluster.top_level["identity_providers"] = [{"url": cluster.issuer.url + "/.well-known/", "token_file": tmp_path / "token"}]
+    cluster.top_level["identity_providers"] = [
+        {"url": cluster.issuer.url + "/.well-known/", "token_file": tmp_path / "token"}
+    ]
     cluster.nodes[0].write_config()
     with cluster:
         assert set(cluster.issuer.requests) == {(cluster.issuer.discovery_path, "Bearer node-token"), ("/keys", None)}

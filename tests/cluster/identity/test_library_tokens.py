@@ -28,7 +28,9 @@ def library():
 
 @pytest.fixture
 def connect(cluster, library):
-    return lambda kind=library.Client, **options: kind(cluster.endpoints(), ca=cluster.pki.path("ca.crt"), timeout=WAIT_TIMEOUT_S, **options)
+    return lambda kind=library.Client, **options: kind(
+        cluster.endpoints(), ca=cluster.pki.path("ca.crt"), timeout=WAIT_TIMEOUT_S, **options
+    )
 
 
 def certificate(cluster):
@@ -42,7 +44,10 @@ def wait_expired(cluster, token):
 def test_calls_watches_and_locks_outlast_a_token(cluster, connect):
     first = cluster.issuer.token(lifetime=2)
     tokens = iter([first, cluster.issuer.token()])
-    with connect(token_provider=tokens.__next__) as client, client.watch("notes/a", idle_timeout=WAIT_TIMEOUT_S) as events:
+    with (
+        connect(token_provider=tokens.__next__) as client,
+        client.watch("notes/a", idle_timeout=WAIT_TIMEOUT_S) as events,
+    ):
         with client.lock("notes/lock") as fence:
             revisions = []
 
@@ -50,6 +55,7 @@ def test_calls_watches_and_locks_outlast_a_token(cluster, connect):
                 is_expired = "TOKEN_EXPIRED" in cluster.outcome(first)
                 revisions.append(client.put("notes/a", "x", fence=fence))
                 return is_expired
+
             wait_for(write_until_expired, "the token to expire")
         assert [next(events).record.mod_revision for _ in revisions] == revisions
         assert client.get("notes/a").version == len(revisions)
@@ -60,7 +66,10 @@ def test_an_idle_client_renews_by_the_outer_expiry(cluster, connect):
 
     def provide():
         calls.append(None)
-        return cluster.issuer.keys[0].sign({"act": {"exp": far}, "name": "exp", "note": '"exp": 9999999999', "exp": time.time() + 2})
+        return cluster.issuer.keys[0].sign(
+            {"act": {"exp": far}, "name": "exp", "note": '"exp": 9999999999', "exp": time.time() + 2}
+        )
+
     with connect(token_provider=provide):
         wait_for(lambda: len(calls) >= 2, "a renewal", 30)
 
@@ -80,9 +89,17 @@ def test_a_file_is_read_again_after_a_rejection(cluster, connect, library, tmp_p
 def test_without_a_token_the_certificate_is_not_used(cluster, connect, library, tmp_path):
     def fail():
         raise KeyError("a secret")
-    for options, reason in [({"token_file": tmp_path / "none"}, "No such file"), ({"token_provider": fail}, "raised KeyError"),
-                            ({"token_provider": lambda: "a secret"}, "without spaces"), ({"token_provider": lambda: "x" * 99999}, "16,384")]:
-        with connect(**certificate(cluster), **options) as client, pytest.raises(library.errors.Unauthenticated, match=reason) as raised:
+
+    for options, reason in [
+        ({"token_file": tmp_path / "none"}, "No such file"),
+        ({"token_provider": fail}, "raised KeyError"),
+        ({"token_provider": lambda: "a secret"}, "without spaces"),
+        ({"token_provider": lambda: "x" * 99999}, "16,384"),
+    ]:
+        with (
+            connect(**certificate(cluster), **options) as client,
+            pytest.raises(library.errors.Unauthenticated, match=reason) as raised,
+        ):
             client.get("notes/a")
         assert "a secret" not in str(raised.value)
     with pytest.raises(library.errors.Invalid, match="mutually exclusive"):
@@ -92,7 +109,9 @@ def test_without_a_token_the_certificate_is_not_used(cluster, connect, library, 
 def test_the_last_token_is_sent_while_the_source_fails(cluster, connect, library):
     tokens = [cluster.issuer.token(iat=int(time.time()) - 60, lifetime=-1)]
     with connect(token_provider=tokens.pop) as client:
-        with pytest.raises(library.errors.Unauthenticated, match="renewal failed: token_provider raised IndexError") as raised:
+        with pytest.raises(
+            library.errors.Unauthenticated, match="renewal failed: token_provider raised IndexError"
+        ) as raised:
             client.get("notes/none")
         assert raised.value.reason == "TOKEN_EXPIRED"
         tokens.append(cluster.issuer.token())
@@ -101,7 +120,10 @@ def test_the_last_token_is_sent_while_the_source_fails(cluster, connect, library
 
 def test_a_provider_that_hangs_blocks_neither_a_deadline_nor_closing(connect, library):
     released = threading.Event()
-    with connect(token_provider=released.wait) as client, pytest.raises(library.errors.Timeout, match="waiting for an identity token"):
+    with (
+        connect(token_provider=released.wait) as client,
+        pytest.raises(library.errors.Timeout, match="waiting for an identity token"),
+    ):
         client.get("notes/a", timeout=0.1)
     released.set()
     wait_for(lambda: all(thread.name != "strongroom-tokens" for thread in threading.enumerate()), "the thread to end")
@@ -114,6 +136,7 @@ def test_an_async_provider_runs_on_the_event_loop(cluster, connect, library):
     async def provide():
         loops.append(asyncio.get_running_loop())
         return tokens.pop()
+
     client = connect(library.AsyncClient, token_provider=provide)
 
     async def main():
@@ -122,6 +145,7 @@ def test_an_async_provider_runs_on_the_event_loop(cluster, connect, library):
             revision = await client.put("notes/c", "x")
             assert (await anext(events)).record.mod_revision == revision
         assert loops == [asyncio.get_running_loop()] * 2
+
     asyncio.run(main())
 
 
@@ -137,11 +161,16 @@ def test_the_environment_yields_to_the_arguments(cluster, library, monkeypatch, 
 def test_only_a_token_verifies_an_end_user(cluster, connect, library):
     token, name = cluster.issuer.end_user_token(), "oidc:corp:dr-jones"
     with connect(token_provider=cluster.issuer.token) as client:
-        verified = client.on_behalf_of("ann").on_behalf_of(end_user_token=token, purpose="care").with_correlation_id("1")
+        verified = (
+            client.on_behalf_of("ann").on_behalf_of(end_user_token=token, purpose="care").with_correlation_id("1")
+        )
         with library.on_behalf_of("bo"):
             verified.put("person/1/plan", "rest")
         verified.on_behalf_of(name).put("person/1/plan", "walk")
-        assert [(one.on_behalf_of, one.end_user_verified) for one in client.history("person/1/plan")] == [(name, False), (name, True)]
+        assert [(one.on_behalf_of, one.end_user_verified) for one in client.history("person/1/plan")] == [
+            (name, False),
+            (name, True),
+        ]
         assert token not in repr(vars(verified))
         with pytest.raises(library.errors.Invalid, match="end user's token"):
             client.on_behalf_of(end_user_token="Bearer " + token).get("notes/a")
@@ -165,7 +194,9 @@ def test_an_end_users_token_ends_a_watch_but_not_a_lease(cluster, connect, libra
 
 def test_a_lock_is_released_after_its_end_user_is_rejected(cluster, connect):
     with connect(token_provider=cluster.issuer.token) as client:
-        with client.on_behalf_of(end_user_token=cluster.issuer.end_user_token("lock-holder")).lock("notes/held", ttl=600):
+        with client.on_behalf_of(end_user_token=cluster.issuer.end_user_token("lock-holder")).lock(
+            "notes/held", ttl=600
+        ):
             cluster.call(None, "strongroom/policy/revoke-identity", client="root", name="oidc:corp:lock-holder")
         with client.lock("notes/held", timeout=WAIT_TIMEOUT_S):
             pass
@@ -181,12 +212,33 @@ if os.fork() == 0:
     os._exit(0)
 sys.exit(os.wait()[1] != 0)
 """
-    subprocess.run([sys.executable, "-c", program, cluster.endpoints(), cluster.pki.path("ca.crt")], input=cluster.issuer.token(), text=True,
-                   env={**os.environ, "PYTHONPATH": os.path.dirname(library.__path__[0])}, check=True, timeout=WAIT_TIMEOUT_S)
+    subprocess.run(
+        [sys.executable, "-c", program, cluster.endpoints(), cluster.pki.path("ca.crt")],
+        input=cluster.issuer.token(),
+        text=True,
+        env={**os.environ, "PYTHONPATH": os.path.dirname(library.__path__[0])},
+        check=True,
+        timeout=WAIT_TIMEOUT_S,
+    )
 
 
 def test_all_clients_of_a_command_get_a_piped_token(tmp_path):
     with TokenCluster(tmp_path, 3) as cluster:
-        done = subprocess.run([STRONGROOM, "status", "--endpoints", cluster.endpoints(), "--cacert", cluster.pki.path("ca.crt"), "--token-file", "/dev/stdin"],
-                              input=cluster.issuer.token("olga", ["ops"]), text=True, capture_output=True, timeout=WAIT_TIMEOUT_S, check=False)
+        done = subprocess.run(
+            [
+                STRONGROOM,
+                "status",
+                "--endpoints",
+                cluster.endpoints(),
+                "--cacert",
+                cluster.pki.path("ca.crt"),
+                "--token-file",
+                "/dev/stdin",
+            ],
+            input=cluster.issuer.token("olga", ["ops"]),
+            text=True,
+            capture_output=True,
+            timeout=WAIT_TIMEOUT_S,
+            check=False,
+        )
         assert "leader" in done.stdout and "are missing" not in done.stdout, done.stderr

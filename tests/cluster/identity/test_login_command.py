@@ -25,7 +25,17 @@ class Person(Command):
     def __init__(self, cluster, directory):
         super().__init__(cluster)
         self.profiles, self.file = directory / "profiles.json", directory / "profiles.json.logins" / "work.json"
-        self("profile", "set", "work", "--endpoints", cluster.endpoints(), "--cacert", cluster.pki.path("ca.crt"), "--timeout", "60")
+        self(
+            "profile",
+            "set",
+            "work",
+            "--endpoints",
+            cluster.endpoints(),
+            "--cacert",
+            cluster.pki.path("ca.crt"),
+            "--timeout",
+            "60",
+        )
 
     def environment(self, env):
         unset = {f"STRONGROOM_{name}": None for name in ("ENDPOINTS", "CACERT", "CERT", "KEY")}
@@ -49,13 +59,27 @@ class ScriptedIssuer(Issuer):
     def __init__(self, directory):
         super().__init__(directory)
         self.responses, self.forms = [], []
-        self.options = ["--issuer", "urn:corp", "--discovery-url", self.url + "/elsewhere", "--client-id", "a&b c",
-                        "--issuer-cacert", self.pki.path("ca.crt")]
+        self.options = [
+            "--issuer",
+            "urn:corp",
+            "--discovery-url",
+            self.url + "/elsewhere",
+            "--client-id",
+            "a&b c",
+            "--issuer-cacert",
+            self.pki.path("ca.crt"),
+        ]
         issuer = self
 
         class Handler(self.server.RequestHandlerClass):
             def do_GET(self):
-                self.respond({"issuer": "urn:corp", "device_authorization_endpoint": issuer.url + "/device", "token_endpoint": issuer.url + "/token"})
+                self.respond(
+                    {
+                        "issuer": "urn:corp",
+                        "device_authorization_endpoint": issuer.url + "/device",
+                        "token_endpoint": issuer.url + "/token",
+                    }
+                )
 
             def do_POST(self):
                 form = urllib.parse.parse_qsl(self.rfile.read(int(self.headers["Content-Length"])).decode())
@@ -68,6 +92,7 @@ class ScriptedIssuer(Issuer):
                 self.send_header("Content-Length", str(len(body := json.dumps(document).encode())))
                 self.end_headers()
                 self.wfile.write(body)
+
         self.server.RequestHandlerClass = Handler
 
 
@@ -90,12 +115,26 @@ def scripted(tmp_path):
 
 
 def test_a_login_at_a_real_provider(tmp_path):
-    with OidcProvider(tmp_path / "provider") as provider, TokenCluster(tmp_path, settings=provider.settings()) as cluster:
+    with (
+        OidcProvider(tmp_path / "provider") as provider,
+        TokenCluster(tmp_path, settings=provider.settings()) as cluster,
+    ):
         ann = Person(cluster, tmp_path)
-        with ann.start("login", "--issuer", provider.url, "--client-id", CLIENT_ID, "--issuer-cacert", provider.ca_file,
-                       "--resource", "urn:strongroom") as login:
+        with ann.start(
+            "login",
+            "--issuer",
+            provider.url,
+            "--client-id",
+            CLIENT_ID,
+            "--issuer-cacert",
+            provider.ca_file,
+            "--resource",
+            "urn:strongroom",
+        ) as login:
             assert becomes_readable(login.stderr)
-            provider.approve(re.fullmatch(r"Open https://.* the code (\S+)\n", login.stderr.readline().decode())[1], "ann", ["care"])
+            provider.approve(
+                re.fullmatch(r"Open https://.* the code (\S+)\n", login.stderr.readline().decode())[1], "ann", ["care"]
+            )
             output, errors = login.communicate(timeout=WAIT_TIMEOUT_S)
             assert (login.returncode, errors) == (0, b"") and b"oidc:corp:ann" in output
         assert ann.file.stat().st_mode & 0o777 == 0o600
@@ -135,7 +174,9 @@ def test_polling_obeys_the_provider(ann, scripted):
 
 def test_an_opaque_token_is_explained_and_the_options_are_remembered(cluster, ann, scripted):
     assert "--issuer and --client-id" in ann.fails(2, "login")
-    scripted.responses = [{"access_token": "hush", "refresh_token": "hush", "id_token": cluster.issuer.token("ann")}] * 3
+    scripted.responses = [
+        {"access_token": "hush", "refresh_token": "hush", "id_token": cluster.issuer.token("ann")}
+    ] * 3
     errors = ann.fails(1, "login", *scripted.options)
     assert "opaque" in errors and "hush" not in errors
     ann("login", *scripted.options, "--id-token")
@@ -155,7 +196,11 @@ def test_a_login_is_only_for_its_cluster_and_yields_to_a_certificate(cluster, an
     for other in ("--endpoints", cluster.endpoints() + ",127.0.0.1:1"), ("--cacert", scripted.pki.path("ca.crt")):
         assert "is not used" in ann.fails(2, "whoami", *other)
     certificate, key = map(cluster.pki.path, ("app.crt", "app.key"))
-    assert ann.user("--cert", certificate, "--key", key) == ann.user(STRONGROOM_CERT=certificate, STRONGROOM_KEY=key) == "app"
+    assert (
+        ann.user("--cert", certificate, "--key", key)
+        == ann.user(STRONGROOM_CERT=certificate, STRONGROOM_KEY=key)
+        == "app"
+    )
     ann("profile", "set", "work", "--cert", certificate, "--key", key)
     assert ann.user() == "oidc:corp:ann"
     ann("profile", "delete", "work")
@@ -166,7 +211,11 @@ def test_token_files(cluster, ann, tmp_path):
     job, person = tmp_path / "job", tmp_path / "person"
     job.write_text(cluster.issuer.token(groups=["care", "strict"]) + "\n")
     person.write_text(cluster.issuer.end_user_token() + "\n")
-    assert ann.user("--token-file", job, STRONGROOM_USER="app") == ann.user(STRONGROOM_TOKEN_FILE=job) == "oidc:corp:billing"
+    assert (
+        ann.user("--token-file", job, STRONGROOM_USER="app")
+        == ann.user(STRONGROOM_TOKEN_FILE=job)
+        == "oidc:corp:billing"
+    )
     assert "mutually exclusive" in ann.fails(2, "whoami", "--token-file", job, "--user", "app")
     assert "No such file" in ann.fails(1, "whoami", "--token-file", tmp_path / "none")
     ann("profile", "set", "work", "--token-file", job)
@@ -180,7 +229,9 @@ def test_token_files(cluster, ann, tmp_path):
 
 
 def test_the_commands_of_the_guide(cluster, ann, scripted):
-    login, whoami, revoke = (shlex.split(line)[1:] for block in blocks("identity-providers") for line in block.splitlines())
+    login, whoami, revoke = (
+        shlex.split(line)[1:] for block in blocks("identity-providers") for line in block.splitlines()
+    )
     identity = revoke[2]
     scripted.responses = [{"access_token": cluster.issuer.token(identity.removeprefix("oidc:corp:"))}]
     login[login.index("--issuer") + 1] = "urn:corp"

@@ -70,8 +70,10 @@ def test_an_end_user_is_verified(provider, trusting):
 
 
 def test_a_token_outlasts_its_expiry_only_during_an_outage(tmp_path):
-    with (OidcProvider(tmp_path / "provider") as provider,
-          TokenCluster(tmp_path, settings=provider.settings(refresh_interval="1s")) as cluster):
+    with (
+        OidcProvider(tmp_path / "provider") as provider,
+        TokenCluster(tmp_path, settings=provider.settings(refresh_interval="1s")) as cluster,
+    ):
         # The token must expire after the leader has noticed the outage, however long that takes. So the keys fail first.
         provider.configure(publishing=False, lifetime=2)
         wait_for(lambda: "503" in cluster.issuer_keys().get("error", ""), "the outage")

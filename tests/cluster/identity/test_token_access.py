@@ -32,7 +32,9 @@ def without(group):
 def watch(channel, token, *metadata):
     """Returns the later responses of an established watch of person/1/a."""
     request = rpc_pb2.WatchRequest(create_request={"key": b"person/1/a"})
-    responses = rpc_pb2_grpc.WatchStub(channel).Watch(iter([request]), metadata=[("token", token), *metadata], timeout=WAIT_TIMEOUT_S)
+    responses = rpc_pb2_grpc.WatchStub(channel).Watch(
+        iter([request]), metadata=[("token", token), *metadata], timeout=WAIT_TIMEOUT_S
+    )
     assert not next(responses).canceled
     return responses
 
@@ -55,8 +57,13 @@ def test_watches_leases_and_transfers_end_with_the_token(cluster):
         expiry = time.time() + 5
         token, requests = cluster.issuer.token(exp=expiry), queue.Queue()
         stack.callback(requests.put, None)
-        watches = [watch(channel, token), watch(channel, lasting, (END_USER, cluster.issuer.end_user_token(exp=expiry)))]
-        renewals = rpc_pb2_grpc.LeaseStub(channel).LeaseKeepAlive(iter(requests.get, None), metadata=[("token", token), STRICT], timeout=WAIT_TIMEOUT_S)
+        watches = [
+            watch(channel, token),
+            watch(channel, lasting, (END_USER, cluster.issuer.end_user_token(exp=expiry))),
+        ]
+        renewals = rpc_pb2_grpc.LeaseStub(channel).LeaseKeepAlive(
+            iter(requests.get, None), metadata=[("token", token), STRICT], timeout=WAIT_TIMEOUT_S
+        )
         requests.put(renewal)
         assert next(renewals).TTL == 600
         download.request("GET", "/v3/blobs/notes/scan", headers={"Authorization": token})
@@ -93,10 +100,19 @@ def test_one_administrator_denies_an_account_or_an_issuer_at_once(cluster):
 def test_widening_an_issuer_waits_and_narrowing_does_not(cluster):
     entry, token = cluster.entry, cluster.issuer.token(groups=["care", "rota"])
     second = cluster.issuer.settings(name="second", audience="second", end_user_audiences=None, rules=RULES)
-    for changes in ({"audience": "other"}, {"algorithms": ["RS256", "ES256"]}, {"max_token_lifetime": "2d"}, {"outage_extension": "2h"},
-                    {"keys_url": "https://example.org/"}, {"account_claim": "name"}, {"people": [{"certificate": "root"}]},
-                    {"end_user_audiences": ["other"]}, {"rules": [*RULES, {"claim": "sub", "value": "x", "roles": ["rota"]}]},
-                    {"rules": [{**rule, "administrator": True} for rule in RULES]}, {"rules": without("strict")}):
+    for changes in (
+        {"audience": "other"},
+        {"algorithms": ["RS256", "ES256"]},
+        {"max_token_lifetime": "2d"},
+        {"outage_extension": "2h"},
+        {"keys_url": "https://example.org/"},
+        {"account_claim": "name"},
+        {"people": [{"certificate": "root"}]},
+        {"end_user_audiences": ["other"]},
+        {"rules": [*RULES, {"claim": "sub", "value": "x", "roles": ["rota"]}]},
+        {"rules": [{**rule, "administrator": True} for rule in RULES]},
+        {"rules": without("strict")},
+    ):
         assert cluster.request_issuers({**entry, **changes}), changes
     assert cluster.run("root", "role delete strict")[0]["pending_id"]  # it restricts the role care
     assert cluster.request_issuers(entry, second)
@@ -145,27 +161,45 @@ def test_one_side_of_a_confirmation_is_the_certificate_of_another_person(cluster
         return cluster.outcome(token, path, client=None if is_account else name, **request).partition(":")[0]
 
     denied = "SECOND_PERSON_UNKNOWN"
-    cases = [("ruth", "olga", denied), ("ruth", "ruth", denied), ("ruth", "root", denied), ("root", "ruth", denied),
-             ("olga", "deputy", denied), ("deputy", "olga", denied), ("olga", "root", "ok"), ("officer", "ruth", "ok"), ("root", "pat", "ok")]
+    cases = [
+        ("ruth", "olga", denied),
+        ("ruth", "ruth", denied),
+        ("ruth", "root", denied),
+        ("root", "ruth", denied),
+        ("olga", "deputy", denied),
+        ("deputy", "olga", denied),
+        ("olga", "root", "ok"),
+        ("officer", "ruth", "ok"),
+        ("root", "pat", "ok"),
+    ]
     for number, (requester, approver, expected) in enumerate(cases):
         subject = b"person/%d/" % number
         cluster.call(None, "kv/put", client="app", key=subject + b"a")
         assert as_caller(requester, "strongroom/erasure/erase", subject=subject, reason="request") == "ok"
-        assert as_caller(approver, "strongroom/erasure/confirm", subject=subject, reason="checked") == expected, (requester, approver)
+        assert as_caller(approver, "strongroom/erasure/confirm", subject=subject, reason="checked") == expected, (
+            requester,
+            approver,
+        )
 
         assert as_caller(requester, "auth/role/grant", name="rota", perm={"key": subject}) == "ACCESS_PENDING"
         action = cluster.call(None, "strongroom/policy/get", client="root")["state"]["pending"][-1]["id"]
-        assert as_caller(approver, "strongroom/policy/confirm", id=action) == ("SECOND_APPROVER" if approver == "pat" else expected)
+        assert as_caller(approver, "strongroom/policy/confirm", id=action) == (
+            "SECOND_APPROVER" if approver == "pat" else expected
+        )
 
     assert not cluster.request_issuers()
-    assert [action["requester"] for action in cluster.call(None, "strongroom/policy/get", client="root")["state"]["pending"]] == ["root", "deputy", "root"]
+    assert [
+        action["requester"] for action in cluster.call(None, "strongroom/policy/get", client="root")["state"]["pending"]
+    ] == ["root", "deputy", "root"]
 
 
 def test_a_provider_cannot_take_the_emergency_rights_of_certificates(cluster):
     token = cluster.issuer.token("olga", ["ops"])
     assert cluster.outcome(token, "kv/range", key=b"person/1/a").startswith("PERMISSION_DENIED")
     assert cluster.outcome(token, "strongroom/policy/revoke-identity", name="root").startswith("CERTIFICATE_REQUIRED")
-    assert cluster.outcome(token, "strongroom/policy/open-emergency-access", subject=b"person/1/", reason="x").startswith("CERTIFICATE_REQUIRED")
+    assert cluster.outcome(
+        token, "strongroom/policy/open-emergency-access", subject=b"person/1/", reason="x"
+    ).startswith("CERTIFICATE_REQUIRED")
     assert cluster.outcome(token, "strongroom/node/seal", reason="x") != "ok"
     cluster.describe(token)
 
@@ -173,7 +207,9 @@ def test_a_provider_cannot_take_the_emergency_rights_of_certificates(cluster):
 def test_a_password_cannot_act_under_the_name_of_an_account(cluster):
     cluster.call(None, "auth/user/add", client="root", name="oidc:corp:ada", password="secret")
     assert not cluster.request_issuers()  # the names stay reserved
-    assert cluster.outcome(None, "auth/authenticate", name="oidc:corp:ada", password="secret").startswith("AUTHENTICATION_FAILED")
+    assert cluster.outcome(None, "auth/authenticate", name="oidc:corp:ada", password="secret").startswith(
+        "AUTHENTICATION_FAILED"
+    )
 
 
 def test_a_lease_does_not_remember_the_roles_of_another_token(cluster):
@@ -188,10 +224,15 @@ def test_a_role_can_require_a_verified_end_user(cluster):
     token, jones = cluster.issuer.token(groups=["care", "strict"]), cluster.issuer.end_user_token()
     claimed, verified = {"on-behalf-of": "oidc:corp:dr-jones", "purpose": "care"}, {END_USER: jones, "purpose": "care"}
     for path in ("kv/put", "kv/range"):
-        for headers, expected in (({}, "END_USER_REQUIRED"), (claimed, "END_USER_REQUIRED"), ({END_USER: jones}, "ATTRIBUTION_REQUIRED"),
-                                  ({**verified, END_USER: token}, "not in end_user_audiences"), ({**verified, END_USER: ""}, "END_USER_REJECTED"),
-                                  ({**verified, END_USER: cluster.issuer.end_user_token(lifetime=-1)}, "it expired"),
-                                  ({**verified, "on-behalf-of": "dr-smith"}, "only one of the two")):
+        for headers, expected in (
+            ({}, "END_USER_REQUIRED"),
+            (claimed, "END_USER_REQUIRED"),
+            ({END_USER: jones}, "ATTRIBUTION_REQUIRED"),
+            ({**verified, END_USER: token}, "not in end_user_audiences"),
+            ({**verified, END_USER: ""}, "END_USER_REJECTED"),
+            ({**verified, END_USER: cluster.issuer.end_user_token(lifetime=-1)}, "it expired"),
+            ({**verified, "on-behalf-of": "dr-smith"}, "only one of the two"),
+        ):
             assert expected in cluster.outcome(token, path, headers=headers, key=b"person/1/a")
         cluster.call(token, path, headers=verified, key=b"person/1/a")
     cluster.call(None, "kv/put", client="app", headers=claimed, key=b"person/1/a")
@@ -203,6 +244,10 @@ def test_a_role_can_require_a_verified_end_user(cluster):
     cluster.start()
     versions = cluster.call(token, "strongroom/history/list", headers=verified, key=b"person/1/a")["versions"]
     assert [(version["on_behalf_of"], version.get("end_user_verified", False)) for version in versions] == [
-        ("oidc:corp:dr-jones", is_verified) for is_verified in (True, False, True)]
-    puts = wait_for(lambda: [line for line in cluster.run("root", "audit search --operation put") if line.get("outcome") == "ok"], "the entries")
+        ("oidc:corp:dr-jones", is_verified) for is_verified in (True, False, True)
+    ]
+    puts = wait_for(
+        lambda: [line for line in cluster.run("root", "audit search --operation put") if line.get("outcome") == "ok"],
+        "the entries",
+    )
     assert [entry["end_user_verified"] for entry in puts[:2]] == [True, False]

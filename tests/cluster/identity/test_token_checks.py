@@ -22,12 +22,25 @@ def cluster(tmp_path_factory):
     cluster = TokenCluster(tmp_path_factory.mktemp("tokens"))
     cluster.issuer.keys[:0] = map(Key, ALGORITHMS)
     with cluster:
-        rules = [{"claim": "/realm/a~1b", "value": "nurse", "roles": ["care"]}, {"claim": "scope", "value": "rota.read", "roles": ["rota"]}]
+        rules = [
+            {"claim": "/realm/a~1b", "value": "nurse", "roles": ["care"]},
+            {"claim": "scope", "value": "rota.read", "roles": ["rota"]},
+        ]
         cluster.set_issuers(
             cluster.entry,
-            cluster.issuer.settings(name="wide", audience="wide", end_user_audiences=None, algorithms=ALGORITHMS, rules=RULES + rules),
-            cluster.issuer.settings(name="narrow", audience="narrow", end_user_audiences=None, account_claim="email", token_type="at+jwt",
-                                    required_claims=[{"claim": "amr", "value": "mfa"}], rules=RULES))
+            cluster.issuer.settings(
+                name="wide", audience="wide", end_user_audiences=None, algorithms=ALGORITHMS, rules=RULES + rules
+            ),
+            cluster.issuer.settings(
+                name="narrow",
+                audience="narrow",
+                end_user_audiences=None,
+                account_claim="email",
+                token_type="at+jwt",
+                required_claims=[{"claim": "amr", "value": "mfa"}],
+                rules=RULES,
+            ),
+        )
         yield cluster
 
 
@@ -59,18 +72,30 @@ def test_every_supported_algorithm(cluster):
 
 def test_variations_of_real_providers(cluster):
     token = cluster.issuer.token
-    for accepted in (token(aud=["account", AUDIENCE]), token(iat=time.time() + 30), token(groups="care"), token(header={"typ": None}),
-                     token(header={"typ": "application/AT+JWT"}), token(iat=None, nbf=int(time.time())), token(serial=10 ** 30),
-                     token("auth0|7"), token("spiffe://example.org/billing")):
+    for accepted in (
+        token(aud=["account", AUDIENCE]),
+        token(iat=time.time() + 30),
+        token(groups="care"),
+        token(header={"typ": None}),
+        token(header={"typ": "application/AT+JWT"}),
+        token(iat=None, nbf=int(time.time())),
+        token(serial=10**30),
+        token("auth0|7"),
+        token("spiffe://example.org/billing"),
+    ):
         assert cluster.outcome(accepted) == "ok"
-    assert cluster.describe(token(aud="wide", groups=None, realm={"a/b": ["nurse"]}, scope="openid rota.read"))["roles"] == ["care", "rota"]
+    assert cluster.describe(token(aud="wide", groups=None, realm={"a/b": ["nurse"]}, scope="openid rota.read"))[
+        "roles"
+    ] == ["care", "rota"]
     assert "match no rule" in cluster.outcome(token(aud="wide", groups=["Care", "care2"], scope="rota.read.all"))
 
 
 def test_two_tokens_with_200_groups_fit(cluster):
     end_user = cluster.issuer.token("dr-jones", MANY_GROUPS, aud=END_USER_AUDIENCE)
     assert len(end_user) > 12000
-    caller = cluster.describe(cluster.issuer.token(groups=[*MANY_GROUPS, "care"]), headers={"strongroom-end-user-token": end_user})
+    caller = cluster.describe(
+        cluster.issuer.token(groups=[*MANY_GROUPS, "care"]), headers={"strongroom-end-user-token": end_user}
+    )
     assert caller["end_user"] == "oidc:corp:dr-jones"
 
 
@@ -89,10 +114,16 @@ def invalid_tokens(issuer):
         (f"its issuer ({issuer.name}/) is not", token(iss=issuer.name + "/")),
         ("its issuer (a? b?)", token(iss='a" b\n')),
         ("algorithm (none) is not supported", encode({"alg": "none"}) + f".{payload}."),
-        ("algorithm (HS256) is not supported", shared + "." + encode(hmac.digest(json.dumps(key.jwk).encode(), shared.encode(), "sha256"))),
+        (
+            "algorithm (HS256) is not supported",
+            shared + "." + encode(hmac.digest(json.dumps(key.jwk).encode(), shared.encode(), "sha256")),
+        ),
         ("algorithm (EdDSA) is not supported", token(header={"alg": "EdDSA"})),
         ("algorithm (RS384) is not one that the policy lists", token(key=issuer.keys[1])),
-        ("signature is wrong", token(key=untrusted, header={"kid": key.id, "jwk": untrusted.jwk, "jku": issuer.url + "/elsewhere"})),
+        (
+            "signature is wrong",
+            token(key=untrusted, header={"kid": key.id, "jwk": untrusted.jwk, "jku": issuer.url + "/elsewhere"}),
+        ),
         ("extension (crit)", token(header={"crit": ["example"]})),
         ("type (logout+jwt)", token(header={"typ": "logout+jwt"})),
         ("reports an event", token(events={})),
@@ -122,7 +153,12 @@ def test_an_invalid_token_gets_its_reason_and_an_audit_entry(cluster):
     assert [error.partition(":")[0] for error in errors] == ["TOKEN_EXPIRED"] + ["TOKEN_REJECTED"] * (len(cases) - 1)
 
     def entries():
-        return [line for line in cluster.run("root", f"audit search --since {since} --denied --operation put") if "outcome" in line]
+        return [
+            line
+            for line in cluster.run("root", f"audit search --since {since} --denied --operation put")
+            if "outcome" in line
+        ]
+
     wait_for(lambda: len(entries()) == len(cases), "an entry for each denial")
     users = {}
     for (reason, _), entry in zip(cases, entries()):
@@ -140,6 +176,7 @@ def test_conditions_of_an_issuer(cluster):
     def outcome(typ="at+jwt", **changes):
         claims = {"email": "ada@example.org", "email_verified": True, "amr": ["pwd", "mfa"], **changes}
         return cluster.outcome(cluster.issuer.token(aud="narrow", header={"typ": typ}, **claims))
+
     assert outcome() == "ok"
     assert "type (JWT)" in outcome("JWT")
     assert "amr lacks the required value" in outcome(amr=["pwd"])
@@ -150,7 +187,9 @@ def test_invalid_tokens_limit_only_new_tokens_on_their_connection(cluster):
     known, invalid = cluster.issuer.token("known"), cluster.issuer.token(aud="wrong")
     with cluster.connect() as connection:
         cluster.describe(known, connection=connection)
-        assert any(cluster.outcome(invalid, connection=connection).startswith("TOO_MANY_INVALID_TOKENS") for _ in range(500))
+        assert any(
+            cluster.outcome(invalid, connection=connection).startswith("TOO_MANY_INVALID_TOKENS") for _ in range(500)
+        )
         cluster.describe(known, connection=connection)
         cluster.describe(cluster.issuer.token("neighbor"))
 
@@ -160,14 +199,22 @@ def test_the_client_of_an_ended_session_still_gets_the_error_of_etcd(cluster):
         assert cluster.outcome(token) == "INVALID_TOKEN: etcdserver: invalid auth token"
 
 
-@pytest.mark.parametrize("changes, rule", [
-    ({"audience": None}, "audience: missing"), ({"algorithms": ["EdDSA"]}, "EdDSA and shared secrets are not supported"),
-    ({"keys_url": "http://127.0.0.1/keys"}, "must be an https:// URL"), ({"issuer": "kubernetes"}, "needs discovery_url"),
-    ({"end_user_audiences": [AUDIENCE]}, "must not include `audience`"), ({"keys": '{"keys": []}'}, "has no RSA or EC key"),
-    ({"keys": '{"keys": [{"kty": "oct", "k": "AA"}]}'}, "contains a secret key"), ({"ca": "/etc/ca.crt"}, "PEM text"),
-    ({"rules": [{"claim": "groups", "value": "care", "roles": ["care", "stirct"]}]}, "no such role"),
-    ({"people": [{"certificate": "app"}]}, "must be in cluster.administrators"),
-    ({"people": [{"certificate": "root", "accounts": ["oidc:corp:ruth"]}]}, "nor begin with oidc")])
+@pytest.mark.parametrize(
+    "changes, rule",
+    [
+        ({"audience": None}, "audience: missing"),
+        ({"algorithms": ["EdDSA"]}, "EdDSA and shared secrets are not supported"),
+        ({"keys_url": "http://127.0.0.1/keys"}, "must be an https:// URL"),
+        ({"issuer": "kubernetes"}, "needs discovery_url"),
+        ({"end_user_audiences": [AUDIENCE]}, "must not include `audience`"),
+        ({"keys": '{"keys": []}'}, "has no RSA or EC key"),
+        ({"keys": '{"keys": [{"kty": "oct", "k": "AA"}]}'}, "contains a secret key"),
+        ({"ca": "/etc/ca.crt"}, "PEM text"),
+        ({"rules": [{"claim": "groups", "value": "care", "roles": ["care", "stirct"]}]}, "no such role"),
+        ({"people": [{"certificate": "app"}]}, "must be in cluster.administrators"),
+        ({"people": [{"certificate": "root", "accounts": ["oidc:corp:ruth"]}]}, "nor begin with oidc"),
+    ],
+)
 def test_a_mistake_in_an_issuer_is_named(cluster, changes, rule):
     with pytest.raises(AssertionError, match=rule):
         cluster.request_issuers(cluster.issuer.settings(**changes))

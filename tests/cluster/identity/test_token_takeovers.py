@@ -18,8 +18,14 @@ from harness.identity.issuer import Key
 
 
 def issuer(name):
-    return {"name": name, "issuer": name, "audience": "strongroom", "algorithms": ["ES256"],
-            "keys": json.dumps({"keys": [Key("ES256").jwk]}), "rules": [{"claim": "groups", "value": "care", "roles": ["care"]}]}
+    return {
+        "name": name,
+        "issuer": name,
+        "audience": "strongroom",
+        "algorithms": ["ES256"],
+        "keys": json.dumps({"keys": [Key("ES256").jwk]}),
+        "rules": [{"claim": "groups", "value": "care", "roles": ["care"]}],
+    }
 
 
 CORP, ROGUE = issuer("corp"), issuer("rogue")
@@ -31,7 +37,10 @@ def site(tmp_path):
     with contextlib.closing(Site(tmp_path)) as made:
         made.first.administrators = ["app"]
         made.cluster.auth.update(required=True, issuers=[ROGUE, CORP])
-        made.cluster.top_level["access"] = {"users": [{"name": "app", "roles": ["root"]}], "roles": [{"name": "care", "read": ["bed/"]}]}
+        made.cluster.top_level["access"] = {
+            "users": [{"name": "app", "roles": ["root"]}],
+            "roles": [{"name": "care", "read": ["bed/"]}],
+        }
         made.add_target("second")
         made.run()
         yield made
@@ -41,8 +50,12 @@ def restrict_at_second_target(site):
     """Stops the cluster after changes that its first target then lacks."""
     back_up_changes(site.cluster)
     stale = shutil.copytree(site.target, site.path / "stale")
-    run(site.cluster, "identity revoke oidc:corp:eve --reason left", "identity revoke oidc:rogue:* --reason compromised",
-        "role require-verified-end-user care bed/ --prefix")
+    run(
+        site.cluster,
+        "identity revoke oidc:corp:eve --reason left",
+        "identity revoke oidc:rogue:* --reason compromised",
+        "role require-verified-end-user care bed/ --prefix",
+    )
     site.cluster.apply_policy({"auth.issuers": [CORP]})
     back_up_changes(site.cluster)
     site.first.kill()
@@ -76,7 +89,16 @@ def test_a_restore_has_the_later_restrictions(site):
 
 def test_a_merge_repeats_the_restrictions_that_a_restore_has_missed(site):
     def merge(*options):
-        return new.strongroom("access", "merge", "--from", f"file://{site.path / 'second'}", "--recovery-key", site.key, *options, check=False)
+        return new.strongroom(
+            "access",
+            "merge",
+            "--from",
+            f"file://{site.path / 'second'}",
+            "--recovery-key",
+            site.key,
+            *options,
+            check=False,
+        )
 
     restrict_at_second_target(site)
     new = site.spare()
@@ -85,7 +107,9 @@ def test_a_merge_repeats_the_restrictions_that_a_restore_has_missed(site):
     new.start()
     assert issuers(new) == ["rogue", "corp"]
     back_up_changes(new)
-    done = merge("--accept", wait_for(lambda: re.search(r"--accept ([0-9a-f]+)", merge().stderr), "the remainder to be found")[1])
+    done = merge(
+        "--accept", wait_for(lambda: re.search(r"--accept ([0-9a-f]+)", merge().stderr), "the remainder to be found")[1]
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     assert_restricted(new)
 
@@ -112,4 +136,6 @@ def test_a_recovery_lists_an_issuer_that_a_diverged_history_brings_back(site):
     kept = RecoverySource(node)
     kept.data_dir = move(node, "recovered").with_suffix(".kept")
     backdate(kept.data_dir)
-    assert CONFLICT + "the policy that has different auth.issuers" in losses(recover(cluster, node, [kept], "--takeover-key", site.key))
+    assert CONFLICT + "the policy that has different auth.issuers" in losses(
+        recover(cluster, node, [kept], "--takeover-key", site.key)
+    )

@@ -7,13 +7,20 @@ import json
 
 import grpc
 
-from harness import members
-from harness import messages as m
+from harness import members, messages as m
 from harness.audit import cluster as audited
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.encryption.rotation import wait_destroyed
-from harness.erasure.cluster import call, erase, put, rejection, restore_new_cluster, send, start_with_subjects
-from harness.erasure.cluster import deployment as deployment
+from harness.erasure.cluster import (
+    call,
+    deployment as deployment,
+    erase,
+    put,
+    rejection,
+    restore_new_cluster,
+    send,
+    start_with_subjects,
+)
 from harness.erasure.investigator import Investigator
 
 NUMBER = "9434765919"
@@ -29,8 +36,14 @@ def patient(number, padding=0):
 
 def load(node, people):
     for at in range(0, len(people), 100):
-        send(node, m.TxnRequest(success=[m.RequestOp(request_put=m.PutRequest(key=key(i), value=patient(i)))
-                                         for i in people[at:at + 100]]))
+        send(
+            node,
+            m.TxnRequest(
+                success=[
+                    m.RequestOp(request_put=m.PutRequest(key=key(i), value=patient(i))) for i in people[at : at + 100]
+                ]
+            ),
+        )
 
 
 def status(node):
@@ -38,12 +51,22 @@ def status(node):
 
 
 def create(node, keys="person/*/Patient", path="$.identifier[*].value", unique=True, allow_empty=False):
-    send(node, m.IndexCreateRequest(name="nhs", keys=keys, fields=[m.IndexField(paths=[path])], unique=unique, allow_empty=allow_empty))
+    send(
+        node,
+        m.IndexCreateRequest(
+            name="nhs", keys=keys, fields=[m.IndexField(paths=[path])], unique=unique, allow_empty=allow_empty
+        ),
+    )
     wait_for(lambda: status(node).state != m.IndexStatus.BUILDING, "the build")
 
 
 def find(node, value=None, **options):
-    return [kv.key for kv in send(node, m.FindRequest(index="nhs", **options, **({"values": [value]} if value else {"all": True}))).kvs]
+    return [
+        kv.key
+        for kv in send(
+            node, m.FindRequest(index="nhs", **options, **({"values": [value]} if value else {"all": True}))
+        ).kvs
+    ]
 
 
 def is_taken(node, number):
@@ -57,7 +80,10 @@ def test_a_missing_value_finds_no_one_and_a_rejection_names_its_cause(one_node):
     load(node, range(3))
     assert "takes a value" in rejection(node, m.FindRequest(index="nhs"))  # null or undefined in JavaScript
     for value in (patient(1), patient("1"), patient("7"), b'{"a": 1, "a": 2}'):
-        puts = [m.RequestOp(request_put=m.PutRequest(key=key(i), value=value if i == 8 else patient(i))) for i in range(5, 10)]
+        puts = [
+            m.RequestOp(request_put=m.PutRequest(key=key(i), value=value if i == 8 else patient(i)))
+            for i in range(5, 10)
+        ]
         assert rejection(node, m.TxnRequest(success=puts)).endswith(": index nhs rejects person/8/Patient")
 
 
@@ -77,7 +103,7 @@ def test_a_page_token_needs_the_same_definition_and_prefix(one_node):
     assert find(node, page_token=token) == [key(1), key(2)]
 
 
-def test_any_client_maintains_an_index_that_is_built_online(deployment):  # noqa: F811
+def test_any_client_maintains_an_index_that_is_built_online(deployment):
     cluster = deployment.cluster
     start_with_subjects(cluster)
     node = cluster.followers()[0]
@@ -99,8 +125,9 @@ def test_any_client_maintains_an_index_that_is_built_online(deployment):  # noqa
     with concurrent.futures.ThreadPoolExecutor(9) as pool:
         assert sum(pool.map(register, range(10, 19))) == 1
 
-    connection = http.client.HTTPSConnection("127.0.0.1", node.client_port, timeout=WAIT_TIMEOUT_S,
-                                             context=cluster.tls_context(alpn=("http/1.1",)))
+    connection = http.client.HTTPSConnection(
+        "127.0.0.1", node.client_port, timeout=WAIT_TIMEOUT_S, context=cluster.tls_context(alpn=("http/1.1",))
+    )
     connection.request("POST", "/v3/strongroom/index/find", json.dumps({"index": "nhs", "values": [NUMBER]}))
     assert len(json.load(connection.getresponse())["kvs"]) == 1
     connection.close()
@@ -110,7 +137,7 @@ def test_any_client_maintains_an_index_that_is_built_online(deployment):  # noqa
     assert "no index" in rejection(node, m.FindRequest(index="nhs", all=True))
 
 
-def test_lookups_are_current_and_audited_while_a_value_moves(deployment):  # noqa: F811
+def test_lookups_are_current_and_audited_while_a_value_moves(deployment):
     cluster = deployment.cluster
     cluster.storage["memtable_entries"] = 16
     audited.configure(cluster.nodes)
@@ -121,9 +148,17 @@ def test_lookups_are_current_and_audited_while_a_value_moves(deployment):  # noq
     def move():
         with cluster.nodes[0].channel() as channel:
             for i in range(300):
-                revisions.append(call(channel, m.TxnRequest(success=[
-                    m.RequestOp(request_put=m.PutRequest(key=key(i + 1), value=patient(NUMBER))),
-                    m.RequestOp(request_delete_range=m.DeleteRangeRequest(key=key(i)))])).header.revision)
+                revisions.append(
+                    call(
+                        channel,
+                        m.TxnRequest(
+                            success=[
+                                m.RequestOp(request_put=m.PutRequest(key=key(i + 1), value=patient(NUMBER))),
+                                m.RequestOp(request_delete_range=m.DeleteRangeRequest(key=key(i))),
+                            ]
+                        ),
+                    ).header.revision
+                )
 
     seen = set()
     with concurrent.futures.ThreadPoolExecutor(1) as pool, cluster.followers()[-1].channel() as channel:
@@ -131,7 +166,7 @@ def test_lookups_are_current_and_audited_while_a_value_moves(deployment):  # noq
         while not mover.done():
             acknowledged = revisions[-1]
             response = call(channel, m.FindRequest(index="nhs", values=[NUMBER]))
-            found, = response.kvs
+            (found,) = response.kvs
             assert found.mod_revision == response.header.revision >= acknowledged
             seen.add(found.key.decode())
         mover.result()
@@ -146,18 +181,32 @@ def test_a_lookup_reveals_and_audits_only_readable_records(one_node):
     start_with_subjects(one_node)
     create(node)
     load(node, range(1200))
-    for line in ("user add root --no-password", "user grant-role root root", "user add app --no-password", "role add care",
-                 "user grant-role app care", "role grant-permission care read person/5/ --prefix",
-                 "role grant-permission care read person/1150/ --prefix", "auth enable"):
+    for line in (
+        "user add root --no-password",
+        "user grant-role root root",
+        "user add app --no-password",
+        "role add care",
+        "user grant-role app care",
+        "role grant-permission care read person/5/ --prefix",
+        "role grant-permission care read person/1150/ --prefix",
+        "auth enable",
+    ):
         one_node.strongroom(*line.split(), client="root")
     one_node.caller = "root"
     with node.channel(client="app") as channel:
         first = call(channel, m.FindRequest(index="nhs", all=True, limit=1))
         last = call(channel, m.FindRequest(index="nhs", all=True, limit=1, page_token=first.next_page_token))
         assert [kv.key for kv in [*first.kvs, *last.kvs]] == [key(5), key(1150)] and not last.next_page_token
-        assert call(channel, m.FindRequest(index="nhs", values=["6"])) == call(channel, m.FindRequest(index="nhs", values=["-1"]))
+        assert call(channel, m.FindRequest(index="nhs", values=["6"])) == call(
+            channel, m.FindRequest(index="nhs", values=["-1"])
+        )
         assert call(channel, m.FindRequest(index="nhs", values=["5"])).kvs[0].value == patient(5)
-    for words, count in ((), 5), (("--key", key(5).decode()), 2), (("--key", key(1150).decode()), 1), (("--key", key(6).decode()), 0):
+    for words, count in (
+        ((), 5),
+        (("--key", key(5).decode()), 2),
+        (("--key", key(1150).decode()), 1),
+        (("--key", key(6).decode()), 0),
+    ):
         assert len(audited.search(one_node, "--operation", "index.find", *words, client="root")) == count
     one_node.strongroom("role", "require-attribution", "care", "person/5/", "--prefix", client="root")
     one_node.caller = "app"
@@ -165,7 +214,7 @@ def test_a_lookup_reveals_and_audits_only_readable_records(one_node):
         assert "behalf" in rejection(node, m.FindRequest(index="nhs", values=[number]))
 
 
-def test_an_erased_value_is_in_no_log_and_no_backup(deployment):  # noqa: F811
+def test_an_erased_value_is_in_no_log_and_no_backup(deployment):
     cluster, node = deployment.cluster, deployment.nodes[0]
     cluster.nodes = [node]
     audited.configure([node])
@@ -192,7 +241,7 @@ def test_an_erased_value_is_in_no_log_and_no_backup(deployment):  # noqa: F811
     put(node, key(3), patient(NUMBER))
 
 
-def test_each_copy_of_the_state_derives_its_entries(deployment, tmp_path):  # noqa: F811
+def test_each_copy_of_the_state_derives_its_entries(deployment, tmp_path):
     cluster, node = deployment.cluster, deployment.nodes[0]
     cluster.nodes = [node]
     start_with_subjects(cluster)
@@ -211,7 +260,9 @@ def test_each_copy_of_the_state_derives_its_entries(deployment, tmp_path):  # no
     node = deployment.start()
     wait_for(lambda: status(node).state != m.IndexStatus.BUILDING, "the list of conflicts")
     failed = status(node)
-    assert failed.state == m.IndexStatus.FAILED and [(one.key, one.duplicate_key) for one in failed.conflicts] == [(key(2), key(1))]
+    assert failed.state == m.IndexStatus.FAILED and [(one.key, one.duplicate_key) for one in failed.conflicts] == [
+        (key(2), key(1))
+    ]
     assert failed.records == 0  # as on a member that joins now
     assert ("index_failed", "nhs") in cluster.findings()
 

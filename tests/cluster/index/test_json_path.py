@@ -24,8 +24,13 @@ def peer():
 
 def select(questions):
     """Returns our result to each [record, path, ...]: see select_values.c."""
-    done = subprocess.run([BUILD / "tests" / "harness" / "programs" / "select_values"], check=True, capture_output=True, text=True,
-                          input="".join(json.dumps(question) + "\n" for question in questions))
+    done = subprocess.run(
+        [BUILD / "tests" / "harness" / "programs" / "select_values"],
+        check=True,
+        capture_output=True,
+        text=True,
+        input="".join(json.dumps(question) + "\n" for question in questions),
+    )
     results = [json.loads(line) for line in done.stdout.splitlines()]
     assert len(results) == len(questions)
     return results
@@ -86,8 +91,9 @@ class Generator(random.Random):
                 return json.dumps(character)[1:-1]
             if character < " " or self.random() < 0.1:
                 digits = self.choice([str.lower, str.upper])(character.encode("utf-16-be").hex())
-                return "".join("\\u" + digits[at:at + 4] for at in range(0, len(digits), 4))
+                return "".join("\\u" + digits[at : at + 4] for at in range(0, len(digits), 4))
             return character
+
         return quote + "".join(map(spell, text)) + quote
 
     def literal(self, value):
@@ -115,15 +121,19 @@ class Generator(random.Random):
 
     def mutate(self, path):
         at = self.randrange(len(path) + 1)
-        return path[:at] + self.choice(["", "", *"$@.[]()*?'\"\\=!<&|,:-+01eEu \n\x01\x7fé", "..", "00", "\\ud800"]) + path[at + self.randrange(2):]
+        return (
+            path[:at]
+            + self.choice(["", "", *"$@.[]()*?'\"\\=!<&|,:-+01eEu \n\x01\x7fé", "..", "00", "\\ud800"])
+            + path[at + self.randrange(2) :]
+        )
 
 
 def encode(value):
     """Follows docs/formats/index-entries.md, for short strings and small numbers."""
     if isinstance(value, str):
         return b"\2" + bytes(byte + 1 for byte in value.encode()) + b"\0"
-    bits, = struct.unpack(">Q", struct.pack(">d", value))
-    return b"\1" + struct.pack(">QH", bits ^ (2 ** 64 - 1) if value < 0 else bits | 2 ** 63, 0x8000)
+    (bits,) = struct.unpack(">Q", struct.pack(">d", value))
+    return b"\1" + struct.pack(">QH", bits ^ (2**64 - 1) if value < 0 else bits | 2**63, 0x8000)
 
 
 def indexable(peer, path, record):
@@ -133,7 +143,10 @@ def indexable(peer, path, record):
 def assert_agrees(peer, record, path, result):
     # As text, true differs from 1.
     assert json.dumps(result["nodes"]) == json.dumps(peer.find(path, record).values()), (path, record)
-    assert result["tuples"] == sorted({encode(node.value).hex() for node in indexable(peer, path, record)}), (path, record)
+    assert result["tuples"] == sorted({encode(node.value).hex() for node in indexable(peer, path, record)}), (
+        path,
+        record,
+    )
 
 
 def test_a_path_of_the_subset_selects_the_same_values(peer):
@@ -148,7 +161,10 @@ def test_a_path_of_the_subset_selects_the_same_values(peer):
 
 def test_no_accepted_path_is_invalid_or_means_something_else(peer):
     generator = Generator(2)
-    questions = [[record := generator.record(), generator.mutate(generator.spell(generator.segments(record)))] for _ in range(30000)]
+    questions = [
+        [record := generator.record(), generator.mutate(generator.spell(generator.segments(record)))]
+        for _ in range(30000)
+    ]
     accepted = [(*question, result) for question, result in zip(questions, select(questions)) if result is not None]
     for record, path, result in accepted:
         # The peer raises an error for an invalid path. It also does for the number 0e5, which the RFC allows.
@@ -162,7 +178,7 @@ def test_two_fields_pair_values_below_the_same_nodes(peer):
     for _ in range(5000):
         record = generator.record()
         first, second = generator.segments(record), generator.segments(record)
-        start = first[:generator.randrange(len(first) + 1)]
+        start = first[: generator.randrange(len(first) + 1)]
         if start and (nodes := peer.find(generator.spell(start), record)):
             second = start + generator.segments(generator.choice(nodes).value)
         shared = next((i for i, (a, b) in enumerate(zip(first, second)) if a != b), min(len(first), len(second)))

@@ -7,15 +7,25 @@ import os
 import pytest
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
-from harness import messages as m
-from harness import search, snapshot
+from harness import messages as m, search, snapshot
 from harness.audit import cluster as audited
 from harness.audit.report import Report
 from harness.cluster import wait_for
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import erase, put, rejection, send, start_with_subjects, wait_complete
+from harness.erasure.cluster import (
+    deployment as deployment,
+    erase,
+    put,
+    rejection,
+    send,
+    start_with_subjects,
+    wait_complete,
+)
 
-NUMBERS = {b"person/c/Patient": b"9434765917000", b"person/a/Patient": b"9434765918000", b"person/b/Patient": b"9434765919000"}
+NUMBERS = {
+    b"person/c/Patient": b"9434765917000",
+    b"person/a/Patient": b"9434765918000",
+    b"person/b/Patient": b"9434765919000",
+}
 KEY = b"person/a/Patient"
 
 
@@ -35,28 +45,45 @@ def encoded(value):
 
 
 def test_a_lookup_needs_a_readable_key(node):
-    for line in ("user add root --no-password", "user grant-role root root", "user add app --no-password", "role add care",
-                 "user grant-role app care", "role grant-permission care read person/a/Invoice/ --prefix",
-                 "role grant-permission care read person/b/Patient", "auth enable"):
+    for line in (
+        "user add root --no-password",
+        "user grant-role root root",
+        "user add app --no-password",
+        "role add care",
+        "user grant-role app care",
+        "role grant-permission care read person/a/Invoice/ --prefix",
+        "role grant-permission care read person/b/Patient",
+        "auth enable",
+    ):
         node.cluster.strongroom(*line.split(), client="root")
     for prefix in b"", b"person/b", b"person/b/", b"person/b/Patient":
         assert len(send(node, m.FindRequest(index="nhs", all=True, prefix=prefix)).kvs) == 1
     for prefix in b"person/a/", b"person/a/Invoice/", b"person/c/", b"person/absent/":
         assert "permission denied" in rejection(node, m.FindRequest(index="nhs", all=True, prefix=prefix))
-    wait_for(lambda: audited.search(node.cluster, "--denied", "--key", KEY.decode(), client="root"), "the denial's entry")
+    wait_for(
+        lambda: audited.search(node.cluster, "--denied", "--key", KEY.decode(), client="root"), "the denial's entry"
+    )
 
 
 def test_a_lookup_leaves_no_value_behind(node):
     token = send(node, m.FindRequest(index="nhs", all=True, limit=2)).next_page_token
-    entry, = audited.search(node.cluster, "--operation", "index.find")
+    (entry,) = audited.search(node.cluster, "--operation", "index.find")
     assert [one["key"] for one in entry["keys"]] == ["person/a/Patient", "person/c/Patient"]
     assert encoded(NUMBERS[KEY]) not in token
-    assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=b"\2" + encoded(NUMBERS[KEY]) + token[-16:]))
+    assert "page_token" in rejection(
+        node, m.FindRequest(index="nhs", all=True, page_token=b"\2" + encoded(NUMBERS[KEY]) + token[-16:])
+    )
     for at in range(1, len(token)):
-        for broken in token[:at], token[:at // 2] + token[-16:], token[:at] + bytes([token[at] ^ 128]) + token[at + 1:]:
+        for broken in (
+            token[:at],
+            token[: at // 2] + token[-16:],
+            token[:at] + bytes([token[at] ^ 128]) + token[at + 1 :],
+        ):
             assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=broken))
     erase(node.cluster, "person/c/")
-    assert [kv.key for kv in send(node, m.FindRequest(index="nhs", all=True, page_token=token)).kvs] == [b"person/b/Patient"]
+    assert [kv.key for kv in send(node, m.FindRequest(index="nhs", all=True, page_token=token)).kvs] == [
+        b"person/b/Patient"
+    ]
     erase(node.cluster, "person/a/")
     assert "page_token" in rejection(node, m.FindRequest(index="nhs", all=True, page_token=token))
 
@@ -64,9 +91,15 @@ def test_a_lookup_leaves_no_value_behind(node):
 def is_on_disk(node, number):
     """Searches for the first block of the name of the number's unique entry."""
     block = (b"\1\2\2" + encoded(number))[:15] + b"\x10"
-    needles = {key: Cipher(algorithms.AES(search.hkdf(key, "strongroom names")),
-                           modes.CBC(search.hkdf(key, "strongroom names iv")[:16])).encryptor().update(block)
-               for key in search.data_keys(node).values()}
+    needles = {
+        key: Cipher(
+            algorithms.AES(search.hkdf(key, "strongroom names")),
+            modes.CBC(search.hkdf(key, "strongroom names iv")[:16]),
+        )
+        .encryptor()
+        .update(block)
+        for key in search.data_keys(node).values()
+    }
     return bool(search.in_directory(node.data_dir, needles))
 
 
@@ -78,7 +111,7 @@ def test_an_erased_value_leaves_the_database_file(node):
     audited.flush(cluster)
     erase(cluster, "person/a/")
     audited.flush(cluster)
-    old, = search.data_keys(node)
+    (old,) = search.data_keys(node)
     cluster.apply_policy({"encryption.data_key.erasure_delay": "1ms"})
     wait_for(lambda: old not in search.data_keys(node), "the rotation")
     cluster.wait_ready()
@@ -113,7 +146,7 @@ def test_the_rotation_after_an_erasure_is_reported_and_survives_a_defragmentatio
     wait_for(lambda: "state installed" in node.log(), "the restart")
     cluster.wait_ready()
     assert Report(cluster)[table] == report[table]
-    old, = search.data_keys(node)
+    (old,) = search.data_keys(node)
     cluster.apply_policy({"encryption.data_key.erasure_delay": "1ms"})
     wait_for(lambda: old not in search.data_keys(node), "the rotation")
     cluster.wait_ready()
@@ -125,20 +158,24 @@ def test_a_failed_index_does_not_show_whose_value_an_erased_record_had(node, sub
     cluster = node.cluster
     for key in b"person/x/Address", b"person/y/Address":
         put(node, key, b'{"line": "1 High Street"}')
-    cluster.strongroom("index", "create", "home", "--keys", "person/*/Address", "--field", "$.line", "--unique", check=False)
+    cluster.strongroom(
+        "index", "create", "home", "--keys", "person/*/Address", "--field", "$.line", "--unique", check=False
+    )
     erase(cluster, "person/a/")
     assert "same value" in cluster.strongroom("index", "list").stderr
     erase(cluster, subject)
     assert "failed: the cause was a record that is now erased" in cluster.strongroom("index", "list").stderr
 
 
-def test_a_restore_does_not_bring_back_the_conflicts_of_an_erased_subject(deployment):  # noqa: F811
+def test_a_restore_does_not_bring_back_the_conflicts_of_an_erased_subject(deployment):
     cluster = deployment.cluster
     start_with_subjects(cluster)
     leader = cluster.wait_leader()
     for name, line in (b"v", b"1 High Street"), (b"w", b"1 High Street"), (b"x", b"2 Low Road"), (b"y", b"2 Low Road"):
         put(leader, b"person/%s/Address" % name, b'{"line": "%s"}' % line)
-    cluster.strongroom("index", "create", "home", "--keys", "person/*/Address", "--field", "$.line", "--unique", check=False)
+    cluster.strongroom(
+        "index", "create", "home", "--keys", "person/*/Address", "--field", "$.line", "--unique", check=False
+    )
     put(leader, b"filler", b"")
     before = deployment.wait_backed_up()
     erase(cluster, "person/x/")
@@ -148,10 +185,11 @@ def test_a_restore_does_not_bring_back_the_conflicts_of_an_erased_subject(deploy
     assert restored.returncode == 0, restored.stderr
     deployment.start()
     assert json.loads(cluster.strongroom("index", "list", "--json").stdout)["conflicts"] == [
-        {"cause": "duplicate", "key": "person/w/Address", "duplicate_key": "person/v/Address"}]
+        {"cause": "duplicate", "key": "person/w/Address", "duplicate_key": "person/v/Address"}
+    ]
 
 
-def test_a_member_whose_snapshot_skips_an_erasure_schedules_the_rotation(deployment):  # noqa: F811
+def test_a_member_whose_snapshot_skips_an_erasure_schedules_the_rotation(deployment):
     cluster = deployment.cluster
     cluster.storage.update(snapshot.STORAGE)
     for one in cluster.nodes:

@@ -25,8 +25,9 @@ def run(node, line, code=0):
 
 
 def post(node, method, request):
-    connection = http.client.HTTPSConnection("127.0.0.1", node.client_port, timeout=WAIT_TIMEOUT_S,
-                                             context=node.cluster.tls_context(alpn=("http/1.1",)))
+    connection = http.client.HTTPSConnection(
+        "127.0.0.1", node.client_port, timeout=WAIT_TIMEOUT_S, context=node.cluster.tls_context(alpn=("http/1.1",))
+    )
     try:
         connection.request("POST", f"/v3/strongroom/index/{method}", json.dumps(request))
         return json.load(connection.getresponse())
@@ -35,11 +36,20 @@ def post(node, method, request):
 
 
 def test_an_invalid_path_is_rejected_with_its_position(node):
-    for path, error in {"identifier.where(system='x').value": "at byte 1: expected $", "/identifier/0": "at byte 1: expected $",
-                        "$.identifier.where(system='x')": "at byte 19: expected . or [", "$..value": "at byte 3: expected a name",
-                        "$.a[0,1]": "at byte 6: expected ]", "$.a[?@.b!=1]": "at byte 9: expected =="}.items():
-        assert f"fields[1].paths[1]: {error}" in run(node, f"index create x --keys p/ --field $.a --field $.b --or {path}", 1)
-    assert "unique_within: must be the start of keys" in run(node, "index create x --keys t/*/p --field $.a --unique-within u/*/", 1)
+    for path, error in {
+        "identifier.where(system='x').value": "at byte 1: expected $",
+        "/identifier/0": "at byte 1: expected $",
+        "$.identifier.where(system='x')": "at byte 19: expected . or [",
+        "$..value": "at byte 3: expected a name",
+        "$.a[0,1]": "at byte 6: expected ]",
+        "$.a[?@.b!=1]": "at byte 9: expected ==",
+    }.items():
+        assert f"fields[1].paths[1]: {error}" in run(
+            node, f"index create x --keys p/ --field $.a --field $.b --or {path}", 1
+        )
+    assert "unique_within: must be the start of keys" in run(
+        node, "index create x --keys t/*/p --field $.a --unique-within u/*/", 1
+    )
     for options in "", "--or $.a", "--field $.a" + " --or $.b" * 4, "--field $.a --time-field $.b " * 3:
         run(node, f"index create x --keys p/ {options}", 2)
     assert run(node, "index list --json") == ""
@@ -55,15 +65,26 @@ def test_json_creates_and_reads_a_compound_index(node):
     assert len(post(node, "find", {"index": "x", "values": ["a"]})["kvs"]) == 2
     assert len(post(node, "find", {"index": "x", "values": ["a"], "start": "2026-01-01"})["kvs"]) == 1
     # JavaScript writes undefined in an array as null, which must not widen the lookup.
-    for mistake in {"values": ["a", None]}, {"values": [None]}, {"values": []}, {"values": ["a"], "start": "01/01/2026"}:
+    for mistake in (
+        {"values": ["a", None]},
+        {"values": [None]},
+        {"values": []},
+        {"values": ["a"], "start": "01/01/2026"},
+    ):
         assert post(node, "find", {"index": "x", **mistake})["code"] == 3, mistake
     assert "not a time: index x rejects o/3" in run(node, 'put o/3 {"code":"a","at":"today"}', 2)
 
 
 def test_a_policy_declares_an_index_that_is_unique_for_each_tenant(node, tmp_path):
     def apply(path, code):
-        declared = {"name": "mrn", "keys": "tenant/*/*", "unique": True, "unique_within": "tenant/*/", "allow_empty": True,
-                    "fields": [{"paths": ["$.mrn", path]}, {"paths": ["$.issued"], "type": "time"}]}
+        declared = {
+            "name": "mrn",
+            "keys": "tenant/*/*",
+            "unique": True,
+            "unique_within": "tenant/*/",
+            "allow_empty": True,
+            "fields": [{"paths": ["$.mrn", path]}, {"paths": ["$.issued"], "type": "time"}],
+        }
         (tmp_path / "policy.yaml").write_text(f"{policy}\nindexes: {json.dumps([declared])}\n")
         return run(node, f"policy apply {tmp_path}/policy.yaml", code)
 
@@ -88,7 +109,10 @@ def test_an_index_that_finds_nothing_needs_consent(node):
 
 
 def test_a_build_lists_many_conflicts_only_to_readers_and_until_an_erasure(node):
-    puts = [m.RequestOp(request_put=m.PutRequest(key=b"person/%03d/a" % i, value=b'{"n": %d}' % (i // 2))) for i in range(240)]
+    puts = [
+        m.RequestOp(request_put=m.PutRequest(key=b"person/%03d/a" % i, value=b'{"n": %d}' % (i // 2)))
+        for i in range(240)
+    ]
     for part in puts[:120], puts[120:]:
         send(node, m.TxnRequest(success=part))
     put(node, b"person/000/b", b'{"n": 1,}')
@@ -104,7 +128,9 @@ def test_a_build_lists_many_conflicts_only_to_readers_and_until_an_erasure(node)
         node.cluster.strongroom(*line.split(), client="root")
     node.cluster.caller = "root"
     with node.channel() as channel:
-        policy = m.PolicyGetResponse.FromString(channel.unary_unary("/strongroom.v1.Policy/Get")(b"", timeout=WAIT_TIMEOUT_S))
-    for index, in send(node, m.IndexListRequest()).indexes, policy.state.indexes:
+        policy = m.PolicyGetResponse.FromString(
+            channel.unary_unary("/strongroom.v1.Policy/Get")(b"", timeout=WAIT_TIMEOUT_S)
+        )
+    for (index,) in send(node, m.IndexListRequest()).indexes, policy.state.indexes:
         assert index.is_redacted and index.state == m.IndexStatus.FAILED
         assert not index.conflicts and not index.conflict_count and not index.failure

@@ -48,21 +48,34 @@ def raw(channel, path, message):
 
 # ---- Requests ----
 
+
 def test_oversize_key(kv):
     longest = b"k" * 32768
     kv.Put(rpc_pb2.PutRequest(key=longest, value=b"v"))
     assert kv.Range(rpc_pb2.RangeRequest(key=longest)).count == 1
-    expect(grpc.StatusCode.INVALID_ARGUMENT, "key is longer than 32768 bytes", kv.Put,
-           rpc_pb2.PutRequest(key=b"k" * 32769, value=b"v"))
+    expect(
+        grpc.StatusCode.INVALID_ARGUMENT,
+        "key is longer than 32768 bytes",
+        kv.Put,
+        rpc_pb2.PutRequest(key=b"k" * 32769, value=b"v"),
+    )
     assert kv.Range(rpc_pb2.RangeRequest(key=b"k" * 32769)).count == 0
 
 
 def test_oversize_value(kv):
     kv.Put(rpc_pb2.PutRequest(key=b"large", value=b"v" * (1536 * 1024 - 500)))
-    expect(grpc.StatusCode.INVALID_ARGUMENT, "etcdserver: request is too large", kv.Put,
-           rpc_pb2.PutRequest(key=b"large", value=b"v" * (1536 * 1024)))
-    expect(grpc.StatusCode.RESOURCE_EXHAUSTED, "received message larger than max", kv.Put,
-           rpc_pb2.PutRequest(key=b"large", value=b"v" * (2048 * 1024)))
+    expect(
+        grpc.StatusCode.INVALID_ARGUMENT,
+        "etcdserver: request is too large",
+        kv.Put,
+        rpc_pb2.PutRequest(key=b"large", value=b"v" * (1536 * 1024)),
+    )
+    expect(
+        grpc.StatusCode.RESOURCE_EXHAUSTED,
+        "received message larger than max",
+        kv.Put,
+        rpc_pb2.PutRequest(key=b"large", value=b"v" * (2048 * 1024)),
+    )
     assert len(kv.Range(rpc_pb2.RangeRequest(key=b"large")).kvs[0].value) == 1536 * 1024 - 500
     kv.DeleteRange(rpc_pb2.DeleteRangeRequest(key=b"large"))
 
@@ -74,8 +87,9 @@ def put_op(key):
 def test_oversize_txn(kv):
     ops = [put_op(b"txn/%d" % i) for i in range(129)]
     assert kv.Txn(rpc_pb2.TxnRequest(success=ops[:128])).succeeded
-    expect(grpc.StatusCode.INVALID_ARGUMENT, "too many operations in txn request", kv.Txn,
-           rpc_pb2.TxnRequest(success=ops))
+    expect(
+        grpc.StatusCode.INVALID_ARGUMENT, "too many operations in txn request", kv.Txn, rpc_pb2.TxnRequest(success=ops)
+    )
     kv.DeleteRange(rpc_pb2.DeleteRangeRequest(key=b"txn/", range_end=b"txn0"))
 
 
@@ -90,8 +104,11 @@ def test_txn_nested_one_level_too_deep(channel):
     assert "grpc: error unmarshalling request" in failed.value.details()
 
 
-@pytest.mark.parametrize("message", [b"\xff" * 64, b"\x0a\x7f", RANDOM, b"\x0a\xff\xff\xff\xff\x0f",
-                                     b"\x00"], ids=["ff", "cut", "random", "huge", "zero"])
+@pytest.mark.parametrize(
+    "message",
+    [b"\xff" * 64, b"\x0a\x7f", RANDOM, b"\x0a\xff\xff\xff\xff\x0f", b"\x00"],
+    ids=["ff", "cut", "random", "huge", "zero"],
+)
 def test_malformed_messages(channel, message):
     for path in ("KV/Range", "KV/Put", "KV/Txn", "KV/DeleteRange", "Maintenance/Alarm"):
         with pytest.raises(grpc.RpcError) as failed:
@@ -101,11 +118,11 @@ def test_malformed_messages(channel, message):
 
 
 def test_unknown_methods(channel):
-    for path, text in (("/etcdserverpb.KV/Nothing",
-                        "unknown method Nothing for service etcdserverpb.KV"),
-                       ("/etcdserverpb.Watch/Observe",
-                        "unknown method Observe for service etcdserverpb.Watch"),
-                       ("/a.B/C", "unknown service a.B")):
+    for path, text in (
+        ("/etcdserverpb.KV/Nothing", "unknown method Nothing for service etcdserverpb.KV"),
+        ("/etcdserverpb.Watch/Observe", "unknown method Observe for service etcdserverpb.Watch"),
+        ("/a.B/C", "unknown service a.B"),
+    ):
         with pytest.raises(grpc.RpcError) as failed:
             raw(channel, path, b"")
         assert failed.value.code() == grpc.StatusCode.UNIMPLEMENTED
@@ -118,16 +135,25 @@ def test_health_service(channel):
 
 # ---- Connections ----
 
+
 def ports(shared):
     node = shared.nodes[0]
     return {"client": node.client_port, "peer": node.peer_port}
 
 
 @pytest.mark.parametrize("port", ["client", "peer"])
-@pytest.mark.parametrize("data", [b"", b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", RANDOM,
-                                  b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", b"\0" * 4096,
-                                  b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"],
-                         ids=["nothing", "http", "random", "http2", "zeros", "half-hello"])
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"",
+        b"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
+        RANDOM,
+        b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
+        b"\0" * 4096,
+        b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
+    ],
+    ids=["nothing", "http", "random", "http2", "zeros", "half-hello"],
+)
 def test_garbage_instead_of_tls(shared, port, data):
     connections = []
     for _ in range(5):
@@ -179,8 +205,7 @@ def test_certificate_of_another_ca(shared, port, tmp_path):
 def test_other_ca_with_grpc(shared, tmp_path):
     other = Pki(tmp_path / "pki")
     other.client("app")
-    credentials = grpc.ssl_channel_credentials(shared.pki.read("ca.crt"), other.read("app.key"),
-                                               other.read("app.crt"))
+    credentials = grpc.ssl_channel_credentials(shared.pki.read("ca.crt"), other.read("app.key"), other.read("app.crt"))
     with grpc.secure_channel(f"127.0.0.1:{shared.nodes[0].client_port}", credentials) as channel:
         with pytest.raises(grpc.RpcError) as failed:
             rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), timeout=WAIT_TIMEOUT_S)
@@ -191,8 +216,11 @@ def alpn_of(port):
     return ("h2",) if port == "client" else ("strongroom-peer",)
 
 
-@pytest.mark.parametrize("port, alpn", [("client", ("smtp",)), ("peer", ("http/1.1",)), ("peer", ())],
-                         ids=["client-other", "peer-http1", "peer-none"])
+@pytest.mark.parametrize(
+    "port, alpn",
+    [("client", ("smtp",)), ("peer", ("http/1.1",)), ("peer", ())],
+    ids=["client-other", "peer-http1", "peer-none"],
+)
 def test_wrong_alpn(shared, port, alpn):
     client = "app" if port == "client" else "n2"
     expect_rejected(shared, shared.tls_context(client, alpn=alpn), port)
@@ -205,8 +233,12 @@ def test_tls_1_2_is_rejected(shared):
 
 
 def test_garbage_inside_tls(shared):
-    for data in (RANDOM, b"\0" * 4096, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + RANDOM,
-                 b"GET / HTTP/1.1\r\nHost: x\r\n\r\n"):
+    for data in (
+        RANDOM,
+        b"\0" * 4096,
+        b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + RANDOM,
+        b"GET / HTTP/1.1\r\nHost: x\r\n\r\n",
+    ):
         with handshake(shared, shared.tls_context(), "client") as stream:
             stream.sendall(data)
             try:
@@ -216,9 +248,11 @@ def test_garbage_inside_tls(shared):
                 pass
 
 
-@pytest.mark.parametrize("data", [RANDOM, b"\xff" * 64, b"\0" * 4096,
-                                  b"\x00\x00\x00\x04\x00\x00\x00\x00abcd"],
-                         ids=["random", "ff", "zeros", "frame"])
+@pytest.mark.parametrize(
+    "data",
+    [RANDOM, b"\xff" * 64, b"\0" * 4096, b"\x00\x00\x00\x04\x00\x00\x00\x00abcd"],
+    ids=["random", "ff", "zeros", "frame"],
+)
 def test_garbage_inside_peer_tls(shared, data):
     with handshake(shared, shared.tls_context("n2", alpn=alpn_of("peer")), "peer") as stream:
         stream.sendall(data)

@@ -24,9 +24,15 @@ def test_an_index_is_built_listed_used_and_dropped(one_node, tmp_path):
     assert run("index drop n") == "n: dropped\n"
     assert "index list" in run("find n 7", 1)
     assert run(create) == run(create) == "n: ready, 3000 records, 1 skipped\n"
-    assert json.loads(run("index list --json")) == {"name": "n", "keys": "p/*", "fields": [{"paths": ["$.n"], "type": "plain"}],
-                                                    "unique": True,
-                                                    "state": "ready", "records": 3000, "skipped": 1}
+    assert json.loads(run("index list --json")) == {
+        "name": "n",
+        "keys": "p/*",
+        "fields": [{"paths": ["$.n"], "type": "plain"}],
+        "unique": True,
+        "state": "ready",
+        "records": 3000,
+        "skipped": 1,
+    }
 
     (tmp_path / "value").write_text("7\n")
     assert run("find n 7") == run(f"find n --file {tmp_path}/value") == 'p/7\t{"n":7}\n'

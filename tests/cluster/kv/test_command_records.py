@@ -9,10 +9,12 @@ import time
 
 import pytest
 
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, free_port, wait_for
-from harness.command import Command  # noqa: F401
-from harness.command import next_line  # noqa: F401
-from harness.command import sr as sr
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, free_port, wait_for
+from harness.command import (
+    Command,
+    next_line,
+    sr as sr,
+)
 
 ALL_BYTES = bytes(range(256))
 
@@ -25,16 +27,26 @@ def test_a_pipe_gets_only_the_value(sr, tmp_path):
     [first] = sr.json("put", "one", "blue")
     assert sr("get", "one") == b"blue" and sr.cluster.get("one") == "blue"
     sr("put", "one", stdin=ALL_BYTES)
-    for words in (["put", "one"], ["blob", "put", "one"], ["put", "one", "v", "--on-behalf-of", ""],
-                  ["find", "n", "1", "--prefix", ""]):  # unset variables
+    for words in (
+        ["put", "one"],
+        ["blob", "put", "one"],
+        ["put", "one", "v", "--on-behalf-of", ""],
+        ["find", "n", "1", "--prefix", ""],
+    ):  # unset variables
         assert "empty" in sr.fails(2, *words, stdin=b"")
     assert sr("get", "one") == ALL_BYTES
     (tmp_path / "empty").touch()
     sr("put", "one", "--file", tmp_path / "empty", stdin=b"not this")
     assert sr("get", "one", "--stale") == b""
     assert sr.json("get", "one", "--revision", str(first["revision"])) == [
-        {"key": "one", "value": "blue", "version": 1, "create_revision": first["revision"],
-         "mod_revision": first["revision"]}]
+        {
+            "key": "one",
+            "value": "blue",
+            "version": 1,
+            "create_revision": first["revision"],
+            "mod_revision": first["revision"],
+        }
+    ]
     assert sr.json("del", "one")[0]["deleted"] == 1
     assert "key not found" in sr.fails(3, "get", "one")
     assert json.loads(sr.run(["get", "one", "--json"], 3, b"", {}).stderr)["exit_code"] == 3
@@ -78,7 +90,10 @@ def test_a_terminal_gets_a_table(sr):
     sr("txn", "put", "t/日本", "a", "put", "t/longer", "b" * 500)
     plain = sr.shown("list", "t/", NO_COLOR="1")
     assert [line[:11] for line in plain.replace("日本", "wide").splitlines()] == [
-        "KEY       V", "t/longer  1", "t/wide    1"]
+        "KEY       V",
+        "t/longer  1",
+        "t/wide    1",
+    ]
     assert "... (500 bytes)" in plain
     colored = sr.shown("list", "t/")
     assert colored != plain == re.sub(r"\x1b\[\d+m", "", colored) == sr.shown("list", "t/", TERM="dumb")
@@ -88,8 +103,14 @@ def test_control_characters_are_escaped_for_a_terminal(sr):
     lease = sr("lease", "grant", "600").strip()
     key = "evil\x9b\u202e"
     [put] = sr.json("put", key, "--lease", lease, stdin=ALL_BYTES + key.encode())
-    for words in (["get", key], ["list", key], ["txn", "get", key], ["export", key], ["lease", "get", lease],
-                  ["watch", key, "--limit", "1", "--revision", str(put["revision"])]):
+    for words in (
+        ["get", key],
+        ["list", key],
+        ["txn", "get", key],
+        ["export", key],
+        ["lease", "get", lease],
+        ["watch", key, "--limit", "1", "--revision", str(put["revision"])],
+    ):
         for form in ("text", "json"):
             shown = re.sub(r"\r +\r", "", sr.shown(*words, "-o", form, NO_COLOR="1"))
             assert "evil" in shown and re.fullmatch(r"[ -~\n\t]*", shown), words
@@ -100,10 +121,14 @@ def test_txn(sr):
     assert sr(*["txn", *words]).startswith(b"succeeded")
     [response] = sr.json("txn", *words, code=4)
     assert not response["succeeded"] and response["responses"][0]["records"][0]["value"] == "else"
-    script = b'if value bed != x\nif version bed < 2 if mod_revision bed > 1 if lease bed = 0\n' \
-             b'put "a bed" "\\u0000\\n" del-prefix be'
+    script = (
+        b"if value bed != x\nif version bed < 2 if mod_revision bed > 1 if lease bed = 0\n"
+        b'put "a bed" "\\u0000\\n" del-prefix be'
+    )
     assert sr.json("txn", stdin=script)[0]["responses"] == [
-        {"operation": "put"}, {"operation": "del-prefix", "deleted": 1}]
+        {"operation": "put"},
+        {"operation": "del-prefix", "deleted": 1},
+    ]
     assert sr("get", "a bed") == b"\0\n"
 
 
@@ -112,8 +137,15 @@ def test_only_the_cluster_limits_the_operations_of_a_txn(one_node):
     sr = Command(one_node)
 
     def script(count):
-        return " ".join([*(f"if version k{i} = 0" for i in range(count)), "then", *(f"put k{i} {i}" for i in range(count)),
-                         "else", *(f"get k{i}" for i in range(count))]).encode()
+        return " ".join(
+            [
+                *(f"if version k{i} = 0" for i in range(count)),
+                "then",
+                *(f"put k{i} {i}" for i in range(count)),
+                "else",
+                *(f"get k{i}" for i in range(count)),
+            ]
+        ).encode()
 
     assert "client.max_txn_ops" in sr.fails(2, "txn", stdin=script(129))
     one_node.apply_policy({"client.max_txn_ops": 4096})
@@ -124,19 +156,34 @@ def test_only_the_cluster_limits_the_operations_of_a_txn(one_node):
     assert "words" in sr.fails(2, "txn", stdin=script(5000))
 
 
-@pytest.mark.parametrize("words, message", [
-    (["get"], "missing argument: KEY"), (["get", "a", "--from-key"], "unknown option: --from-key"), (["get", "a", "--what"], "--what"),
-    (["get", "a", "-o", "xml"], "must be one of text|json"), (["get", "a", "--revision", "1x"], "--revision"),
-    (["del", "", "--prefix"], "empty"), (["del", "a", "--prefix", "--from-key"], "mutually exclusive"),
-    (["put", "a", "b", "--request-id", "12"], "--request-id"),
-    (["put", "a", "--file", "/dev/zero"], "more than"), (["put", "a", "b", "--lease", ""], "--lease"),
-    (["lease"], "keep-alive"), (["txn", "put", "a", "b", "put", "c"], "word 4, put: too few"),
-    (["txn", "put", "a", "b", "if", "value", "a", "=", "b"], "order"), (["txn"], "empty"),
-    (["import"], "FILE"), (["import", "/dev/zero"], "10 MiB"),
-    (["stauts"], "did you mean `strongroom status`?"), (["ls"], "did you mean `strongroom list`?"),
-    (["lease", "revok"], "did you mean `strongroom lease revoke`?"), (["del", "a", "--prefx"], "did you mean `--prefix`?"),
-    (["lease", "grant", "1w"], "DURATION"), (["lease", "grant", "h"], "DURATION"), (["get", "a", "--limit", "1"], "--prefix"),
-])
+@pytest.mark.parametrize(
+    "words, message",
+    [
+        (["get"], "missing argument: KEY"),
+        (["get", "a", "--from-key"], "unknown option: --from-key"),
+        (["get", "a", "--what"], "--what"),
+        (["get", "a", "-o", "xml"], "must be one of text|json"),
+        (["get", "a", "--revision", "1x"], "--revision"),
+        (["del", "", "--prefix"], "empty"),
+        (["del", "a", "--prefix", "--from-key"], "mutually exclusive"),
+        (["put", "a", "b", "--request-id", "12"], "--request-id"),
+        (["put", "a", "--file", "/dev/zero"], "more than"),
+        (["put", "a", "b", "--lease", ""], "--lease"),
+        (["lease"], "keep-alive"),
+        (["txn", "put", "a", "b", "put", "c"], "word 4, put: too few"),
+        (["txn", "put", "a", "b", "if", "value", "a", "=", "b"], "order"),
+        (["txn"], "empty"),
+        (["import"], "FILE"),
+        (["import", "/dev/zero"], "10 MiB"),
+        (["stauts"], "did you mean `strongroom status`?"),
+        (["ls"], "did you mean `strongroom list`?"),
+        (["lease", "revok"], "did you mean `strongroom lease revoke`?"),
+        (["del", "a", "--prefx"], "did you mean `--prefix`?"),
+        (["lease", "grant", "1w"], "DURATION"),
+        (["lease", "grant", "h"], "DURATION"),
+        (["get", "a", "--limit", "1"], "--prefix"),
+    ],
+)
 def test_usage_errors(sr, words, message):
     assert message in sr.fails(2, *words)
 
@@ -222,8 +269,10 @@ def test_an_unknown_outcome_is_resolved(cluster):
 
 def test_export_and_import(sr, tmp_path):
     def content():
-        return [{name: value for name, value in record.items() if "revision" not in name}
-                for record in sr.json("export", "e/")[:-1]]
+        return [
+            {name: value for name, value in record.items() if "revision" not in name}
+            for record in sr.json("export", "e/")[:-1]
+        ]
 
     large = os.urandom(1536 * 1024 - 64 - 11)  # the limit includes the request ID and its digest
     sr("import", "-", stdin=lines_of((f"e/{i:04}", "é" * (i % 200)) for i in range(3000)))
@@ -255,11 +304,17 @@ def test_import_writes_records_before_its_input_is_complete(sr):
         assert process.returncode == 1 and b"line 2" in error and b"earlier lines were written" in error
 
 
-@pytest.mark.parametrize("line, message", [
-    ('{"key": "secret", "val', "invalid JSON"), ('{"key": "secret"}', '"value"'), ("[]", '"key"'),
-    ('{"key": "", "value": ""}', "1 to 32768"), ('{"key": "secret", "value_base64": "*"}', "not base64"),
-    ('{"key": "secret", "value": ""} {}', "after the record"),
-])
+@pytest.mark.parametrize(
+    "line, message",
+    [
+        ('{"key": "secret", "val', "invalid JSON"),
+        ('{"key": "secret"}', '"value"'),
+        ("[]", '"key"'),
+        ('{"key": "", "value": ""}', "1 to 32768"),
+        ('{"key": "secret", "value_base64": "*"}', "not base64"),
+        ('{"key": "secret", "value": ""} {}', "after the record"),
+    ],
+)
 def test_a_bad_file_changes_nothing(sr, tmp_path, line, message):
     (tmp_path / "file").write_bytes(lines_of((f"bad/{i}", "") for i in range(300)) + line.encode())
     error = sr.fails(2, "import", tmp_path / "file").partition("line 301: ")[2]

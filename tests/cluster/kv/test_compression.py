@@ -9,7 +9,7 @@ from harness.erasure.cluster import deployment as deployment, put, records, reje
 from harness.faults.near_limits import LIMITS
 
 
-def test_compressed_values_are_replicated_exported_and_restored(deployment, tmp_path):  # noqa: F811
+def test_compressed_values_are_replicated_exported_and_restored(deployment, tmp_path):
     cluster = deployment.cluster
     start_with_subjects(cluster)
     compressing = cluster.followers()[0]
@@ -42,7 +42,7 @@ def test_compressed_values_are_replicated_exported_and_restored(deployment, tmp_
     assert records(deployment.start()) == expected
 
 
-def test_a_transaction_keeps_one_value_and_compresses_another(deployment):  # noqa: F811
+def test_a_transaction_keeps_one_value_and_compresses_another(deployment):
     cluster = deployment.cluster
     cluster.storage["compression_min_bytes"] = 4096
     start_with_subjects(cluster)

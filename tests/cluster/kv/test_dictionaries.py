@@ -8,7 +8,14 @@ from harness import members, messages
 from harness.audit.cluster import configure, search
 from harness.cluster import STRONGROOM, wait_for
 from harness.command import cli_json
-from harness.erasure.cluster import deployment as deployment, put, records, restore_new_cluster, send, start_with_subjects
+from harness.erasure.cluster import (
+    deployment as deployment,
+    put,
+    records,
+    restore_new_cluster,
+    send,
+    start_with_subjects,
+)
 
 
 def record(kind, number):
@@ -25,16 +32,18 @@ def train(cluster, kind):
 
 
 def use(cluster, kind):
-    added, = cli_json(cluster, "dictionary", "add", "fhir", train(cluster, kind))
+    (added,) = cli_json(cluster, "dictionary", "add", "fhir", train(cluster, kind))
     cluster.apply_policy({"storage.dictionaries": [{"keys": "person/*/", "name": "fhir", "version": added["version"]}]})
 
 
-def test_dictionaries_are_replicated_backed_up_and_restored(deployment, tmp_path):  # noqa: F811
+def test_dictionaries_are_replicated_backed_up_and_restored(deployment, tmp_path):
     cluster = deployment.cluster
     start_with_subjects(cluster)
     use(cluster, "full")
     expected = {b"person/1/%d" % i: record("full", i) for i in range(100)}
-    puts = [messages.RequestOp(request_put=messages.PutRequest(key=key, value=value)) for key, value in expected.items()]
+    puts = [
+        messages.RequestOp(request_put=messages.PutRequest(key=key, value=value)) for key, value in expected.items()
+    ]
     send(cluster.followers()[0], messages.TxnRequest(success=puts))
     mistake = train(cluster, "mistake")
     mistake.write_bytes(mistake.read_bytes() + bytes(65536))  # later states are shorter than this one
@@ -63,7 +72,10 @@ def test_dictionaries_are_replicated_backed_up_and_restored(deployment, tmp_path
         done = restore_new_cluster(deployment, *options)
         assert done.returncode == 0, done.stderr
         assert records(deployment.start()) == wanted
-    assert [(one["version"], one["in_policy"]) for one in cli_json(cluster, "dictionary", "list")] == [(1, False), (2, False)]
+    assert [(one["version"], one["in_policy"]) for one in cli_json(cluster, "dictionary", "list")] == [
+        (1, False),
+        (2, False),
+    ]
 
     # The log of a restored cluster lacks the values, so a new member needs a snapshot.
     joined = cluster.new_node("n4", "z4", tmp_path / "token")
@@ -91,8 +103,10 @@ def test_mistakes_are_rejected_and_changes_are_audited(one_node, tmp_path):
     assert "add the dictionary first" in error_of("policy", "apply", other)
 
     for changed in True, False:
-        assert cli_json(one_node, "dictionary", "add", "fhir", path) == [{"name": "fhir", "version": 1, "changed": changed}]
-    listed, = cli_json(one_node, "dictionary", "list")
+        assert cli_json(one_node, "dictionary", "add", "fhir", path) == [
+            {"name": "fhir", "version": 1, "changed": changed}
+        ]
+    (listed,) = cli_json(one_node, "dictionary", "list")
     assert listed["bytes"] == path.stat().st_size
     assert listed["sha256"] == hashlib.sha256(path.read_bytes()).hexdigest()
     assert listed["sha256"] in one_node.strongroom("dictionary", "list").stdout

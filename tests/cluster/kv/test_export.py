@@ -16,13 +16,24 @@ from harness import messages
 from harness.backup.restore import time_between_writes
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
 from harness.command import Command, next_line
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import cancel_erasure, erase, method, put, restore_new_cluster, send, start_with_subjects
+from harness.erasure.cluster import (
+    cancel_erasure,
+    deployment as deployment,
+    erase,
+    method,
+    put,
+    restore_new_cluster,
+    send,
+    start_with_subjects,
+)
 
 MIB = 1 << 20
 # Each person has more than a page, which is about 1 MiB.
-PEOPLE = {f"person/{person}/{record:02}": json.dumps({"text": f"{person}{record:02}" * 35_000})
-          for person in range(10) for record in range(12)}
+PEOPLE = {
+    f"person/{person}/{record:02}": json.dumps({"text": f"{person}{record:02}" * 35_000})
+    for person in range(10)
+    for record in range(12)
+}
 
 
 def start(cluster, grace_period_ms=0, records=PEOPLE):
@@ -30,7 +41,11 @@ def start(cluster, grace_period_ms=0, records=PEOPLE):
         node.grace_period_ms = grace_period_ms
     start_with_subjects(cluster)
     sr = Command(cluster)
-    sr("import", "-", stdin="".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in records.items()).encode())
+    sr(
+        "import",
+        "-",
+        stdin="".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in records.items()).encode(),
+    )
     return sr
 
 
@@ -57,13 +72,21 @@ def receive(lines, records=()):
 
 
 def omitted(lines):
-    return sorted((line["subject"], line["reason"], line["retracts"]) for line in lines if line.get("type") == "omitted")
+    return sorted(
+        (line["subject"], line["reason"], line["retracts"]) for line in lines if line.get("type") == "omitted"
+    )
 
 
 def interrupt(sr, size, *words, is_killed=True):
     """Runs an export until a file has the size. The kernel then kills it, or fails its write as on a full disk."""
-    done = subprocess.run([STRONGROOM, "export", *words], env=sr.environment({}), capture_output=True, timeout=WAIT_TIMEOUT_S,
-                          restore_signals=is_killed, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (size, size)))
+    done = subprocess.run(
+        [STRONGROOM, "export", *words],
+        env=sr.environment({}),
+        capture_output=True,
+        timeout=WAIT_TIMEOUT_S,
+        restore_signals=is_killed,
+        preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (size, size)),
+    )
     assert done.returncode < 0 if is_killed else done.returncode == 1 and b"--resume" in done.stderr, done
 
 
@@ -89,13 +112,18 @@ def test_subjects_are_named_wherever_the_export_is(one_node, tmp_path, grace_per
     (tmp_path / "copy").write_bytes(text)
     sr("import", tmp_path / "copy")
     assert [record["key"] for record in sr.json("list", "copy/", "--keys-only")] == [
-        key.replace("person", "copy") for key in without(*subjects)]
+        key.replace("person", "copy") for key in without(*subjects)
+    ]
     assert "2 hidden or erased subjects may have been imported" in sr.fails(1, "import", "-", stdin=text)
 
 
 def test_a_canceled_erasure_leaves_no_part_of_a_subject(one_node):
     """The subject has more keys than a page can pass, and is visible again for the next page."""
-    sr = start(one_node, None, {"person/1/a": "x" * (MIB // 2), **{f"person/2/{i:04}": "v" for i in range(6000)}, "person/3/a": "v"})
+    sr = start(
+        one_node,
+        None,
+        {"person/1/a": "x" * (MIB // 2), **{f"person/2/{i:04}": "v" for i in range(6000)}, "person/3/a": "v"},
+    )
     erase(one_node, "person/2/")
     with sr.start("export") as export:
         first = export.stdout.read(1)
@@ -140,7 +168,9 @@ def test_a_resumed_export_equals_an_uninterrupted_one(one_node, tmp_path, form):
     assert not (parts / "out").exists()
     progress = sr.run(["export", *words, "--resume", "--progress"], 0, b"", {}).stderr.decode().split()
     assert int(progress[2]) > 60 and progress[3:6] == ["of", "123", "records"]  # it did not start again
-    assert {path.name: path.read_bytes() for path in parts.iterdir()} == {path.name: path.read_bytes() for path in whole.iterdir()}
+    assert {path.name: path.read_bytes() for path in parts.iterdir()} == {
+        path.name: path.read_bytes() for path in whole.iterdir()
+    }
 
 
 def test_a_resumed_export_writes_to_no_other_file(one_node, tmp_path):
@@ -203,7 +233,9 @@ def test_a_takeover_ends_an_export_and_its_changes(deployment):
     assert restore_new_cluster(deployment, "--at", str(restored)).returncode == 0
     cluster.start()
     assert "another history" in sr.fails(1, "export", *words, "--resume")
-    assert all("precedes a takeover" in sr.fails(1, "export", "--since", str(since)) for since in (restored, lost, exported))
+    assert all(
+        "precedes a takeover" in sr.fails(1, "export", "--since", str(since)) for since in (restored, lost, exported)
+    )
 
 
 def test_changes_bring_a_receiver_up_to_date(one_node):
@@ -217,8 +249,13 @@ def test_changes_bring_a_receiver_up_to_date(one_node):
     sr("put", "person/4/a", "returned")  # it precedes the erased keys
     text = sr("export", "--since", since)
     assert [(line.get("type"), line.get("key") or line.get("subject")) for line in parse(text)] == [
-        ("erased", "person/3/"), ("erased", "person/4/"), (None, "person/0/b"), ("deleted", "person/1/b"), (None, "person/4/a"),
-        ("summary", None)]
+        ("erased", "person/3/"),
+        ("erased", "person/4/"),
+        (None, "person/0/b"),
+        ("deleted", "person/1/b"),
+        (None, "person/4/a"),
+        ("summary", None),
+    ]
     assert receive(parse(text), receive(full)) == receive(sr.json("export"))
     assert sr("export", "--since", time) == text
     assert len(sr.json("export", "--since", str(parse(text)[-1]["revision"]))) == 1
@@ -238,11 +275,16 @@ def test_an_erasure_is_named_although_all_keys_were_written_again(one_node):
     for key in keys:
         sr("put", key, "new")
     lines = sr.json("export", "--since", since)
-    assert [line.get("key") or line.get("subject") for line in lines[:-1]] == ["person/1/", *keys] and lines[0]["type"] == "erased"
+    assert [line.get("key") or line.get("subject") for line in lines[:-1]] == ["person/1/", *keys] and lines[0][
+        "type"
+    ] == "erased"
     since = str(lines[-1]["revision"])
     sr("del", keys[0])
     sr("put", keys[0], "newer")
-    assert [line.get("type") for line in sr.json("export", "--since", since)] == [None, "summary"]  # it is named only once
+    assert [line.get("type") for line in sr.json("export", "--since", since)] == [
+        None,
+        "summary",
+    ]  # it is named only once
 
 
 def test_changes_name_a_subject_without_records_and_outlast_a_purge(one_node):
@@ -254,7 +296,10 @@ def test_changes_name_a_subject_without_records_and_outlast_a_purge(one_node):
     sr("del", "person/2/a")
     sr("purge", "person/2/a", "--reason", "misfiled")
     lines = parse(one_node.strongroom("export", "person/", "--since", str(since)).stdout)[:-1]
-    assert [(line["type"], line.get("subject", line.get("key"))) for line in lines] == [("erased", "person/1/"), ("deleted", "person/2/a")]
+    assert [(line["type"], line.get("subject", line.get("key"))) for line in lines] == [
+        ("erased", "person/1/"),
+        ("deleted", "person/2/a"),
+    ]
 
 
 def test_a_later_erasure_is_named_even_if_no_version_is_left(one_node):
@@ -280,7 +325,15 @@ def test_changes_bring_back_a_subject_whose_erasure_was_canceled(one_node):
 
 
 def test_a_pattern_selects_keys_and_subjects(one_node):
-    keys = ["person/1/Patient", "person/1/Patient/2", "person/1/x/Patient", "person/2/Patient", "person/3/Patient", "person/4/Plan", "ward/1/Patient"]
+    keys = [
+        "person/1/Patient",
+        "person/1/Patient/2",
+        "person/1/x/Patient",
+        "person/2/Patient",
+        "person/3/Patient",
+        "person/4/Plan",
+        "ward/1/Patient",
+    ]
     sr = start(one_node, None, dict.fromkeys(keys, "v"))
     for subject in ("person/3/", "person/4/"):
         erase(one_node, subject)
@@ -288,14 +341,25 @@ def test_a_pattern_selects_keys_and_subjects(one_node):
     assert list(receive(lines)) == [keys[0], keys[1], keys[3]] and omitted(lines) == [("person/3/", "hidden", False)]
     assert list(receive(sr.json("export", "person/2", "--keys", "person/*/Patient"))) == [keys[3]]
     assert list(receive(sr.json("export", "--keys", "*/1/Patient"))) == [keys[0], keys[1], keys[6]]
-    for words in (["--keys", "person/*"], ["--keys", ""], ["ward/", "--keys", "person/*/"], ["--resume"], ["--since", "today"],
-                  ["--subject", "person/1/", "--plain"]):
+    for words in (
+        ["--keys", "person/*"],
+        ["--keys", ""],
+        ["ward/", "--keys", "person/*/"],
+        ["--resume"],
+        ["--since", "today"],
+        ["--subject", "person/1/", "--plain"],
+    ):
         sr.fails(2, "export", *words)
 
 
 def test_plain_values_are_exact_and_nothing_is_dropped(one_node, tmp_path):
-    plain = {b'{\r\n "dose": 1.50,\n "text": "a\\nb \xc3\xa9"\n}\n': b'{ "dose": 1.50, "text": "a\\nb \xc3\xa9"}', b"[1e2]": b"[1e2]",
-             b'"text"': b'"text"', b"42": b"42", b"null": b"null"}
+    plain = {
+        b'{\r\n "dose": 1.50,\n "text": "a\\nb \xc3\xa9"\n}\n': b'{ "dose": 1.50, "text": "a\\nb \xc3\xa9"}',
+        b"[1e2]": b"[1e2]",
+        b'"text"': b'"text"',
+        b"42": b"42",
+        b"null": b"null",
+    }
     others = [b"secret", b"", b"{}\n{}", b"1\n2", b'"a\nb"', b'"\xff"', b"1\0", b'{"a":']
     sr = start(one_node, records={})
     for number, value in enumerate([*plain, *others]):
@@ -303,13 +367,19 @@ def test_plain_values_are_exact_and_nothing_is_dropped(one_node, tmp_path):
     sr("blob", "put", "k/blob", stdin=b"{}")
     expected = b"".join(line + b"\n" for line in plain.values())
     piped = sr.run(["export", "--plain"], 1, b"", {})
-    assert piped.stdout == expected and piped.stderr.count(b"is left out") == len(others) + 1 and b"secret" not in piped.stderr
+    assert (
+        piped.stdout == expected
+        and piped.stderr.count(b"is left out") == len(others) + 1
+        and b"secret" not in piped.stderr
+    )
     [summary] = sr.json("export", "--plain", "--file", tmp_path / "out")
     assert (tmp_path / "out").read_bytes() == expected and summary["not_plain"] == len(others) + 1
     assert (tmp_path / "out.rest").stat().st_mode & 0o777 == 0o600
     sr("del", "k/", "--prefix", "--yes")
     sr("import", tmp_path / "out.rest")
-    assert [sr("get", f"k/{len(plain) + i:02}") for i in range(len(others))] == others and sr("blob", "get", "k/blob") == b"{}"
+    assert [sr("get", f"k/{len(plain) + i:02}") for i in range(len(others))] == others and sr(
+        "blob", "get", "k/blob"
+    ) == b"{}"
 
 
 def test_a_blob_is_exported_after_its_revision_was_compacted(one_node):
@@ -322,8 +392,13 @@ def test_a_blob_is_exported_after_its_revision_was_compacted(one_node):
 def test_the_node_rejects_invalid_requests(one_node):
     start(one_node, records={"a": "v", "secret": "v"})
     with one_node.nodes[0].channel() as channel:
-        for fields, error in (({"after": b"r"}, "outside the range"), ({"pattern": "a*"}, "not a key pattern"),
-                              ({"revision": -1}, "negative"), ({"since_revision": -1}, "negative"), ({"revision": 99}, "future")):
+        for fields, error in (
+            ({"after": b"r"}, "outside the range"),
+            ({"pattern": "a*"}, "not a key pattern"),
+            ({"revision": -1}, "negative"),
+            ({"since_revision": -1}, "negative"),
+            ({"revision": 99}, "future"),
+        ):
             request = messages.ExportRequest(key=b"a", range_end=b"b", **fields)
             with pytest.raises(grpc.RpcError, match=error):
                 method(channel, "/strongroom.v1.History/Export", request)(request, timeout=WAIT_TIMEOUT_S)

@@ -37,13 +37,19 @@ def test_the_admin_port_has_the_metrics_of_etcds_alerts(shared):
         requests.put(None)
     page = metrics(node)
     assert [name for name in ETCD_METRICS if not re.search(rf"^{name}\b", page, re.M)] == []
-    assert 'grpc_server_handled_total{grpc_service="etcdserverpb.KV",grpc_method="Put",grpc_type="unary",grpc_code="OK"} 1\n' in page
+    assert (
+        'grpc_server_handled_total{grpc_service="etcdserverpb.KV",grpc_method="Put",grpc_type="unary",grpc_code="OK"} 1\n'
+        in page
+    )
 
 
 def test_calls_are_counted_as_in_etcd(shared):
     node = shared.nodes[0]
-    names = ['etcd_server_range_duration_seconds_count{success="true"}', 'etcd_server_range_duration_seconds_count{success="false"}',
-             'etcd_server_client_requests_total{client_api_version="unknown",type="unary"}']
+    names = [
+        'etcd_server_range_duration_seconds_count{success="true"}',
+        'etcd_server_range_duration_seconds_count{success="false"}',
+        'etcd_server_client_requests_total{client_api_version="unknown",type="unary"}',
+    ]
 
     def counts():
         samples = dict(line.rsplit(" ", 1) for line in metrics(node).splitlines() if line.startswith("etcd_server_"))
@@ -59,7 +65,10 @@ def test_an_alarm_for_member_0_is_for_the_cluster(shared):
     def alarm(action):
         with shared.nodes[0].channel() as channel:
             request = rpc_pb2.AlarmRequest(action=action, alarm="NOSPACE")
-            return [one.memberID for one in rpc_pb2_grpc.MaintenanceStub(channel).Alarm(request, timeout=WAIT_TIMEOUT_S).alarms]
+            return [
+                one.memberID
+                for one in rpc_pb2_grpc.MaintenanceStub(channel).Alarm(request, timeout=WAIT_TIMEOUT_S).alarms
+            ]
 
     assert alarm("ACTIVATE") == alarm("GET") == [0]
     assert "space exceeded" in shared.etcdctl("put", "alarm", "1", check=False).stderr
@@ -77,15 +86,19 @@ def test_a_snapshot_names_its_version(shared):
 def test_a_learner_returns_the_code_of_the_clients_release(one_node):
     one_node.start()
     learner = one_node.new_node("n2", "b")
-    one_node.etcdctl("member", "add", "n2", "--learner", "--peer-urls", f"https://{learner.peer_address}",
-                     nodes=one_node.nodes[:1])
+    one_node.etcdctl(
+        "member", "add", "n2", "--learner", "--peer-urls", f"https://{learner.peer_address}", nodes=one_node.nodes[:1]
+    )
     learner.start()
     wait_for(learner.status, "the learner to start")
     old, new = grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.FAILED_PRECONDITION
     for version, code in ((None, old), ("3.5", old), ("3.6", new), ("3.10", new), ("4.0", new)):
         with learner.channel() as channel, pytest.raises(grpc.RpcError) as raised:
-            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"a"), timeout=WAIT_TIMEOUT_S,
-                                               metadata=version and [("client-api-version", version)])
+            rpc_pb2_grpc.KVStub(channel).Range(
+                rpc_pb2.RangeRequest(key=b"a"),
+                timeout=WAIT_TIMEOUT_S,
+                metadata=version and [("client-api-version", version)],
+            )
         assert (raised.value.code(), raised.value.details()) == (code, "etcdserver: rpc not supported for learner")
 
 
@@ -99,9 +112,11 @@ def test_an_idle_stream_fails_when_there_is_no_leader(cluster):
     node = cluster.followers()[0]
     requests = queue.Queue()
     with node.channel() as channel:
+
         def open_stream(method):
-            return channel.stream_stream(f"/etcdserverpb.{method}")(iter(requests.get, None), timeout=WAIT_TIMEOUT_S,
-                                                                    metadata=[("hasleader", "true")])
+            return channel.stream_stream(f"/etcdserverpb.{method}")(
+                iter(requests.get, None), timeout=WAIT_TIMEOUT_S, metadata=[("hasleader", "true")]
+            )
 
         calls = [open_stream("Watch/Watch"), open_stream("Lease/LeaseKeepAlive")]
         wait_for(lambda: metrics(node).count('grpc_type="bidi_stream"} 1\n') == 2, "the streams to open")

@@ -10,11 +10,10 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import WAIT_TIMEOUT_S, Cluster
 from harness.consistency import wait_equal
-from harness.messages import with_id
 from harness.faults.near_limits import LIMITS, empty_transactions, if_absent, nested, packed, put, puts
+from harness.messages import with_id
 
-REJECTED = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.RESOURCE_EXHAUSTED,
-            grpc.StatusCode.INTERNAL)
+REJECTED = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.INTERNAL)
 
 
 class Caller:
@@ -51,7 +50,9 @@ class Caller:
 @pytest.fixture(scope="module")
 def shared(tmp_path_factory):
     """On a busy machine, the largest requests take longer than the default timeout."""
-    with contextlib.closing(Cluster(tmp_path_factory.mktemp("shared"), 3, client={"request_timeout": "50s"})) as cluster:
+    with contextlib.closing(
+        Cluster(tmp_path_factory.mktemp("shared"), 3, client={"request_timeout": "50s"})
+    ) as cluster:
         cluster.start()
         yield cluster
 
@@ -78,9 +79,12 @@ def request_bytes(caller):
 
 def message_bytes(caller):
     """Only a read-only request may be larger than the limit for Raft log entries."""
+
     def compare(size):
-        return rpc_pb2.TxnRequest(compare=[rpc_pb2.Compare(
-            key=b"limits/none", target="VALUE", result="EQUAL", value=b"v" * size)])
+        return rpc_pb2.TxnRequest(
+            compare=[rpc_pb2.Compare(key=b"limits/none", target="VALUE", result="EQUAL", value=b"v" * size)]
+        )
+
     size = caller.largest(compare, 1600000, 2200000)
     assert size == pytest.approx(LIMITS["MESSAGE_BYTES_MAX"], abs=200)
 
@@ -113,11 +117,11 @@ def dedup_result_bytes(caller):
         again = put(key, b"w", prev_kv=True)
         assert caller.accepts(again, metadata=with_id(number))
         try:
-            return caller.kv.Put(again, timeout=WAIT_TIMEOUT_S, metadata=with_id(number)).prev_kv.value == (
-                b"v" * size)
+            return caller.kv.Put(again, timeout=WAIT_TIMEOUT_S, metadata=with_id(number)).prev_kv.value == (b"v" * size)
         except grpc.RpcError as error:
             assert error.code() == grpc.StatusCode.ALREADY_EXISTS
             return False
+
     assert is_stored(LIMITS["DEDUP_RESULT_BYTES_MAX"] - 100)
     assert not is_stored(LIMITS["DEDUP_RESULT_BYTES_MAX"])
 
@@ -139,8 +143,17 @@ ELSEWHERE = {
     "REQUEST_BYTES_CEILING": "tests/cluster/kv/test_request_size.py",
     "TXN_OPS_CEILING": "test_the_highest_limit_on_operations",
     "RESPONSE_BYTES_MAX": "tests/unit/storage/state/kv/test_txn.c",
-    **dict.fromkeys(["COMMAND_COST_MAX", "COST_UNIT_BYTES", "ENTRY_FILL_COST", "SMALL_COMMAND_COST", "SCAN_COST",
-                     "TOMBSTONE_RUN_COST"], "tests/unit/storage/state/kv/test_cost.c"),
+    **dict.fromkeys(
+        [
+            "COMMAND_COST_MAX",
+            "COST_UNIT_BYTES",
+            "ENTRY_FILL_COST",
+            "SMALL_COMMAND_COST",
+            "SCAN_COST",
+            "TOMBSTONE_RUN_COST",
+        ],
+        "tests/unit/storage/state/kv/test_cost.c",
+    ),
     "DEDUP_TIMED_ENTRIES_MAX": "tests/unit/storage/mvcc/dedup/test_request_ids.c",
     "ACTOR_BYTES_MAX": "tests/cluster/auth/test_spiffe.py",
     "SPIFFE_PREFIX": "not a limit",

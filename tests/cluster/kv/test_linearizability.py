@@ -13,8 +13,7 @@ The history of a failed run is saved in build/histories.
 import random
 
 from harness.faults import inject as faults
-from harness.faults.chaos import make_chaos_cluster as make_chaos_cluster
-from harness.faults.chaos import MINUTES, needs_network, run_chaos
+from harness.faults.chaos import MINUTES, make_chaos_cluster as make_chaos_cluster, needs_network, run_chaos
 from harness.linearizability.check import check
 from harness.linearizability.recorded import RecordedLoad
 

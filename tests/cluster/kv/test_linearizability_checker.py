@@ -33,42 +33,51 @@ def cas(expected, value, call, ret, won, **fields):
 
 GOOD = {
     "nothing": [],
-    "one after another": [get(None, 0, 1), put("a", 2, 3), get("a", 4, 5), put("b", 6, 7),
-                          get("b", 8, 9)],
+    "one after another": [get(None, 0, 1), put("a", 2, 3), get("a", 4, 5), put("b", 6, 7), get("b", 8, 9)],
     "a read during a write sees the old": [put("a", 0, 1), put("b", 2, 9), get("a", 3, 4)],
     "a read during a write sees the new": [put("a", 0, 1), put("b", 2, 9), get("b", 3, 4)],
     "old, then new": [put("a", 0, 1), put("b", 2, 9), get("a", 3, 4), get("b", 5, 6)],
-    "concurrent writes, seen in the other order": [put("a", 0, 5), put("b", 1, 4), get("b", 6, 7),
-                                                   get("b", 8, 9)],
+    "concurrent writes, seen in the other order": [put("a", 0, 5), put("b", 1, 4), get("b", 6, 7), get("b", 8, 9)],
     "touching intervals are concurrent": [put("a", 0, 5), get(None, 5, 6)],
     "unknown and never happened": [put("a", 0, 1), lost_put("b", 2), get("a", 3, 4)],
     "unknown and happened": [put("a", 0, 1), lost_put("b", 2), get("b", 3, 4)],
-    "unknown and happened late": [put("a", 0, 1), lost_put("b", 2), get("a", 3, 4),
-                                  put("c", 5, 6), get("c", 7, 8), get("b", 9, 10)],
+    "unknown and happened late": [
+        put("a", 0, 1),
+        lost_put("b", 2),
+        get("a", 3, 4),
+        put("c", 5, 6),
+        get("c", 7, 8),
+        get("b", 9, 10),
+    ],
     "failed": [put("a", 0, 1), put("b", 2, 3, outcome=FAILED), get("a", 4, 5)],
-    "deleted": [put("a", 0, 1), op(DELETE, 2, 3, deleted=1), get(None, 4, 5),
-                op(DELETE, 6, 7, deleted=0)],
-    "unknown delete": [put("a", 0, 1), op(DELETE, 2, NEVER, outcome=UNKNOWN), get("a", 3, 4),
-                       get(None, 5, 6)],
-    "one winner": [put("a", 0, 1), cas("a", "b", 2, 8, True), cas("a", "c", 3, 9, False, seen="b"),
-                   get("b", 10, 11)],
-    "unknown winner": [put("a", 0, 1), cas("a", "b", 2, NEVER, None, outcome=UNKNOWN),
-                       get("a", 3, 4), get("b", 5, 6)],
-    "versions": [put("a", 0, 1, revision=2), put("b", 2, 3, revision=3),
-                 get("b", 4, 5, mod=3, version=2, revision=5)],
+    "deleted": [put("a", 0, 1), op(DELETE, 2, 3, deleted=1), get(None, 4, 5), op(DELETE, 6, 7, deleted=0)],
+    "unknown delete": [put("a", 0, 1), op(DELETE, 2, NEVER, outcome=UNKNOWN), get("a", 3, 4), get(None, 5, 6)],
+    "one winner": [put("a", 0, 1), cas("a", "b", 2, 8, True), cas("a", "c", 3, 9, False, seen="b"), get("b", 10, 11)],
+    "unknown winner": [put("a", 0, 1), cas("a", "b", 2, NEVER, None, outcome=UNKNOWN), get("a", 3, 4), get("b", 5, 6)],
+    "versions": [put("a", 0, 1, revision=2), put("b", 2, 3, revision=3), get("b", 4, 5, mod=3, version=2, revision=5)],
     "a lost response, and a version that shows the write": [
-        put("a", 0, 1, revision=2), lost_put("b", 2),
-        put("c", 3, 4, revision=4), get("c", 5, 6, mod=4, version=3, revision=4)],
+        put("a", 0, 1, revision=2),
+        lost_put("b", 2),
+        put("c", 3, 4, revision=4),
+        get("c", 5, 6, mod=4, version=3, revision=4),
+    ],
     "a lost response, and a version that shows no write": [
-        put("a", 0, 1, revision=2), lost_put("b", 2),
-        put("c", 3, 4, revision=3), get("c", 5, 6, mod=3, version=2, revision=3)],
-    "deleted and created again": [put("a", 0, 1, revision=2), op(DELETE, 2, 3, deleted=1, revision=3),
-                                  put("b", 4, 5, revision=4),
-                                  get("b", 6, 7, mod=4, version=1, revision=4)],
-    "by revision": [put("a", 0, 1, revision=2),
-                    op(CAS, 2, 3, expect=("mod", 2), value="b", succeeded=True, revision=3),
-                    op(CAS, 4, 5, expect=("mod", 2), value="c", succeeded=False, revision=3,
-                       seen="b", mod=3, version=2)],
+        put("a", 0, 1, revision=2),
+        lost_put("b", 2),
+        put("c", 3, 4, revision=3),
+        get("c", 5, 6, mod=3, version=2, revision=3),
+    ],
+    "deleted and created again": [
+        put("a", 0, 1, revision=2),
+        op(DELETE, 2, 3, deleted=1, revision=3),
+        put("b", 4, 5, revision=4),
+        get("b", 6, 7, mod=4, version=1, revision=4),
+    ],
+    "by revision": [
+        put("a", 0, 1, revision=2),
+        op(CAS, 2, 3, expect=("mod", 2), value="b", succeeded=True, revision=3),
+        op(CAS, 4, 5, expect=("mod", 2), value="c", succeeded=False, revision=3, seen="b", mod=3, version=2),
+    ],
     "created if absent": [op(CAS, 2, 3, expect=("mod", 0), value="b", succeeded=True)],
 }
 
@@ -82,23 +91,23 @@ BAD = {
     "a value that was never written": [put("a", 0, 1), get("z", 2, 3)],
     "failed and happened": [put("a", 0, 1, outcome=FAILED), get("a", 2, 3)],
     "it happened twice": [put("a", 0, 1), put("b", 2, 3), get("b", 4, 5), get("a", 6, 7)],
-    "unknown and happened twice": [lost_put("a", 0), get("a", 1, 2), put("b", 3, 4),
-                                   get("b", 5, 6), get("a", 7, 8)],
+    "unknown and happened twice": [lost_put("a", 0), get("a", 1, 2), put("b", 3, 4), get("b", 5, 6), get("a", 7, 8)],
     "it happened twice at once": [put("a", 0, 1), get("a", 2, 3, version=2)],
     "two winners": [put("a", 0, 1), cas("a", "b", 2, 8, True), cas("a", "c", 3, 9, True)],
     "a loser without reason": [put("a", 0, 1), cas("a", "b", 2, 3, False, seen="a")],
     "a winner without reason": [put("a", 0, 1), cas("z", "b", 2, 3, True)],
     "a delete that found nothing": [put("a", 0, 1), op(DELETE, 2, 3, deleted=0)],
     "a delete that did nothing": [put("a", 0, 1), op(DELETE, 2, 3, deleted=1), get("a", 4, 5)],
-    "two deletes of one key": [put("a", 0, 1), op(DELETE, 2, 8, deleted=1),
-                               op(DELETE, 3, 9, deleted=1)],
+    "two deletes of one key": [put("a", 0, 1), op(DELETE, 2, 8, deleted=1), op(DELETE, 3, 9, deleted=1)],
     "a revision that goes back": [put("a", 0, 1, revision=5), put("b", 2, 3, revision=4)],
     "another write's revision": [put("a", 0, 1, revision=2), get("a", 2, 3, mod=3, version=1)],
-    "readers disagree on the order": [put("a", 0, 9), put("b", 0, 9), get("a", 10, 11),
-                                      get("b", 12, 13)],
-    "a version that skips": [put("a", 0, 1, revision=2), lost_put("b", 2),
-                             put("c", 3, 4, revision=4),
-                             get("c", 5, 6, mod=4, version=4, revision=4)],
+    "readers disagree on the order": [put("a", 0, 9), put("b", 0, 9), get("a", 10, 11), get("b", 12, 13)],
+    "a version that skips": [
+        put("a", 0, 1, revision=2),
+        lost_put("b", 2),
+        put("c", 3, 4, revision=4),
+        get("c", 5, 6, mod=4, version=4, revision=4),
+    ],
 }
 
 
@@ -154,7 +163,9 @@ def test_the_smallest_failing_part_is_found():
     initial, least = minimize(ops)
     assert initial is ANYTHING
     assert [(one.kind, one.value or one.seen) for one in least] in (
-        [(PUT, "v30"), (GET, "v29")], [(GET, "v29"), (PUT, "v30"), (GET, "v29")])
+        [(PUT, "v30"), (GET, "v29")],
+        [(GET, "v29"), (PUT, "v30"), (GET, "v29")],
+    )
 
 
 def test_minimization_keeps_the_real_violation():
@@ -167,35 +178,65 @@ def test_minimization_keeps_the_real_violation():
 
 # ---- Revisions across several keys ----
 
+
 def test_revisions_of_a_correct_store():
-    assert violations([put("a", 0, 1, revision=2, key="x"), put("b", 2, 3, revision=3, key="y"),
-                       get("a", 4, 5, mod=2, version=1, revision=3, key="x"),
-                       op(LOCAL_GET, 6, 7, seen=None, mod=0, version=0, revision=2, key="y")]) == []
+    assert (
+        violations(
+            [
+                put("a", 0, 1, revision=2, key="x"),
+                put("b", 2, 3, revision=3, key="y"),
+                get("a", 4, 5, mod=2, version=1, revision=3, key="x"),
+                op(LOCAL_GET, 6, 7, seen=None, mod=0, version=0, revision=2, key="y"),
+            ]
+        )
+        == []
+    )
 
 
 def test_a_response_older_than_a_write_to_another_key_is_found():
     """Each key is linearizable by itself."""
-    ops = [put("a", 0, 1, revision=2, key="x"), put("b", 2, 3, revision=3, key="y"),
-           get("a", 4, 5, mod=2, version=1, revision=2, key="x")]
+    ops = [
+        put("a", 0, 1, revision=2, key="x"),
+        put("b", 2, 3, revision=3, key="y"),
+        get("a", 4, 5, mod=2, version=1, revision=2, key="x"),
+    ]
     assert all(is_linearizable(own) for own in History(ops).by_key().values())
     assert "after revision 3 had been returned" in violations(ops)[0]
     assert not check(ops).good
 
 
-@pytest.mark.parametrize("ops, what", [
-    ([put("a", 0, 9, revision=2, key="x"), put("b", 0, 9, revision=2, key="y")], "twice"),
-    ([put("a", 0, 1, revision=2), op(LOCAL_GET, 2, 3, seen=None, mod=0, version=0, revision=2)],
-     "at that revision it was a"),
-    ([put("a", 0, 1, revision=2), put("b", 2, 3, revision=3),
-      op(LOCAL_GET, 4, 5, seen="a", mod=2, version=1, revision=3)], "at that revision it was b"),
-    ([op(LOCAL_GET, 4, 5, seen="a", mod=2, version=1, revision=3)], "never written"),
-    ([put("a", 0, 1, outcome=FAILED),
-      op(LOCAL_GET, 4, 5, seen="a", mod=2, version=1, revision=3)], "of a write that failed"),
-    ([op(LOCAL_GET, 0, 1, seen="a", mod=2, version=1, revision=3), lost_put("a", 2)],
-     "before it was written"),
-    ([lost_put("a", 0), get("a", 1, 2, mod=2, version=1, revision=2),
-      op(LOCAL_GET, 4, 5, seen=None, mod=0, version=0, revision=2)], "at that revision it was a"),
-])
+@pytest.mark.parametrize(
+    "ops, what",
+    [
+        ([put("a", 0, 9, revision=2, key="x"), put("b", 0, 9, revision=2, key="y")], "twice"),
+        (
+            [put("a", 0, 1, revision=2), op(LOCAL_GET, 2, 3, seen=None, mod=0, version=0, revision=2)],
+            "at that revision it was a",
+        ),
+        (
+            [
+                put("a", 0, 1, revision=2),
+                put("b", 2, 3, revision=3),
+                op(LOCAL_GET, 4, 5, seen="a", mod=2, version=1, revision=3),
+            ],
+            "at that revision it was b",
+        ),
+        ([op(LOCAL_GET, 4, 5, seen="a", mod=2, version=1, revision=3)], "never written"),
+        (
+            [put("a", 0, 1, outcome=FAILED), op(LOCAL_GET, 4, 5, seen="a", mod=2, version=1, revision=3)],
+            "of a write that failed",
+        ),
+        ([op(LOCAL_GET, 0, 1, seen="a", mod=2, version=1, revision=3), lost_put("a", 2)], "before it was written"),
+        (
+            [
+                lost_put("a", 0),
+                get("a", 1, 2, mod=2, version=1, revision=2),
+                op(LOCAL_GET, 4, 5, seen=None, mod=0, version=0, revision=2),
+            ],
+            "at that revision it was a",
+        ),
+    ],
+)
 def test_revisions_of_a_faulty_store(ops, what):
     assert any(what in text for text in violations(ops)), violations(ops)
 

@@ -44,8 +44,7 @@ def test_stale_reads_are_found_without_revisions():
     for seed in SEEDS:
         ops, _ = generate(seed, clients=6, count=400, lost=0.01, revisions=False)
         assert check(ops).good
-        ops, key = generate(seed, clients=6, count=400, lost=0.01, fault="stale read",
-                            revisions=False)
+        ops, key = generate(seed, clients=6, count=400, lost=0.01, fault="stale read", revisions=False)
         failing = set(check(ops).failing)
         assert failing <= {key}
         found += len(failing)

@@ -7,18 +7,19 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.audit import cluster as audited
 from harness.cluster import WAIT_TIMEOUT_S
-from harness.erasure.cluster import erase  # noqa: F401
-from harness.erasure.cluster import put  # noqa: F401
-from harness.erasure.cluster import records  # noqa: F401
-from harness.erasure.cluster import start_with_subjects  # noqa: F401
-from harness.erasure.cluster import deployment as deployment
+from harness.erasure.cluster import (
+    deployment as deployment,
+    erase,
+    put,
+    records,
+    start_with_subjects,
+)
 from harness.library.client import PREFIX, connect
 
 LONGEST = 32768
 STEM = b"ward/".ljust(LONGEST, b"w")
 SUBJECT = b"person/" + b"p" * 2000 + b"/"
-KEYS = [STEM[:size - 1] + last for size in (465, 466, 900, 901, 5000, LONGEST)
-        for last in (b"a", b"w", b"z")]
+KEYS = [STEM[: size - 1] + last for size in (465, 466, 900, 901, 5000, LONGEST) for last in (b"a", b"w", b"z")]
 
 
 def watched(channel, key, end, count):
@@ -32,7 +33,7 @@ def watched(channel, key, end, count):
     return keys
 
 
-def test_long_keys_work_from_the_first_write_to_a_restore(deployment):  # noqa: F811
+def test_long_keys_work_from_the_first_write_to_a_restore(deployment):
     cluster, node = deployment.cluster, deployment.nodes[0]
     audited.configure(cluster.nodes, read_prefixes=["ward/"])
     start_with_subjects(cluster)
@@ -42,7 +43,8 @@ def test_long_keys_work_from_the_first_write_to_a_restore(deployment):  # noqa: 
         rpc_pb2_grpc.LeaseStub(channel).LeaseGrant(rpc_pb2.LeaseGrantRequest(ID=7, TTL=3600))
         for key, value in state.items():
             rpc_pb2_grpc.KVStub(channel).Put(
-                rpc_pb2.PutRequest(key=key, value=value, lease=7 if key.endswith(b"a") else 0))
+                rpc_pb2.PutRequest(key=key, value=value, lease=7 if key.endswith(b"a") else 0)
+            )
     put(node, SUBJECT + b"notes", b"erased")
     assert erase(cluster, SUBJECT.decode(), "--wait", str(WAIT_TIMEOUT_S))["records"] == 1
     with connect(cluster) as client:
@@ -54,8 +56,7 @@ def test_long_keys_work_from_the_first_write_to_a_restore(deployment):  # noqa: 
     assert cluster.strongroom("get", STEM.decode()).stdout.strip() == state[STEM].decode()
     for key, operations in (STEM, ["put", "range"]), (KEYS[-1], ["put"]):
         entries = audited.search(cluster, "--key", key.decode())
-        assert [entry["operation"] for entry in entries
-                if entry["keys"][0].get("key") == key.decode()] == operations
+        assert [entry["operation"] for entry in entries if entry["keys"][0].get("key") == key.decode()] == operations
 
     deployment.wait_backed_up()
     with node.channel() as channel:

@@ -5,17 +5,19 @@ import os
 import shutil
 
 from harness import messages
-from harness.erasure.cluster import put  # noqa: F401
-from harness.erasure.cluster import records  # noqa: F401
-from harness.erasure.cluster import rejection  # noqa: F401
-from harness.erasure.cluster import start_with_subjects  # noqa: F401
-from harness.erasure.cluster import deployment as deployment
+from harness.erasure.cluster import (
+    deployment as deployment,
+    put,
+    records,
+    rejection,
+    start_with_subjects,
+)
 from harness.faults.near_limits import LIMITS
 
 CEILING = LIMITS["REQUEST_BYTES_CEILING"]
 
 
-def test_the_largest_request_is_replicated_and_restored(deployment):  # noqa: F811
+def test_the_largest_request_is_replicated_and_restored(deployment):
     cluster, key = deployment.cluster, b"person/1/scan"
     cluster.client["max_request_bytes"] = CEILING
     start_with_subjects(cluster)

@@ -21,8 +21,9 @@ def put_until_done(cluster, key, value, number):
             if node.is_running():
                 with node.channel() as channel:
                     try:
-                        return rpc_pb2_grpc.KVStub(channel).Put(request, timeout=ATTEMPT_TIMEOUT_S,
-                                                                metadata=with_id(number))
+                        return rpc_pb2_grpc.KVStub(channel).Put(
+                            request, timeout=ATTEMPT_TIMEOUT_S, metadata=with_id(number)
+                        )
                     except grpc.RpcError:
                         pass
         return None
@@ -62,8 +63,9 @@ def test_a_retried_request_takes_effect_once(cluster):
     for node in cluster.nodes:
         for key, value in ((b"once", b"3"), (b"another", b"2")):
             with node.channel() as channel, pytest.raises(grpc.RpcError, match="already used") as failed:
-                rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=key, value=value, prev_kv=True),
-                                                 timeout=WAIT_TIMEOUT_S, metadata=with_id(2))
+                rpc_pb2_grpc.KVStub(channel).Put(
+                    rpc_pb2.PutRequest(key=key, value=value, prev_kv=True), timeout=WAIT_TIMEOUT_S, metadata=with_id(2)
+                )
             assert failed.value.code() == grpc.StatusCode.INVALID_ARGUMENT
     assert revision_and_version(cluster, b"once") == (other.header.revision, 2)
 
@@ -82,23 +84,30 @@ def test_retries_across_a_dying_leader_count_once(cluster):
 def test_a_malformed_id_is_rejected(shared):
     with shared.nodes[0].channel() as channel:
         with pytest.raises(grpc.RpcError) as failed:
-            rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"k"), timeout=WAIT_TIMEOUT_S,
-                                             metadata=[("strongroom-request-id", "xyz")])
+            rpc_pb2_grpc.KVStub(channel).Put(
+                rpc_pb2.PutRequest(key=b"k"), timeout=WAIT_TIMEOUT_S, metadata=[("strongroom-request-id", "xyz")]
+            )
     assert failed.value.code() == grpc.StatusCode.INVALID_ARGUMENT
     assert "must be 32 hexadecimal digits" in failed.value.details()
 
 
 # ---- Long ranges ----
 
+
 def test_long_ranges_are_returned_completely(shared):
     count = 5000
     with shared.nodes[0].channel() as channel:
         kv = rpc_pb2_grpc.KVStub(channel)
         for start in range(0, count, 100):
-            kv.Txn(rpc_pb2.TxnRequest(success=[
-                rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"long/%05d" % i,
-                                                                 value=b"v" * 1000))
-                for i in range(start, start + 100)]), timeout=WAIT_TIMEOUT_S)
+            kv.Txn(
+                rpc_pb2.TxnRequest(
+                    success=[
+                        rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"long/%05d" % i, value=b"v" * 1000))
+                        for i in range(start, start + 100)
+                    ]
+                ),
+                timeout=WAIT_TIMEOUT_S,
+            )
     for node in shared.nodes:
         with node.channel() as channel:
             kv = rpc_pb2_grpc.KVStub(channel)
@@ -106,14 +115,18 @@ def test_long_ranges_are_returned_completely(shared):
             response = kv.Range(everything, timeout=WAIT_TIMEOUT_S)
             assert [pair.key for pair in response.kvs] == [b"long/%05d" % i for i in range(count)]
             assert response.count == count and not response.more
-            page = kv.Range(rpc_pb2.RangeRequest(key=b"long/", range_end=b"long0", limit=10,
-                                                 sort_order="DESCEND", sort_target="MOD"))
+            page = kv.Range(
+                rpc_pb2.RangeRequest(
+                    key=b"long/", range_end=b"long0", limit=10, sort_order="DESCEND", sort_target="MOD"
+                )
+            )
             assert page.count == count and page.more and len(page.kvs) == 10
             assert page.kvs[0].mod_revision >= page.kvs[9].mod_revision
     assert shared.etcdctl("del", "long/", "--prefix").stdout == f"{count}\n"
 
 
 # ---- A full disk ----
+
 
 @pytest.fixture
 def full(tmp_path):
@@ -130,11 +143,12 @@ def test_a_full_disk_rejects_only_puts(full):
     def rejected():
         failed = full.etcdctl("put", "k", "v", check=False)
         return failed.returncode != 0 and "database space exceeded" in failed.stderr
+
     wait_for(rejected, "a put to be rejected")
 
     def all_have_alarms():
-        return full.etcdctl("alarm", "list", nodes=full.nodes[:1]).stdout.count(
-            "alarm:NOSPACE") == 3
+        return full.etcdctl("alarm", "list", nodes=full.nodes[:1]).stdout.count("alarm:NOSPACE") == 3
+
     wait_for(all_have_alarms, "the alarms")
     assert "alarm:NOSPACE" in full.etcdctl("endpoint", "status", "-w", "fields").stdout
     assert full.etcdctl("get", "k").returncode == 0

@@ -26,8 +26,14 @@ from harness.settings import configure, reload
 
 STAGES = ("queue", "share", "replication", "sync", "apply", "read")
 FAULT_S = 0.4
-SETTINGS = {"log.slow_call_threshold": "200ms", "auth.required": True, "cluster.administrators": ["root", "officer"],
-            "audit.enabled": True, "audit.read_prefixes": ["app/audited"], "raft.election_timeout": "2s"}
+SETTINGS = {
+    "log.slow_call_threshold": "200ms",
+    "auth.required": True,
+    "cluster.administrators": ["root", "officer"],
+    "audit.enabled": True,
+    "audit.read_prefixes": ["app/audited"],
+    "raft.election_timeout": "2s",
+}
 PUT = "Put", messages.PutRequest(key=b"app/planted", value=b"planted")
 GET = "Range", messages.RangeRequest(key=b"app/planted")
 AUDITED_GET = "Range", messages.RangeRequest(key=b"app/audited/planted")
@@ -50,8 +56,12 @@ def three(tmp_path_factory):
     with contextlib.closing(cluster.links), contextlib.closing(cluster), contextlib.ExitStack() as stack:
         cluster.start()
         for name in "app", "jobs":
-            for words in (f"user add {name} --no-password", f"role add {name}", f"user grant-role {name} {name}",
-                          f"role grant-permission {name} readwrite {name}/ --prefix"):
+            for words in (
+                f"user add {name} --no-password",
+                f"role add {name}",
+                f"user grant-role {name} {name}",
+                f"role grant-permission {name} readwrite {name}/ --prefix",
+            ):
                 run_confirmed(cluster, *words.split())
         for node in cluster.nodes:
             node.channels = {name: stack.enter_context(node.channel(client=name)) for name in ("app", "jobs")}
@@ -84,8 +94,15 @@ class Call:
     def __init__(self, node, method, request, user="app", timeout=WAIT_TIMEOUT_S):
         self.node, self.traceparent = node, new_traceparent()
         self.expected = {"method": f"/etcdserverpb.KV/{method}", "user": user}
-        self.future = node.channels[user].unary_unary(self.expected["method"]).future(
-            request.SerializeToString(), timeout, metadata=[("traceparent", self.traceparent), ("on-behalf-of", "planted")])
+        self.future = (
+            node.channels[user]
+            .unary_unary(self.expected["method"])
+            .future(
+                request.SerializeToString(),
+                timeout,
+                metadata=[("traceparent", self.traceparent), ("on-behalf-of", "planted")],
+            )
+        )
         self.size = request.ByteSize()
 
     def succeeds(self):
@@ -99,8 +116,15 @@ class Call:
             assert self.expected.items() <= line.items()
             assert sum(int(line[f"{each}_ms"]) for each in STAGES) == int(line["total_ms"])
             if line["status"] == "OK" and statuses == ("OK",):
-                assert (int(line["request_bytes"]), int(line["response_bytes"])) == (self.size, len(self.future.result()))
-            return line["status"] in statuses and line["slowest"] == stage and 2 * int(line[f"{stage}_ms"]) > int(line["total_ms"])
+                assert (int(line["request_bytes"]), int(line["response_bytes"])) == (
+                    self.size,
+                    len(self.future.result()),
+                )
+            return (
+                line["status"] in statuses
+                and line["slowest"] == stage
+                and 2 * int(line[f"{stage}_ms"]) > int(line["total_ms"])
+            )
         return False
 
 
@@ -122,6 +146,7 @@ def others(node):
 def check_stage(cluster, role, fault, requests, stage, user="app"):
     """Makes calls to a node with this role during fault(node). The first request is also sent twice more, and then
     times out and is canceled while the fault lasts."""
+
     def experiment(hold_s):
         node = cluster.wait_leader() if role == "leader" else cluster.followers()[0]
         if not Call(node, *requests[0], user).succeeds():
@@ -134,11 +159,17 @@ def check_stage(cluster, role, fault, requests, stage, user="app"):
             canceled.future.cancel()
             time.sleep(0.25 * hold_s)
         # The client also resets the stream at its deadline, and may be first.
-        return (all(call.was_slow_in(stage) for call in calls) and canceled.was_slow_in(stage, ("Canceled",)) and
-                expired.was_slow_in(stage, ("DeadlineExceeded", "Canceled")) and node)
+        return (
+            all(call.was_slow_in(stage) for call in calls)
+            and canceled.was_slow_in(stage, ("Canceled",))
+            and expired.was_slow_in(stage, ("DeadlineExceeded", "Canceled"))
+            and node
+        )
 
     for attempt in range(20):
-        if node := experiment(FAULT_S * (1 + attempt % 5)):  # on a slow machine, only a longer fault outlasts the other stages
+        if node := experiment(
+            FAULT_S * (1 + attempt % 5)
+        ):  # on a slow machine, only a longer fault outlasts the other stages
             assert metric(node, f'slow_calls_total{{stage="{stage}"}}') >= len(requests) + 2
             return
     pytest.fail(f"the log never named the stage {stage}")
@@ -156,6 +187,7 @@ def test_a_slow_disk_of_a_follower_is_sync(three):
         with syncs_held([node]):
             Call(others(node)[0], *PUT).succeeds()  # a linearizable read must wait for this write
             yield
+
     check_stage(three, "follower", fault, [PUT, AUDITED_GET, GET], "sync")
 
 
@@ -182,6 +214,7 @@ def test_a_streamed_range_is_logged(three):
 
 def test_an_exhausted_share_is_share(three):
     """Three unfinished deletions of ranges use up concurrent_writes. The reads need nothing else from the cluster."""
+
     @contextlib.contextmanager
     def fault(node):
         with three.links.held():
@@ -191,7 +224,10 @@ def test_an_exhausted_share_is_share(three):
             for deletion in deletions:  # they keep their share, but are too short to use up lines
                 deletion.future.cancel()
             yield
-    check_stage(three, "leader", fault, [("Range", messages.RangeRequest(key=b"jobs/k", serializable=True))], "share", "jobs")
+
+    check_stage(
+        three, "leader", fault, [("Range", messages.RangeRequest(key=b"jobs/k", serializable=True))], "share", "jobs"
+    )
 
 
 def put_many(node, prefix, user):
@@ -207,6 +243,7 @@ def test_a_slow_database_is_apply(three):
             for _ in range(3):  # both memtables are then full
                 put_many(others(node)[0], "fill", "jobs")
             yield
+
     check_stage(three, "follower", fault, [GET, AUDITED_GET, PUT], "apply")
 
 
@@ -219,11 +256,15 @@ def test_a_large_range_is_read_and_the_threshold_is_reloaded(three):
     def is_logged_from_json():
         traceparent = new_traceparent()
         with three.links.held():
-            Web(node).send("POST", "kv/range", '{"key": "YXBwL2s="}', {"traceparent": traceparent, "Grpc-Timeout": "50m"})
+            Web(node).send(
+                "POST", "kv/range", '{"key": "YXBwL2s="}', {"traceparent": traceparent, "Grpc-Timeout": "50m"}
+            )
         return [line["method"] for line in await_lines_of(node, traceparent)] == ["/etcdserverpb.KV/Range"]
 
     try:
-        assert reload(node, {**SETTINGS, "log.slow_call_threshold": "1ms"}, client="root")["changed"] == ["log.slow_call_threshold"]
+        assert reload(node, {**SETTINGS, "log.slow_call_threshold": "1ms"}, client="root")["changed"] == [
+            "log.slow_call_threshold"
+        ]
         wait_for(lambda: Call(node, *large).was_slow_in("read"), "a slow read")
         wait_for(is_logged_from_json, "the traceparent of an HTTP header")
         reload(node, {**SETTINGS, "log.slow_call_threshold": "0"}, client="root")
@@ -246,8 +287,9 @@ def test_calls_that_wait_by_design_are_not_logged(three):
         first, second = lock.future(request, **options), lock.future(request, **options)
         codes = [call.code().name for call in (first, second, stream)]
         Call(node, *GET).succeeds()  # the node has now seen their end
-        return (sorted(codes) == ["DEADLINE_EXCEEDED", "DEADLINE_EXCEEDED", "OK"] and
-                not any(line["method"].endswith(("/Lock", "/Watch")) for line in lines_of(node, traceparent)))
+        return sorted(codes) == ["DEADLINE_EXCEEDED", "DEADLINE_EXCEEDED", "OK"] and not any(
+            line["method"].endswith(("/Lock", "/Watch")) for line in lines_of(node, traceparent)
+        )
 
     wait_for(waits_without_a_line, "a lock and a watch that are not logged")
 
@@ -267,7 +309,10 @@ def test_status_shows_the_busiest_identities_to_administrators(three):
         times = [each["apply_us_per_second"] + each["loop_us_per_second"] for each in busiest]
         assert times == sorted(times, reverse=True)
         # Its rank depends on the earlier tests, and on whose call was running when the machine stalled.
-        return any(each["name"] == "jobs" and each["calls_per_minute"] > 30 and each["loop_us_per_second"] > 0 for each in busiest)
+        return any(
+            each["name"] == "jobs" and each["calls_per_minute"] > 30 and each["loop_us_per_second"] > 0
+            for each in busiest
+        )
 
     wait_for(lambda: put_many(other, "fill", "jobs"), "a write")
     wait_for(is_listed, "the calls of jobs")

@@ -24,20 +24,25 @@ SHORT_TTL = 5  # seconds; it must outlast a delayed put or renewal
 
 def grant(node, ttl, lease=0):
     with node.channel() as channel:
-        return rpc_pb2_grpc.LeaseStub(channel).LeaseGrant(
-            rpc_pb2.LeaseGrantRequest(TTL=ttl, ID=lease), timeout=WAIT_TIMEOUT_S).ID
+        return (
+            rpc_pb2_grpc.LeaseStub(channel)
+            .LeaseGrant(rpc_pb2.LeaseGrantRequest(TTL=ttl, ID=lease), timeout=WAIT_TIMEOUT_S)
+            .ID
+        )
 
 
 def put(node, key, lease):
     with node.channel() as channel:
         rpc_pb2_grpc.KVStub(channel).Put(
-            rpc_pb2.PutRequest(key=key.encode(), value=b"1", lease=lease), timeout=WAIT_TIMEOUT_S)
+            rpc_pb2.PutRequest(key=key.encode(), value=b"1", lease=lease), timeout=WAIT_TIMEOUT_S
+        )
 
 
 def time_to_live(node, lease, keys=False):
     with node.channel() as channel:
         return rpc_pb2_grpc.LeaseStub(channel).LeaseTimeToLive(
-            rpc_pb2.LeaseTimeToLiveRequest(ID=lease, keys=keys), timeout=WAIT_TIMEOUT_S)
+            rpc_pb2.LeaseTimeToLiveRequest(ID=lease, keys=keys), timeout=WAIT_TIMEOUT_S
+        )
 
 
 class Renewals:
@@ -65,8 +70,9 @@ class Renewals:
     def renew_at(self, node):
         requests = queue.Queue()
         with node.channel() as channel:
-            responses = rpc_pb2_grpc.LeaseStub(channel).LeaseKeepAlive(iter(requests.get, None),
-                                                                       timeout=ATTEMPT_TIMEOUT_S)
+            responses = rpc_pb2_grpc.LeaseStub(channel).LeaseKeepAlive(
+                iter(requests.get, None), timeout=ATTEMPT_TIMEOUT_S
+            )
             while not self.stopping.wait(0.2):
                 sent_at = time.monotonic()
                 requests.put(rpc_pb2.LeaseKeepAliveRequest(ID=self.lease))
@@ -89,6 +95,7 @@ class Renewals:
 
 # ---- Unmodified clients ----
 
+
 def test_etcdctl(shared):
     granted = shared.etcdctl("lease", "grant", "60").stdout
     lease = re.fullmatch(r"lease (\w+) granted with TTL\(60s\)\n", granted).group(1)
@@ -97,8 +104,11 @@ def test_etcdctl(shared):
     shared.etcdctl("put", "lease/c", "1", f"--lease={lease}")
     for node in shared.nodes:
         result = shared.etcdctl("lease", "timetolive", lease, "--keys", nodes=[node]).stdout
-        match = re.fullmatch(r"lease \w+ granted with TTL\(60s\), remaining\((\d+)s\), "
-                             r"attached keys\(\[lease/b lease/c\]\)\n", result)
+        match = re.fullmatch(
+            r"lease \w+ granted with TTL\(60s\), remaining\((\d+)s\), "
+            r"attached keys\(\[lease/b lease/c\]\)\n",
+            result,
+        )
         assert match and 50 <= int(match.group(1)) <= 60, result
         assert lease in shared.etcdctl("lease", "list", nodes=[node]).stdout
         result = shared.etcdctl("lease", "keep-alive", "--once", lease, nodes=[node]).stdout
@@ -116,19 +126,20 @@ def test_etcdctl(shared):
 def test_etcdctl_lock_and_elect(shared):
     """A waiter acquires the lock when its holder dies."""
     assert shared.etcdctl("lock", "lock/a", "echo", "held").stdout == "held\n"
-    holder = subprocess.Popen(shared.etcdctl_command("lock", "lock/a"), stdout=subprocess.PIPE,
-                              text=True)
+    holder = subprocess.Popen(shared.etcdctl_command("lock", "lock/a"), stdout=subprocess.PIPE, text=True)
     assert holder.stdout.readline().startswith("lock/a/")
-    waiter = subprocess.Popen(shared.etcdctl_command("lock", "lock/a", "echo", "mine"),
-                              stdout=subprocess.PIPE, text=True)
-    wait_for(lambda: len(shared.etcdctl("get", "lock/a", "--prefix", "--keys-only").stdout.split())
-             == 2, "the second to queue")
+    waiter = subprocess.Popen(
+        shared.etcdctl_command("lock", "lock/a", "echo", "mine"), stdout=subprocess.PIPE, text=True
+    )
+    wait_for(
+        lambda: len(shared.etcdctl("get", "lock/a", "--prefix", "--keys-only").stdout.split()) == 2,
+        "the second to queue",
+    )
     assert waiter.poll() is None
     holder.kill()  # its lease expires
     holder.wait()
     assert waiter.communicate(timeout=WAIT_TIMEOUT_S)[0] == "mine\n"
-    leader = subprocess.Popen(shared.etcdctl_command("elect", "election", "first"),
-                              stdout=subprocess.PIPE, text=True)
+    leader = subprocess.Popen(shared.etcdctl_command("elect", "election", "first"), stdout=subprocess.PIPE, text=True)
     assert leader.stdout.readline().startswith("election/")
     assert leader.stdout.readline() == "first\n"
     leader.send_signal(signal.SIGINT)
@@ -139,8 +150,11 @@ def test_a_leader_with_a_large_value_can_be_read(shared):
     value = os.urandom(1_200_000)
     lease = grant(shared.nodes[0], 60)
     with shared.nodes[0].channel() as channel:
+
         def call(method, request):
-            return channel.unary_unary(f"/v3electionpb.Election/{method}")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
+            return channel.unary_unary(f"/v3electionpb.Election/{method}")(
+                request.SerializeToString(), timeout=WAIT_TIMEOUT_S
+            )
 
         leader = m.CampaignResponse.FromString(call("Campaign", m.CampaignRequest(name=b"large", lease=lease))).leader
         call("Proclaim", m.ProclaimRequest(leader=leader, value=value))
@@ -148,9 +162,14 @@ def test_a_leader_with_a_large_value_can_be_read(shared):
 
 
 def test_python_etcd3(shared):
-    client = etcd3.client(host="127.0.0.1", port=shared.nodes[1].client_port,
-                          ca_cert=shared.pki.path("ca.crt"), cert_cert=shared.pki.path("app.crt"),
-                          cert_key=shared.pki.path("app.key"), timeout=WAIT_TIMEOUT_S)
+    client = etcd3.client(
+        host="127.0.0.1",
+        port=shared.nodes[1].client_port,
+        ca_cert=shared.pki.path("ca.crt"),
+        cert_cert=shared.pki.path("app.crt"),
+        cert_key=shared.pki.path("app.key"),
+        timeout=WAIT_TIMEOUT_S,
+    )
     lease = client.lease(30)
     client.put("py/lease", "1", lease=lease)
     assert lease.granted_ttl == 30 and 20 <= lease.remaining_ttl <= 30
@@ -162,6 +181,7 @@ def test_python_etcd3(shared):
 
 
 # ---- Expiry ----
+
 
 def test_an_expired_lease_deletes_its_keys(shared):
     revision = shared.revision()  # read first, because a lease may expire before the last put
@@ -197,7 +217,7 @@ def assert_alive_for(cluster, key, renewals, seconds):
         began_at = time.monotonic()
         try:
             value = cluster.get(key, timeout=ATTEMPT_TIMEOUT_S)
-        except Exception:  # noqa: BLE001 - no leader for a moment
+        except Exception:
             continue
         assert value == "1" or began_at >= renewals.alive_until, "the lease expired early"
         assert renewals.gone_at is None
@@ -250,6 +270,7 @@ def test_leases_survive_a_restart_of_all_nodes(cluster):
 
 # ---- Many leases ----
 
+
 @pytest.fixture
 def default_cluster(tmp_path):
     """A cluster with default settings; the fixture "cluster" has tiny buffers."""
@@ -281,14 +302,17 @@ def test_many_leases(default_cluster, record_property):
                 call.result()
 
         began_at = time.monotonic()
-        in_flight(leases.LeaseGrant.future(rpc_pb2.LeaseGrantRequest(TTL=600, ID=i), timeout=WAIT_TIMEOUT_S)
-                  for i in range(1, count + 1))
+        in_flight(
+            leases.LeaseGrant.future(rpc_pb2.LeaseGrantRequest(TTL=600, ID=i), timeout=WAIT_TIMEOUT_S)
+            for i in range(1, count + 1)
+        )
         granted_s = time.monotonic() - began_at
-        in_flight(puts.Put.future(rpc_pb2.PutRequest(key=b"many/%d" % i, lease=i), timeout=WAIT_TIMEOUT_S)
-                  for i in range(1, count + 1))
+        in_flight(
+            puts.Put.future(rpc_pb2.PutRequest(key=b"many/%d" % i, lease=i), timeout=WAIT_TIMEOUT_S)
+            for i in range(1, count + 1)
+        )
         began_at = time.monotonic()
-        responses = leases.LeaseKeepAlive(
-            rpc_pb2.LeaseKeepAliveRequest(ID=i) for i in range(1, count + 1))
+        responses = leases.LeaseKeepAlive(rpc_pb2.LeaseKeepAliveRequest(ID=i) for i in range(1, count + 1))
         assert [response.TTL for response in responses] == [600] * count
         renewed_s = time.monotonic() - began_at
     cluster.wait_leader().kill()
@@ -297,9 +321,13 @@ def test_many_leases(default_cluster, record_property):
     began_at = time.monotonic()
     with follower.channel() as channel:
         stub = rpc_pb2_grpc.LeaseStub(channel)
-        in_flight(stub.LeaseRevoke.future(rpc_pb2.LeaseRevokeRequest(ID=i), timeout=WAIT_TIMEOUT_S)
-                  for i in range(1, count + 1))
+        in_flight(
+            stub.LeaseRevoke.future(rpc_pb2.LeaseRevokeRequest(ID=i), timeout=WAIT_TIMEOUT_S)
+            for i in range(1, count + 1)
+        )
     revoked_s = time.monotonic() - began_at
     assert cluster.etcdctl("get", "many/", "--prefix", "--keys-only", "--limit=1").stdout == ""
-    record_property("figures", f"{count / granted_s:.0f} grants/s, {count / renewed_s:.0f} "
-                               f"renewals/s, {count / revoked_s:.0f} revokes/s")
+    record_property(
+        "figures",
+        f"{count / granted_s:.0f} grants/s, {count / renewed_s:.0f} renewals/s, {count / revoked_s:.0f} revokes/s",
+    )

@@ -40,8 +40,9 @@ class Application:
         self.node = node
         self.kv = rpc_pb2_grpc.KVStub(channel)
         self.auth = rpc_pb2_grpc.AuthStub(channel)
-        self.watch = channel.unary_stream("/etcdserverpb.Watch/Watch", rpc_pb2.WatchRequest.SerializeToString,
-                                          rpc_pb2.WatchResponse.FromString)
+        self.watch = channel.unary_stream(
+            "/etcdserverpb.Watch/Watch", rpc_pb2.WatchRequest.SerializeToString, rpc_pb2.WatchResponse.FromString
+        )
         self.password = "First-password-1"
         self.token = "none"
         self.is_stopping = False
@@ -54,7 +55,9 @@ class Application:
         return {"metadata": [("token", self.token)], "timeout": 10}
 
     def log_in(self):
-        self.token = self.auth.Authenticate(rpc_pb2.AuthenticateRequest(name="care", password=self.password), timeout=WAIT_TIMEOUT_S).token
+        self.token = self.auth.Authenticate(
+            rpc_pb2.AuthenticateRequest(name="care", password=self.password), timeout=WAIT_TIMEOUT_S
+        ).token
 
     def run(self, step):
         needs_login = False
@@ -73,7 +76,9 @@ class Application:
     def update_objects(self):
         keys = [b"/registry/pods/%d" % number for number in random.sample(range(200), 8)]
         values = [os.urandom(random.choice((2 << 10, 16 << 10, 180 << 10))) for _ in keys]
-        puts = [rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=key, value=value)) for key, value in zip(keys, values)]
+        puts = [
+            rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=key, value=value)) for key, value in zip(keys, values)
+        ]
         revision = self.kv.Txn(rpc_pb2.TxnRequest(success=puts), **self.options()).header.revision
         self.objects.update({key: (revision, value) for key, value in zip(keys, values)})
         self.written_bytes += sum(map(len, values))
@@ -119,8 +124,12 @@ class Application:
 def node(tmp_path):
     if disk.missing():
         pytest.skip(disk.missing())
-    cluster = Cluster(tmp_path, 1, storage={"disk_reserve_bytes": 256 * MIB, "history_retention": "1s"},
-                      auth={"token_idle_timeout": "5s", "token_max_age": "5s"})
+    cluster = Cluster(
+        tmp_path,
+        1,
+        storage={"disk_reserve_bytes": 256 * MIB, "history_retention": "1s"},
+        auth={"token_idle_timeout": "5s", "token_max_age": "5s"},
+    )
     cluster.top_level["memory_limit_bytes"] = 256 * MIB
     only = cluster.nodes[0]
     small_disk = Disk(only.dir / "disk", DISK_BYTES)
@@ -140,10 +149,19 @@ def set_password(cluster, command, password):
 
 def enable_authentication(cluster, password):
     set_password(cluster, "add", password)
-    for line in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
-                 "user grant-role app root", "role add care", "role grant-permission care readwrite / --prefix",
-                 "role grant-permission care read person/ --prefix", "user grant-role care care",
-                 "role add root", "role grant-permission root readwrite person/ --prefix", "auth enable"):
+    for line in (
+        "user add root --no-password",
+        "user grant-role root root",
+        "user add app --no-password",
+        "user grant-role app root",
+        "role add care",
+        "role grant-permission care readwrite / --prefix",
+        "role grant-permission care read person/ --prefix",
+        "user grant-role care care",
+        "role add root",
+        "role grant-permission root readwrite person/ --prefix",
+        "auth enable",
+    ):
         cluster.strongroom(*line.split())
 
 
@@ -156,7 +174,9 @@ def test_no_operator_is_needed_and_no_client_is_stuck(node):
 
     def change_password():
         set_password(node.cluster, "passwd", "Second-password-2")
-        wait_for(lambda: application.errors[WRONG_PASSWORD] > 20, "more attempts with the old password than a lockout needs")
+        wait_for(
+            lambda: application.errors[WRONG_PASSWORD] > 20, "more attempts with the old password than a lockout needs"
+        )
         application.password = "Second-password-2"
 
     def wait_for_progress(written_bytes):
@@ -174,7 +194,12 @@ def test_no_operator_is_needed_and_no_client_is_stuck(node):
     with node.channel() as channel, concurrent.futures.ThreadPoolExecutor(4) as pool:
         application = Application(node, channel)
         enable_authentication(node.cluster, application.password)
-        steps = (application.update_objects, application.list_and_watch, application.read_audited_record, application.take_lock)
+        steps = (
+            application.update_objects,
+            application.list_and_watch,
+            application.read_audited_record,
+            application.take_lock,
+        )
         clients = [pool.submit(application.run, step) for step in steps]
         events = (lambda: restart(node.kill), change_password, lambda: restart(node.stop))
         try:

@@ -11,8 +11,9 @@ import pytest
 from harness.alerts import ALERT_RULES, RULES, promtool, rule_name
 from harness.cluster import ROOT
 
-pytestmark = pytest.mark.skipif(shutil.which("promtool") is None,
-                                reason="no promtool: deploy/dependencies --part cluster installs it")
+pytestmark = pytest.mark.skipif(
+    shutil.which("promtool") is None, reason="no promtool: deploy/dependencies --part cluster installs it"
+)
 
 
 def test_the_rules_are_valid():
@@ -28,7 +29,13 @@ CASES = {
     "NoLeader": (2, "has_leader", "0", "1", {}),
     "NotScraped:cluster": (90, "up", "1 0", "1", {"node_info": "1 stale _"}),
     "MemberDown:unreachable": (3, "member_up", "0", "1 1 0", {}),
-    "MemberDown:missing": (31, "cluster_zone_failure_tolerance", "1", "0", {"cluster_zones_survivable": "0", "member_up": "1"}),
+    "MemberDown:missing": (
+        31,
+        "cluster_zone_failure_tolerance",
+        "1",
+        "0",
+        {"cluster_zones_survivable": "0", "member_up": "1"},
+    ),
     "NotScraped:member": (6, "up", "0", "1", {"member_up": "1"}),
     "MemberLagging:member": (3, "member_caught_up", "0", "1", {"member_up": "1", "member_lag_entries": "900"}),
     "MemberLagging:standbys": (3, 'standby_lag_seconds,member="s1"', "31", "29", {}),
@@ -76,17 +83,38 @@ CASES = {
     "KeyOverdue": (1500, "key_overdue", "1", "1 1 0", {}),
     "ScrubOverdue": (2940, "scrub_completed_timestamp_seconds", "-500000", "0", {}),
     # Evaluated at 60 s. The first and third have a lifetime of a day, the second of a year.
-    "CertificateExpiring:due": (1, "certificate_expiration_timestamp_seconds", "21000", "22000", {"certificate_lifetime_seconds": "86400"}),
-    "CertificateExpiring:imminent": (1, "certificate_expiration_timestamp_seconds", "604000", "606000",
-                           {"certificate_lifetime_seconds": "31536000"}),
-    "CertificateExpiring:crl": (1, 'certificate_expiration_timestamp_seconds,certificate="crl"', "21000", "22000",
-                           {'certificate_lifetime_seconds,certificate="crl"': "86400"}),
+    "CertificateExpiring:due": (
+        1,
+        "certificate_expiration_timestamp_seconds",
+        "21000",
+        "22000",
+        {"certificate_lifetime_seconds": "86400"},
+    ),
+    "CertificateExpiring:imminent": (
+        1,
+        "certificate_expiration_timestamp_seconds",
+        "604000",
+        "606000",
+        {"certificate_lifetime_seconds": "31536000"},
+    ),
+    "CertificateExpiring:crl": (
+        1,
+        'certificate_expiration_timestamp_seconds,certificate="crl"',
+        "21000",
+        "22000",
+        {'certificate_lifetime_seconds,certificate="crl"': "86400"},
+    ),
     "RestartUnsafe:certificate": (11, "certificate_check_failed", "1", "1 0", {}),
     "Sealed": (1, "sealed", "1", "0", {}),
     "RestartUnsafe:reload": (1, "reload_rejected", "1", "0", {}),
     "AttackSuspected:connections": (11, "client_handshakes_failed_total", "0+6000", "0+60", {}),
-    "DiskSlow:syncs": (6, 'raft_log_fsync_duration_seconds_bucket,le="0.1"', "0+90", "0+100",
-                  {f'raft_log_fsync_duration_seconds_bucket,le="{le}"': "0+100" for le in ("1", "+Inf")}),
+    "DiskSlow:syncs": (
+        6,
+        'raft_log_fsync_duration_seconds_bucket,le="0.1"',
+        "0+90",
+        "0+100",
+        {f'raft_log_fsync_duration_seconds_bucket,le="{le}"': "0+100" for le in ("1", "+Inf")},
+    ),
     "SpaceLow:full": (2, "has_space", "0", "1", {}),
     "SpaceLow:disk": (16, "disk_free_bytes", "14", "16", {"disk_size_bytes": "100"}),
     "SpaceLow:database": (6, "db_in_use_bytes", "81", "79", {"db_limit_bytes": "100"}),
@@ -116,14 +144,26 @@ def test_each_alert_fires_only_for_the_affected_cluster(tmp_path):
     for alert, condition in ALERT_RULES:
         minutes, metric, bad, good, others = CASES[rule_name(alert, condition)]
         step = "1m" if minutes < 100 else "1h"
-        tests[step].append({
-            "interval": step,
-            "input_series": [*series_of("bad", {**others, metric: bad}), *series_of("good", {**others, metric: good})],
-            "promql_expr_test": [{
-                "expr": f'count by (cluster_id) (ALERTS{{alertstate="firing", alertname="{alert}", condition="{condition}"}})',
-                "eval_time": f"{minutes}m", "exp_samples": [{"labels": '{cluster_id="bad"}', "value": 1}]}]})
+        tests[step].append(
+            {
+                "interval": step,
+                "input_series": [
+                    *series_of("bad", {**others, metric: bad}),
+                    *series_of("good", {**others, metric: good}),
+                ],
+                "promql_expr_test": [
+                    {
+                        "expr": f'count by (cluster_id) (ALERTS{{alertstate="firing", alertname="{alert}", condition="{condition}"}})',
+                        "eval_time": f"{minutes}m",
+                        "exp_samples": [{"labels": '{cluster_id="bad"}', "value": 1}],
+                    }
+                ],
+            }
+        )
     for step, some in tests.items():
-        (tmp_path / step).write_text(json.dumps({"rule_files": [str(RULES)], "evaluation_interval": step, "tests": some}))
+        (tmp_path / step).write_text(
+            json.dumps({"rule_files": [str(RULES)], "evaluation_interval": step, "tests": some})
+        )
         promtool("test", "rules", tmp_path / step)
 
 
@@ -134,4 +174,5 @@ def test_each_alert_has_its_runbook():
     assert len(sections) <= 31, "add a condition to the alert that has the same remedy"
     assert all(f"- `{condition}`: " in sections[alert] for alert, condition in ALERT_RULES if condition)
     assert re.findall(r'runbook_url: "(.*)"', RULES.read_text()) == [
-        f"{runbooks}#{alert.lower()}" for alert, _ in ALERT_RULES]
+        f"{runbooks}#{alert.lower()}" for alert, _ in ALERT_RULES
+    ]

@@ -84,7 +84,7 @@ def test_a_jump_back_rotates_no_key(node):
     set_clock(node, JUMP_S)
     start(node.cluster)
     set_clock(node, 0)
-    key, = keys(node.cluster, "data")
+    (key,) = keys(node.cluster, "data")
     assert key["due_ms"] > key["created_ms"] and metric(node, "clock_jumped") == 1
 
 
@@ -93,9 +93,14 @@ def test_backups_survive_a_jump(node):
     target, public = cluster.dir / "target", cluster.dir / "recovery.pub"
     target.mkdir()
     cluster.strongroom("key", "generate", "recovery", "--out", public)
-    node.backup = {"recovery_keys": [public], "jitter": "0", "full_interval": "1d", "restore_test": {"enabled": "false"},
-                    "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}],
-                    "retention": {"last": 1, "daily": 1, "monthly": 0, "yearly": 0, "incremental_days": 0}}
+    node.backup = {
+        "recovery_keys": [public],
+        "jitter": "0",
+        "full_interval": "1d",
+        "restore_test": {"enabled": "false"},
+        "targets": [{"name": "far", "url": f"file://{target}", "region": "elsewhere"}],
+        "retention": {"last": 1, "daily": 1, "monthly": 0, "yearly": 0, "incremental_days": 0},
+    }
     noon_s = (DAY_S / 2 - time.time()) % DAY_S  # so that the test does not cross midnight
     set_clock(node, noon_s)
     start(cluster)
@@ -132,4 +137,6 @@ def test_sessions_survive_a_login_during_a_jump(node):
     assert Client(node).login("anna")
     set_clock(node, 0)
     with node.channel() as channel:
-        rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k"), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S)
+        rpc_pb2_grpc.KVStub(channel).Range(
+            rpc_pb2.RangeRequest(key=b"k"), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S
+        )

@@ -34,16 +34,18 @@ def fill(cluster, kilobytes=20 << 10):
     with cluster.wait_leader().channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(kilobytes // 256):
-            stub.Put(rpc_pb2.PutRequest(key=b"big/%d" % (i % 8), value=b"m" * (256 << 10)),
-                     timeout=WAIT_TIMEOUT_S)
+            stub.Put(rpc_pb2.PutRequest(key=b"big/%d" % (i % 8), value=b"m" * (256 << 10)), timeout=WAIT_TIMEOUT_S)
         for i in range(400):
             stub.Put(rpc_pb2.PutRequest(key=b"small/%d" % i, value=b"value %d" % i), timeout=WAIT_TIMEOUT_S)
 
 
 @pytest.fixture(scope="module")
 def filled(tmp_path_factory):
-    cluster = Cluster(tmp_path_factory.mktemp("filled"), 3, storage={
-        "memtable_entries": 32, "index_buffer_entries": 64, "log_segment_bytes": 4 << 20})
+    cluster = Cluster(
+        tmp_path_factory.mktemp("filled"),
+        3,
+        storage={"memtable_entries": 32, "index_buffer_entries": 64, "log_segment_bytes": 4 << 20},
+    )
     try:
         cluster.start()
         fill(cluster)
@@ -67,8 +69,9 @@ def flip_bits(path, chooser):
     size = path.stat().st_size
     with open(path, "r+b") as file:
         for _ in range(3):
-            at = chooser.choice([chooser.randrange(size), chooser.randrange(size) // 4096 * 4096
-                                 + chooser.randrange(32)])
+            at = chooser.choice(
+                [chooser.randrange(size), chooser.randrange(size) // 4096 * 4096 + chooser.randrange(32)]
+            )
             at = min(at, size - 1)
             file.seek(at)
             byte = file.read(1)[0]
@@ -94,6 +97,7 @@ def check_start(cluster, node, what, expected):
 
     def serves_or_exited():
         return not node.is_running() or cluster.can_read(node)
+
     wait_for(serves_or_exited, f"{what}: {node.name} to serve or exit")
     if node.is_running():
         try:
@@ -106,15 +110,17 @@ def check_start(cluster, node, what, expected):
     last = node.log().splitlines()[-1]
     assert code in (EXIT_CORRUPT, EXIT_FAILED), f"{what}: {code}: {last}"
     assert "failed to start" in last or "stopped serving" in last, f"{what}: {last}"
-    assert code == EXIT_CORRUPT or any(word in last for word in (
-        "keyring", "belongs to", "written by a newer version", "is not a Strongroom",
-        "master key")), f"{what}: {last}"
+    assert code == EXIT_CORRUPT or any(
+        word in last
+        for word in ("keyring", "belongs to", "written by a newer version", "is not a Strongroom", "master key")
+    ), f"{what}: {last}"
     node.process = None
     return "rejected"
 
 
-@pytest.mark.parametrize("kind", ["format", "keyring", "lock", "log/vote", "log/manifest",
-                                  "log/segment", "state/data.mdb"])
+@pytest.mark.parametrize(
+    "kind", ["format", "keyring", "lock", "log/vote", "log/manifest", "log/segment", "state/data.mdb"]
+)
 def test_a_corrupt_file_at_startup(filled, kind):
     chooser = random.Random(seed_of_run())
     node = filled.followers()[0]
@@ -180,13 +186,15 @@ def test_the_database_is_corrupted_while_it_is_open(cluster):
             flip_in_leaves(node.data_dir / "state" / "data.mdb", chooser, 200)
             for i in chooser.sample(range(400), 100):
                 try:
-                    response = stub.Range(rpc_pb2.RangeRequest(key=b"k/%d" % i, serializable=True),
-                                          timeout=5)
+                    response = stub.Range(rpc_pb2.RangeRequest(key=b"k/%d" % i, serializable=True), timeout=5)
                     assert [kv.value for kv in response.kvs] == [b"value %d" % i]
                 except grpc.RpcError as error:
-                    assert error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DATA_LOSS,
-                                            grpc.StatusCode.INTERNAL,
-                                            grpc.StatusCode.DEADLINE_EXCEEDED), error
+                    assert error.code() in (
+                        grpc.StatusCode.UNAVAILABLE,
+                        grpc.StatusCode.DATA_LOSS,
+                        grpc.StatusCode.INTERNAL,
+                        grpc.StatusCode.DEADLINE_EXCEEDED,
+                    ), error
                     errors += 1
     assert errors > 0
     code = node.process.wait()
@@ -210,6 +218,7 @@ def test_the_database_is_truncated_while_it_is_open(cluster):
     def has_exited():
         cluster.etcdctl("put", "more", "1", nodes=[n for n in cluster.nodes if n is not node])
         return not node.is_running()
+
     wait_for(has_exited, "the node to detect the corruption")
     assert node.process.wait() in (EXIT_DISK, EXIT_CORRUPT), node.log()[-2000:]
     assert "level=fatal" in node.log().splitlines()[-1]

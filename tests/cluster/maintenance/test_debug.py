@@ -12,14 +12,25 @@ from harness.cluster import Pki, free_port, wait_for
 from harness.command import cli_json
 
 CAP_SYS_PTRACE = 19
-MAY_TRACE = int(re.search(r"CapEff:\s*(\w+)", pathlib.Path("/proc/self/status").read_text())[1],
-                16) >> CAP_SYS_PTRACE & 1
+MAY_TRACE = (
+    int(re.search(r"CapEff:\s*(\w+)", pathlib.Path("/proc/self/status").read_text())[1], 16) >> CAP_SYS_PTRACE & 1
+)
 
 
 def collect(node, name, *options):
     """Returns the report's sections by name, and the names of the missing ones."""
-    lines = cli_json(node.cluster, "node", "debug", "--config", node.config_path, "--log", node.log_path,
-                 "--out", node.dir / name, *options)
+    lines = cli_json(
+        node.cluster,
+        "node",
+        "debug",
+        "--config",
+        node.config_path,
+        "--log",
+        node.log_path,
+        "--out",
+        node.dir / name,
+        *options,
+    )
     directory = pathlib.Path(lines[-1]["directory"])
     assert directory.stat().st_mode & 0o777 == 0o700
     assert {file.stat().st_mode & 0o777 for file in directory.iterdir()} == {0o600}
@@ -39,10 +50,20 @@ def start_with_secrets(cluster, log_format, has_tls):
     credentials.write_text("[default]\naws_access_key_id = plantedid\naws_secret_access_key = plantedkey\n")
     credentials.chmod(0o600)
     s3 = {"endpoint": f"https://127.0.0.1:{free_port()}", "max_attempts": 1}
-    node.backup = {"recovery_keys": [node.dir / "recovery.pub"], "jitter": "0", "targets": [
-        {"name": "a", "url": "s3://bucket/a", **s3, "credentials_file": credentials,
-         "proxy": f"http://127.0.0.1:{free_port()}"},
-        {"name": "b", "url": "s3://bucket/b", **s3, "credentials_command": "/bin/ls /planted"}]}
+    node.backup = {
+        "recovery_keys": [node.dir / "recovery.pub"],
+        "jitter": "0",
+        "targets": [
+            {
+                "name": "a",
+                "url": "s3://bucket/a",
+                **s3,
+                "credentials_file": credentials,
+                "proxy": f"http://127.0.0.1:{free_port()}",
+            },
+            {"name": "b", "url": "s3://bucket/b", **s3, "credentials_command": "/bin/ls /planted"},
+        ],
+    }
     config = {**node.config(), "log": {"level": "debug", "format": log_format}}
     if has_tls:
         config["admin"]["tls"] = {**config["client"]["tls"], "ca": Pki(node.dir / "monitoring").path("ca.crt")}
@@ -56,8 +77,9 @@ def start_with_secrets(cluster, log_format, has_tls):
     cluster.etcdctl("defrag")
     cluster.caller = "app"
     cluster.put("planted-key", "planted-value")
-    wait_for(lambda: all(re.search(f'target(=|":"){name}.*reason', node.log()) for name in "ab"),
-             "both targets to fail")
+    wait_for(
+        lambda: all(re.search(f'target(=|":"){name}.*reason', node.log()) for name in "ab"), "both targets to fail"
+    )
     for words in ("user add root:planted", "user add planted:planted", "user grant-role root root", "auth enable"):
         cluster.etcdctl(*words.split())
     cluster.etcdctl("--user", "planted:planted-wrong", "get", "planted-key", check=False)
@@ -88,5 +110,7 @@ def test_debug_report_of_a_running_hung_and_crashed_node(one_node, log_format, h
     sections, missing = collect(node, "crashed")
     assert missing == {"status.json", "metrics.txt", "stacks.txt"}
 
-    again = one_node.strongroom("node", "debug", "--config", node.config_path, "--out", node.dir / "crashed", check=False)
+    again = one_node.strongroom(
+        "node", "debug", "--config", node.config_path, "--out", node.dir / "crashed", check=False
+    )
     assert again.returncode == 1 and "specify a new directory" in again.stderr

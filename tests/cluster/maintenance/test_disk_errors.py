@@ -18,21 +18,25 @@ from harness.workload import Workload
 EXIT_CORRUPT = 4
 EXIT_DISK = 5
 
-pytestmark = [pytest.mark.on_disk, pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name,
-                                reason="a sanitizer's own calls come first")]
+pytestmark = [
+    pytest.mark.on_disk,
+    pytest.mark.skipif("asan" in BUILD.name or "tsan" in BUILD.name, reason="a sanitizer's own calls come first"),
+]
 
 
 @pytest.fixture
 def failing(tmp_path):
     """Three nodes whose disks can be made to fail with fail(node, call, path)."""
-    cluster = Cluster(tmp_path, 3, storage={"memtable_entries": 32, "index_buffer_entries": 64,
-                                            "log_segment_bytes": 1 << 20})
+    cluster = Cluster(
+        tmp_path, 3, storage={"memtable_entries": 32, "index_buffer_entries": 64, "log_segment_bytes": 1 << 20}
+    )
 
     def fail(node, call, path, error=errno.EIO):
         (node.dir / "faults").write_text(f"{call} {path} {error}\n")
 
     def heal(node):
         (node.dir / "faults").unlink()
+
     cluster.fail, cluster.heal = fail, heal
     for node in cluster.nodes:
         node.environment = {**preload("faults"), "STRONGROOM_FAULTS": str(node.dir / "faults")}
@@ -59,8 +63,7 @@ def write_megabytes(node, megabytes):
     with node.channel() as channel:
         stub = rpc_pb2_grpc.KVStub(channel)
         for i in range(megabytes * 4):
-            stub.Put(rpc_pb2.PutRequest(key=b"much/%d" % (i % 8), value=b"m" * (256 << 10)),
-                     timeout=WAIT_TIMEOUT_S)
+            stub.Put(rpc_pb2.PutRequest(key=b"much/%d" % (i % 8), value=b"m" * (256 << 10)), timeout=WAIT_TIMEOUT_S)
 
 
 CASES = [
@@ -74,8 +77,9 @@ CASES = [
 ]
 
 
-@pytest.mark.parametrize("call, path, text, role", CASES,
-                         ids=[f"{c}-{p.replace('/', '-')}-{r}" for c, p, _, r in CASES])
+@pytest.mark.parametrize(
+    "call, path, text, role", CASES, ids=[f"{c}-{p.replace('/', '-')}-{r}" for c, p, _, r in CASES]
+)
 def test_a_disk_fails(failing, call, path, text, role):
     with Workload(failing) as workload:
         workload.wait_writes(5)
@@ -157,8 +161,10 @@ def test_reads_during_a_disk_failure_are_correct_or_fail(failing):
                 assert response.kvs[0].value == b"v"
                 failing.etcdctl("put", "trigger", "1", check=False, timeout=ATTEMPT_TIMEOUT_S)
             except grpc.RpcError as error:
-                assert error.code() in (grpc.StatusCode.UNAVAILABLE,
-                                        grpc.StatusCode.DEADLINE_EXCEEDED,
-                                        grpc.StatusCode.DATA_LOSS,
-                                        grpc.StatusCode.INTERNAL), error
+                assert error.code() in (
+                    grpc.StatusCode.UNAVAILABLE,
+                    grpc.StatusCode.DEADLINE_EXCEEDED,
+                    grpc.StatusCode.DATA_LOSS,
+                    grpc.StatusCode.INTERNAL,
+                ), error
     wait_fatal_exit(node, EXIT_DISK, "stopped serving")

@@ -2,7 +2,6 @@
 """Tests that a node with a full disk rejects only puts, with etcd's quota error. No acknowledged write is lost, and
 the node recovers automatically when space is freed."""
 
-
 import pytest
 
 from harness.admin import admin
@@ -21,9 +20,17 @@ pytestmark = pytest.mark.skipif(disk.missing() is not None, reason=str(disk.miss
 @pytest.fixture
 def disks(tmp_path):
     """Three nodes, each with its own disk."""
-    cluster = Cluster(tmp_path, 3, storage={
-        "memtable_entries": 64, "index_buffer_entries": 128, "log_segment_bytes": MIB,
-        "log_retention_bytes": 2 * MIB, "disk_reserve_bytes": RESERVE})
+    cluster = Cluster(
+        tmp_path,
+        3,
+        storage={
+            "memtable_entries": 64,
+            "index_buffer_entries": 128,
+            "log_segment_bytes": MIB,
+            "log_retention_bytes": 2 * MIB,
+            "disk_reserve_bytes": RESERVE,
+        },
+    )
     made = []
     try:
         for node in cluster.nodes:
@@ -45,8 +52,7 @@ def member_id(node):
 
 def shows_alarm(node, of):
     """Returns whether `node` lists a NOSPACE alarm for the member `of`."""
-    return f"memberID:{member_id(of)} alarm:NOSPACE" in node.cluster.etcdctl(
-        "alarm", "list", nodes=[node]).stdout
+    return f"memberID:{member_id(of)} alarm:NOSPACE" in node.cluster.etcdctl("alarm", "list", nodes=[node]).stdout
 
 
 def expect_low_space(node):
@@ -123,9 +129,9 @@ def test_one_node_has_no_space_at_all(disks, role):
             for other in others:
                 put(other, "filler", b"f" * 200000)
             return "Raft log out of disk space" in node.log()
+
         wait_for(log_is_full, f"the log of {node.name} to be full")
-        wait_for(lambda: all(put(other, "more") is None for other in others),
-                 "the others to accept puts")
+        wait_for(lambda: all(put(other, "more") is None for other in others), "the others to accept puts")
         assert disks.wait_leader() is not node
         wait_for(lambda: rejects_puts(node), f"{node.name} to reject puts")
         assert get(node, "kept", serializable=True) == b"kept"
@@ -190,8 +196,7 @@ def test_all_nodes_have_no_space(disks):
         for node in disks.nodes:
             node.start()
         for node in disks.nodes:
-            wait_for(lambda node=node: node.status() or "startup is waiting" in node.log(),
-                     f"{node.name} to start")
+            wait_for(lambda node=node: node.status() or "startup is waiting" in node.log(), f"{node.name} to start")
             node.disk.empty()
         disks.wait_ready()
         for node in disks.nodes:

@@ -10,10 +10,12 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness import messages
 from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, free_port, wait_for
 from harness.command import Command, cli_json
-from harness.erasure.cluster import PATTERN  # noqa: F401
-from harness.erasure.cluster import erase  # noqa: F401
-from harness.erasure.cluster import records  # noqa: F401
-from harness.erasure.cluster import deployment as deployment
+from harness.erasure.cluster import (
+    PATTERN,
+    deployment as deployment,
+    erase,
+    records,
+)
 from harness.erasure.investigator import Investigator
 from harness.etcd import Etcd, etcdctl
 
@@ -33,9 +35,14 @@ def write_history(channel, seed, steps=400):
             kv.DeleteRange(rpc_pb2.DeleteRangeRequest(key=key, range_end=key[:1] + b"/9"))
         elif kind == 1:
             other = chooser.choice([k for k in KEYS if k != key])
-            kv.Txn(rpc_pb2.TxnRequest(success=[
-                rpc_pb2.RequestOp(request_put=put),
-                rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=other))]))
+            kv.Txn(
+                rpc_pb2.TxnRequest(
+                    success=[
+                        rpc_pb2.RequestOp(request_put=put),
+                        rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=other)),
+                    ]
+                )
+            )
         else:
             revision = kv.Put(put).header.revision
         if step == steps // 2:
@@ -86,22 +93,28 @@ def test_users_are_imported_with_their_passwords(one_node, tmp_path):
     cli_json(one_node, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path)
     assert node.stored_cluster_id() != first_id
     node.start()
-    wait_for(lambda: one_node.etcdctl("--user", "ann:password", "get", "a/1",
-                                      check=False).stdout == "a/1\nnote\n", "ann to read the imported key")
+    wait_for(
+        lambda: one_node.etcdctl("--user", "ann:password", "get", "a/1", check=False).stdout == "a/1\nnote\n",
+        "ann to read the imported key",
+    )
     denied = one_node.etcdctl("--user", "ann:password", "put", "a/1", "x", check=False)
     assert "permission denied" in denied.stderr
-    assert "authentication failed" in one_node.etcdctl(
-        "--user", "ann:wrong", "get", "a/1", check=False).stderr
+    assert "authentication failed" in one_node.etcdctl("--user", "ann:wrong", "get", "a/1", check=False).stderr
 
 
-def test_imported_values_are_encrypted_by_subject(deployment):  # noqa: F811
+def test_imported_values_are_encrypted_by_subject(deployment):
     """An erasure therefore also covers the imported history and its backups."""
     cluster = deployment.cluster
     del cluster.nodes[1:]
     [node] = cluster.nodes
     with Etcd(deployment.path / "etcd") as etcd:
-        for key, value in (("person/1/a", "first-secret"), ("person/1/a", "second-secret"), ("person/2/a", "kept-secret"),
-                           ("person/2/empty", ""), ("other", "plain-value")):
+        for key, value in (
+            ("person/1/a", "first-secret"),
+            ("person/1/a", "second-secret"),
+            ("person/2/a", "kept-secret"),
+            ("person/2/empty", ""),
+            ("other", "plain-value"),
+        ):
             etcd.etcdctl("put", key, value)
         etcd.etcdctl("del", "person/2/empty")
         etcd.etcdctl("snapshot", "save", deployment.path / "snapshot")
@@ -149,8 +162,14 @@ def test_an_export_keeps_its_revision_and_an_import_its_authentication(one_node,
     one_node.strongroom("erase", "person/1/", "--reason", "request", "--yes")
     revision = node.status().header.revision
     add_users(one_node.etcdctl)
-    for words in ("role add export", "user grant-role root export", "role add people", "role grant-permission people read person/ --prefix",
-                  "user grant-role root people", "auth enable"):
+    for words in (
+        "role add export",
+        "user grant-role root export",
+        "role add people",
+        "role grant-permission people read person/ --prefix",
+        "user grant-role root people",
+        "auth enable",
+    ):
         one_node.etcdctl(*words.split())
     one_node.etcdctl(*root, "snapshot", "save", tmp_path / "snapshot")
 
@@ -158,7 +177,9 @@ def test_an_export_keeps_its_revision_and_an_import_its_authentication(one_node,
     node.data_dir.rename(node.dir / "old")
     [made] = cli_json(one_node, "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path)
     node.start()
-    wait_for(lambda: "note" in one_node.etcdctl("--user", "ann:password", "get", "a/1", check=False).stdout, "ann's read")
+    wait_for(
+        lambda: "note" in one_node.etcdctl("--user", "ann:password", "get", "a/1", check=False).stdout, "ann's read"
+    )
     assert "user name is empty" in one_node.etcdctl("get", "a/1", check=False).stderr
     assert made["revision"] == revision
 
@@ -174,10 +195,12 @@ def test_an_export_keeps_its_revision_and_an_import_its_authentication(one_node,
 def content(channel, revision=0):
     """Returns all keys at a revision and the current revision, or the error text."""
     try:
-        response = rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(
-            key=b"\0", range_end=b"\0", revision=revision), timeout=WAIT_TIMEOUT_S)
-        return [(kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version, kv.lease)
-                for kv in response.kvs], response.header.revision
+        response = rpc_pb2_grpc.KVStub(channel).Range(
+            rpc_pb2.RangeRequest(key=b"\0", range_end=b"\0", revision=revision), timeout=WAIT_TIMEOUT_S
+        )
+        return [
+            (kv.key, kv.value, kv.create_revision, kv.mod_revision, kv.version, kv.lease) for kv in response.kvs
+        ], response.header.revision
     except grpc.RpcError as error:
         return error.details()
 
@@ -196,8 +219,9 @@ def test_import_from_an_etcd_snapshot(one_node, tmp_path):
         write_history(etcd.channel, seed=1)
         grant_leases(etcd.channel)
         etcd.etcdctl("snapshot", "save", tmp_path / "snapshot")
-        made = one_node.strongroom("cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config",
-                                   node.config_path)
+        made = one_node.strongroom(
+            "cluster", "import-etcd", "--from", tmp_path / "snapshot", "--config", node.config_path
+        )
         assert "start strongroomd" in made.stdout
         one_node.start()
         with node.channel() as channel:
@@ -243,23 +267,33 @@ def test_import_from_a_live_etcd_and_export_again(one_node, tmp_path):
     with Etcd(tmp_path / "first") as etcd:
         kv = rpc_pb2_grpc.KVStub(etcd.channel)
         for first in range(0, 100000, 125):
-            kv.Txn(rpc_pb2.TxnRequest(success=[
-                rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"a/%d" % i, value=b"%100d" % i))
-                for i in range(first, first + 125)]))
+            kv.Txn(
+                rpc_pb2.TxnRequest(
+                    success=[
+                        rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"a/%d" % i, value=b"%100d" % i))
+                        for i in range(first, first + 125)
+                    ]
+                )
+            )
         kv.DeleteRange(rpc_pb2.DeleteRangeRequest(key=b"a/777", range_end=b"a/778"))
         grant_leases(etcd.channel)
         add_users(etcd.etcdctl)
         etcd.etcdctl("auth", "enable")
         first = hash_as_root(etcd.channel)
-        command = ("cluster", "import-etcd", "--config", node.config_path, "--endpoints",
-                   f"127.0.0.1:{free_port()},http://127.0.0.1:{etcd.port}")
+        command = (
+            "cluster",
+            "import-etcd",
+            "--config",
+            node.config_path,
+            "--endpoints",
+            f"127.0.0.1:{free_port()},http://127.0.0.1:{etcd.port}",
+        )
         denied = one_node.strongroom(*command, check=False)
         assert "user name is empty" in denied.stderr and not node.data_dir.exists()
         made = one_node.strongroom(*command, "--user", "root", "--password-file", tmp_path / "password")
         assert "STILL RECEIVING WRITES" not in made.stderr
     node.start()
-    wait_for(lambda: one_node.etcdctl(*root, "role", "add", "export", check=False).returncode == 0,
-             "root to log in")
+    wait_for(lambda: one_node.etcdctl(*root, "role", "add", "export", check=False).returncode == 0, "root to log in")
     with node.channel() as channel:
         assert hash_as_root(channel) == first
     one_node.etcdctl(*root, "user", "grant-role", "root", "export")
@@ -274,12 +308,30 @@ def test_import_from_a_live_etcd_and_export_again(one_node, tmp_path):
 
 def test_import_from_a_live_etcd_over_tls(one_node, tmp_path):
     node, pki, port = one_node.nodes[0], one_node.pki, free_port()
-    with Etcd(tmp_path / "etcd", "--client-cert-auth", "--trusted-ca-file", pki.path("ca.crt"),
-              "--cert-file", pki.path("n1.crt"), "--key-file", pki.path("n1.key"),
-              also_at=f"https://127.0.0.1:{port}") as etcd:
+    with Etcd(
+        tmp_path / "etcd",
+        "--client-cert-auth",
+        "--trusted-ca-file",
+        pki.path("ca.crt"),
+        "--cert-file",
+        pki.path("n1.crt"),
+        "--key-file",
+        pki.path("n1.key"),
+        also_at=f"https://127.0.0.1:{port}",
+    ) as etcd:
         etcd.etcdctl("put", "a/1", "note")
-        command = ("cluster", "import-etcd", "--config", node.config_path, "--endpoints", f"127.0.0.1:{port}",
-                   "--cert", pki.path("app.crt"), "--key", pki.path("app.key"))
+        command = (
+            "cluster",
+            "import-etcd",
+            "--config",
+            node.config_path,
+            "--endpoints",
+            f"127.0.0.1:{port}",
+            "--cert",
+            pki.path("app.crt"),
+            "--key",
+            pki.path("app.key"),
+        )
         assert "certificate" in one_node.strongroom(*command, check=False).stderr
         one_node.strongroom(*command, "--cacert", pki.path("ca.crt"))
     one_node.start()
@@ -290,15 +342,15 @@ def test_invalid_imports_are_rejected(one_node, tmp_path):
     node = one_node.nodes[0]
 
     def import_error(file):
-        result = one_node.strongroom("cluster", "import-etcd", "--from", file, "--config", node.config_path,
-                                     check=False)
+        result = one_node.strongroom(
+            "cluster", "import-etcd", "--from", file, "--config", node.config_path, check=False
+        )
         assert result.returncode == 1 and not node.data_dir.exists()
         return result.stderr
 
     with Etcd(tmp_path / "etcd") as etcd:
         rpc_pb2_grpc.KVStub(etcd.channel).Put(rpc_pb2.PutRequest(key=b"k" * 32769, value=b"v"))
         etcd.etcdctl("snapshot", "save", tmp_path / "snapshot")
-    assert "revision 2 has a key of 32769 bytes; the limit is 32768" in import_error(
-        tmp_path / "snapshot")
+    assert "revision 2 has a key of 32769 bytes; the limit is 32768" in import_error(tmp_path / "snapshot")
     assert "it has no SHA-256 at its end" in import_error(tmp_path / "etcd/member/snap/db")
     assert "No such file" in import_error(tmp_path / "none")

@@ -30,8 +30,7 @@ def full_pipe():
 
 
 def start(node, log):
-    node.process = subprocess.Popen([STRONGROOMD, "--config", node.config_path], stderr=log,
-                                    stdin=subprocess.DEVNULL)
+    node.process = subprocess.Popen([STRONGROOMD, "--config", node.config_path], stderr=log, stdin=subprocess.DEVNULL)
 
 
 def test_a_node_with_a_blocked_log_serves_and_stops(one_node, full_pipe):
@@ -61,9 +60,11 @@ def test_the_reason_of_a_failed_start_can_be_parsed(one_node):
     node = one_node.nodes[0]
     config = node.config()
     node.data_dir = node.dir / 'quo"ted'
-    node.config_path.write_text(node.config_path.read_text().replace(
-        f"data_dir: {config['data_dir']}", f"data_dir: '{node.data_dir}'").replace(
-        "level: info", "level: info\n  format: json"))
+    node.config_path.write_text(
+        node.config_path.read_text()
+        .replace(f"data_dir: {config['data_dir']}", f"data_dir: '{node.data_dir}'")
+        .replace("level: info", "level: info\n  format: json")
+    )
     node.data_dir.mkdir()
     (node.data_dir / "format").write_text("nonsense")
     result = node.run_once()

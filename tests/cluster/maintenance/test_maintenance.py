@@ -47,8 +47,7 @@ def test_history_is_compacted_automatically(tmp_path):
                     kv.Range(rpc_pb2.RangeRequest(key=b"k", revision=old), timeout=WAIT_TIMEOUT_S)
                     return False
                 except grpc.RpcError as error:
-                    assert error.details() == (
-                        "etcdserver: mvcc: required revision has been compacted")
+                    assert error.details() == ("etcdserver: mvcc: required revision has been compacted")
                     return True
 
             wait_for(is_gone, "the old revision to be compacted")

@@ -23,11 +23,11 @@ def writes_directly(node):
 
 
 @pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))
-@pytest.mark.parametrize("sector, buffered, direct", [(512, "no", True), (512, "yes", False),
-                                                      (4096, "no", False)])
+@pytest.mark.parametrize("sector, buffered, direct", [(512, "no", True), (512, "yes", False), (4096, "no", False)])
 def test_the_log_is_written_directly_where_that_works(tmp_path, sector, buffered, direct):
-    cluster = Cluster(tmp_path, 1, storage={"log_segment_bytes": disk.MIB, "disk_reserve_bytes": 0,
-                                            "log_buffered_io": buffered})
+    cluster = Cluster(
+        tmp_path, 1, storage={"log_segment_bytes": disk.MIB, "disk_reserve_bytes": 0, "log_buffered_io": buffered}
+    )
     node = cluster.nodes[0]
     own = disk.Disk(node.dir / "disk", sector=sector)
     try:

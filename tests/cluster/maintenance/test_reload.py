@@ -14,7 +14,7 @@ from harness.audit import cluster as audited
 from harness.auth.tls import can_call
 from harness.backup.local import backup_settings
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
-from harness.command import Command, next_line, cli_json
+from harness.command import Command, cli_json, next_line
 from harness.encryption.ca_change import change_ca
 from harness.runbook import Runbook
 from harness.runner.soak import SOAK, soak_only
@@ -57,18 +57,25 @@ def test_a_reload_is_audited(node):
     reload(node, {"audit.enabled": True})
     node.cluster.wait_ready()
     reload(node, {"audit.enabled": True, "client.drain_timeout": "5s"})
-    wait_for(lambda: any(entry["operation"] == "node.reload" and entry["detail"].endswith(": client.drain_timeout")
-                         for entry in audited.search(node.cluster)), "the reload in the audit log")
+    wait_for(
+        lambda: any(
+            entry["operation"] == "node.reload" and entry["detail"].endswith(": client.drain_timeout")
+            for entry in audited.search(node.cluster)
+        ),
+        "the reload in the audit log",
+    )
 
 
 def test_an_invalid_file_changes_nothing(node):
-    for wrong, reason in [({"client.lops": 1}, "client.lops"),
-                          ({"peer.tls.crl": "/none"}, "/none"),
-                          ({"encryption.master_key.file": "/none"}, "/none"),
-                          ({"cluster.name": "other"}, "data_dir"),
-                          ({"data_dir": node.dir}, "data_dir"),
-                          (backup_settings(node, "a", recovery_keys=["/none"]), "recovery_keys"),
-                          (backup_settings(node, "a", allowed_regions=["near"]), "region")]:
+    for wrong, reason in [
+        ({"client.lops": 1}, "client.lops"),
+        ({"peer.tls.crl": "/none"}, "/none"),
+        ({"encryption.master_key.file": "/none"}, "/none"),
+        ({"cluster.name": "other"}, "data_dir"),
+        ({"data_dir": node.dir}, "data_dir"),
+        (backup_settings(node, "a", recovery_keys=["/none"]), "recovery_keys"),
+        (backup_settings(node, "a", allowed_regions=["near"]), "region"),
+    ]:
         result = reload(node, {"log.level": "error", **wrong}, check=False)
         assert not result["reloaded"] and reason in result["error"]
     assert "strongroom_reload_rejected 1" in admin(node, "/metrics")[1]
@@ -102,11 +109,21 @@ def test_reloads_under_load(node):
     with Workload(node.cluster, call_timeout_s=60) as workload:
         for i in range(1, 50):
             node.zone = f"zone-{i}"
-            configure(node, {**backup_settings(node, "ab"[i % 2]), "cluster.administrators": [f"x{i}", "app"],
-                             "cluster.preferred_zones": [node.zone], "auth.max_login_attempts": i,
-                             "client.request_timeout": f"{50000 + i}ms", "client.max_connections": 100 + i,
-                             "storage.history_retention_revisions": 1000 + i, "raft.snapshot_bytes_per_second": i << 20,
-                             "storage.scrub_bytes_per_second": i << 20, "log.level": ("info", "warn")[i % 2]})
+            configure(
+                node,
+                {
+                    **backup_settings(node, "ab"[i % 2]),
+                    "cluster.administrators": [f"x{i}", "app"],
+                    "cluster.preferred_zones": [node.zone],
+                    "auth.max_login_attempts": i,
+                    "client.request_timeout": f"{50000 + i}ms",
+                    "client.max_connections": 100 + i,
+                    "storage.history_retention_revisions": 1000 + i,
+                    "raft.snapshot_bytes_per_second": i << 20,
+                    "storage.scrub_bytes_per_second": i << 20,
+                    "log.level": ("info", "warn")[i % 2],
+                },
+            )
             node.process.send_signal(signal.SIGHUP)
             assert admin(node, "/metrics")[0] == admin(node, "/status")[0] == 200
             node.cluster.strongroom("cluster", "reload")
@@ -128,8 +145,10 @@ def test_the_ca_is_replaced_under_load_and_no_call_fails(cluster, record_propert
     def count(text):
         return sum(node.log().count(text) for node in cluster.nodes)
 
-    with Workload(cluster, clients, clients, call_timeout_s=60) as workload, \
-            Command(cluster).start("watch", "mark", "--revision", "1") as watch:
+    with (
+        Workload(cluster, clients, clients, call_timeout_s=60) as workload,
+        Command(cluster).start("watch", "mark", "--revision", "1") as watch,
+    ):
         cluster.put("mark", "before")
         assert "before" in next_line(watch)
         for _ in range(5 if SOAK else 1):
@@ -144,5 +163,7 @@ def test_the_ca_is_replaced_under_load_and_no_call_fails(cluster, record_propert
     assert not workload.last_errors
     assert not count("its certificate is no longer trusted")
     workload.check_end(cluster.nodes[0])
-    assert cluster.strongroom("status", "--cert", old / "app.crt", "--key", old / "app.key", check=False).returncode == 1
+    assert (
+        cluster.strongroom("status", "--cert", old / "app.crt", "--key", old / "app.key", check=False).returncode == 1
+    )
     record_property("figures", f"{workload.writes} writes, {workload.reads} reads, none failed")

@@ -19,8 +19,7 @@ from harness.stock import Load
 
 def zones_survivable(cluster, expected):
     """Waits until the cluster reports that it can survive the loss of this many zones."""
-    wait_for(lambda: cluster.members()["zones_survivable"] == expected,
-             f"{expected} zones to be survivable")
+    wait_for(lambda: cluster.members()["zones_survivable"] == expected, f"{expected} zones to be survivable")
 
 
 def run_under_load(cluster, runs):
@@ -56,13 +55,17 @@ def expect_removed(node):
 
 
 def test_rolling_restart(cluster):
-    run_under_load(cluster, [Runbook(cluster, "rolling-restart", node, NAME=node.name).run
-                             for node in cluster.nodes])
+    run_under_load(cluster, [Runbook(cluster, "rolling-restart", node, NAME=node.name).run for node in cluster.nodes])
 
 
 def test_rolling_upgrade(cluster):
-    run_under_load(cluster, [Runbook(cluster, "rolling-upgrade", node, NAME=node.name,
-                                     CONFIG=node.config_path).run for node in cluster.nodes])
+    run_under_load(
+        cluster,
+        [
+            Runbook(cluster, "rolling-upgrade", node, NAME=node.name, CONFIG=node.config_path).run
+            for node in cluster.nodes
+        ],
+    )
 
 
 def test_drain(cluster):
@@ -71,6 +74,7 @@ def test_drain(cluster):
     def work(number):
         if number == 1:  # a drained node exits with code 0
             assert node.wait_exit() == 0
+
     run_under_load(cluster, [lambda: Runbook(cluster, "drain", node, NAME=node.name).run(work)])
     wait_for(lambda: cluster.leader() is node, "leadership to return")
 
@@ -83,8 +87,11 @@ def test_change_an_address(cluster):
         if number == 2:  # the node is stopped: configure the new address
             node.peer_port = port
             node.write_config()
-    run_under_load(cluster, [lambda: Runbook(cluster, "change-address", node, NAME=node.name,
-                                             PEER_ADDRESS=f"127.0.0.1:{port}").run(move)])
+
+    run_under_load(
+        cluster,
+        [lambda: Runbook(cluster, "change-address", node, NAME=node.name, PEER_ADDRESS=f"127.0.0.1:{port}").run(move)],
+    )
     assert cluster.members()["members"][node.name]["peer_address"] == f"127.0.0.1:{port}"
     zones_survivable(cluster, 1)
 
@@ -99,8 +106,7 @@ def test_a_moved_node_may_be_the_first_endpoint(cluster):
     ups = node.log().count('msg="up"')
     node.start()
     wait_for(lambda: node.log().count('msg="up"') > ups, "the node to be up")
-    cluster.strongroom("member", "update", node.name, "--peer-address", node.peer_address,
-                       nodes=[node, leader])
+    cluster.strongroom("member", "update", node.name, "--peer-address", node.peer_address, nodes=[node, leader])
     zones_survivable(cluster, 1)
 
 
@@ -112,8 +118,7 @@ def test_grow_to_five_and_shrink_to_three(cluster):
     leaving = cluster.nodes[:2]
     survivors = cluster.nodes[2:]
     with Load(survivors, writers=2, readers=1) as load:
-        Runbook(cluster, "shrink-to-three", leaving[0], FIRST=leaving[0].name,
-                SECOND=leaving[1].name).run()
+        Runbook(cluster, "shrink-to-three", leaving[0], FIRST=leaving[0].name, SECOND=leaving[1].name).run()
     assert load.failures == []
     for node in leaving:
         expect_removed(node)
@@ -130,6 +135,7 @@ def test_remove_a_node(cluster):
     def check_removed(number):
         if number == 2:
             expect_removed(node)
+
     Runbook(cluster, "remove-a-node", node, NAME=node.name).run(check_removed)
     cluster.untrack(node)
     zones_survivable(cluster, 1)
@@ -185,16 +191,26 @@ def test_lost_quorum(tmp_path):
         node.data_dir = node.dir / "new"
         node.write_config()
         cluster.nodes = [node]
-        Runbook(cluster, "lost-quorum", node, CONFIG=node.config_path, DATA_DIR=old, MASTER_KEY=node.master_key_path,
-                TAKEOVER_KEY=deployment.key).run()
+        Runbook(
+            cluster,
+            "lost-quorum",
+            node,
+            CONFIG=node.config_path,
+            DATA_DIR=old,
+            MASTER_KEY=node.master_key_path,
+            TAKEOVER_KEY=deployment.key,
+        ).run()
         cluster.wait_ready()
         assert cluster.get("key/19") == "19"
         cluster.still_serves()
 
 
 def test_no_runbook_without_a_test():
-    tested = {name for test in (ROOT / "tests").rglob("*.py") for name in re.findall(
-        r'(?:Runbook\(\s*[\w.]+,|blocks\()\s*"([\w-]+)"', test.read_text())}
+    tested = {
+        name
+        for test in (ROOT / "tests").rglob("*.py")
+        for name in re.findall(r'(?:Runbook\(\s*[\w.]+,|blocks\()\s*"([\w-]+)"', test.read_text())
+    }
     for path in (ROOT / "docs" / "operations").glob("*.md"):
         if "```sh" in path.read_text():
             assert blocks(path.stem) and path.stem in tested, f"{path.name} is not tested"

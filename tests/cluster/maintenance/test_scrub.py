@@ -23,8 +23,7 @@ A_DAY_MS = 86400000
 @pytest.fixture
 def node(tmp_path):
     """A stopped node with 2 MB of data that startup does not read."""
-    cluster = Cluster(tmp_path, 1, storage={
-        "start_check_bytes": 1, "memtable_entries": 16, "index_buffer_entries": 16})
+    cluster = Cluster(tmp_path, 1, storage={"start_check_bytes": 1, "memtable_entries": 16, "index_buffer_entries": 16})
     try:
         cluster.start()
         with cluster.wait_leader().channel() as channel:
@@ -55,6 +54,7 @@ def test_a_small_database_is_loaded_into_the_page_cache(node):
 
     def cached_share():
         return int(subprocess.check_output(["fincore", "-nbo", "RES", path])) / path.stat().st_size
+
     with open(path, "rb") as file:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     if cached_share() > 0.5:
@@ -97,6 +97,7 @@ def test_corruption_in_unread_data_stops_the_node_and_prevents_a_restart(node):
             byte = file.read(1)[0]
             file.seek(-1, 1)
             file.write(bytes([byte ^ 1]))
+
     flip()
     start(node, scrub_interval="100ms")
     assert node.wait_exit() == EXIT_CORRUPT

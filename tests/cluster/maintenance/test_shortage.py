@@ -33,12 +33,19 @@ def test_a_node_without_descriptors_waits_for_some(segments, role):
     node = leader if role == "leader" else segments.followers()[0]
     others = [other for other in segments.nodes if other is not node]
     limit_descriptors(node, len(os.listdir(f"/proc/{node.process.pid}/fd")) // 2)
-    wait_for(lambda: segments.etcdctl("put", "large", "v" * 100000, nodes=others, check=False) and
-             "Raft log out of disk space" in node.log(), "the node to run out of file descriptors")
+    wait_for(
+        lambda: (
+            segments.etcdctl("put", "large", "v" * 100000, nodes=others, check=False)
+            and "Raft log out of disk space" in node.log()
+        ),
+        "the node to run out of file descriptors",
+    )
     assert "Too many open files" in node.log()
     for i in range(5):
-        wait_for(lambda i=i: segments.etcdctl("put", f"meanwhile/{i}", "v", nodes=others,
-                                              check=False).returncode == 0, "the others to accept puts")
+        wait_for(
+            lambda i=i: segments.etcdctl("put", f"meanwhile/{i}", "v", nodes=others, check=False).returncode == 0,
+            "the others to accept puts",
+        )
     limit_descriptors(node, None)
     wait_equal(segments.nodes)
     segments.still_serves()

@@ -36,8 +36,9 @@ def test_large_lists_wait_or_are_rejected(node):
 
     with node.channel() as channel, ThreadPoolExecutor(12) as pool:
         kv = rpc_pb2_grpc.KVStub(channel)
-        for put in [kv.Put.future(rpc_pb2.PutRequest(key=b"k%02d" % i, value=VALUE), timeout=LONG_TIMEOUT_S)
-                    for i in range(66)]:
+        for put in [
+            kv.Put.future(rpc_pb2.PutRequest(key=b"k%02d" % i, value=VALUE), timeout=LONG_TIMEOUT_S) for i in range(66)
+        ]:
             put.result()
         assert list(pool.map(count, [b"k30"] * 12)) == [30] * 12
     assert peak_mib(node) < 200
@@ -65,24 +66,35 @@ def test_one_watch_too_many_fails_and_other_calls_work(node):
 @pytest.mark.parametrize("in_txn, count", [(False, 200), (True, 120)])
 def test_a_delete_whose_response_does_not_fit_is_rejected(node, in_txn, count):
     delete = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"l", prev_kv=True)
-    halves = [rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=key, range_end=end, prev_kv=True))
-              for key, end in [(b"k", b"k060"), (b"k060", b"l")]]
+    halves = [
+        rpc_pb2.RequestOp(request_delete_range=rpc_pb2.DeleteRangeRequest(key=key, range_end=end, prev_kv=True))
+        for key, end in [(b"k", b"k060"), (b"k060", b"l")]
+    ]
     with node.channel() as channel:
         kv = rpc_pb2_grpc.KVStub(channel)
         for i in range(count):
             kv.Put(rpc_pb2.PutRequest(key=b"k%03d" % i, value=VALUE), timeout=LONG_TIMEOUT_S)
-        call = kv.Txn.future(rpc_pb2.TxnRequest(success=halves), timeout=LONG_TIMEOUT_S) if in_txn else \
-            kv.DeleteRange.future(delete, timeout=LONG_TIMEOUT_S)
+        call = (
+            kv.Txn.future(rpc_pb2.TxnRequest(success=halves), timeout=LONG_TIMEOUT_S)
+            if in_txn
+            else kv.DeleteRange.future(delete, timeout=LONG_TIMEOUT_S)
+        )
         failure = call.exception()
         assert peak_mib(node) < 200
         assert failure is not None and "nothing was written" in failure.details()
-        assert kv.Range(rpc_pb2.RangeRequest(key=b"k", range_end=b"l", count_only=True), timeout=WAIT_TIMEOUT_S).count == count
+        assert (
+            kv.Range(rpc_pb2.RangeRequest(key=b"k", range_end=b"l", count_only=True), timeout=WAIT_TIMEOUT_S).count
+            == count
+        )
 
 
 def test_a_write_that_members_could_not_apply_is_rejected(node):
     def puts(first):
-        return rpc_pb2.TxnRequest(success=[rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"k%06d" % i))
-                                           for i in range(first, first + 100)])
+        return rpc_pb2.TxnRequest(
+            success=[
+                rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"k%06d" % i)) for i in range(first, first + 100)
+            ]
+        )
 
     delete = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"l")
     with node.channel() as channel:
@@ -97,7 +109,9 @@ def test_a_write_that_members_could_not_apply_is_rejected(node):
                 method(request, timeout=LONG_TIMEOUT_S)
         part = rpc_pb2.DeleteRangeRequest(key=b"k", range_end=b"k100000")
         assert kv.DeleteRange(part, timeout=LONG_TIMEOUT_S).deleted == 100000
-        assert node.cluster.strongroom("del", "k10", "--prefix", "--yes", "--in-batches").stdout.startswith("deleted 10000 ")
+        assert node.cluster.strongroom("del", "k10", "--prefix", "--yes", "--in-batches").stdout.startswith(
+            "deleted 10000 "
+        )
         assert kv.DeleteRange(delete, timeout=LONG_TIMEOUT_S).deleted == 20000  # despite the deleted keys
     assert peak_mib(node) < 200
 

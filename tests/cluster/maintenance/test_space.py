@@ -17,7 +17,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness import messages
 from harness.admin import admin, metric
 from harness.audit import cluster as audited
-from harness.cluster import WAIT_TIMEOUT_S, ROOT, wait_for
+from harness.cluster import ROOT, WAIT_TIMEOUT_S, wait_for
 from harness.consistency import wait_equal
 from harness.erasure.cluster import erase, send
 from harness.faults import disk
@@ -25,8 +25,10 @@ from harness.faults.clock import wait_rounds
 from harness.faults.disk import MIB, Disk
 from harness.faults.inject import give_clocks, set_clock
 from harness.faults.space import EXCEEDED, get, put, rejects_puts
-from harness.initialized import Initialized  # noqa: F401
-from harness.initialized import stack as stack
+from harness.initialized import (
+    Initialized,
+    stack as stack,
+)
 from harness.runbook import blocks
 from harness.workload import Workload
 
@@ -84,7 +86,9 @@ def fill_nearly(node, ratio):
 def leave_free(node, size):
     """Sets the free space of the disk, and waits until the node has measured it."""
     node.disk.empty()
-    wait_for(lambda: node.disk.fill(leave=size) or abs(metric(node, "disk_free_bytes") - size) < size // 2, "the measurement")
+    wait_for(
+        lambda: node.disk.fill(leave=size) or abs(metric(node, "disk_free_bytes") - size) < size // 2, "the measurement"
+    )
 
 
 def compact(cluster):
@@ -129,7 +133,9 @@ def test_retention_keeps_a_small_disk_from_filling(small_disk):
 
 def test_raising_the_quota_or_deleting_data_clears_the_alarm(one_node):
     node = start_alone(one_node, quota_bytes=2 * MIB)
-    with urllib.request.urlopen(f"https://127.0.0.1:{node.client_port}/metrics", context=one_node.tls_context(alpn=())) as page:
+    with urllib.request.urlopen(
+        f"https://127.0.0.1:{node.client_port}/metrics", context=one_node.tls_context(alpn=())
+    ) as page:
         assert f"etcd_server_quota_backend_bytes {2 * MIB}\n" in page.read().decode()
     fill_with_history(node)
     in_use = int(metric(node, "db_in_use_bytes"))
@@ -178,13 +184,21 @@ def test_an_index_build_leaves_space_for_records(one_node):
     node.cluster_config = lambda plain=node.cluster_config: {**plain(), "consistency_check_interval": "1s"}
     start_alone(one_node)
     for group in range(20):  # more than the step that Create takes itself
-        send(node, messages.TxnRequest(success=[{"request_put": {"key": b"person/%d/%d" % (group, i)}} for i in range(100)]))
+        send(
+            node,
+            messages.TxnRequest(success=[{"request_put": {"key": b"person/%d/%d" % (group, i)}} for i in range(100)]),
+        )
     fill_nearly(node, 0.952)
 
     def states():
         return [index.state for index in send(node, messages.IndexListRequest()).indexes]
 
-    send(node, messages.IndexCreateRequest(name="waiting", keys="person/", fields=[messages.IndexField(paths=["$.id"])], allow_empty=True))
+    send(
+        node,
+        messages.IndexCreateRequest(
+            name="waiting", keys="person/", fields=[messages.IndexField(paths=["$.id"])], allow_empty=True
+        ),
+    )
     wait_rounds(node)
     assert states() == [messages.IndexStatus.BUILDING] and put(node, "probe") is None
     compact(one_node)
@@ -224,9 +238,14 @@ def test_an_audit_log_over_its_budget_throttles_only_its_heavy_readers(one_node)
     one_node.pki.client("flood")
     with node.channel() as channel:  # without users, only its calls show that there is another application
         for _ in range(1100):
-            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"kept", serializable=True), timeout=WAIT_TIMEOUT_S)
-    request = rpc_pb2.TxnRequest(success=[
-        rpc_pb2.RequestOp(request_range=rpc_pb2.RangeRequest(key=b"person/" + os.urandom(400))) for _ in range(128)])
+            rpc_pb2_grpc.KVStub(channel).Range(
+                rpc_pb2.RangeRequest(key=b"kept", serializable=True), timeout=WAIT_TIMEOUT_S
+            )
+    request = rpc_pb2.TxnRequest(
+        success=[
+            rpc_pb2.RequestOp(request_range=rpc_pb2.RangeRequest(key=b"person/" + os.urandom(400))) for _ in range(128)
+        ]
+    )
 
     def flood_is_rejected(count):
         with one_node.channel(node.client_port, "flood") as channel:
@@ -270,7 +289,7 @@ def test_history_retention_survives_a_restart(one_node):
     assert metric(node, "compact_revision") == expired
 
 
-def test_the_kubernetes_recipe_permits_compaction_and_nothing_else(stack):  # noqa: F811
+def test_the_kubernetes_recipe_permits_compaction_and_nothing_else(stack):
     cluster = Initialized(stack)
     cluster.start_all()
     assert cluster.root("put", "person/1", "x").returncode == 0  # waits until the cluster serves
@@ -282,9 +301,18 @@ def test_the_kubernetes_recipe_permits_compaction_and_nothing_else(stack):  # no
 
     def as_kubernetes(*words):
         return subprocess.run(
-            ["etcdctl", f"--endpoints=https://127.0.0.1:{cluster.ports['2379']}", "--cacert=r/operator/ca.crt",
-             "--cert=r/operator/kube-apiserver.crt", "--key=r/operator/kube-apiserver.key",
-             f"--command-timeout={WAIT_TIMEOUT_S}s", *words], capture_output=True, text=True)
+            [
+                "etcdctl",
+                f"--endpoints=https://127.0.0.1:{cluster.ports['2379']}",
+                "--cacert=r/operator/ca.crt",
+                "--cert=r/operator/kube-apiserver.crt",
+                "--key=r/operator/kube-apiserver.key",
+                f"--command-timeout={WAIT_TIMEOUT_S}s",
+                *words,
+            ],
+            capture_output=True,
+            text=True,
+        )
 
     for key in ("/registry/pods/a", "compact_rev_key"):
         assert as_kubernetes("put", key, "1").returncode == 0

@@ -28,20 +28,36 @@ def expect_exit(node, code, *texts):
 
 # ---- Configuration: exit code 2, with file, line and field ----
 
-@pytest.mark.parametrize("change, field", [
-    (lambda c: c.update(surprise=1), "surprise"),
-    (lambda c: c["client"].update(surprise="x"), "client.surprise"),
-    (lambda c: c["client"].update(threads="many"), "client.threads"),
-    (lambda c: c["client"].update(threads=99), "client.threads"),
-    (lambda c: c["raft"].update(election_timeout="-1s"), "raft.election_timeout"),
-    (lambda c: c["log"].update(level="loud"), "log.level"),
-    (lambda c: c.update(name="n9"), "name"),
-    (lambda c: c.pop("data_dir"), "data_dir"),
-    (lambda c: c["cluster"].update(members="n1"), "cluster.members"),
-    (lambda c: c["cluster"]["members"][0].pop("zone"), "zone"),
-    (lambda c: c.update(unstable={"log_buffered_io": "nope"}), "unstable.log_buffered_io"),
-], ids=["unknown", "unknown-nested", "not-a-number", "too-large", "negative", "not-a-level",
-        "no-such-member", "missing", "not-a-list", "no-zone", "neither-true-nor-false"])
+
+@pytest.mark.parametrize(
+    "change, field",
+    [
+        (lambda c: c.update(surprise=1), "surprise"),
+        (lambda c: c["client"].update(surprise="x"), "client.surprise"),
+        (lambda c: c["client"].update(threads="many"), "client.threads"),
+        (lambda c: c["client"].update(threads=99), "client.threads"),
+        (lambda c: c["raft"].update(election_timeout="-1s"), "raft.election_timeout"),
+        (lambda c: c["log"].update(level="loud"), "log.level"),
+        (lambda c: c.update(name="n9"), "name"),
+        (lambda c: c.pop("data_dir"), "data_dir"),
+        (lambda c: c["cluster"].update(members="n1"), "cluster.members"),
+        (lambda c: c["cluster"]["members"][0].pop("zone"), "zone"),
+        (lambda c: c.update(unstable={"log_buffered_io": "nope"}), "unstable.log_buffered_io"),
+    ],
+    ids=[
+        "unknown",
+        "unknown-nested",
+        "not-a-number",
+        "too-large",
+        "negative",
+        "not-a-level",
+        "no-such-member",
+        "missing",
+        "not-a-list",
+        "no-zone",
+        "neither-true-nor-false",
+    ],
+)
 def test_wrong_configuration(one_node, change, field):
     node = one_node.nodes[0]
     write_config(node, change)
@@ -57,8 +73,11 @@ def test_configuration_names_the_line(one_node):
     expect_exit(node, 2, f"{node.config_path}:3: surprise")
 
 
-@pytest.mark.parametrize("text", ["", "name: [", "\t\tname: x", "name: a\nname: b\n", "- 1\n"],
-                         ids=["empty", "open", "tabs", "twice", "list"])
+@pytest.mark.parametrize(
+    "text",
+    ["", "name: [", "\t\tname: x", "name: a\nname: b\n", "- 1\n"],
+    ids=["empty", "open", "tabs", "twice", "list"],
+)
 def test_unparsable_configuration(one_node, text):
     node = one_node.nodes[0]
     node.config_path.write_text(text)
@@ -72,6 +91,7 @@ def test_missing_configuration(one_node):
 
 
 # ---- Keys and data: exit code 1; corruption: exit code 4 ----
+
 
 def stopped_node(one_node):
     """Returns a stopped node that has data."""
@@ -128,7 +148,7 @@ def test_wrong_missing_and_world_readable_master_key(one_node):
 def test_data_of_another_cluster_and_member(one_node):
     node = stopped_node(one_node)
     write_config(node, lambda c: c["cluster"].update(name="other"))
-    expect_exit(node, 1, "failed to start", "belongs to another cluster", "cluster.name", r'as \"test\"')
+    expect_exit(node, 1, "failed to start", "belongs to another cluster", "cluster.name", r"as \"test\"")
     expect_intact(one_node, node)
 
 
@@ -163,7 +183,8 @@ def test_data_of_a_newer_format(one_node):
 
     def write(lines):
         path.write_text(f"{lines}crc32={zlib.crc32(lines.encode()):08x}\n")
-    lines = text[:text.index("crc32=")]
+
+    lines = text[: text.index("crc32=")]
     write(lines.replace("format=4", "format=3"))
     expect_exit(node, 1, "written by an earlier build", "etcdctl snapshot save", "strongroom cluster import-etcd")
     write(lines.replace("format=4", "format=5"))
@@ -172,7 +193,7 @@ def test_data_of_a_newer_format(one_node):
     expect_exit(node, 1, "failed to start", "uses features 0x8 that this version does not support")
     path.write_text("something else\n")
     expect_exit(node, 1, "failed to start", "is not a Strongroom format file")
-    path.write_text(lines.replace("started=1", "started=0") + text[text.index("crc32="):])
+    path.write_text(lines.replace("started=1", "started=0") + text[text.index("crc32=") :])
     expect_exit(node, 4, "failed to start", "truncated or corrupt", "rebuild")
     path.write_text(text)
     expect_intact(one_node, node)
@@ -222,9 +243,14 @@ def test_port_in_use(one_node):
     one_node.start()
     write_config(node, lambda c: c.update(data_dir=node.dir / "other-data"))
     expect_exit(node, 1, "failed to start", "peer port", str(node.peer_port))
-    write_config(node, lambda c: (c.update(data_dir=node.dir / "other-data"),
-                                  c["peer"].update(listen=f"127.0.0.1:{free_port()}"),
-                                  c["admin"].update(listen=f"127.0.0.1:{free_port()}")))
+    write_config(
+        node,
+        lambda c: (
+            c.update(data_dir=node.dir / "other-data"),
+            c["peer"].update(listen=f"127.0.0.1:{free_port()}"),
+            c["admin"].update(listen=f"127.0.0.1:{free_port()}"),
+        ),
+    )
     expect_exit(node, 1, "failed to start", "client port", str(node.client_port))
     one_node.still_serves()
 
@@ -235,12 +261,12 @@ def test_tls_files(one_node):
     write_config(node, lambda c: c["client"]["tls"].update(certificate=missing))
     expect_exit(node, 1, "failed to start", str(missing))
     one_node.pki.client("other")
-    write_config(node, lambda c: c["client"]["tls"].update(
-        private_key=one_node.pki.path("other.key")))
+    write_config(node, lambda c: c["client"]["tls"].update(private_key=one_node.pki.path("other.key")))
     expect_exit(node, 1, "failed to start", "client port")
 
 
 # ---- The command line ----
+
 
 def test_arguments(one_node):
     node = one_node.nodes[0]

@@ -19,7 +19,7 @@ def wait_healthy(cluster):
 
 
 def follow_runbook(cluster):
-    command, = blocks("troubleshooting")
+    (command,) = blocks("troubleshooting")
     return cluster.strongroom(*command.split()[1:], check=False)
 
 
@@ -27,7 +27,7 @@ def page_findings(node):
     return {(one["name"], one["subject"]): one for one in json.loads(admin(node, "/status")[1])["findings"]}
 
 
-def test_the_command_and_the_page_show_what_is_wrong_under_load(backup_cluster):  # noqa: F811
+def test_the_command_and_the_page_show_what_is_wrong_under_load(backup_cluster):
     backups = backup_cluster(full_interval="1d")
     cluster = backups.cluster
     backups.target.rmdir()
@@ -37,11 +37,15 @@ def test_the_command_and_the_page_show_what_is_wrong_under_load(backup_cluster):
         cluster.strongroom("member", "add", "n4", "--zone", "a", "--peer-address", "127.0.0.1:9", "--learner")
         dead.kill()
         expected = {("backup_failing", "far"), ("member_unclaimed", "n4"), ("member_down", dead.name)}
-        wait_for(lambda: set(found := cluster.findings()) == expected and found == page_findings(follower),
-                 lambda: f"the same findings: {cluster.findings()}, {page_findings(follower)}")
+        wait_for(
+            lambda: set(found := cluster.findings()) == expected and found == page_findings(follower),
+            lambda: f"the same findings: {cluster.findings()}, {page_findings(follower)}",
+        )
         shown = follow_runbook(cluster)
         assert shown.returncode == 8 and re.search(r"^revision +\d+$", shown.stdout, re.M)
-        assert re.search(r"backups to far are failing: .*No such file.*\n +remedy +run `strongroom backup status`", shown.stdout)
+        assert re.search(
+            r"backups to far are failing: .*No such file.*\n +remedy +run `strongroom backup status`", shown.stdout
+        )
         assert re.search(r"^n4 .* not joined ", shown.stdout, re.M)
 
         backups.target.mkdir()
@@ -62,8 +66,16 @@ def test_without_a_quorum_the_reachable_node_reports_what_it_knows(cluster):
     expected = {("no_leader", "n1"), ("member_down", "n2"), ("member_down", "n3")}
     wait_for(lambda: expected <= set(page_findings(survivor)), "the node to miss the others")
     shown = follow_runbook(cluster)
-    assert shown.returncode == 8 and "critical  n1 has no leader" in shown.stdout and "n2 is unreachable from n1" in shown.stdout
-    assert re.findall(r"^n\d .* voter +(.*?)  ", shown.stdout, re.M) == [f"up, revision {revision}", "no response", "no response"]
+    assert (
+        shown.returncode == 8
+        and "critical  n1 has no leader" in shown.stdout
+        and "n2 is unreachable from n1" in shown.stdout
+    )
+    assert re.findall(r"^n\d .* voter +(.*?)  ", shown.stdout, re.M) == [
+        f"up, revision {revision}",
+        "no response",
+        "no response",
+    ]
     assert cluster.strongroom("status", "--wait-timeout", "1", check=False).returncode == 8
 
 
@@ -91,8 +103,10 @@ def test_the_first_report_of_a_new_leader(tmp_path):
         old, others = cluster.wait_leader(), cluster.followers()
         old.kill()
         # Only the node whose metrics are checked below, because the report may reach the other one first.
-        members = wait_for(lambda: (found := cluster.members(others[:1])["members"])[old.name]["up"] is False and found,
-                           "the old leader to be reported as down")
+        members = wait_for(
+            lambda: (found := cluster.members(others[:1])["members"])[old.name]["up"] is False and found,
+            "the old leader to be reported as down",
+        )
         assert all(members[node.name]["up"] for node in others)
         assert members[old.name]["lag_entries"] is None
         assert members[old.name]["version"] == members[others[0].name]["version"] != ""
@@ -133,21 +147,45 @@ def different_fields(page, command):
 
 
 def test_the_admin_port_sorts_members_by_name(cluster):
-    assert [member["name"] for member in json.loads(admin(cluster.nodes[0], "/status")[1])["members"]] == ["n1", "n2", "n3"]
+    assert [member["name"] for member in json.loads(admin(cluster.nodes[0], "/status")[1])["members"]] == [
+        "n1",
+        "n2",
+        "n3",
+    ]
 
 
-def test_the_admin_port_has_the_json_of_the_command_without_the_fields_for_clients(backup_cluster):  # noqa: F811
+def test_the_admin_port_has_the_json_of_the_command_without_the_fields_for_clients(backup_cluster):
     backups = backup_cluster(full_interval="1d")
     cluster, node = backups.cluster, backups.nodes[0]
     cluster.start()
     backups.wait_full_backups(1)
 
     def differences():
-        command = {**json.loads(cluster.status("--json", nodes=[node])), "backup": backups.command("status", nodes=[node])}
+        command = {
+            **json.loads(cluster.status("--json", nodes=[node])),
+            "backup": backups.command("status", nodes=[node]),
+        }
         return different_fields(json.loads(admin(node, "/status")[1]), command)
 
     merged = {"healthy", "responses"}
-    for_clients = {"client_urls", "rehearsal", "fingerprint", "retired_fingerprints", "url", "generation", "store", "superseded",
-                   "blocks_erasures", "prefix_id", "prefix_conflict", "restorable_from_ms", "restorable_until_ms",
-                   "claimed_sequence", "failed_ms"}
-    wait_for(lambda: differences() == merged | for_clients, lambda: f"equal outputs: {differences() ^ (merged | for_clients)}")
+    for_clients = {
+        "client_urls",
+        "rehearsal",
+        "fingerprint",
+        "retired_fingerprints",
+        "url",
+        "generation",
+        "store",
+        "superseded",
+        "blocks_erasures",
+        "prefix_id",
+        "prefix_conflict",
+        "restorable_from_ms",
+        "restorable_until_ms",
+        "claimed_sequence",
+        "failed_ms",
+    }
+    wait_for(
+        lambda: differences() == merged | for_clients,
+        lambda: f"equal outputs: {differences() ^ (merged | for_clients)}",
+    )

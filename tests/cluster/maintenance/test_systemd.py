@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from harness.cluster import Cluster, wait_for
-from harness.process import wait_notification, start_managed
+from harness.process import start_managed, wait_notification
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 
@@ -48,7 +48,9 @@ def test_every_thread_has_a_name(ready):
     def names():
         return subprocess.check_output(["ps", "-L", "-o", "comm=", str(ready[0].process.pid)], text=True).split()
 
-    wait_for(lambda: [name for name in names() if not name.startswith("sr-")] == ["strongroomd"], lambda: f"names: {names()}")
+    wait_for(
+        lambda: [name for name in names() if not name.startswith("sr-")] == ["strongroomd"], lambda: f"names: {names()}"
+    )
 
 
 def test_a_stop_is_announced(ready):
@@ -59,8 +61,11 @@ def test_a_stop_is_announced(ready):
 
 def test_a_stuck_loop_stops_the_watchdog_notifications(ready):
     node, manager = ready
-    thread, = (int(comm.parent.name) for comm in Path(f"/proc/{node.process.pid}/task").glob("*/comm")
-               if comm.read_text() == "sr-consensus\n")
+    (thread,) = (
+        int(comm.parent.name)
+        for comm in Path(f"/proc/{node.process.pid}/task").glob("*/comm")
+        if comm.read_text() == "sr-consensus\n"
+    )
     ptrace = ctypes.CDLL(None).ptrace
     if ptrace(PTRACE_SEIZE, thread, None, None) != 0:
         pytest.skip("stopping one thread needs CAP_SYS_PTRACE")

@@ -13,8 +13,11 @@ from harness.cluster import WAIT_TIMEOUT_S, Cluster, free_port, wait_for
 
 def get(node, path, *options, scheme="https"):
     """Returns the body, followed by the status code."""
-    return subprocess.run(["curl", "-sk", "-w", "%{http_code}", *options, f"{scheme}://127.0.0.1:{node.admin_port}{path}"],
-                          capture_output=True, text=True).stdout
+    return subprocess.run(
+        ["curl", "-sk", "-w", "%{http_code}", *options, f"{scheme}://127.0.0.1:{node.admin_port}{path}"],
+        capture_output=True,
+        text=True,
+    ).stdout
 
 
 def first_response(port, alpn=None):
@@ -30,7 +33,7 @@ def first_response(port, alpn=None):
 
 def test_unauthenticated_clients_get_status_codes_and_a_learner_is_no_voter(tmp_path):
     with contextlib.closing(Cluster(tmp_path, 1)) as cluster:
-        node, = cluster.nodes
+        (node,) = cluster.nodes
         config = node.config()
         config["admin"].update(tls=config["client"]["tls"], unauthenticated_probes=True)
         node.config = config.copy
@@ -40,11 +43,24 @@ def test_unauthenticated_clients_get_status_codes_and_a_learner_is_no_voter(tmp_
         assert get(node, "/livez?verbose") == "200"
         for path in "/", "/metrics", "/status", "/history", "/health":
             assert get(node, path).endswith("required\n403")
-        assert get(node, "/livez", "--cert", cluster.pki.path("app.crt"), "--key", cluster.pki.path("app.key")) == "ok\n200"
+        assert (
+            get(node, "/livez", "--cert", cluster.pki.path("app.crt"), "--key", cluster.pki.path("app.key"))
+            == "ok\n200"
+        )
 
         learner = cluster.new_node("n2", "b", str(tmp_path / "token"))
-        cluster.strongroom("member", "add", "n2", "--zone=b", "--learner", "--peer-address", learner.peer_address,
-                           "--token-file", str(tmp_path / "token"), nodes=[node])
+        cluster.strongroom(
+            "member",
+            "add",
+            "n2",
+            "--zone=b",
+            "--learner",
+            "--peer-address",
+            learner.peer_address,
+            "--token-file",
+            str(tmp_path / "token"),
+            nodes=[node],
+        )
         learner.start()
         cluster.strongroom("member", "wait", "n2")
         assert get(learner, "/readyz", scheme="http") == "ok\n200"
@@ -54,11 +70,12 @@ def test_unauthenticated_clients_get_status_codes_and_a_learner_is_no_voter(tmp_
 def test_client_and_peer_ports_require_tls_and_a_certificate(tmp_path):
     """The admin port shares their code and their TLS files, but not its relaxations."""
     with contextlib.closing(Cluster(tmp_path, 1)) as cluster:
-        node, = cluster.nodes
+        (node,) = cluster.nodes
         config = node.config()
         loopback = free_port()
-        config["admin"].update(tls=config["client"]["tls"], unauthenticated_probes=True,
-                               loopback_listen=f"127.0.0.1:{loopback}")
+        config["admin"].update(
+            tls=config["client"]["tls"], unauthenticated_probes=True, loopback_listen=f"127.0.0.1:{loopback}"
+        )
         node.config = config.copy
         node.write_config()
         cluster.start()
@@ -66,6 +83,10 @@ def test_client_and_peer_ports_require_tls_and_a_certificate(tmp_path):
         assert first_response(node.admin_port, "http/1.1").startswith(b"HTTP/1.1 200")
         for port in node.admin_port, node.client_port, node.peer_port:
             assert b"HTTP" not in first_response(port)
-        for port, protocol in (node.client_port, "http/1.1"), (node.client_port, "h2"), (node.peer_port, "strongroom-peer"):
+        for port, protocol in (
+            (node.client_port, "http/1.1"),
+            (node.client_port, "h2"),
+            (node.peer_port, "strongroom-peer"),
+        ):
             with pytest.raises(ssl.SSLError, match="CERTIFICATE_REQUIRED"):
                 first_response(port, protocol)

@@ -12,8 +12,7 @@ import grpc
 import pytest
 import yaml
 
-from harness import messages as m
-from harness import policy
+from harness import messages as m, policy
 from harness.admin import metric, page, wait_unready
 from harness.alerts import RULES, promtool
 from harness.audit import cluster as audited
@@ -32,8 +31,15 @@ from harness.runbook import Runbook
 from harness.settings import reload
 
 AUTH = {"required": True, "password_min_length": 12, "password_min_classes": 3}
-WEAKEST = {"auth.max_login_attempts": 0, "erasure.grace_period": 0, "storage.history_retention": "1s",
-           "client.share_percent": 0, "encryption.data_key.max_age": 0, "auth.required": True, "auth.client_certificates": "optional"}
+WEAKEST = {
+    "auth.max_login_attempts": 0,
+    "erasure.grace_period": 0,
+    "storage.history_retention": "1s",
+    "client.share_percent": 0,
+    "encryption.data_key.max_age": 0,
+    "auth.required": True,
+    "auth.client_certificates": "optional",
+}
 
 
 def protect(cluster):
@@ -41,7 +47,10 @@ def protect(cluster):
     for name in ("root", "officer"):
         cluster.pki.client(name)
     cluster.auth, cluster.caller = AUTH, "root"
-    cluster.top_level["access"] = {"users": [{"name": "root", "roles": ["care"]}], "roles": [{"name": "care", "readwrite": ["person/"]}]}
+    cluster.top_level["access"] = {
+        "users": [{"name": "root", "roles": ["care"]}],
+        "roles": [{"name": "care", "readwrite": ["person/"]}],
+    }
     for node in cluster.nodes:
         node.administrators, node.subjects, node.grace_period_ms = ["root", "officer"], [PATTERN], None
     audited.configure(cluster.nodes)
@@ -124,7 +133,10 @@ def test_the_weakest_node_changes_no_rule_as_the_leader(protected):
         for context in (stolen, cluster.tls_context(alpn=(), certificate=False)):
             assert not connect(context, node.client_port)
         since = audited.now()
-        assert cluster.strongroom("get", "person/1/allergy", "--revision", str(first), client="root", **here).stdout == "none"
+        assert (
+            cluster.strongroom("get", "person/1/allergy", "--revision", str(first), client="root", **here).stdout
+            == "none"
+        )
         assert audited.search(cluster, "--reads", "--key", "person/1/allergy", "--since", since, client="root")
         run(cluster, "put", f"person/x{i}/a", "b", **here)
         run(cluster, "erase", f"person/x{i}/", "--reason", "test", "--yes", **here)
@@ -146,6 +158,7 @@ def test_a_rebuilt_node_never_follows_its_initial_policy(protected):
             with pytest.raises(grpc.RpcError) as rejected:
                 channel.unary_unary("/strongroom.v1.Node/Seal")(b"", timeout=WAIT_TIMEOUT_S, wait_for_ready=True)
             return rejected.value.code() == grpc.StatusCode.PERMISSION_DENIED
+
         wait_for(is_denied, "the node to have the current policy")
 
 
@@ -153,17 +166,35 @@ def firing(node, tmp_path, kinds):
     """Asserts that the node's metrics fire StrongroomActionPending for exactly these kinds."""
     wait_for(lambda: node.cluster.can_read(node), f"{node.name} to apply what another node has acknowledged")
     samples = re.findall(r"(?m)^(strongroom_(?:pending_actions|node_info))\{(.*)\} (\S+)$", page(node, "metrics"))
-    (tmp_path / "alert").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
-        "interval": "1m",
-        "input_series": [{"series": f'{name}{{job="s",instance="i",{labels}}}', "values": f"{value}x2"}
-                         for name, labels, value in samples],
-        "promql_expr_test": [{
-            "expr": 'count by (kind) (ALERTS{alertstate="firing", alertname="StrongroomActionPending"})', "eval_time": "1m",
-            "exp_samples": [{"labels": f'{{kind="{kind}"}}', "value": 1} for kind in kinds]}]}]}))
+    (tmp_path / "alert").write_text(
+        json.dumps(
+            {
+                "rule_files": [str(RULES)],
+                "tests": [
+                    {
+                        "interval": "1m",
+                        "input_series": [
+                            {"series": f'{name}{{job="s",instance="i",{labels}}}', "values": f"{value}x2"}
+                            for name, labels, value in samples
+                        ],
+                        "promql_expr_test": [
+                            {
+                                "expr": 'count by (kind) (ALERTS{alertstate="firing", alertname="StrongroomActionPending"})',
+                                "eval_time": "1m",
+                                "exp_samples": [{"labels": f'{{kind="{kind}"}}', "value": 1} for kind in kinds],
+                            }
+                        ],
+                    }
+                ],
+            }
+        )
+    )
     promtool("test", "rules", tmp_path / "alert")
 
 
-@pytest.mark.skipif(shutil.which("promtool") is None, reason="no promtool: deploy/dependencies --part cluster installs it")
+@pytest.mark.skipif(
+    shutil.which("promtool") is None, reason="no promtool: deploy/dependencies --part cluster installs it"
+)
 def test_one_stolen_certificate_weakens_nothing_and_fires_an_alert(protected, tmp_path):
     cluster = protected.cluster
     node = cluster.wait_leader()
@@ -172,13 +203,24 @@ def test_one_stolen_certificate_weakens_nothing_and_fires_an_alert(protected, tm
     before = shown(cluster)
     firing(node, tmp_path, [])
 
-    for settings in ({"erasure.grace_period": "0"}, {"cluster.administrators": ["root", "officer", "app"]},
-                     {"cluster.administrators": ["root"]}, {"cluster.administrators": None}, {"auth.required": False},
-                     {"audit": None}, {"audit.retention": "1s"}, {"storage.history_retention": "1s"}, {"backup": None},
-                     {"backup.recovery_keys": [str(tmp_path / "thief.pub")]}, {"backup.retention.yearly": 0},
-                     {"storage.quota_bytes": 1}, {"encryption.data_key.max_uses": 1}, {"auth.client_certificates": "optional"},
-                     {"storage.retention": [{"keys": "person/", "period": "1s"}]},
-                     {"auth.password_min_length": 20, "auth.password_min_classes": 0}):
+    for settings in (
+        {"erasure.grace_period": "0"},
+        {"cluster.administrators": ["root", "officer", "app"]},
+        {"cluster.administrators": ["root"]},
+        {"cluster.administrators": None},
+        {"auth.required": False},
+        {"audit": None},
+        {"audit.retention": "1s"},
+        {"storage.history_retention": "1s"},
+        {"backup": None},
+        {"backup.recovery_keys": [str(tmp_path / "thief.pub")]},
+        {"backup.retention.yearly": 0},
+        {"storage.quota_bytes": 1},
+        {"encryption.data_key.max_uses": 1},
+        {"auth.client_certificates": "optional"},
+        {"storage.retention": [{"keys": "person/", "period": "1s"}]},
+        {"auth.password_min_length": 20, "auth.password_min_classes": 0},
+    ):
         [result] = run(cluster, "policy", "apply", edited(cluster, settings))
         assert "other than its requester" in error_of(cluster, "pending", "confirm", result["pending_id"])
         assert shown(cluster) == before, settings
@@ -209,21 +251,39 @@ def test_one_stolen_certificate_weakens_nothing_and_fires_an_alert(protected, tm
 def test_applying_is_declarative_idempotent_and_audited(protected):
     cluster = protected.cluster
     path = cluster.dir / "wanted.yaml"
-    Runbook(cluster, "policy", None, POLICY=path, STRONGROOM_CERT=cluster.pki.path("root.crt"),
-            STRONGROOM_KEY=cluster.pki.path("root.key")).run()
-    assert run(cluster, "policy", "apply", cluster.nodes[0].policy_path) == [{"version": 1, "changed": False, "changes": []}]
+    Runbook(
+        cluster,
+        "policy",
+        None,
+        POLICY=path,
+        STRONGROOM_CERT=cluster.pki.path("root.crt"),
+        STRONGROOM_KEY=cluster.pki.path("root.key"),
+    ).run()
+    assert run(cluster, "policy", "apply", cluster.nodes[0].policy_path) == [
+        {"version": 1, "changed": False, "changes": []}
+    ]
 
     path = edited(cluster, {"auth.password_min_length": 14, "audit.read_prefixes": ["person/", 'a "b": #c']})
     done = cluster.strongroom("policy", "diff", path, client="root", check=False)
-    assert (done.returncode, done.stdout) == (4, '~ auth.password_min_length: 12 -> 14\n+ audit.read_prefixes: "a \\"b\\": #c"\n')
+    assert (done.returncode, done.stdout) == (
+        4,
+        '~ auth.password_min_length: 12 -> 14\n+ audit.read_prefixes: "a \\"b\\": #c"\n',
+    )
     assert [run(cluster, "policy", "apply", path)[0]["changed"] for _ in range(2)] == [True, False]
-    assert yaml.safe_load(cluster.strongroom("policy", "show", client="root").stdout)["audit"]["read_prefixes"][1] == 'a "b": #c'
-    assert any('changes="auth.password_min_length: 12 -> 14"' in entry["detail"]
-               for entry in audited.search(cluster, "--operation", "policy.apply", client="root"))
+    assert (
+        yaml.safe_load(cluster.strongroom("policy", "show", client="root").stdout)["audit"]["read_prefixes"][1]
+        == 'a "b": #c'
+    )
+    assert any(
+        'changes="auth.password_min_length: 12 -> 14"' in entry["detail"]
+        for entry in audited.search(cluster, "--operation", "policy.apply", client="root")
+    )
 
-    for settings, text in (({"auth.password_min_length": 20, "auth.token_max_age": "soon"}, "auth.token_max_age: must be"),
-                           ({"data_dir": "/x"}, "belongs in each node's file"),
-                           ({"auth.password_min_length": 20, "erasure.subjects": None}, "cannot be removed")):
+    for settings, text in (
+        ({"auth.password_min_length": 20, "auth.token_max_age": "soon"}, "auth.token_max_age: must be"),
+        ({"data_dir": "/x"}, "belongs in each node's file"),
+        ({"auth.password_min_length": 20, "erasure.subjects": None}, "cannot be removed"),
+    ):
         assert text in error_of(cluster, "policy", "apply", edited(cluster, settings))
     assert shown(cluster)["version"] == 2
 
@@ -244,8 +304,12 @@ def test_applying_is_declarative_idempotent_and_audited(protected):
 def test_the_node_validates_targets_like_the_command(protected):
     """One target that cannot be opened would stop the backups to all."""
     cluster = protected.cluster
-    settings = {**shown(cluster)["settings"], "backup.targets[1].name": "second", "backup.targets[1].url": "s3://bucket",
-                "backup.targets[1].acl": "public-read"}
+    settings = {
+        **shown(cluster)["settings"],
+        "backup.targets[1].name": "second",
+        "backup.targets[1].url": "s3://bucket",
+        "backup.targets[1].acl": "public-read",
+    }
     request = m.PolicyApplyRequest(settings=[{"path": path, "value": value} for path, value in settings.items()])
     with cluster.nodes[0].channel(client="root") as channel, pytest.raises(grpc.RpcError, match="acl: must be"):
         channel.unary_unary("/strongroom.v1.Policy/Apply")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
@@ -265,7 +329,10 @@ def test_a_weakening_takes_effect_when_the_grace_period_ends(one_node):
     node.grace_period_ms = 2000
     audited.configure([node])
     one_node.start()
-    assert run(one_node, "policy", "apply", edited(one_node, {"audit.read_prefixes": None}), client="app")[0]["pending_id"] == 1
+    assert (
+        run(one_node, "policy", "apply", edited(one_node, {"audit.read_prefixes": None}), client="app")[0]["pending_id"]
+        == 1
+    )
     wait_for(lambda: metric(node, "policy_version") == 2, "the grace period to end")
     request, expiry = audited.search(one_node, "--operation", "pending")
     assert (request["operation"], expiry["operation"]) == ("pending.request", "pending.expire")
@@ -288,8 +355,10 @@ def test_a_promotion_restarts_the_grace_period(tmp_path):
         wait_for(lambda: elapsed_ms(primary), "the leader to commit the elapsed time")
         cluster.wait_caught_up()
         run(cluster, "put", "after", "that")
-        wait_for(lambda: cluster.strongroom("get", "after", "--stale", nodes=[standby], client="root", check=False).stdout,
-                 "the standby to apply the elapsed time")
+        wait_for(
+            lambda: cluster.strongroom("get", "after", "--stale", nodes=[standby], client="root", check=False).stdout,
+            "the standby to apply the elapsed time",
+        )
         lose([primary])
         started = time.monotonic()
         promote(cluster, "--i-know-they-are-gone")
@@ -349,11 +418,16 @@ def test_a_restore_has_the_newest_policy(protected):
     for length in (13, 14):
         run(cluster, "policy", "apply", edited(cluster, {"auth.password_min_length": length}))
         revision = run(cluster, "put", "k", length)[0]["revision"]
-        wait_for(lambda: run(cluster, "backup", "status")[0]["targets"][0]["incremental"].get("revision", 0) >= revision, "a backup")
+        wait_for(
+            lambda: run(cluster, "backup", "status")[0]["targets"][0]["incremental"].get("revision", 0) >= revision,
+            "a backup",
+        )
         policies[revision] = shown(cluster)
     run(cluster, "policy", "apply", edited(cluster, {"auth.password_min_length": 0}))
     last = run(cluster, "put", "k", "last")[0]["revision"]
-    wait_for(lambda: run(cluster, "backup", "status")[0]["targets"][0]["incremental"].get("revision", 0) >= last, "a backup")
+    wait_for(
+        lambda: run(cluster, "backup", "status")[0]["targets"][0]["incremental"].get("revision", 0) >= last, "a backup"
+    )
     old = node.stored_cluster_id()
     protected.end()
     cluster.nodes = [node]
@@ -406,7 +480,9 @@ def test_discarding_a_remainder_needs_a_second_administrator(protected):
 
     pending = discard(cluster, old)["pending_id"]
     [action] = run(cluster, "pending", "list")
-    assert (action["id"], action["kind"], action["cluster"]) == (pending, "discard", old) and action["left_ms"] > 6 * 86400000
+    assert (action["id"], action["kind"], action["cluster"]) == (pending, "discard", old) and action[
+        "left_ms"
+    ] > 6 * 86400000
     assert f"Give up what only the backups of the superseded cluster {old} have" in pending_effects(cluster)
     assert "other than its requester" in error_of(cluster, "pending", "confirm", pending)
     assert has_keys() and superseded(cluster, old)["remainder"] == "records"
@@ -426,7 +502,8 @@ def test_the_operations_of_a_transaction_are_limited_by_the_policy(one_node):
     def send(request):
         with one_node.nodes[0].channel() as channel:
             return m.TxnResponse.FromString(
-                channel.unary_unary("/etcdserverpb.KV/Txn")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S))
+                channel.unary_unary("/etcdserverpb.KV/Txn")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
+            )
 
     for request in (puts, reads):
         with pytest.raises(grpc.RpcError, match="too many operations"):

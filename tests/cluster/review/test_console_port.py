@@ -32,18 +32,27 @@ def test_files_need_no_credentials(site):
     for url, path in {**files, "/?code=1": WEB / "index.html"}.items():
         response = fetch(site, "GET", url)
         assert (response.body, response.headers.get_content_type()) == (path.read_bytes(), TYPES[path.suffix])
-        assert (response.headers["cache-control"], response.headers["x-content-type-options"]) == ("no-store", "nosniff")
+        assert (response.headers["cache-control"], response.headers["x-content-type-options"]) == (
+            "no-store",
+            "nosniff",
+        )
     assert fetch(site, "HEAD", "/").headers["content-security-policy"] == (
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
         f"connect-src 'self' {site.nodes[0].console_url} {site.issuer.url}; base-uri 'none'; form-action 'none'; "
-        "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'")
+        "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+    )
 
 
 def test_config_shows_how_to_sign_in(site):
     config = json.loads(fetch(site, "GET", "/config.json").body)
     assert config.pop("version")
-    assert config == {"cluster": site.name, "urls": [site.nodes[0].console_url], "idle_timeout_ms": 900000, "has_certificate": False,
-                      "issuers": [{"name": "corp", "issuer": site.issuer.name, "scope": "openid", **site.entry["console"]}]}
+    assert config == {
+        "cluster": site.name,
+        "urls": [site.nodes[0].console_url],
+        "idle_timeout_ms": 900000,
+        "has_certificate": False,
+        "issuers": [{"name": "corp", "issuer": site.issuer.name, "scope": "openid", **site.entry["console"]}],
+    }
     assert json.loads(fetch(site, "GET", "/config.json", client="app").body)["has_certificate"]
 
 
@@ -58,7 +67,10 @@ def test_callers_must_be_allowed_to_read_the_audit_log(site):
         site.describe(officer)  # the client port still requires a certificate
 
     def denials():
-        return [entry["outcome"] for entry in search(site, "--denied", "--operation", "auth.describe_caller", client="root")]
+        return [
+            entry["outcome"] for entry in search(site, "--denied", "--operation", "auth.describe_caller", client="root")
+        ]
+
     wait_for(lambda: denials() == ["CONSOLE_DENIED"] * 2, "entries for only the callers with credentials")
 
 
@@ -71,7 +83,9 @@ def test_one_administrator_closes_the_console_to_an_issuer_and_two_open_it(tmp_p
         assert CLIENT_ID.encode() not in fetch(cluster, "GET", "/config.json").body
         cluster.run("officer", f"pending confirm {pending}")
         assert cluster.console_outcome(token) == "ok"
-        assert cluster.request_issuers({**cluster.entry, "console": {**cluster.entry["console"], "token_url": "https://a.example/t"}})
+        assert cluster.request_issuers(
+            {**cluster.entry, "console": {**cluster.entry["console"], "token_url": "https://a.example/t"}}
+        )
 
 
 def test_without_authentication_and_then_without_a_quorum(tmp_path):
@@ -94,7 +108,10 @@ def test_a_certificate_of_another_ca_is_presented_and_renewed(tmp_path):
     for name in ("web", "renewed"):
         public.node(name)
     public.client("root")
-    with ConsoleCluster(tmp_path, console={"certificate": public.path("web.crt"), "private_key": public.path("web.key")}) as cluster:
+    with ConsoleCluster(
+        tmp_path, console={"certificate": public.path("web.crt"), "private_key": public.path("web.key")}
+    ) as cluster:
+
         def call_as_root(pki):
             """Returns the certificate of the server."""
             context = cluster.tls_context("root", pki, alpn=None)
@@ -106,7 +123,9 @@ def test_a_certificate_of_another_ca_is_presented_and_renewed(tmp_path):
         assert call_as_root(cluster.pki) == public.read("web.crt")
         with pytest.raises(OSError):
             call_as_root(public)
-        ports = {port["name"]: port for port in cluster.call(None, "strongroom/node/tls-status", client="root")["ports"]}
+        ports = {
+            port["name"]: port for port in cluster.call(None, "strongroom/node/tls-status", client="root")["ports"]
+        }
         assert ports["console"]["cas"] == ports["client"]["cas"] and "CN=web" in ports["console"]["chain"][0]["subject"]
         assert not ports["console"].get("client_certificate_optional")
         for suffix in ("crt", "key"):
@@ -133,7 +152,19 @@ def test_invalid_settings_are_reported(tmp_path):
         return done.stderr if done.returncode else ""
 
     assert check(urls=["https://a.example", "https://10.0.0.1:8443"]) == ""
-    for host in ("a.example:443", "A.example", "a.example/", "*.example", "a;b", "a:080", "a:65536", "127.1", "u@a", "a..b", ""):
+    for host in (
+        "a.example:443",
+        "A.example",
+        "a.example/",
+        "*.example",
+        "a;b",
+        "a:080",
+        "a:65536",
+        "127.1",
+        "u@a",
+        "a..b",
+        "",
+    ):
         assert "must be https://host or" in check(urls=[f"https://{host}"]), host
     assert "requires console.private_key" in check(certificate="/missing.crt")
     assert "console.certificate" in check(certificate="/missing.crt", private_key="/missing.key")

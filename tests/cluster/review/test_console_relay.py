@@ -26,7 +26,14 @@ def dev(tmp_path):
 def relay(dev, *options):
     """Yields the URL of a relay whose first node is down."""
     address = re.search("console: {listen: '(.*)'}", pathlib.Path(dev["directory"], "strongroom.yaml").read_text())[1]
-    with running(STRONGROOM, "console", "--url", f"https://127.0.0.1:{free_port()},https://{address}", *options, env=dev["environment"]) as process:
+    with running(
+        STRONGROOM,
+        "console",
+        "--url",
+        f"https://127.0.0.1:{free_port()},https://{address}",
+        *options,
+        env=dev["environment"],
+    ) as process:
         yield process.stdout.readline().strip()
         process.terminate()
         assert process.wait() == 0
@@ -67,6 +74,9 @@ def test_another_unix_user_is_rejected(dev):
 
 
 def test_bad_addresses_are_rejected(dev):
-    for options, text in ((["--url=https://n1"], "HOST:PORT"), (["--url=https://n1:1", "--listen=0.0.0.0:0"], "loopback"),
-                          (["--url=https://n1:1", "--listen=unix:socket"], "loopback")):
+    for options, text in (
+        (["--url=https://n1"], "HOST:PORT"),
+        (["--url=https://n1:1", "--listen=0.0.0.0:0"], "loopback"),
+        (["--url=https://n1:1", "--listen=unix:socket"], "loopback"),
+    ):
         assert text in run(STRONGROOM, "console", *options, env=dev["environment"], code=2).stderr

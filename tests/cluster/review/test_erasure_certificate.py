@@ -10,8 +10,17 @@ from harness import messages as m
 from harness.audit.cluster import configure, search
 from harness.audit.review import pages
 from harness.cluster import WAIT_TIMEOUT_S
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import erase, method, put, record_wipes, restore_new_cluster, send, start_with_subjects, wait_complete
+from harness.erasure.cluster import (
+    deployment as deployment,
+    erase,
+    method,
+    put,
+    record_wipes,
+    restore_new_cluster,
+    send,
+    start_with_subjects,
+    wait_complete,
+)
 
 SUBJECT = "person/1/"
 EXIT_CODES = {"complete": 0, "none": 3, "hidden": 5, "destroying": 5}
@@ -52,7 +61,12 @@ def test_only_the_request_that_was_carried_out_counts(one_node, level):
     node = start(one_node, grace_period_ms=None, administrators=["root", "app"], max_feature_level=level)
     one_node.apply_policy({"storage.retention": [{"keys": "person/", "period": "30d"}]})
     for first in range(0, 200, 20):  # too large for one step
-        send(node, m.TxnRequest(success=[{"request_put": {"key": b"person/1/%030000d" % i}} for i in range(first, first + 20)]))
+        send(
+            node,
+            m.TxnRequest(
+                success=[{"request_put": {"key": b"person/1/%030000d" % i}} for i in range(first, first + 20)]
+            ),
+        )
     decide(one_node, "erase --yes", "mistake")
     decide(one_node, "pending cancel", "withdrawn")
     assert decisions(certificate(one_node, "none")) == [None, None]
@@ -66,7 +80,9 @@ def test_only_the_request_that_was_carried_out_counts(one_node, level):
     assert found["request"] == hidden["request"] and decisions(found)[1] == ("root", "checked")
     assert (found["records"], locations(found)) == (201, [("member", node.name, True)])
     assert found["completed"] == search(one_node, "--operation", "erasure.complete")[0]["time"]
-    assert "before their retention" in found["limitations"] and ("may be incomplete" in found["limitations"]) == (level == 1)
+    assert "before their retention" in found["limitations"] and ("may be incomplete" in found["limitations"]) == (
+        level == 1
+    )
     logged = str(search(one_node, "--operation", "erasure.erase,erasure.destroy"))
     assert ("erasure=1" in logged, "repeated=1" in logged) == (level == 2, level == 2)
 
@@ -74,7 +90,11 @@ def test_only_the_request_that_was_carried_out_counts(one_node, level):
     again = certificate(one_node, "hidden")
     assert again["earlier"]["request"] == found["request"] and "requested again" in again["earlier"]["limitations"][0]
     decide(one_node, "hold place --case inquest", "order")  # it cancels that request
-    assert {**certificate(one_node, "complete"), "time": None} == {**found, "time": None, "canceled_by_hold": again["request"]}
+    assert {**certificate(one_node, "complete"), "time": None} == {
+        **found,
+        "time": None,
+        "canceled_by_hold": again["request"],
+    }
 
 
 def test_a_later_write_leaves_the_evidence(one_node):
@@ -83,7 +103,10 @@ def test_a_later_write_leaves_the_evidence(one_node):
     before = certificate(one_node, "complete")
     put(node, b"person/1/a", b"again")
     earlier = certificate(one_node, "none")["earlier"]
-    assert all(earlier[name] == before[name] for name in ("state", "request", "destruction", "records", "locations", "completed"))
+    assert all(
+        earlier[name] == before[name]
+        for name in ("state", "request", "destruction", "records", "locations", "completed")
+    )
     assert "written again" in earlier["limitations"][0] and before["earlier"] is None
     assert f"member {node.name}: destroyed" in one_node.strongroom("erase", "certificate", SUBJECT, check=False).stdout
 
@@ -109,7 +132,9 @@ def test_a_request_that_a_hold_has_canceled_is_shown_until_the_next(one_node):
 def test_a_cancellation_applies_only_to_the_reviewed_request(one_node, level):
     node = start(one_node, grace_period_ms=None, max_feature_level=level)
     request = m.EraseRequest(subject=SUBJECT.encode(), reason="article 17")
-    reviewed = m.EraseRequest(subject=request.subject, reason="mistake", unchanged_since=send(node, request).hidden.revision)
+    reviewed = m.EraseRequest(
+        subject=request.subject, reason="mistake", unchanged_since=send(node, request).hidden.revision
+    )
     with node.channel() as channel:
         cancel = method(channel, "/strongroom.v1.Erasure/Cancel", reviewed)
         cancel(reviewed, timeout=WAIT_TIMEOUT_S)
@@ -150,7 +175,7 @@ def test_an_earlier_erasure_is_no_evidence_of_a_later_one(one_node):
     assert "is disabled" in found["limitations"]
 
 
-def test_the_key_holders_are_those_of_that_time(deployment):  # noqa: F811
+def test_the_key_holders_are_those_of_that_time(deployment):
     cluster = deployment.cluster
     cluster.nodes[0].backup["claim_timeout"] = "2s"
     start(cluster)
@@ -174,7 +199,7 @@ def test_the_key_holders_are_those_of_that_time(deployment):  # noqa: F811
         assert [one["note"] for one in found["locations"] if one["note"]] == notes
 
 
-def test_the_evidence_survives_a_takeover(deployment):  # noqa: F811
+def test_the_evidence_survives_a_takeover(deployment):
     cluster = deployment.cluster
     cluster.nodes = cluster.nodes[:1]
     node = start(cluster)

@@ -19,7 +19,9 @@ ACCOUNTS = {"ruth": "ops", "olga": "ops", "pia": "privacy-officer", "ali": "audi
 
 class Office(TokenCluster):
     def __init__(self, directory, size=1):
-        super().__init__(directory, size, settings={"rules": [*RULES, {"claim": "groups", "value": "audit", "roles": ["audit"]}]})
+        super().__init__(
+            directory, size, settings={"rules": [*RULES, {"claim": "groups", "value": "audit", "roles": ["audit"]}]}
+        )
         access = self.top_level["access"]
         access["users"] = [*access["users"], *({"name": name, "roles": [role]} for name, role in CERTIFICATES.items())]
         for name in CERTIFICATES:
@@ -28,7 +30,9 @@ class Office(TokenCluster):
             node.write_config()
         self.tokens = {name: self.issuer.token(name, [group]) for name, group in ACCOUNTS.items()}
         self.stack = contextlib.ExitStack()
-        self.connection = functools.cache(lambda client, node: self.stack.enter_context(self.connect(self.nodes[node], client)))
+        self.connection = functools.cache(
+            lambda client, node: self.stack.enter_context(self.connect(self.nodes[node], client))
+        )
 
     def close(self):
         self.stack.close()
@@ -36,7 +40,9 @@ class Office(TokenCluster):
 
     def do(self, who, path, node=0, **request):
         path = path if path.startswith(("kv/", "auth/")) else "strongroom/" + path
-        return self.call(self.tokens.get(who), path, connection=self.connection(None if who in ACCOUNTS else who, node), **request)
+        return self.call(
+            self.tokens.get(who), path, connection=self.connection(None if who in ACCOUNTS else who, node), **request
+        )
 
     def succeeds(self, who, path, **request):
         try:
@@ -72,12 +78,20 @@ def office(tmp_path):
 
 def text_of(action):
     """Marks the effects that weaken protection with an exclamation mark."""
-    return "\n".join(line for effect in action["effects"] for line in ["!" * effect.get("weakens", 0) + effect["text"], *effect.get("details", [])])
+    return "\n".join(
+        line
+        for effect in action["effects"]
+        for line in ["!" * effect.get("weakens", 0) + effect["text"], *effect.get("details", [])]
+    )
 
 
 def test_predictions_agree_with_confirm_and_cancel(office):
     numbers, predictions, administrators = itertools.count(), {}, ["root", "officer", "deputy"]
-    cases = [*itertools.product(["erasure", "release"], ["root", "deputy", "ann", "ruth", "pia"]), ("reinstate", "root"), ("reinstate", "olga")]
+    cases = [
+        *itertools.product(["erasure", "release"], ["root", "deputy", "ann", "ruth", "pia"]),
+        ("reinstate", "root"),
+        ("reinstate", "olga"),
+    ]
     for (kind, requester), caller in itertools.product(cases, [*administrators, *CERTIFICATES, *ACCOUNTS]):
         case = kind, requester, caller
         service, request = office.request(requester, kind, next(numbers))
@@ -91,8 +105,12 @@ def test_predictions_agree_with_confirm_and_cancel(office):
         assert office.succeeds(caller, service + "/cancel", **request) == action.get("may_cancel", False), case
         if not action.get("may_cancel"):
             office.do("root", service + "/cancel", **request)
-    for expected, pairs in {"ALLOWED": ["ann bea", "root pia", "pia officer"], "SAME_PERSON": ["ann ann", "pia pia", "root ruth", "ruth root"],
-                           "NEEDS_CERTIFICATE": ["pia olga", "pia deputy", "ann pia"], "NEEDS_ADMINISTRATOR": ["root ida", "root ali"]}.items():
+    for expected, pairs in {
+        "ALLOWED": ["ann bea", "root pia", "pia officer"],
+        "SAME_PERSON": ["ann ann", "pia pia", "root ruth", "ruth root"],
+        "NEEDS_CERTIFICATE": ["pia olga", "pia deputy", "ann pia"],
+        "NEEDS_ADMINISTRATOR": ["root ida", "root ali"],
+    }.items():
         assert {predictions[(kind, *pair.split())] for pair in pairs for kind in ("erasure", "release")} == {expected}
     assert predictions["reinstate", "root", "ann"] == "NEEDS_ADMINISTRATOR"
 
@@ -111,11 +129,16 @@ def test_the_effects_on_records(office):
     shortening, purge, release, _, erasure = actions = office.pending()
     assert [action["reason"] for action in actions] == ["typo", "misfiled", "closed", "closed", r"request\n9"]
     assert all(abs(int(action["due_ms"]) - int(action["time_ms"]) - 7 * 86400_000) < 3600_000 for action in actions)
-    assert "now retained until 2151-03-14. It will be retained until 2001-01-01.\n!That date has passed" in text_of(shortening)
+    assert "now retained until 2151-03-14. It will be retained until 2001-01-01.\n!That date has passed" in text_of(
+        shortening
+    )
     assert r'the record "person/2/\"\xff"' in text_of(purge)
     assert 'Delete 2 current records of "person/1/"' in text_of(erasure)
     for text in text_of(purge), text_of(erasure):
-        assert "cannot be undone" in text and "!The retention has not expired: this data is to be kept until 2151-03-14" in text
+        assert (
+            "cannot be undone" in text
+            and "!The retention has not expired: this data is to be kept until 2151-03-14" in text
+        )
     assert 'the case "lawsuit", on "person/3/", whose release is pending too' in text_of(release)
     office.do("bea", "policy/confirm", id=release["id"])
     assert "!No other hold remains" in text_of(office.pending()[2])
@@ -124,7 +147,11 @@ def test_the_effects_on_records(office):
 def test_the_effects_on_access(office):
     office.agree("index create nhs --keys person/*/ --field $.nhs --unique --allow-empty")
     wait_for(lambda: office.run("root", "index list")[0]["state"].lower() == "ready", "the index")
-    for line in "index drop nhs", "index create name --keys person/*/ --field $.name --allow-empty", "user grant-role rota care":
+    for line in (
+        "index drop nhs",
+        "index create name --keys person/*/ --field $.name --allow-empty",
+        "user grant-role rota care",
+    ):
         office.run("root", line)
     with contextlib.suppress(Denied):  # etcd's response cannot report that a change is pending
         office.do("root", "auth/user/changepw", name="app", password="Correct-horse-9")
@@ -132,9 +159,14 @@ def test_the_effects_on_access(office):
     office.do("root", "policy/reinstate-identity", name="deputy")
     office.request_issuers({**office.entry, "audience": "other"})
     actions = office.pending()
-    expected = ['!Drop the unique index "nhs"', "!Create the index name of the field $.name in person/*/",
-                '!Grant the role "care" to the user "rota".\nfor the user rota, which has no password\nthe role has readwrite on notes/',
-                '!Set the password of the user "app".\nthe user has the role care', '!Reinstate the identity "deputy"', 'to "other".']
+    expected = [
+        '!Drop the unique index "nhs"',
+        "!Create the index name of the field $.name in person/*/",
+        '!Grant the role "care" to the user "rota".\nfor the user rota, which has no password\nthe role has readwrite on notes/',
+        '!Set the password of the user "app".\nthe user has the role care',
+        '!Reinstate the identity "deputy"',
+        'to "other".',
+    ]
     for action, text in zip(actions, expected, strict=True):
         assert text in text_of(action) and action["approvers"] == ["officer"]
     assert "argon" not in json.dumps(actions)
@@ -158,10 +190,16 @@ def test_a_name_cannot_pass_for_another(office):
 
 def test_a_long_chain_and_stale_declarations_are_reported(office):
     users = [{"name": f"user{i}", "roles": ["wide", "audit"]} for i in range(60)]
-    office.declare("root", access={"users": users, "roles": [{"name": "wide", "read": [f"person/{i:0100}/" for i in range(30)]}]})
+    office.declare(
+        "root", access={"users": users, "roles": [{"name": "wide", "read": [f"person/{i:0100}/" for i in range(30)]}]}
+    )
     [action] = office.pending("officer")
-    assert action["eligibility"] == "ALLOWED" and len(action["effects"]) == len(office.run("root", "pending list")[0]["changes"])
-    assert "INCOMPLETE: `strongroom pending list` shows 31 more" in text_of(action) and "permits reading the audit log" in text_of(action)
+    assert action["eligibility"] == "ALLOWED" and len(action["effects"]) == len(
+        office.run("root", "pending list")[0]["changes"]
+    )
+    assert "INCOMPLETE: `strongroom pending list` shows 31 more" in text_of(
+        action
+    ) and "permits reading the audit log" in text_of(action)
     office.run("root", "role add wide")
     [action] = office.pending("officer")
     assert action["eligibility"] == "ONLY_WAITS" and "have changed since the request" in text_of(action)
@@ -177,7 +215,9 @@ def test_pages(office):
     first = office.do("ann", "review/list-pending")
     second = office.do("ann", "review/list-pending", page_token=first["next_page_token"])
     assert "next_page_token" not in second
-    assert [base64.b64decode(action["subject"]) for action in first["actions"] + second["actions"]] == [b"person/%d/" % i for i in (0, *range(100, 203))]
+    assert [base64.b64decode(action["subject"]) for action in first["actions"] + second["actions"]] == [
+        b"person/%d/" % i for i in (0, *range(100, 203))
+    ]
     for token in b"\x01", b"/", b"\x01person":
         with pytest.raises(Denied, match="PAGE_TOKEN"):
             office.do("ann", "review/list-pending", page_token=token)
@@ -188,7 +228,9 @@ def test_a_retry_on_another_node_has_no_second_effect(tmp_path):
         calls = []
 
         def do(who, path, **request):
-            call = functools.partial(office.do, who, path, headers={"strongroom-request-id": uuid.uuid4().hex}, reason="r", **request)
+            call = functools.partial(
+                office.do, who, path, headers={"strongroom-request-id": uuid.uuid4().hex}, reason="r", **request
+            )
             calls.append((call, call()))
             return calls[-1][1]
 

@@ -62,7 +62,9 @@ def of_node(cluster, account="pat", **options):
 
 
 def of_command(cluster, *options):
-    return json.loads(cluster.strongroom("audit", "report", "--unsigned", "-o", "json", *options, client="root", check=False).stdout)
+    return json.loads(
+        cluster.strongroom("audit", "report", "--unsigned", "-o", "json", *options, client="root", check=False).stdout
+    )
 
 
 def results(document):
@@ -70,7 +72,9 @@ def results(document):
 
 
 def rows(document, title):
-    return next(table["rows"] for section in document["sections"] for table in section["tables"] if table["title"] == title)
+    return next(
+        table["rows"] for section in document["sections"] for table in section["tables"] if table["title"] == title
+    )
 
 
 def findings(document, section):
@@ -79,12 +83,18 @@ def findings(document, section):
 
 # ---- A healthy cluster ----
 
+
 def test_access_is_listed_as_by_the_command(site):
     site.call(site.issuer.token("few"), "kv/range", key=b"person/1/name")
     site.call(site.issuer.token("many"), "kv/range", key=b"person/", range_end=b"person0")
     listed = site.call(officer(site), LIST_ACCESS)
     assert json.loads(listed["tables"]) == site.run("root", "auth describe")[0]
-    assert listed["auth_enabled"] and listed["node"] == "n1" and "more_rows" not in listed and int(listed["max_subjects_per_hour"]) > 0
+    assert (
+        listed["auth_enabled"]
+        and listed["node"] == "n1"
+        and "more_rows" not in listed
+        and int(listed["max_subjects_per_hour"]) > 0
+    )
     assert [emergency["reason"] for emergency in listed["emergencies"]] == [MARKUP]
     assert [volume["identity"] for volume in listed["read_volumes"]] == ["oidc:corp:many", "oidc:corp:few"]
 
@@ -107,7 +117,9 @@ def test_the_page_escapes_text_and_states_its_origin(site):
     page = site.call(officer(site, "quinn"), REPORT)["html"]
     assert "<script" not in page and "&#60;script&#62;alert(1)" in page
     assert "<dt>built by<dd>n1" in page and "it is not signed" in page
-    assert [entry["operation"] for entry in site.run("root", "audit search --user oidc:corp:quinn")] == ["review.report"]
+    assert [entry["operation"] for entry in site.run("root", "audit search --user oidc:corp:quinn")] == [
+        "review.report"
+    ]
 
 
 def test_the_period_selects_events(site):
@@ -122,15 +134,25 @@ def test_the_period_selects_events(site):
 def test_tables_are_cut_and_the_report_states_it(tmp_path):
     with TokenCluster(tmp_path) as cluster, cluster.connect(client="root") as web:
         for number in range(300):  # more than one page
-            cluster.call(None, "strongroom/policy/hold", connection=web, subject=b"person/%04000d/" % number, reason="inquest",
-                         case_name="inquest-17", allow_empty=True)
+            cluster.call(
+                None,
+                "strongroom/policy/hold",
+                connection=web,
+                subject=b"person/%04000d/" % number,
+                reason="inquest",
+                case_name="inquest-17",
+                allow_empty=True,
+            )
         cluster.call(None, "auth/role/grant", connection=web, name="rota", perm={"key": b"rota/" + b"x" * 30000})
         for number in range(40):
             cluster.call(None, "auth/user/add", connection=web, name=f"user{number}", options={"no_password": True})
             cluster.call(None, "auth/user/grant", connection=web, user=f"user{number}", role="rota")
         built, complete = of_node(cluster), of_command(cluster)
-        for section, title, words in (("erasure", "Legal holds", "the first {} of 300"), ("access", "Permissions", "only the first {}"),
-                                      ("log", "Changes of the policy, and pending actions", "the newest {} of")):
+        for section, title, words in (
+            ("erasure", "Legal holds", "the first {} of 300"),
+            ("access", "Permissions", "only the first {}"),
+            ("log", "Changes of the policy, and pending actions", "the newest {} of"),
+        ):
             count = len(rows(built, title))
             assert 0 < count < len(rows(complete, title))
             assert f"{title}: these are {words.format(count)}" in findings(built, section)
@@ -138,6 +160,7 @@ def test_tables_are_cut_and_the_report_states_it(tmp_path):
 
 
 # ---- The peer port ----
+
 
 def send(stream, message):
     stream.sendall(struct.pack(">I", len(message)) + message)
@@ -151,6 +174,7 @@ def receive(stream):
                 raise ConnectionError
             data += more
         return data
+
     return exactly(struct.unpack(">I", exactly(4))[0])
 
 
@@ -158,7 +182,7 @@ def hello_fields(frame):
     """Returns the leading fields of a Hello, which are all numbers."""
     numbers, value, shift = [], 0, 0
     for byte in frame[4:]:
-        value, shift = value | (byte & 0x7f) << shift, shift + 7
+        value, shift = value | (byte & 0x7F) << shift, shift + 7
         if byte < 0x80:
             numbers.append(value)
             value = shift = 0
@@ -170,14 +194,21 @@ def query_as(cluster, certificate, name):
     """Connects to n1 as a member. Yields the stream and the response to the hello."""
     cluster_id, ids = wire.ids(cluster)
     connection = socket.create_connection(("127.0.0.1", cluster.nodes[0].peer_port), timeout=WAIT_TIMEOUT_S)
-    with cluster.tls_context(certificate, alpn=wire.ALPN).wrap_socket(connection, server_hostname="localhost") as stream:
+    with cluster.tls_context(certificate, alpn=wire.ALPN).wrap_socket(
+        connection, server_hostname="localhost"
+    ) as stream:
         stream.sendall(wire.hello(cluster_id, ids.get(name, 0), ids["n1"], purpose=QUERY))
         yield stream, receive(stream)
 
 
 def test_a_member_may_query_only_what_the_report_needs(site):
     with query_as(site, "n2", "n2") as (stream, _):
-        for request in (b"/etcdserverpb.KV/Range\0", b"/strongroom.v1.Policy/Get\0", b"/strongroom.v1.Node/TlsStatus", b"\0"):
+        for request in (
+            b"/etcdserverpb.KV/Range\0",
+            b"/strongroom.v1.Policy/Get\0",
+            b"/strongroom.v1.Node/TlsStatus",
+            b"\0",
+        ):
             send(stream, request)
             assert receive(stream) == b"\x07members may not query this method"
         send(stream, b"/strongroom.v1.Audit/Read\0\xff")
@@ -195,6 +226,7 @@ def test_a_certificate_of_no_member_may_not_query(site, name):
 
 
 # ---- A member that is dead, slow, or hostile ----
+
 
 @contextlib.contextmanager
 def impersonate_n3(cluster):
@@ -246,14 +278,24 @@ def test_hostile_responses_are_not_verifiable(degraded):
     assert "the response lists too many items" in findings(built, "privileges")
 
 
-@pytest.mark.parametrize("failure, result, text", [
-    (b"\x0ebusy", "not verifiable", "Not verified: n3: busy"), (b"\x0amoved", "not verifiable", "Not verified: n3: moved"),
-    (None, "not verifiable", "Not verified: n3: it responds too slowly"), (b"\0", "not met", "corrupt")],
-    ids=["fails", "aborts", "drips", "truncates"])
+@pytest.mark.parametrize(
+    "failure, result, text",
+    [
+        (b"\x0ebusy", "not verifiable", "Not verified: n3: busy"),
+        (b"\x0amoved", "not verifiable", "Not verified: n3: moved"),
+        (None, "not verifiable", "Not verified: n3: it responds too slowly"),
+        (b"\0", "not met", "corrupt"),
+    ],
+    ids=["fails", "aborts", "drips", "truncates"],
+)
 def test_one_member_cannot_withhold_the_audit_log(degraded, failure, result, text):
     for _ in range(30):
         degraded.call(None, "kv/put", client="app", key=b"person/1/name")
-    with query_as(degraded, "n3", "n3") as (honest, _), stalled_report(degraded) as (future, stream), contextlib.suppress(OSError):
+    with (
+        query_as(degraded, "n3", "n3") as (honest, _),
+        stalled_report(degraded) as (future, stream),
+        contextlib.suppress(OSError),
+    ):
         request = b"/strongroom.v1.Audit/Status\0"
         while True:
             path, _, body = request.partition(b"\0")
@@ -286,7 +328,9 @@ def test_one_report_at_a_time_until_it_is_canceled(degraded):
 
 def test_a_caller_that_is_revoked_meanwhile_gets_nothing(degraded):
     with stalled_report(degraded, "leaver") as (future, _):
-        degraded.call(None, "strongroom/policy/revoke-identity", client="root", name="oidc:corp:leaver", reason="has left")
+        degraded.call(
+            None, "strongroom/policy/revoke-identity", client="root", name="oidc:corp:leaver", reason="has left"
+        )
     with pytest.raises(Denied, match="IDENTITY_REVOKED"):
         future.result()
 
@@ -306,7 +350,9 @@ def test_a_member_is_reached_at_its_overridden_address(tmp_path):
         moved = cluster.nodes[2]
         moved.peer_port = free_port()
         for node in cluster.nodes:
-            node.address_overrides = None if node is moved else [{"name": moved.name, "peer_address": moved.peer_address}]
+            node.address_overrides = (
+                None if node is moved else [{"name": moved.name, "peer_address": moved.peer_address}]
+            )
             node.write_config()
         cluster.start()
         assert "3 of 3 members have the same hash chain" in cluster.call(None, REPORT, client="root")["json"]

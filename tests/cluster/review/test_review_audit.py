@@ -12,8 +12,7 @@ from harness import messages as m
 from harness.audit.cluster import configure, flush, now, pad, search, status
 from harness.audit.review import pages, review, review_error
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
-from harness.erasure.cluster import deployment as deployment
-from harness.erasure.cluster import erase, method, put, rejection, send, start_with_subjects
+from harness.erasure.cluster import deployment as deployment, erase, method, put, rejection, send, start_with_subjects
 
 PERSON = b"person/1/"
 ACCESSES = 10000
@@ -49,8 +48,12 @@ def busy(tmp_path_factory):
         [node] = cluster.nodes
         configure([node])
         start_with_subjects(cluster)
-        for line in ("put person/1/a x --on-behalf-of nurse --purpose care", "put person/10/a x", "get person/ --prefix",
-                     "get person/1/ --prefix"):
+        for line in (
+            "put person/1/a x --on-behalf-of nurse --purpose care",
+            "put person/10/a x",
+            "get person/ --prefix",
+            "get person/1/ --prefix",
+        ):
             cluster.strongroom(*line.split())
         rejection(node, m.PutRequest(key=b"person/1/a", lease=7))
         with node.channel() as channel:
@@ -66,17 +69,29 @@ def busy(tmp_path_factory):
         yield cluster
 
 
-@pytest.mark.parametrize("query, line", [
-    ({"subject": PERSON, "reads": True}, "--prefix person/1/ --reads"),
-    ({"subject": PERSON, "reads": True, "since_ms": None}, "--prefix person/1/ --reads --since {}"),
-    ({"subject": b"person/1", "writes": True, "until_ms": None}, "--prefix person/1 --writes --until {}"),
-    ({"user": "app", "operations": "put,watch"}, "--user app --operation put,watch"),
-    ({"on_behalf_of": "nurse"}, "--on-behalf-of nurse"), ({"purpose": "care"}, "--purpose care"),
-    ({"writes": True}, "--writes"), ({"only_denied": True, "operations": "put"}, "--denied --operation put")])
+@pytest.mark.parametrize(
+    "query, line",
+    [
+        ({"subject": PERSON, "reads": True}, "--prefix person/1/ --reads"),
+        ({"subject": PERSON, "reads": True, "since_ms": None}, "--prefix person/1/ --reads --since {}"),
+        ({"subject": b"person/1", "writes": True, "until_ms": None}, "--prefix person/1 --writes --until {}"),
+        ({"user": "app", "operations": "put,watch"}, "--user app --operation put,watch"),
+        ({"on_behalf_of": "nurse"}, "--on-behalf-of nurse"),
+        ({"purpose": "care"}, "--purpose care"),
+        ({"writes": True}, "--writes"),
+        ({"only_denied": True, "operations": "put"}, "--denied --operation put"),
+    ],
+)
 def test_the_results_are_those_of_the_command(busy, query, line):
     query = {name: value or milliseconds(busy.middle) for name, value in query.items()}
-    expected = [(entry["entry"], entry["operation"]) for entry in search(busy, *line.format(busy.middle).split(), "--full-scan")]
-    assert [(entry.number, entry.operation) for entry in entries(busy.nodes, query=query, limit=777)] == expected[::-1] != []
+    expected = [
+        (entry["entry"], entry["operation"]) for entry in search(busy, *line.format(busy.middle).split(), "--full-scan")
+    ]
+    assert (
+        [(entry.number, entry.operation) for entry in entries(busy.nodes, query=query, limit=777)]
+        == expected[::-1]
+        != []
+    )
     assert total(pages(busy.nodes, "CountAudit", query=query), "entries") == len(expected)
 
 
@@ -96,7 +111,9 @@ def test_an_entry_has_only_valid_text_and_the_keys_of_the_subject(busy):
     [node] = busy.nodes
     puts = [{"request_put": {"key": b"person/%d/%d" % (person, i)}} for person in (5, 6) for i in range(21)]
     send(node, m.TxnRequest(success=[*puts, {"request_range": {"key": b"person/4/x", "range_end": b"person/7"}}]))
-    review(node, "SearchAudit", query={"subject": b"person/5/", "purpose": "x" + "é" * 600})  # the log truncates it inside a character
+    review(
+        node, "SearchAudit", query={"subject": b"person/5/", "purpose": "x" + "é" * 600}
+    )  # the log truncates it inside a character
     *_, own, txn, _ = entries([node], query={"subject": b"person/5/"})
     assert (own.operation, own.keys[0].use, own.keys[0].exceeds_subject) == ("review.search_audit", "about", False)
     assert {detail.name: detail.value for detail in own.details}["purpose"].endswith("é\\xc3")
@@ -116,7 +133,9 @@ def test_one_entry_can_be_read_with_all_of_its_keys(busy):
 
 def test_sorting_keys_by_value_is_recorded(busy):
     for target in "KEY", "VALUE":
-        send(busy.nodes[0], m.RangeRequest(key=b"person/a/", range_end=b"person/a0", keys_only=True, sort_target=target))
+        send(
+            busy.nodes[0], m.RangeRequest(key=b"person/a/", range_end=b"person/a0", keys_only=True, sort_target=target)
+        )
         details = {one.name for one in entries(busy.nodes, query={"subject": b"person/a/", "reads": True})[0].details}
         assert "keys_only" in details and ("by_value" in details) == (target == "VALUE")
 
@@ -127,7 +146,12 @@ def test_invalid_queries_and_tokens_are_rejected(busy):
     future = struct.pack(">Q", 1 << 63)
     forged = future + struct.pack(">I", zlib.crc32(struct.pack(">Q", first.header.cluster_id) + future))
     for name in "SearchAudit", "CountAudit":
-        for query in {"operations": "put,putt"}, {"since_ms": 2, "until_ms": 1}, {"subject": b"a\0"}, {"user": "x" * 5000}:
+        for query in (
+            {"operations": "put,putt"},
+            {"since_ms": 2, "until_ms": 1},
+            {"subject": b"a\0"},
+            {"user": "x" * 5000},
+        ):
             assert "can match no entry" in review_error(node, name, query=query)
         assert "token" in review_error(node, name, query={"user": "app"}, page_token=first.next_page_token)
         assert "token" in review_error(node, name, page_token=forged)
@@ -153,7 +177,7 @@ def test_expired_entries_are_a_gap(one_node):
     assert "have expired" in pages(one_node.nodes, "CountAudit")[-1].gaps[0]
 
 
-def test_pages_continue_on_other_nodes_and_end_at_moved_entries(deployment):  # noqa: F811
+def test_pages_continue_on_other_nodes_and_end_at_moved_entries(deployment):
     cluster, nodes = deployment.cluster, deployment.nodes
     configure(nodes, budget_bytes=512 * 1024)
     start_with_subjects(cluster)
@@ -166,7 +190,11 @@ def test_pages_continue_on_other_nodes_and_end_at_moved_entries(deployment):  # 
     wait_for(lambda: status(cluster)["log"]["first"] > first.entries[0].number, "a move")
     assert entries(nodes, page_token=first.next_page_token) == []
     assert "were moved" in pages(nodes, "CountAudit", query={"subject": PERSON})[-1].gaps[0]
-    assert "Watchers" in pages(nodes, "CountAudit", query={"subject": PERSON, "since_ms": milliseconds(now())})[-1].gaps[0]
+    assert (
+        "Watchers" in pages(nodes, "CountAudit", query={"subject": PERSON, "since_ms": milliseconds(now())})[-1].gaps[0]
+    )
     erasure = pages(nodes, "DescribeErasure", subject=PERSON)[-1]
-    assert erasure.state == m.ErasureQueryResponse.COMPLETE and not erasure.HasField("request") and not erasure.locations
+    assert (
+        erasure.state == m.ErasureQueryResponse.COMPLETE and not erasure.HasField("request") and not erasure.locations
+    )
     assert "were moved" in str(erasure.limitations)

@@ -2,11 +2,11 @@
 """Tests Review.DescribeSubject."""
 
 from harness import messages as m
+from harness.admin import page
 from harness.audit.cluster import configure, search
 from harness.audit.review import pages, review_error
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 from harness.erasure.cluster import erase, method, put, send, start_with_subjects
-from harness.admin import page
 
 RETENTION = m.DescribeSubjectResponse
 
@@ -24,7 +24,9 @@ def list_due(node):
 def test_counts_retention_and_holds(one_node):
     [node] = one_node.nodes
     start_with_subjects(one_node)
-    one_node.apply_policy({"storage.retention": [{"keys": "person/a", "period": "1s"}, {"keys": "person/b/x", "period": "1s"}]})
+    one_node.apply_policy(
+        {"storage.retention": [{"keys": "person/a", "period": "1s"}, {"keys": "person/b/x", "period": "1s"}]}
+    )
     for _ in range(21):  # several batches, which end among the versions of a key
         send(node, m.TxnRequest(success=[{"request_put": {"key": b"person/a/%d" % i}} for i in range(100)]))
     send(node, m.DeleteRangeRequest(key=b"person/a/7"))
@@ -35,7 +37,11 @@ def test_counts_retention_and_holds(one_node):
     assert (found.last_write_ms, found.retained_until_ms) == (due.last_write_ms, due.last_write_ms + 1000)
     assert describe(one_node, b"person/b/").retention == RETENTION.NONE
 
-    for line in "retention set person/b/ --until 2070-01-01", "hold place person/b/ --case one", "hold place person/b --prefix --case all":
+    for line in (
+        "retention set person/b/ --until 2070-01-01",
+        "hold place person/b/ --case one",
+        "hold place person/b --prefix --case all",
+    ):
         one_node.strongroom(*line.split(), "--reason", "law")
     found = describe(one_node, b"person/b/")
     assert (found.retention, found.retained_until_ms) == (RETENTION.DATE, 3155846399999)
@@ -44,7 +50,13 @@ def test_counts_retention_and_holds(one_node):
     erase(one_node, "person/a/")
     for subject, state in (b"person/a/", found.erasure.COMPLETE), (b"person/unknown/", found.erasure.NONE):
         found = describe(one_node, subject)
-        assert (found.records, found.versions, found.last_write_ms, found.retention, found.erasure.state) == (0, 0, 0, RETENTION.NONE, state)
+        assert (found.records, found.versions, found.last_write_ms, found.retention, found.erasure.state) == (
+            0,
+            0,
+            0,
+            RETENTION.NONE,
+            state,
+        )
     for name in "DescribeSubject", "DescribeErasure":
         assert "subject" in review_error(node, name, subject=b"person/")
 
@@ -60,8 +72,12 @@ def test_it_needs_attribution_and_counts_as_a_read_only_for_the_alert(one_node):
     for user, role in ("root", "root"), ("auditor", "audit"), ("app", "care"):
         for line in f"role add {role}", f"user add {user} --no-password", f"user grant-role {user} {role}":
             one_node.strongroom(*line.split())
-    for line in ("user grant-role app audit", "role grant-permission care read person/ --prefix",
-                 "role require-attribution care person/ --prefix", "auth enable"):
+    for line in (
+        "user grant-role app audit",
+        "role grant-permission care read person/ --prefix",
+        "role require-attribution care person/ --prefix",
+        "auth enable",
+    ):
         one_node.strongroom(*line.split(), client="root")
     one_node.caller = "root"
     one_node.apply_policy({"audit.max_subjects_per_hour": 2})

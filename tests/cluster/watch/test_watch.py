@@ -26,8 +26,7 @@ class Watch:
         threading.Thread(target=self._read, daemon=True).start()
 
     def create(self, **create):
-        self.requests.put(rpc_pb2.WatchRequest(
-            create_request=rpc_pb2.WatchCreateRequest(**create)))
+        self.requests.put(rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(**create)))
 
     def _read(self):
         try:
@@ -45,8 +44,7 @@ class Watch:
         """Returns all events up to this revision, as (revision, key, value)."""
         events = []
         while not events or events[-1][0] < revision:
-            events += [(event.kv.mod_revision, event.kv.key, event.kv.value)
-                       for event in self.next().events]
+            events += [(event.kv.mod_revision, event.kv.key, event.kv.value) for event in self.next().events]
         return events
 
     def close(self):
@@ -59,9 +57,13 @@ class Ctl:
 
     def __init__(self, cluster, *arguments, **options):
         self.process = subprocess.Popen(
-            cluster.etcdctl_command("watch", *arguments, **options), text=True,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"})
+            cluster.etcdctl_command("watch", *arguments, **options),
+            text=True,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            env={"ETCDCTL_API": "3", "PATH": "/usr/bin:/bin"},
+        )
         self.lines = queue.Queue()
         threading.Thread(target=self._read, daemon=True).start()
 
@@ -109,6 +111,7 @@ def test_etcdctl_progress(shared):
         while not ctl.lines.empty():
             revisions.append(int(re.fullmatch(r"progress notify: (\d+)", ctl.lines.get())[1]))
         return revisions and revisions[-1] >= last
+
     wait_for(has_progress, "a progress notification")
     assert revisions == sorted(revisions)
     ctl.close()
@@ -118,16 +121,24 @@ def test_etcdctl_progress(shared):
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
 def test_python_etcd3(shared):
     pki = shared.pki
-    client = etcd3.client(host="127.0.0.1", port=shared.nodes[2].client_port,
-                          ca_cert=pki.path("ca.crt"), cert_cert=pki.path("app.crt"),
-                          cert_key=pki.path("app.key"), timeout=WAIT_TIMEOUT_S)
+    client = etcd3.client(
+        host="127.0.0.1",
+        port=shared.nodes[2].client_port,
+        ca_cert=pki.path("ca.crt"),
+        cert_cert=pki.path("app.crt"),
+        cert_key=pki.path("app.key"),
+        timeout=WAIT_TIMEOUT_S,
+    )
     events, cancel = client.watch_prefix("pw/")
     client.put("pw/a", "1")
     client.put("pw/b", "2")
     client.delete("pw/a")
     got = [next(events) for _ in range(3)]
     assert [(type(event).__name__, event.key, event.value) for event in got] == [
-        ("PutEvent", b"pw/a", b"1"), ("PutEvent", b"pw/b", b"2"), ("DeleteEvent", b"pw/a", b"")]
+        ("PutEvent", b"pw/a", b"1"),
+        ("PutEvent", b"pw/b", b"2"),
+        ("DeleteEvent", b"pw/a", b""),
+    ]
     cancel()
     with pytest.raises(StopIteration):
         next(events)
@@ -168,8 +179,7 @@ def test_no_event_is_lost_when_the_leader_dies(cluster):
                 kv = rpc_pb2_grpc.KVStub(channel)
                 while not stop.is_set():
                     try:
-                        response = kv.Put(
-                            rpc_pb2.PutRequest(key=key, value=b"%d" % number), timeout=5)
+                        response = kv.Put(rpc_pb2.PutRequest(key=key, value=b"%d" % number), timeout=5)
                         written[response.header.revision] = (key, b"%d" % number)
                         break
                     except grpc.RpcError:
@@ -214,15 +224,17 @@ def test_a_watcher_that_does_not_read(one_node, record_property):
     node = one_node.nodes[0]
     channels = [node.channel(), node.channel()]
     requests = queue.Queue()
-    requests.put(rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(
-        key=b"m", range_end=b"n")))
+    requests.put(rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=b"m", range_end=b"n")))
     call = rpc_pb2_grpc.WatchStub(channels[0]).Watch(iter(requests.get, None))
     assert next(call).created
     kv = rpc_pb2_grpc.KVStub(channels[1])
 
-    txn = rpc_pb2.TxnRequest(success=[
-        rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"m%03d" % key, value=bytes(200)))
-        for key in range(100)])
+    txn = rpc_pb2.TxnRequest(
+        success=[
+            rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=b"m%03d" % key, value=bytes(200)))
+            for key in range(100)
+        ]
+    )
 
     def put(count):
         """Writes `count` keys: 100 per transaction, 20 transactions at a time."""
@@ -257,8 +269,7 @@ def test_an_idle_watch_frees_the_buffer_of_its_largest_message(one_node):
     node = one_node.nodes[0]
     with node.channel() as channel:
         rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"large", value=bytes(1 << 20)))
-        request = rpc_pb2.WatchRequest(
-            create_request=rpc_pb2.WatchCreateRequest(key=b"large", start_revision=1))
+        request = rpc_pb2.WatchRequest(create_request=rpc_pb2.WatchCreateRequest(key=b"large", start_revision=1))
         before = memory_of(node)
         calls = []
         for _ in range(100):

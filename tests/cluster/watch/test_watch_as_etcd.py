@@ -50,8 +50,14 @@ class Side:
     def _take(self, response):
         if response.created or response.canceled:
             self.control.setdefault(response.watch_id, []).append(
-                (response.created, response.canceled, response.compact_revision,
-                 response.cancel_reason, response.header.revision))
+                (
+                    response.created,
+                    response.canceled,
+                    response.compact_revision,
+                    response.cancel_reason,
+                    response.header.revision,
+                )
+            )
         self.events.setdefault(response.watch_id, []).extend(response.events)
         assert not response.events or response.header.revision >= response.events[-1].kv.mod_revision
 
@@ -62,8 +68,8 @@ class Side:
             self.requests.put(rpc_pb2.WatchRequest(create_request=request))
 
             def responded():
-                return [number for number, received in self.control.items()
-                        if len(received) > before.get(number, 0)]
+                return [number for number, received in self.control.items() if len(received) > before.get(number, 0)]
+
             return self.changed.wait_for(responded, WAIT_TIMEOUT_S)[0]
 
     def wait_canceled(self, watcher):
@@ -77,9 +83,8 @@ class Side:
     def wait_event(self, watcher, revision):
         with self.changed:
             assert self.changed.wait_for(
-                lambda: self.events[watcher] and
-                self.events[watcher][-1].kv.mod_revision >= revision, WAIT_TIMEOUT_S), \
-                f"watcher {watcher} did not get revision {revision}"
+                lambda: self.events[watcher] and self.events[watcher][-1].kv.mod_revision >= revision, WAIT_TIMEOUT_S
+            ), f"watcher {watcher} did not get revision {revision}"
 
 
 class Sequence:
@@ -93,8 +98,7 @@ class Sequence:
         self.watchers = {}  # active watch ID: (first key, whether it sees puts, start revision)
 
     def write(self, method, request):
-        revisions = [getattr(side.kv, method)(request, timeout=WAIT_TIMEOUT_S).header.revision
-                     for side in self.sides]
+        revisions = [getattr(side.kv, method)(request, timeout=WAIT_TIMEOUT_S).header.revision for side in self.sides]
         assert revisions[0] == revisions[1]
         self.revision = revisions[0]
 
@@ -106,9 +110,12 @@ class Sequence:
 
     def txn(self):
         keys = self.random.sample(KEYS, 3)
-        self.write("Txn", rpc_pb2.TxnRequest(success=[
-            rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=key, value=key))
-            for key in keys]))
+        self.write(
+            "Txn",
+            rpc_pb2.TxnRequest(
+                success=[rpc_pb2.RequestOp(request_put=rpc_pb2.PutRequest(key=key, value=key)) for key in keys]
+            ),
+        )
 
     def create(self):
         key = self.random.choice(KEYS)
@@ -118,8 +125,8 @@ class Sequence:
             start += 1  # etcd 3.4 loses a deletion at the compact revision
         filters = self.random.choice([[], [], [0], [1]])
         request = rpc_pb2.WatchCreateRequest(
-            key=key, range_end=end, start_revision=start, filters=filters,
-            prev_kv=self.random.random() < 0.5)
+            key=key, range_end=end, start_revision=start, filters=filters, prev_kv=self.random.random() < 0.5
+        )
         if self.random.random() < 0.2:
             number = self.random.randint(50, 60)
             request.MergeFromString(bytes([7 << 3, number]))  # watch_id, which these stubs lack
@@ -138,8 +145,7 @@ class Sequence:
             self.sync([number])  # a cancellation may drop events that are not sent yet
             del self.watchers[number]
             for side in self.sides:
-                side.requests.put(rpc_pb2.WatchRequest(
-                    cancel_request=rpc_pb2.WatchCancelRequest(watch_id=number)))
+                side.requests.put(rpc_pb2.WatchRequest(cancel_request=rpc_pb2.WatchCancelRequest(watch_id=number)))
                 side.wait_canceled(number)
 
     def sync(self, numbers=None):
@@ -159,8 +165,9 @@ class Sequence:
         if self.revision > self.compacted + 1:
             self.compacted = self.random.randint(self.compacted + 1, self.revision)
             for side in self.sides:
-                side.kv.Compact(rpc_pb2.CompactionRequest(revision=self.compacted, physical=True),
-                                timeout=WAIT_TIMEOUT_S)
+                side.kv.Compact(
+                    rpc_pb2.CompactionRequest(revision=self.compacted, physical=True), timeout=WAIT_TIMEOUT_S
+                )
 
     def step(self):
         roll = self.random.randrange(20)
@@ -188,13 +195,25 @@ def etcd(tmp_path):
     client, peer = free_port(), free_port()
     with open(tmp_path / "etcd.log", "wb") as log:
         process = subprocess.Popen(
-            ["etcd", "--data-dir", tmp_path / "etcd", "--unsafe-no-fsync",
-             "--listen-client-urls", f"http://127.0.0.1:{client}",
-             "--advertise-client-urls", f"http://127.0.0.1:{client}",
-             "--listen-peer-urls", f"http://127.0.0.1:{peer}",
-             "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}",
-             "--initial-cluster", f"default=http://127.0.0.1:{peer}"],
-            stdout=log, stderr=log)
+            [
+                "etcd",
+                "--data-dir",
+                tmp_path / "etcd",
+                "--unsafe-no-fsync",
+                "--listen-client-urls",
+                f"http://127.0.0.1:{client}",
+                "--advertise-client-urls",
+                f"http://127.0.0.1:{client}",
+                "--listen-peer-urls",
+                f"http://127.0.0.1:{peer}",
+                "--initial-advertise-peer-urls",
+                f"http://127.0.0.1:{peer}",
+                "--initial-cluster",
+                f"default=http://127.0.0.1:{peer}",
+            ],
+            stdout=log,
+            stderr=log,
+        )
     channel = grpc.insecure_channel(f"127.0.0.1:{client}")
 
     def serves():
@@ -202,6 +221,7 @@ def etcd(tmp_path):
             return rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"a"), timeout=ATTEMPT_TIMEOUT_S)
         except grpc.RpcError:
             return None
+
     wait_for(serves, "etcd to serve")
     yield channel
     channel.close()

@@ -28,8 +28,15 @@ def tool(name):
 
 
 def _run(words, cwd, env):
-    return subprocess.run(words, cwd=cwd, env={**USER, **(env or {})}, text=True, stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    return subprocess.run(
+        words,
+        cwd=cwd,
+        env={**USER, **(env or {})},
+        text=True,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+    )
 
 
 def run(*words, cwd=None, env=None):

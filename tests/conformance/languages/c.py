@@ -15,9 +15,22 @@ SOURCE = DRIVERS / "c"
 
 def program(name, archives, *packages):
     def build(directory):
-        run("cc", "-O1", "-Wall", "-Wextra", "-Werror", "-pthread", *sanitizer_options(BUILD), f"-I{ROOT}/client/lib",
-            "-o", directory / name, SOURCE / f"{name}.c", SOURCE / "load.c", *archives,
-            *run("pkg-config", "--cflags", "--libs", "jansson", *packages).split())
+        run(
+            "cc",
+            "-O1",
+            "-Wall",
+            "-Wextra",
+            "-Werror",
+            "-pthread",
+            *sanitizer_options(BUILD),
+            f"-I{ROOT}/client/lib",
+            "-o",
+            directory / name,
+            SOURCE / f"{name}.c",
+            SOURCE / "load.c",
+            *archives,
+            *run("pkg-config", "--cflags", "--libs", "jansson", *packages).split(),
+        )
 
     return Program([built(f"c-{name}", [SOURCE, *archives], build) / name])
 

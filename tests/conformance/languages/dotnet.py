@@ -30,15 +30,38 @@ def _sdk(command, project, directory, source):
     """Builds into @directory/out, with packages only from the directory @source. Each build has its own cache of
     packages, because NuGet would never replace the library in it."""
     (directory / "global.json").write_text('{"sdk": {"version": "8.0.100", "rollForward": "latestFeature"}}')
-    run(dotnet.program(), command, project, "--configuration", "Release", "--source", source, "--disable-build-servers",
-        "--artifacts-path", directory / "artifacts", "--output", directory / "out", "-p:TreatWarningsAsErrors=true",
-        "-p:RunAnalyzers=false", "-p:EnableSourceControlManagerQueries=false", "-p:EnableSourceLink=false", cwd=directory,
-        env={**dotnet.ENVIRONMENT, "DOTNET_CLI_HOME": directory, "NUGET_PACKAGES": directory / ".packages", "DOTNET_TieredPGO": "0"})
+    run(
+        dotnet.program(),
+        command,
+        project,
+        "--configuration",
+        "Release",
+        "--source",
+        source,
+        "--disable-build-servers",
+        "--artifacts-path",
+        directory / "artifacts",
+        "--output",
+        directory / "out",
+        "-p:TreatWarningsAsErrors=true",
+        "-p:RunAnalyzers=false",
+        "-p:EnableSourceControlManagerQueries=false",
+        "-p:EnableSourceLink=false",
+        cwd=directory,
+        env={
+            **dotnet.ENVIRONMENT,
+            "DOTNET_CLI_HOME": directory,
+            "NUGET_PACKAGES": directory / ".packages",
+            "DOTNET_TieredPGO": "0",
+        },
+    )
 
 
 def package():
     """Returns the path of the result of `dotnet pack`."""
-    directory = built("dotnet-package", [LIBRARY, pathlib.Path(__file__)], lambda into: _sdk("pack", LIBRARY, into, into))
+    directory = built(
+        "dotnet-package", [LIBRARY, pathlib.Path(__file__)], lambda into: _sdk("pack", LIBRARY, into, into)
+    )
     [path] = (directory / "out").glob("*.nupkg")
     return path
 
@@ -52,7 +75,9 @@ def application(name, sources):
         (directory / "app" / "app.csproj").write_text(PROJECT)
         _sdk("build", directory / "app", directory, library.parent)
 
-    return Program([dotnet.program(), built(f"dotnet-{name}", [library, sources], build) / "out" / "app.dll"], dotnet.ENVIRONMENT)
+    return Program(
+        [dotnet.program(), built(f"dotnet-{name}", [library, sources], build) / "out" / "app.dll"], dotnet.ENVIRONMENT
+    )
 
 
 def driver():

@@ -14,7 +14,17 @@ MODULE, SOURCE = ROOT / "client" / "go", DRIVERS / "go"
 def driver(name="go", flags=QUICKLY):
     def build(directory):
         fetch(tool("go"), "mod", "download", cwd=MODULE)
-        run(tool("go"), "build", *flags, "-buildvcs=false", "-o", directory / "driver", SOURCE / "driver.go", SOURCE / "load.go", cwd=MODULE)
+        run(
+            tool("go"),
+            "build",
+            *flags,
+            "-buildvcs=false",
+            "-o",
+            directory / "driver",
+            SOURCE / "driver.go",
+            SOURCE / "load.go",
+            cwd=MODULE,
+        )
 
     return Program([built(name, [MODULE, SOURCE], build) / "driver"])
 
@@ -25,7 +35,12 @@ def optimized_driver():
 
 def postgres_load():
     def build(directory):
-        for path in (MODULE / "go.mod", MODULE / "go.sum", SOURCE / "postgres.go", SOURCE / "load.go"):  # for the same toolchain
+        for path in (
+            MODULE / "go.mod",
+            MODULE / "go.sum",
+            SOURCE / "postgres.go",
+            SOURCE / "load.go",
+        ):  # for the same toolchain
             shutil.copy(path, directory)
         fetch(tool("go"), "get", "github.com/jackc/pgx/v5@v5.7.5", cwd=directory)
         run(tool("go"), "build", "-buildvcs=false", "-o", "postgres", "postgres.go", "load.go", cwd=directory)

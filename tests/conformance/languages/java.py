@@ -20,19 +20,31 @@ QUIETLY = ["-Xlog:disable", "-Xlog:all=warning:stderr"]
 def maven(project, *words):
     """Maven downloads while it builds, so only its message distinguishes a missing registry from a broken build."""
     try:
-        run(tool("mvn"), "-B", "-q", *words, cwd=project, env={"MAVEN_OPTS": " ".join([USER.get("MAVEN_OPTS", ""), QUICKLY[0]])})
+        run(
+            tool("mvn"),
+            "-B",
+            "-q",
+            *words,
+            cwd=project,
+            env={"MAVEN_OPTS": " ".join([USER.get("MAVEN_OPTS", ""), QUICKLY[0]])},
+        )
     except AssertionError as failure:
-        if any(text in str(failure) for text in ("could not be resolved", "Could not transfer", "No plugin found for prefix")):
+        if any(
+            text in str(failure)
+            for text in ("could not be resolved", "Could not transfer", "No plugin found for prefix")
+        ):
             pytest.skip("Maven Central is unavailable")
         raise
 
 
 def checkout():
     """Returns a directory with a copy of client/java, in which the README's command has built the jars."""
+
     def build(directory):
         tool("javac")
         project = shutil.copytree(SOURCE, directory / "client" / "java", ignore=shutil.ignore_patterns(*OUTPUTS))
         maven(project, "package", "dependency:copy-dependencies")
+
     return built("java-library", INPUTS, build)
 
 
@@ -42,11 +54,25 @@ def class_path():
 
 
 def compile_into(directory, *sources):
-    run(tool("javac"), *(f"-J{option}" for option in QUICKLY), "-encoding", "UTF-8", "-cp", class_path(), "-d", directory, *sources)
+    run(
+        tool("javac"),
+        *(f"-J{option}" for option in QUICKLY),
+        "-encoding",
+        "UTF-8",
+        "-cp",
+        class_path(),
+        "-d",
+        directory,
+        *sources,
+    )
 
 
 def _program(main, *jars, options=()):
-    classes = built("java", [*INPUTS, DRIVERS / "java"], lambda directory: compile_into(directory, *(DRIVERS / "java").glob("*.java")))
+    classes = built(
+        "java",
+        [*INPUTS, DRIVERS / "java"],
+        lambda directory: compile_into(directory, *(DRIVERS / "java").glob("*.java")),
+    )
     return Program([tool("java"), *QUIETLY, *options, "-cp", ":".join([str(classes), class_path(), *jars]), main])
 
 
@@ -60,6 +86,11 @@ def optimized_driver():
 
 def postgres_load():
     def download(directory):
-        maven(checkout() / "client" / "java", "dependency:copy", "-Dartifact=org.postgresql:postgresql:42.7.8",
-              f"-DoutputDirectory={directory}")
+        maven(
+            checkout() / "client" / "java",
+            "dependency:copy",
+            "-Dartifact=org.postgresql:postgresql:42.7.8",
+            f"-DoutputDirectory={directory}",
+        )
+
     return _program("PostgresLoad", f"{built('java-postgres', [DRIVERS.parent / 'languages' / 'java.py'], download)}/*")

@@ -15,6 +15,10 @@ def driver():
 
 def postgres_load():
     def install(directory):
-        fetch(sys.executable, "-m", "pip", "install", "--only-binary", ":all:", "--target", directory, "asyncpg==0.30.0")
+        fetch(
+            sys.executable, "-m", "pip", "install", "--only-binary", ":all:", "--target", directory, "asyncpg==0.30.0"
+        )
 
-    return Program([sys.executable, DRIVERS / "python" / "postgres.py"], {"PYTHONPATH": built("asyncpg-0.30.0", [], install)})
+    return Program(
+        [sys.executable, DRIVERS / "python" / "postgres.py"], {"PYTHONPATH": built("asyncpg-0.30.0", [], install)}
+    )

@@ -44,4 +44,6 @@ def driver():
 
 
 def postgres_load():
-    return Program([node(), built("pg", [DRIVER], lambda directory: install_dependencies(DRIVER, directory)) / "postgres.mjs"])
+    return Program(
+        [node(), built("pg", [DRIVER], lambda directory: install_dependencies(DRIVER, directory)) / "postgres.mjs"]
+    )

@@ -125,7 +125,11 @@ class Proxy(contextlib.AbstractContextManager):
 
     def forward(self, request):
         """Sends @request to its node with its sender's certificate. Returns the response, or DISCONNECT if the node is down."""
-        headers = {name: value for name, value in request.headers.items() if name.removeprefix("grpc-metadata-") not in self.removed}
+        headers = {
+            name: value
+            for name, value in request.headers.items()
+            if name.removeprefix("grpc-metadata-") not in self.removed
+        }
         idle, upstream = self._idle[request.node, request.certificate], None
         with contextlib.suppress(IndexError):
             upstream = idle.pop()

@@ -30,6 +30,7 @@ def lose_first_responses(proxy, methods, instead=DISCONNECT, then=lambda request
                 lost.add(identity)
                 then(request)
                 return instead
+
         return rule
 
     proxy.rules |= {method: wrap(proxy.rules.get(method, proxy.forward)) for method in methods}
@@ -54,7 +55,9 @@ def shorten_pages(proxy, method, request_class, response_class):
         request.encode(query)
         response = proxy.forward(request)
         if response.is_ok and not follows_empty_page:
-            response.encode(response_class(header=response.decode(response_class).header, next_page_token=mark + query.page_token))
+            response.encode(
+                response_class(header=response.decode(response_class).header, next_page_token=mark + query.page_token)
+            )
         return response
 
     proxy.rules[method] = rule

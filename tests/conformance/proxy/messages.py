@@ -16,6 +16,7 @@ GRPC_PREFIX = struct.Struct(">BI")  # whether the message is compressed, and its
 @dataclasses.dataclass
 class Message:
     """A whole request or response. As in HTTP/2, names are in lowercase, and the headers start with ":status" or ":method"."""
+
     headers: dict = dataclasses.field(default_factory=dict)
     body: bytes = b""
     trailers: dict = dataclasses.field(default_factory=dict)
@@ -30,7 +31,7 @@ class Message:
 
     def decode(self, kind):
         """Returns the body as a protobuf message of the class @kind."""
-        return kind.FromString(self.body[GRPC_PREFIX.size:]) if self.is_grpc else json_format.Parse(self.body, kind())
+        return kind.FromString(self.body[GRPC_PREFIX.size :]) if self.is_grpc else json_format.Parse(self.body, kind())
 
     def encode(self, message):
         """Replaces the body with a protobuf message."""
@@ -49,7 +50,9 @@ class Request(Message):
     @property
     def method(self):
         """The name of the method in lowercase, such as "deleterange". "blobs" stands for a transfer with plain HTTP."""
-        path = self.headers[":path"].replace("/member/", "/member")  # as in gRPC, so that "list" is only that of the history
+        path = self.headers[":path"].replace(
+            "/member/", "/member"
+        )  # as in gRPC, so that "list" is only that of the history
         return "blobs" if path.startswith("/v3/blobs/") else path.rpartition("/")[2].replace("-", "").lower()
 
     def metadata(self, name):
@@ -73,10 +76,19 @@ def rejection(request, reason, **metadata):
     text = "strongroom: a new error"
     if not request.is_grpc:
         info = {"@type": ERROR_INFO, "reason": reason, "domain": "strongroom", "metadata": metadata}
-        return Message({":status": "400", "content-type": "application/json"},
-                       json.dumps({"error": text, "code": FAILED_PRECONDITION, "message": text, "details": [info]}).encode())
+        return Message(
+            {":status": "400", "content-type": "application/json"},
+            json.dumps({"error": text, "code": FAILED_PRECONDITION, "message": text, "details": [info]}).encode(),
+        )
     info = _field(1, reason) + _field(2, "strongroom")
     info += b"".join(_field(3, _field(1, name) + _field(2, value)) for name, value in metadata.items())
     status = bytes([1 << 3, FAILED_PRECONDITION]) + _field(2, text) + _field(3, _field(1, ERROR_INFO) + _field(2, info))
-    return Message({":status": "200", "content-type": "application/grpc", "grpc-status": str(FAILED_PRECONDITION),
-                    "grpc-message": text, "grpc-status-details-bin": base64.b64encode(status).decode().rstrip("=")})
+    return Message(
+        {
+            ":status": "200",
+            "content-type": "application/grpc",
+            "grpc-status": str(FAILED_PRECONDITION),
+            "grpc-message": text,
+            "grpc-status-details-bin": base64.b64encode(status).decode().rstrip("="),
+        }
+    )

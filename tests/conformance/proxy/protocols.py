@@ -72,7 +72,9 @@ class Http2:
 
     def _continue(self, stream, rest, trailers):
         connection = self.connection
-        while (size := min(len(rest), connection.local_flow_control_window(stream), connection.max_outbound_frame_size)) > 0:
+        while (
+            size := min(len(rest), connection.local_flow_control_window(stream), connection.max_outbound_frame_size)
+        ) > 0:
             connection.send_data(stream, bytes(rest[:size]))
             rest = rest[size:]
         if rest:
@@ -106,16 +108,24 @@ class Http1:
     def _begin(self, request):
         headers = {name.decode(): value.decode(ENCODING) for name, value in request.headers}
         self.parts = []
-        self.headers = {":method": request.method.decode(), ":scheme": "https", ":authority": headers["host"],
-                        ":path": request.target.decode(), **{name: headers[name] for name in headers.keys() - HOP_BY_HOP}}
+        self.headers = {
+            ":method": request.method.decode(),
+            ":scheme": "https",
+            ":authority": headers["host"],
+            ":path": request.target.decode(),
+            **{name: headers[name] for name in headers.keys() - HOP_BY_HOP},
+        }
         if self.connection.they_are_waiting_for_100_continue:
             self.unsent.append(self.connection.send(h11.InformationalResponse(status_code=100, headers=[])))
 
     def send(self, _, message):
         headers = dict(message.headers)
         status = int(headers.pop(":status"))
-        for event in (h11.Response(status_code=status, headers=_encoded(headers)),
-                      *([h11.Data(data=message.body)] if message.body else []), h11.EndOfMessage()):
+        for event in (
+            h11.Response(status_code=status, headers=_encoded(headers)),
+            *([h11.Data(data=message.body)] if message.body else []),
+            h11.EndOfMessage(),
+        ):
             self.unsent.append(self.connection.send(event))
         if self.connection.our_state is h11.DONE:
             self.connection.start_next_cycle()

@@ -19,13 +19,17 @@ def recover(store):
     assert node.stop() == 0
     old = node.data_dir.rename(node.dir / "old")
     backdate(old)
-    store.cluster.strongroom("cluster", "recover", "--config", node.config_path, "--from-dir", f"{old}={node.master_key_path}")
+    store.cluster.strongroom(
+        "cluster", "recover", "--config", node.config_path, "--from-dir", f"{old}={node.master_key_path}"
+    )
     store.cluster.start()
 
 
 class Failover:
     def test_endpoints_that_are_down(self, store, connect, subject):
-        client = connect([f"https://127.0.0.1:{free_port()}", store.nodes[0].endpoint, f"https://127.0.0.1:{free_port()}"])
+        client = connect(
+            [f"https://127.0.0.1:{free_port()}", store.nodes[0].endpoint, f"https://127.0.0.1:{free_port()}"]
+        )
         keys = [f"{subject}{i}" for i in range(3)]
         store.check_written_once(subject, {key: client.put(key=key, value=b"")["revision"] for key in keys})
 

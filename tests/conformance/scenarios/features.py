@@ -32,7 +32,11 @@ class Features:
         revision = store.write({plan: b"rest", note: b""})
         then = [{"op": "put", "key": plan, "value": b"walk"}, {"op": "delete", "key": note}, {"op": "get", "key": plan}]
         # JSON omits 0 and empty values by default, and these conditions must not vanish with them.
-        holding = [{"key": plan, "mod_revision": revision}, {"key": new, "mod_revision": 0}, {"key": note, "value": b""}]
+        holding = [
+            {"key": plan, "mod_revision": revision},
+            {"key": new, "mod_revision": 0},
+            {"key": note, "value": b""},
+        ]
         for failing in ({"mod_revision": 0}, {"mod_revision": revision - 1}, {"value": b""}, {"value": b"other"}):
             result = direct.txn(**transaction([*holding, {"key": plan, **failing}], then, [{"op": "get", "key": note}]))
             assert not result["succeeded"] and standard(result["records"]) == store.records(note)
@@ -47,8 +51,14 @@ class Features:
         second = direct.put(key=key, value=b"walk")["revision"]
         direct.delete(key=key, on_behalf_of="ann", purpose="correction")
         changes = direct.history(key=key)["changes"]
-        assert [tuple(change[name] for name in ("value", "deleted", "author", "on_behalf_of", "purpose")) for change in changes] == [
-            (b"", True, "app", "ann", "correction"), (b"walk", False, "app", "dr-jones", "direct-care"), (b"rest", False, "root", "", "")]
+        assert [
+            tuple(change[name] for name in ("value", "deleted", "author", "on_behalf_of", "purpose"))
+            for change in changes
+        ] == [
+            (b"", True, "app", "ann", "correction"),
+            (b"walk", False, "app", "dr-jones", "direct-care"),
+            (b"rest", False, "root", "", ""),
+        ]
         assert [change["mod_revision"] for change in changes[1:]] == [second, first]
 
     def test_a_unique_index(self, store, direct, subject):
@@ -57,7 +67,8 @@ class Features:
         direct.put(key=f"{subject}profile", value=profile)
         assert standard(direct.find(index="nhs", values=[number])["records"]) == store.records(subject)
         error = direct.start("put", key="person/second/profile", value=profile).error(
-            kind="duplicate", reason="INDEX_DUPLICATE", outcome="not_applied")
+            kind="duplicate", reason="INDEX_DUPLICATE", outcome="not_applied"
+        )
         assert error["details"]["index"] == "nhs"
         assert store.records("person/second/") == []
 
@@ -73,9 +84,15 @@ class Features:
 
     def test_an_erasure(self, store, direct, subject):
         store.write({f"{subject}plan": b"rest"})
-        assert direct.erase(subject=subject, reason="requested")["state"] == direct.erasure(subject=subject)["state"] == "hidden"
+        assert (
+            direct.erase(subject=subject, reason="requested")["state"]
+            == direct.erasure(subject=subject)["state"]
+            == "hidden"
+        )
         assert store.records(subject) == []
-        direct.rejected("put", key=f"{subject}plan", value=b"walk").error(reason="SUBJECT_HIDDEN", outcome="not_applied")
+        direct.rejected("put", key=f"{subject}plan", value=b"walk").error(
+            reason="SUBJECT_HIDDEN", outcome="not_applied"
+        )
         direct.cancel_erasure(subject=subject, reason="a mistake")
         state = direct.erasure(subject=subject)
         assert (state["state"], state["held"]) == ("none", False)
@@ -88,15 +105,21 @@ class Features:
         assert 'reason="a claim"' in entry["detail"] and 'case_name="inquest-17"' in entry["detail"]
         assert direct.release_hold(subject=subject, case="inquest-17", reason="closed")["pending"]
         assert direct.erasure(subject=subject)["held"]
-        direct.rejected("erase", subject=subject, reason="requested").error(reason="SUBJECT_HELD", outcome="not_applied")
+        direct.rejected("erase", subject=subject, reason="requested").error(
+            reason="SUBJECT_HELD", outcome="not_applied"
+        )
         assert len(store.records(subject)) == 1
 
     def test_typed_errors(self, store, direct, subject, tmp_path):
-        direct.rejected("put", key="forbidden", value=b"").error(kind="denied", reason="PERMISSION_DENIED", outcome="not_applied")
+        direct.rejected("put", key="forbidden", value=b"").error(
+            kind="denied", reason="PERMISSION_DENIED", outcome="not_applied"
+        )
         twice = transaction([], [{"op": "put", "key": f"{subject}plan", "value": b""}] * 2)
         direct.rejected("txn", **twice).error(kind="invalid", reason="DUPLICATE_KEY", outcome="not_applied")
         direct.start("find", index="missing", values=["1"]).error(kind="not_found", reason="INDEX_NOT_FOUND")
-        direct.start("get_blob", key=f"{subject}scan", path=tmp_path / "out").error(kind="not_found", reason="BLOB_NOT_FOUND")
+        direct.start("get_blob", key=f"{subject}scan", path=tmp_path / "out").error(
+            kind="not_found", reason="BLOB_NOT_FOUND"
+        )
         assert store.records("forbidden") == store.records(subject) == []
 
     def test_the_load_of_the_benchmark_counts_real_calls(self, store, direct, subject):

@@ -22,7 +22,9 @@ class Outcomes:
         plan, note = f"{subject}plan", f"{subject}note"
         lost = faults.lose_first_responses(proxy, [*faults.WRITES, "range"], instead)
         put = client.put(key=plan, value=b"rest")
-        created = client.txn(**transaction([{"key": note, "mod_revision": 0}], [{"op": "put", "key": note, "value": b""}]))
+        created = client.txn(
+            **transaction([{"key": note, "mod_revision": 0}], [{"op": "put", "key": note, "value": b""}])
+        )
         store.check_written_once(subject, {plan: put["revision"], note: created["revision"]})
         assert created["succeeded"] and client.get(key=plan)["record"]["value"] == b"rest"
         assert client.delete(key=note)["deleted"] == 1
@@ -32,7 +34,14 @@ class Outcomes:
         assert client.release_hold(subject=subject, case="inquest-17", reason="closed")["pending"]
         assert len(lost) >= 8
         assert [entry["operation"] for entry in store.applied(subject)] == [
-            "put", "txn", "delete_range", "erasure.erase", "erasure.cancel", "policy.hold", "policy.release_hold"]
+            "put",
+            "txn",
+            "delete_range",
+            "erasure.erase",
+            "erasure.cancel",
+            "policy.hold",
+            "policy.release_hold",
+        ]
 
     def test_the_library_fails_without_its_request_ids(self, store, proxy, client, subject):
         """Tests the suite. To the cluster, this is the same library with the code for request IDs removed."""
@@ -49,7 +58,9 @@ class Outcomes:
         store.write({f"{subject}large": bytes(100_000)})
         faults.lose_first_responses(proxy, ["txn"])
         steps = [{"op": "put", "key": f"{subject}plan", "value": b"rest"}, {"op": "get", "key": f"{subject}large"}]
-        client.start("txn", **transaction([], steps)).error(kind="response_lost", reason="RESULT_NOT_STORED", outcome="applied")
+        client.start("txn", **transaction([], steps)).error(
+            kind="response_lost", reason="RESULT_NOT_STORED", outcome="applied"
+        )
         assert store.values(f"{subject}plan") == [b"rest"]
 
     def test_a_rejected_retry_leaves_the_outcome_unknown(self, store, proxy, client, subject):
@@ -87,7 +98,10 @@ class Outcomes:
         proxy.rules["put"] = reject_twice
         store.check_written_once(subject, {key: client.put(key=key, value=b"")["revision"]})
         proxy.rules["put"] = lambda request: rejection(request, "NEW", outcome="not_applied", retry="never", limit="7")
-        assert client.rejected("put", key=key, value=b"").error(reason="NEW", outcome="not_applied")["details"]["limit"] == "7"
+        assert (
+            client.rejected("put", key=key, value=b"").error(reason="NEW", outcome="not_applied")["details"]["limit"]
+            == "7"
+        )
         proxy.rules["put"] = lambda request: rejection(request, "NEW", outcome="unknown", retry="never")
         client.start("put", key=key, value=b"").error(kind="outcome_unknown", outcome="unknown")
 
@@ -144,8 +158,10 @@ class Outcomes:
         assert store.values(key) == [b"canceled"] * arrives_first + [b"newer"]
         assert {entry["on_behalf_of"] for entry in store.entries(key)} == {"dr-jones"}
 
-    @pytest.mark.parametrize("obstacle, arrives_first", [("alarm", False), ("alarm", True), ("hidden subject", False),
-                                                         ("permission", False), ("permission", True)])
+    @pytest.mark.parametrize(
+        "obstacle, arrives_first",
+        [("alarm", False), ("alarm", True), ("hidden subject", False), ("permission", False), ("permission", True)],
+    )
     def test_a_cancellation_passes_an_obstacle(self, store, proxy, client, subject, obstacle, arrives_first):
         """The cluster would reject the write when it is canceled, but no longer when its last attempt arrives."""
         key, responses = f"{subject}plan" if obstacle != "permission" else f"granted/{subject}plan", []
@@ -154,9 +170,15 @@ class Outcomes:
             if obstacle == "alarm":
                 store.call("maintenance/alarm", action="ACTIVATE" if begins else "DEACTIVATE", alarm="NOSPACE")
             elif obstacle == "permission":
-                store.call("auth/role/grant", name="care", perm={"key": key.encode(), "permType": "READ" if begins else "READWRITE"})
+                store.call(
+                    "auth/role/grant",
+                    name="care",
+                    perm={"key": key.encode(), "permType": "READ" if begins else "READWRITE"},
+                )
             else:
-                store.call(f"strongroom/erasure/{'erase' if begins else 'cancel'}", subject=subject.encode(), reason="a test")
+                store.call(
+                    f"strongroom/erasure/{'erase' if begins else 'cancel'}", subject=subject.encode(), reason="a test"
+                )
             store.cluster.wait_ready()  # its linearizable reads make each node apply the change
 
         def record_cancellations(request):

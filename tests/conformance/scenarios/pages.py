@@ -44,7 +44,9 @@ class Pages:
         faults.shorten_pages(proxy, "find", m.FindRequest, m.FindResponse)
         faults.shorten_pages(proxy, "list", m.HistoryRequest, m.HistoryResponse)
         assert sorted(record["key"] for record in client.find(index="ward", values=[subject])["records"]) == list(stays)
-        assert [change["mod_revision"] for change in client.history(key=f"{subject}stay0")["changes"]] == revisions[::-1]
+        assert [change["mod_revision"] for change in client.history(key=f"{subject}stay0")["changes"]] == revisions[
+            ::-1
+        ]
 
     def test_more_records_than_any_page_has(self, store, direct, subject):
         store.write({f"{subject}stay{i}": json.dumps({"ward": subject}).encode() for i in range(1100)})
@@ -54,7 +56,10 @@ class Pages:
 
     def test_very_large_pages(self, store, direct, subject):
         """The first two records share a page, which exceeds gRPC's default limit of 4 MiB."""
-        records = [{"key": f"{subject}{i}", "value": bytes([65 + i]) * size} for i, size in enumerate([1_000_000, 3_300_000, 1])]
+        records = [
+            {"key": f"{subject}{i}", "value": bytes([65 + i]) * size}
+            for i, size in enumerate([1_000_000, 3_300_000, 1])
+        ]
         for record in records:
             direct.put(**record)
         assert digests(store.records(subject)) == digests(records)
@@ -96,9 +101,13 @@ class Pages:
     def test_a_feed_across_a_compaction(self, store, direct, subject):
         retained, plain = Feed(direct, subject), Feed(direct, f"plain/{subject}")
         assert retained.read() == plain.read() == []
-        written = [(store.write({f"{subject}k": value, f"plain/{subject}k": value}), value) for value in (b"1", b"2", b"3")]
+        written = [
+            (store.write({f"{subject}k": value, f"plain/{subject}k": value}), value) for value in (b"1", b"2", b"3")
+        ]
         store.call("kv/compaction", revision=written[-1][0])
         assert [(change["revision"], change["value"]) for change in retained.read()] == written
-        direct.start("changes", keys=plain.keys, position=plain.position).error(kind="compacted", reason="POSITION_COMPACTED")
+        direct.start("changes", keys=plain.keys, position=plain.position).error(
+            kind="compacted", reason="POSITION_COMPACTED"
+        )
         direct.start("get", key=f"plain/{subject}k", revision=written[0][0]).error(kind="compacted", reason="COMPACTED")
         assert Feed(direct, plain.keys).summary() == [("put", f"plain/{subject}k", b"3")]

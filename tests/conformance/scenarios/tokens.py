@@ -38,9 +38,11 @@ class Source:
 
     def renewal(self):
         """Waits until the client reads the pipe, and returns its other end. That renewal hangs until it is closed."""
+
         def open_pipe():
             with contextlib.suppress(OSError):  # it has no reader yet
                 return open(os.open(self.path, os.O_WRONLY | os.O_NONBLOCK), "w")
+
         return wait_for(open_pipe, "the client to renew its token")
 
     def expire_once(self, issuer):
@@ -75,9 +77,13 @@ class Tokens:
     def sign_in(self, driver, trusting, source):
         """A function that opens a client with the source, and without a certificate."""
         with contextlib.ExitStack() as stack:
+
             def open_client(option="token_file", **others):
-                client = Client(driver, [trusting.nodes[0].endpoint], trusting.pki.dir, None, **{option: source.path}, **others)
+                client = Client(
+                    driver, [trusting.nodes[0].endpoint], trusting.pki.dir, None, **{option: source.path}, **others
+                )
                 return stack.enter_context(contextlib.closing(client))
+
             yield open_client
 
     @each_source
@@ -88,7 +94,9 @@ class Tokens:
         source.expire_once(trusting.issuer)
         first.result()
         client.put(key=f"{subject}plan", value=b"walk")
-        assert [change["author"] for change in client.history(key=f"{subject}plan")["changes"]] == ["oidc:corp:billing"] * 2
+        assert [change["author"] for change in client.history(key=f"{subject}plan")["changes"]] == [
+            "oidc:corp:billing"
+        ] * 2
 
     def test_a_rejected_token_is_replaced_once(self, trusting, source, sign_in, subject):
         """The third token is valid, so the first call would succeed if it tried more than two."""
@@ -135,7 +143,11 @@ class Tokens:
 
     @each_source
     def test_no_call_is_sent_without_a_token(self, sign_in, subject, option):
-        error = sign_in(option).start("put", key=subject, value=b"").error(kind="unauthenticated", reason="", outcome="not_applied")
+        error = (
+            sign_in(option)
+            .start("put", key=subject, value=b"")
+            .error(kind="unauthenticated", reason="", outcome="not_applied")
+        )
         assert "cannot get an identity token" in error["message"]
 
     def test_a_token_excludes_other_credentials(self, source, sign_in):
@@ -154,5 +166,7 @@ class Tokens:
         for malformed in ("", "secret\r\nheader: 1", "secret" * TOKEN_BYTES_MAX):
             error = client.start("get", key=key, end_users=[{"token": malformed}]).error()
             assert error["kind"] in ("invalid", "denied") and "secret" not in error["message"]
-        assert [(change["on_behalf_of"], change["purpose"], change["end_user_verified"])
-                for change in client.history(key=key)["changes"]] == [(name, "direct-care", False), (name, "direct-care", True)]
+        assert [
+            (change["on_behalf_of"], change["purpose"], change["end_user_verified"])
+            for change in client.history(key=key)["changes"]
+        ] == [(name, "direct-care", False), (name, "direct-care", True)]

@@ -38,10 +38,19 @@ def start_requiring_attribution(cluster, prefix):
         node.subjects, node.grace_period_ms = ["care/*/"], None
     configure(cluster.nodes, read_prefixes=[prefix])
     cluster.start()
-    for line in ("role add root", "role add care", "user add root --no-password", "user add app --no-password",
-                 "user grant-role root root", "user grant-role app care", f"role grant-permission root readwrite {prefix} --prefix",
-                 f"role grant-permission care readwrite {prefix} --prefix", f"role grant-permission care erase {prefix} --prefix",
-                 f"role require-attribution care {prefix} --prefix", "auth enable"):
+    for line in (
+        "role add root",
+        "role add care",
+        "user add root --no-password",
+        "user add app --no-password",
+        "user grant-role root root",
+        "user grant-role app care",
+        f"role grant-permission root readwrite {prefix} --prefix",
+        f"role grant-permission care readwrite {prefix} --prefix",
+        f"role grant-permission care erase {prefix} --prefix",
+        f"role require-attribution care {prefix} --prefix",
+        "auth enable",
+    ):
         cluster.strongroom(*line.split(), client="root")
     cluster.caller = "root"
 

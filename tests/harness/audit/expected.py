@@ -24,7 +24,9 @@ def faults_of_writes(ops, entries):
     it failed."""
     left = collections.Counter(
         (entry["operation"], entry["keys"][0]["key"], entry["revision"], tuple(key["use"] for key in entry["keys"]))
-        for entry in entries if entry["operation"] not in ("range", "repeated") and entry["outcome"] == "ok")
+        for entry in entries
+        if entry["operation"] not in ("range", "repeated") and entry["outcome"] == "ok"
+    )
     changed = {op.revision for op in ops if op.outcome == OK and op.writes}
     unknown = collections.Counter()
     for op in ops:
@@ -73,5 +75,7 @@ def faults_of(ops, entries, prefix):
 
 def summary(ops, entries, prefix):
     outcomes = collections.Counter(op.outcome for op in ops if op.kind in OPERATIONS)
-    return (f"audit: {len(entries)} entries for {outcomes[OK]} acknowledged writes, {outcomes[UNKNOWN]} unknown ones "
-            f"and {len(served_reads(ops, prefix))} audited reads")
+    return (
+        f"audit: {len(entries)} entries for {outcomes[OK]} acknowledged writes, {outcomes[UNKNOWN]} unknown ones "
+        f"and {len(served_reads(ops, prefix))} audited reads"
+    )

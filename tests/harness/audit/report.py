@@ -31,7 +31,11 @@ class Report:
 
     def not_proved(self):
         """Returns the result of each section that is not proved."""
-        return {section_id: section["result"] for section_id, section in self.sections.items() if section["result"] != "proved"}
+        return {
+            section_id: section["result"]
+            for section_id, section in self.sections.items()
+            if section["result"] != "proved"
+        }
 
     def results(self, section_id, text):
         """Returns the results of the section's findings that contain text."""
@@ -48,8 +52,10 @@ class Report:
 
 def wait_report(cluster, section_id, text, *words, **options):
     """Returns the first report with a finding that contains text."""
-    return wait_for(lambda: (report := Report(cluster, *words, **options)).results(section_id, text) and report,
-                    f'the report to contain "{text}"')
+    return wait_for(
+        lambda: (report := Report(cluster, *words, **options)).results(section_id, text) and report,
+        f'the report to contain "{text}"',
+    )
 
 
 def days_later(days, directory):

@@ -18,18 +18,29 @@ VALUE = "a strictly confidential finding"
 
 
 def add_users(cluster):
-    for line in ("user add root --no-password", "user grant-role root root", "user add app --no-password",
-                 "user grant-role app root", "role add care", "role grant-permission care readwrite person/ --prefix",
-                 "user grant-role app care", "user add ann", "role add carer", "user grant-role ann carer",
-                 "role grant-permission carer read person/1/ --prefix",
-                 "role grant-permission carer write a --end c", "auth enable"):
+    for line in (
+        "user add root --no-password",
+        "user grant-role root root",
+        "user add app --no-password",
+        "user grant-role app root",
+        "role add care",
+        "role grant-permission care readwrite person/ --prefix",
+        "user grant-role app care",
+        "user add ann",
+        "role add carer",
+        "user grant-role ann carer",
+        "role grant-permission carer read person/1/ --prefix",
+        "role grant-permission carer write a --end c",
+        "auth enable",
+    ):
         cluster.strongroom(*line.split(), env={"STRONGROOM_NEW_PASSWORD": "right"} if line.endswith("ann") else {})
 
 
 def as_ann(cluster, *words, password="right"):
     """On a busy machine, hashing the password can take longer than the command's default timeout."""
-    return cluster.strongroom(*words, "--user", "ann", "--timeout", str(WAIT_TIMEOUT_S), check=False,
-                              env={"STRONGROOM_PASSWORD": password})
+    return cluster.strongroom(
+        *words, "--user", "ann", "--timeout", str(WAIT_TIMEOUT_S), check=False, env={"STRONGROOM_PASSWORD": password}
+    )
 
 
 def change_master_key(node):

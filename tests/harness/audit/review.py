@@ -12,7 +12,9 @@ from harness.erasure.cluster import method
 def review(node, name, client="app", metadata=(), **fields):
     request = getattr(messages, name + "Request")(**fields)
     with node.channel(client=client) as channel:
-        return method(channel, "/strongroom.v1.Review/" + name, request)(request, timeout=WAIT_TIMEOUT_S, metadata=metadata)
+        return method(channel, "/strongroom.v1.Review/" + name, request)(
+            request, timeout=WAIT_TIMEOUT_S, metadata=metadata
+        )
 
 
 def review_error(node, name, **fields):

@@ -9,7 +9,13 @@ import pathlib
 import re
 
 HEADER = pathlib.Path(__file__).resolve().parents[3] / "proto" / "methods.h"
-PACKAGES = {"V1": "strongroomv1", "ETCD": "etcdserverpb", "LOCK": "v3lockpb", "ELECTION": "v3electionpb", "HEALTH": "grpchealthv1"}
+PACKAGES = {
+    "V1": "strongroomv1",
+    "ETCD": "etcdserverpb",
+    "LOCK": "v3lockpb",
+    "ELECTION": "v3electionpb",
+    "HEALTH": "grpchealthv1",
+}
 ROW = re.compile(r'X\((\w+), "([^"]+)", (\w+\(\w+\)), (\w+\(\w+\)), (?:"([^"]+)"|NULL), "([^"]+)", (\w+)\)')
 
 # request and response are keys of messages.BY_C_NAME. http_path is empty if the gateway does not serve the method.
@@ -25,8 +31,11 @@ def _load():
     text = HEADER.read_text()
     rows = ROW.findall(re.sub(r"\s*\\\n\s*", " ", text))
     assert len(rows) == len(re.findall(r"^\s*X\(", text, re.M)), f"cannot parse a row of {HEADER}"
-    return [Method(path, _type_name(request), _type_name(response), *rest) for name, path, request, response, *rest in rows
-            if name != "BLOB_HTTP"]  # it stands for plain HTTP requests, and is not an RPC
+    return [
+        Method(path, _type_name(request), _type_name(response), *rest)
+        for name, path, request, response, *rest in rows
+        if name != "BLOB_HTTP"
+    ]  # it stands for plain HTTP requests, and is not an RPC
 
 
 DECLARED = _load()

@@ -76,10 +76,8 @@ METHODS = [
     ("v3electionpb.Election/Campaign", field(1, "care/vote") + field(2, 9), WRITERS),
     ("v3electionpb.Election/Leader", field(1, "care/vote"), READERS),
     ("v3electionpb.Election/Observe", field(1, "care/vote"), READERS),
-    ("v3electionpb.Election/Proclaim", field(1, field(1, "care/vote") + field(2, "care/vote/1")),
-     WRITERS),
-    ("v3electionpb.Election/Resign", field(1, field(1, "care/vote") + field(2, "care/vote/1")),
-     WRITERS),
+    ("v3electionpb.Election/Proclaim", field(1, field(1, "care/vote") + field(2, "care/vote/1")), WRITERS),
+    ("v3electionpb.Election/Resign", field(1, field(1, "care/vote") + field(2, "care/vote/1")), WRITERS),
     ("etcdserverpb.Lease/LeaseRevoke", field(1, 9), WRITERS),
     ("etcdserverpb.Maintenance/Hash", b"", ROOT),
     ("etcdserverpb.Maintenance/HashKV", b"", ROOT),
@@ -158,8 +156,10 @@ METHODS = [
     ("strongroom.v1.Node/TlsStatus", b"", ROOT),
     ("strongroom.v1.Node/Reload", b"", ROOT),
     ("strongroom.v1.Node/Seal", b"", ALL),  # users are ignored, and this certificate is denied
-    *((f"strongroom.v1.Failover/{method}", b"", ALL)  # likewise
-      for method in ("Status", "ReadBackups", "Detach", "Decide", "Promote", "Attach")),
+    *(
+        (f"strongroom.v1.Failover/{method}", b"", ALL)  # likewise
+        for method in ("Status", "ReadBackups", "Detach", "Decide", "Promote", "Attach")
+    ),
     ("strongroom.v1.Cluster/MemberStatus", b"", USERS),
     ("strongroom.v1.Cluster/MemberAdd", b"", ROOT),
     ("strongroom.v1.Cluster/MemberRemove", field(1, 1), ROOT),
@@ -204,7 +204,8 @@ class Client:
     def call(self, method, request):
         """Returns the first response, or the error. A watch reports its errors in the response."""
         call = self.channel.unary_stream(f"/{method}", None, None)(
-            request, metadata=self.metadata, timeout=WAIT_TIMEOUT_S)
+            request, metadata=self.metadata, timeout=WAIT_TIMEOUT_S
+        )
         try:
             return next(call, b"")
         except grpc.RpcError as error:
@@ -213,7 +214,6 @@ class Client:
             call.cancel()
 
     def login(self, name, password=None):
-        response = self.call("etcdserverpb.Auth/Authenticate",
-                             field(1, name) + field(2, password or name))
+        response = self.call("etcdserverpb.Auth/Authenticate", field(1, name) + field(2, password or name))
         assert isinstance(response, bytes), response
         return etcdrpc.AuthenticateResponse.FromString(response).token

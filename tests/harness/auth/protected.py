@@ -8,8 +8,10 @@ from harness.command import cli_json
 
 ADMINISTRATORS = ["root", "officer", "deputy"]  # only root has a user
 # The application app may use the protected keys. The application rota is unrelated to them.
-ACCESS = {"users": [{"name": "app", "roles": ["care"], "password": True}, {"name": "rota", "roles": ["rota"]}],
-          "roles": [{"name": "care", "readwrite": ["person/", "notes/"]}, {"name": "rota", "readwrite": ["rota/"]}]}
+ACCESS = {
+    "users": [{"name": "app", "roles": ["care"], "password": True}, {"name": "rota", "roles": ["rota"]}],
+    "roles": [{"name": "care", "readwrite": ["person/", "notes/"]}, {"name": "rota", "readwrite": ["rota/"]}],
+}
 
 
 class ProtectedCluster(Cluster):
@@ -43,6 +45,8 @@ class ProtectedCluster(Cluster):
     def declare(self, client, **sections):
         """Applies the current policy with these declarations, and returns the result."""
         path = self.dir / "declared.yaml"
-        path.write_text(self.strongroom("policy", "show", client=client).stdout
-                        + "".join(f"{name}: {json.dumps(value)}\n" for name, value in sections.items()))
+        path.write_text(
+            self.strongroom("policy", "show", client=client).stdout
+            + "".join(f"{name}: {json.dumps(value)}\n" for name, value in sections.items())
+        )
         return cli_json(self, "policy", "apply", path, client=client)[0]

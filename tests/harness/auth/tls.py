@@ -14,8 +14,9 @@ def can_call(node):
     """Returns whether a call succeeds on a new connection."""
     with node.channel() as channel:
         try:
-            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"k", serializable=True),
-                                               timeout=ATTEMPT_TIMEOUT_S)
+            rpc_pb2_grpc.KVStub(channel).Range(
+                rpc_pb2.RangeRequest(key=b"k", serializable=True), timeout=ATTEMPT_TIMEOUT_S
+            )
             return True
         except grpc.RpcError:
             return False
@@ -24,8 +25,9 @@ def can_call(node):
 def connect(context, port, session=None):
     """Returns a connection on which a request succeeded, or None."""
     with suppress(OSError):
-        tls = context.wrap_socket(socket.create_connection(("127.0.0.1", port), WAIT_TIMEOUT_S),
-                                  server_hostname="127.0.0.1", session=session)
+        tls = context.wrap_socket(
+            socket.create_connection(("127.0.0.1", port), WAIT_TIMEOUT_S), server_hostname="127.0.0.1", session=session
+        )
         if is_served(tls):
             return tls
     return None

@@ -8,8 +8,11 @@ ROOT = ("--user", "root:open sesame")
 
 def grant_all_keys(cluster, user, **options):
     """Lets the user read and write the protected keys too. With authentication and a grace period, that would wait."""
-    for words in (("role", "add", "records"), ("role", "grant-permission", "records", "readwrite", "", "--prefix"),
-                  ("user", "grant-role", user, "records")):
+    for words in (
+        ("role", "add", "records"),
+        ("role", "grant-permission", "records", "readwrite", "", "--prefix"),
+        ("user", "grant-role", user, "records"),
+    ):
         cluster.strongroom(*words, **options)
 
 

@@ -10,6 +10,7 @@ All three daemons are children of this process, and exit with it. For manual use
 
 starts a server, prints its endpoint and credentials, and runs until it is interrupted.
 """
+
 import ctypes
 import glob
 import os
@@ -87,16 +88,33 @@ def exit_with_parent():
 
 def make_certificates(directory):
     """Creates a CA and a server certificate."""
+
     def openssl(*args):
         subprocess.run(["openssl", *args], cwd=directory, check=True, capture_output=True)
 
     key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
-    openssl("req", "-x509", *key, "-days", "30", "-subj", "/CN=Strongroom test CA",
-            "-keyout", "ca.key", "-out", "ca.pem")
+    openssl(
+        "req", "-x509", *key, "-days", "30", "-subj", "/CN=Strongroom test CA", "-keyout", "ca.key", "-out", "ca.pem"
+    )
     openssl("req", *key, "-subj", "/CN=localhost", "-keyout", "server.key", "-out", "server.csr")
     (directory / "names").write_text("subjectAltName=DNS:localhost,IP:127.0.0.1\n")
-    openssl("x509", "-req", "-in", "server.csr", "-CA", "ca.pem", "-CAkey", "ca.key",
-            "-CAcreateserial", "-days", "30", "-extfile", "names", "-out", "server.pem")
+    openssl(
+        "x509",
+        "-req",
+        "-in",
+        "server.csr",
+        "-CA",
+        "ca.pem",
+        "-CAkey",
+        "ca.key",
+        "-CAcreateserial",
+        "-days",
+        "30",
+        "-extfile",
+        "names",
+        "-out",
+        "server.pem",
+    )
 
 
 def responds(client, when=None):
@@ -118,8 +136,7 @@ class Ceph:
         self.ca = self.dir / "ca.pem"
 
     def client(self, access_key=ACCESS_KEY, secret_key=SECRET_KEY, token=None, port=None):
-        return Client("localhost", port or self.port, self.ca, access_key, secret_key, REGION,
-                      token)
+        return Client("localhost", port or self.port, self.ca, access_key, secret_key, REGION, token)
 
     # ---- Start and stop ----
 
@@ -127,9 +144,17 @@ class Ceph:
         for name in ("mon", "osd", "rgw", "run"):
             (self.dir / name).mkdir(parents=True)
         self.fsid = str(uuid.uuid4())
-        (self.dir / "ceph.conf").write_text(CONFIGURATION.format(
-            dir=self.dir, fsid=self.fsid, port=self.port, http_port=self.http_port,
-            mon_port=self.mon_port, disk_bytes=self.disk_bytes, sts_key=STS_KEY))
+        (self.dir / "ceph.conf").write_text(
+            CONFIGURATION.format(
+                dir=self.dir,
+                fsid=self.fsid,
+                port=self.port,
+                http_port=self.http_port,
+                mon_port=self.mon_port,
+                disk_bytes=self.disk_bytes,
+                sts_key=STS_KEY,
+            )
+        )
         make_certificates(self.dir)
         self._start_monitor()
         self._start_disk()
@@ -150,11 +175,17 @@ class Ceph:
         port = free_port()
         then = time.time() - 2700
         # The faketime command forks, so killing it would leave the gateway running.
-        clock = {"FAKETIME": "-2700s", "LD_PRELOAD": glob.glob(
-            "/usr/lib/*/faketime/libfaketime.so.1")[0]}
-        self._spawn("past", "radosgw", "-f", "-n", "client.rgw.a",
-                    f"--rgw-frontends=beast ssl_endpoint=127.0.0.1:{port} ssl_certificate="
-                    f"{self.dir}/server.pem ssl_private_key={self.dir}/server.key", environment=clock)
+        clock = {"FAKETIME": "-2700s", "LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketime.so.1")[0]}
+        self._spawn(
+            "past",
+            "radosgw",
+            "-f",
+            "-n",
+            "client.rgw.a",
+            f"--rgw-frontends=beast ssl_endpoint=127.0.0.1:{port} ssl_certificate="
+            f"{self.dir}/server.pem ssl_private_key={self.dir}/server.key",
+            environment=clock,
+        )
         client = self.client(port=port)
         self._wait(lambda: responds(client, when=then), "the gateway in the past does not respond")
         keys = client.assume_role(role, 900, when=then)
@@ -170,26 +201,35 @@ class Ceph:
         self._wait(self._responds, "the gateway does not respond")
 
     def add_user(self, name, access_key, secret_key, *more):
-        self._run("radosgw-admin", "user", "create", f"--uid={name}", f"--display-name={name}",
-                  f"--access-key={access_key}", f"--secret-key={secret_key}", *more)
+        self._run(
+            "radosgw-admin",
+            "user",
+            "create",
+            f"--uid={name}",
+            f"--display-name={name}",
+            f"--access-key={access_key}",
+            f"--secret-key={secret_key}",
+            *more,
+        )
 
     def set_quota(self, name, bytes_max):
         """A bytes_max of 0 removes the quota."""
-        self._run("radosgw-admin", "quota", "set", "--quota-scope=user", f"--uid={name}",
-                  f"--max-size={bytes_max or -1}")
-        self._run("radosgw-admin", "quota", "enable" if bytes_max else "disable",
-                  "--quota-scope=user", f"--uid={name}")
+        self._run(
+            "radosgw-admin", "quota", "set", "--quota-scope=user", f"--uid={name}", f"--max-size={bytes_max or -1}"
+        )
+        self._run("radosgw-admin", "quota", "enable" if bytes_max else "disable", "--quota-scope=user", f"--uid={name}")
 
     def _start_monitor(self):
         ring = str(self.dir / "keyring")
-        self._run("ceph-authtool", "--create-keyring", ring, "--gen-key", "-n", "mon.",
-                  "--cap", "mon", "allow *")
+        self._run("ceph-authtool", "--create-keyring", ring, "--gen-key", "-n", "mon.", "--cap", "mon", "allow *")
         for name in ("client.admin", "client.rgw.a"):
-            self._run("ceph-authtool", ring, "--gen-key", "-n", name,
-                      "--cap", "mon", "allow *", "--cap", "osd", "allow *")
+            self._run(
+                "ceph-authtool", ring, "--gen-key", "-n", name, "--cap", "mon", "allow *", "--cap", "osd", "allow *"
+            )
         monitors = str(self.dir / "monitors")
-        self._run("monmaptool", "--create", "--fsid", self.fsid,
-                  "--addv", "a", f"[v2:127.0.0.1:{self.mon_port}/0]", monitors)
+        self._run(
+            "monmaptool", "--create", "--fsid", self.fsid, "--addv", "a", f"[v2:127.0.0.1:{self.mon_port}/0]", monitors
+        )
         self._run("ceph-mon", "-i", "a", "--mkfs", "--monmap", monitors, "--keyring", ring)
         self._spawn("mon", "ceph-mon", "-f", "-i", "a")
 
@@ -197,8 +237,7 @@ class Ceph:
         disk = str(uuid.uuid4())
         key = self._run("ceph-authtool", "--gen-print-key").strip()
         self._run("ceph", "osd", "new", disk, "-i", "-", input=f'{{"cephx_secret":"{key}"}}')
-        self._run("ceph-authtool", "--create-keyring", str(self.dir / "osd/keyring"),
-                  "-n", "osd.0", "--add-key", key)
+        self._run("ceph-authtool", "--create-keyring", str(self.dir / "osd/keyring"), "-n", "osd.0", "--add-key", key)
         self._run("ceph-osd", "-i", "0", "--mkfs", "--osd-uuid", disk)
         self._spawn("osd", "ceph-osd", "-f", "-i", "0")
 
@@ -208,16 +247,22 @@ class Ceph:
         return {**os.environ, "CEPH_CONF": str(self.dir / "ceph.conf")}
 
     def _run(self, *command, input=None):
-        done = subprocess.run(command, env=self._environment(), input=input, text=True,
-                              capture_output=True, timeout=WAIT_TIMEOUT_S)
+        done = subprocess.run(
+            command, env=self._environment(), input=input, text=True, capture_output=True, timeout=WAIT_TIMEOUT_S
+        )
         assert done.returncode == 0, f"{' '.join(command)}: {done.stderr}"
         return done.stdout
 
     def _spawn(self, name, *command, environment=None):
         with open(self.dir / f"{name}.out", "ab") as out:
             self.children[name] = subprocess.Popen(
-                command, env={**self._environment(), **(environment or {})},
-                stdin=subprocess.DEVNULL, stdout=out, stderr=out, preexec_fn=exit_with_parent)
+                command,
+                env={**self._environment(), **(environment or {})},
+                stdin=subprocess.DEVNULL,
+                stdout=out,
+                stderr=out,
+                preexec_fn=exit_with_parent,
+            )
 
     def _kill(self, name):
         """Kills a daemon. Its storage is in memory, so there is nothing to preserve."""
@@ -246,9 +291,11 @@ def main():
     begun = time.monotonic()
     try:
         ceph.start()
-        print(f"{ceph.endpoint} is ready after {time.monotonic() - begun:.1f} s\n"
-              f"CA: {ceph.ca}\nAWS_ACCESS_KEY_ID={ACCESS_KEY} AWS_SECRET_ACCESS_KEY={SECRET_KEY}",
-              flush=True)
+        print(
+            f"{ceph.endpoint} is ready after {time.monotonic() - begun:.1f} s\n"
+            f"CA: {ceph.ca}\nAWS_ACCESS_KEY_ID={ACCESS_KEY} AWS_SECRET_ACCESS_KEY={SECRET_KEY}",
+            flush=True,
+        )
         signal.pause()
     except KeyboardInterrupt:
         pass

@@ -21,8 +21,15 @@ def restore(deployment, first):
     assert first.stop() == 0
     shutil.rmtree(first.data_dir)
     key = shutil.copy(deployment.key, deployment.path / "copy.key")
-    Runbook(deployment.cluster, "disaster", first, CONFIG=first.config_path, RECOVERY_KEY=key, NAME=first.name,
-            FROM=deployment.url).run(lambda number: number == 2 and deployment.cluster.wait_ready())
+    Runbook(
+        deployment.cluster,
+        "disaster",
+        first,
+        CONFIG=first.config_path,
+        RECOVERY_KEY=key,
+        NAME=first.name,
+        FROM=deployment.url,
+    ).run(lambda number: number == 2 and deployment.cluster.wait_ready())
 
 
 def recover(deployment, first):
@@ -31,8 +38,15 @@ def recover(deployment, first):
         node.kill()
     old = first.data_dir.rename(first.dir / "old")
     recovering.backdate(old)
-    Runbook(deployment.cluster, "lost-quorum", first, CONFIG=first.config_path, DATA_DIR=old,
-            MASTER_KEY=first.master_key_path, TAKEOVER_KEY=deployment.key).run()
+    Runbook(
+        deployment.cluster,
+        "lost-quorum",
+        first,
+        CONFIG=first.config_path,
+        DATA_DIR=old,
+        MASTER_KEY=first.master_key_path,
+        TAKEOVER_KEY=deployment.key,
+    ).run()
     rejoin(deployment, first)
     shutil.rmtree(old)
 
@@ -58,7 +72,9 @@ def undo_takeover(deployment, old_members):
     for source in sources:
         recovering.backdate(source.data_dir)
     rejected = recovering.recover(deployment.cluster, first, sources, "--takeover-key", deployment.key)
-    assert any(SERVED_SINCE in loss or TAKEN_OVER_SINCE in loss for loss in losses(rejected)), rejected.stdout + rejected.stderr
+    assert any(SERVED_SINCE in loss or TAKEN_OVER_SINCE in loss for loss in losses(rejected)), (
+        rejected.stdout + rejected.stderr
+    )
     done = accept_losses(rejected, SERVED_SINCE, TAKEN_OVER_SINCE)
     assert done.returncode == 0, done.stderr
     shutil.rmtree(sources[0].data_dir)

@@ -33,6 +33,7 @@ class Bucket:
 @contextlib.contextmanager
 def serving(respond, tls=None):
     """Yields the URL of a server that calls respond. tls is an ssl.SSLContext."""
+
     class Handler(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
 
@@ -46,8 +47,7 @@ def serving(respond, tls=None):
             for name, value in headers.items():
                 self.send_header(name, value)
             is_complete = isinstance(content, bytes)
-            self.send_header(*(("Content-Length", str(len(content))) if is_complete
-                               else ("Connection", "close")))
+            self.send_header(*(("Content-Length", str(len(content))) if is_complete else ("Connection", "close")))
             self.end_headers()
             with contextlib.suppress(OSError):  # a client may disconnect while it waits
                 for piece in [content] if is_complete else content:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A three-node cluster that backs up to an S3 bucket, and writers that record their acknowledged writes. Used to
 test the loss of all nodes."""
+
 import base64
 import hashlib
 import json
@@ -31,19 +32,33 @@ class Fleet:
         self.s3, self.path = s3, pathlib.Path(path)
         self.cluster = Cluster(path, 3)
         public = self.path / "recovery.pub"
-        made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
-                              capture_output=True, text=True)
+        made = subprocess.run(
+            [STRONGROOM, "key", "generate", "recovery", "--out", public], check=True, capture_output=True, text=True
+        )
         private = re.search(r"strongroom-recovery-private-\d \S+", made.stdout).group()
         self.recovery_key = self.secret("recovery.key", private + "\n")
-        credentials = self.secret("credentials", f"[default]\naws_access_key_id = {ACCESS_KEY}\n"
-                                                  f"aws_secret_access_key = {SECRET_KEY}\n")
+        credentials = self.secret(
+            "credentials", f"[default]\naws_access_key_id = {ACCESS_KEY}\naws_secret_access_key = {SECRET_KEY}\n"
+        )
         for node in self.cluster.nodes:
             node.backup = {
-                "recovery_keys": [public], "full_interval": "1d", "jitter": "0",
-                "incremental_interval": "300ms", "claim_timeout": "5s", **section,
-                "targets": [{"name": "far", "url": s3.url, "endpoint": s3.ceph.endpoint,
-                             "region": REGION, "ca_file": s3.ceph.ca,
-                             "credentials_file": credentials}]}
+                "recovery_keys": [public],
+                "full_interval": "1d",
+                "jitter": "0",
+                "incremental_interval": "300ms",
+                "claim_timeout": "5s",
+                **section,
+                "targets": [
+                    {
+                        "name": "far",
+                        "url": s3.url,
+                        "endpoint": s3.ceph.endpoint,
+                        "region": REGION,
+                        "ca_file": s3.ceph.ca,
+                        "credentials_file": credentials,
+                    }
+                ],
+            }
             node.write_config()
 
     def secret(self, name, text):
@@ -67,14 +82,14 @@ class Fleet:
         return max(status[kind].get("revision", 0) for kind in ("full", "incremental"))
 
     def wait_backed_up(self, revision):
-        return wait_for(lambda: (found := self.backed_up_revision()) >= revision and found,
-                        f"revision {revision} to be backed up")
+        return wait_for(
+            lambda: (found := self.backed_up_revision()) >= revision and found, f"revision {revision} to be backed up"
+        )
 
     def objects(self):
         """Returns {name: content} for the bucket. Probe objects that vanish meanwhile are skipped."""
         client = self.s3.ceph.client()
-        found = {key: client.read_if_there(self.s3.bucket, key)
-                 for key in client.keys(self.s3.bucket)}
+        found = {key: client.read_if_there(self.s3.bucket, key) for key in client.keys(self.s3.bucket)}
         return {key: content for key, content in found.items() if content is not None}
 
     def destroy(self):
@@ -97,8 +112,7 @@ class Journal:
         self.acknowledged_at = {}  # revision: time of the acknowledgment
         self.lock = threading.Lock()
         self.stopping = threading.Event()
-        self.threads = [threading.Thread(target=self._run, args=(node, number))
-                        for number, node in enumerate(nodes)]
+        self.threads = [threading.Thread(target=self._run, args=(node, number)) for number, node in enumerate(nodes)]
 
     def __enter__(self):
         for thread in self.threads:
@@ -161,22 +175,31 @@ class Journal:
             acknowledged, value = state.get(name, (0, None))
             found_at, found = records.get(name, (acknowledged, None))
             if (found_at, found) != (acknowledged, value):
-                assert (name, found) in self.indeterminate and found_at >= acknowledged, \
+                assert (name, found) in self.indeterminate and found_at >= acknowledged, (
                     f"{name}: holds {found} of {found_at}, and {value} of {acknowledged} was acknowledged"
+                )
 
 
 def records_of(node):
     """Returns (store revision, {name: (revision, value)}) for the keys under k/."""
     with node.channel() as channel:
         response = rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=b"k/", range_end=b"k0"), timeout=WAIT_TIMEOUT_S)
+            rpc_pb2.RangeRequest(key=b"k/", range_end=b"k0"), timeout=WAIT_TIMEOUT_S
+        )
     return response.header.revision, {kv.key: (kv.mod_revision, kv.value) for kv in response.kvs}
 
 
 def lock_by_default(fleet):
-    body = (b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"
-            b"<DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>"
-            b"</ObjectLockConfiguration>")
-    response = fleet.s3.ceph.client().call("PUT", f"/{fleet.s3.bucket}", {"object-lock": ""}, body, {
-        "content-md5": base64.b64encode(hashlib.md5(body).digest()).decode()})
+    body = (
+        b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"
+        b"<DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule>"
+        b"</ObjectLockConfiguration>"
+    )
+    response = fleet.s3.ceph.client().call(
+        "PUT",
+        f"/{fleet.s3.bucket}",
+        {"object-lock": ""},
+        body,
+        {"content-md5": base64.b64encode(hashlib.md5(body).digest()).decode()},
+    )
     assert response.status == 200, response.body

@@ -20,12 +20,17 @@ class BackupCluster:
         self.target.mkdir()
         self.cluster = Cluster(path, 3)
         public = path / "recovery.pub"
-        subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
-                       capture_output=True)
-        self.section = {"recovery_keys": [public], "jitter": "0", "incremental_interval": "500ms",
-                        "claim_timeout": "2s", **section,
-                        "targets": [{"name": "far", "url": f"file://{self.target}",
-                                     "region": "elsewhere", **section.get("target", {})}]}
+        subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True, capture_output=True)
+        self.section = {
+            "recovery_keys": [public],
+            "jitter": "0",
+            "incremental_interval": "500ms",
+            "claim_timeout": "2s",
+            **section,
+            "targets": [
+                {"name": "far", "url": f"file://{self.target}", "region": "elsewhere", **section.get("target", {})}
+            ],
+        }
         self.section.pop("target", None)
         self.configure()
 
@@ -60,8 +65,7 @@ class BackupCluster:
         return sorted(complete), sorted(archives - complete)
 
     def wait_full_backups(self, count):
-        return wait_for(lambda: len(found := self.list()) >= count and found,
-                        f"{count} full backups")
+        return wait_for(lambda: len(found := self.list()) >= count and found, f"{count} full backups")
 
     def member(self, node):
         return self.cluster.members(nodes=self.running())["members"][node.name]["id"]
@@ -91,5 +95,12 @@ def backup_settings(node, *names, **more):
         node.cluster.strongroom("key", "generate", "recovery", "--out", key)
     for name in names:
         (node.dir / name).mkdir(exist_ok=True)
-    return {"backup": {"recovery_keys": [key], "jitter": "0", "claim_timeout": "2s", **more, "targets": [
-        {"name": name, "url": f"file://{node.dir / name}", "region": "far"} for name in names]}}
+    return {
+        "backup": {
+            "recovery_keys": [key],
+            "jitter": "0",
+            "claim_timeout": "2s",
+            **more,
+            "targets": [{"name": name, "url": f"file://{node.dir / name}", "region": "far"} for name in names],
+        }
+    }

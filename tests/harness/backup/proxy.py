@@ -4,6 +4,7 @@
 It terminates TLS with the server's certificate, reads a request, and calls the test's plan to choose a fault.
 Requests are forwarded unchanged, so that signatures stay valid. Each connection carries one request.
 """
+
 import dataclasses
 import socket
 import ssl
@@ -15,12 +16,12 @@ from harness.cluster import WAIT_TIMEOUT_S
 
 @dataclasses.dataclass
 class Fault:
-    response: tuple = None          # reply with (status, headers, body) instead of forwarding
-    cut_request_at: int = None    # disconnect after this many bytes of the request body
-    flip_at: int = None           # alter this byte of the request's body
-    drop_response: bool = False     # forward the request, but drop the response
-    cut_response_at: int = None     # disconnect after this many bytes of the response body
-    stall: bool = False           # do not respond until close()
+    response: tuple = None  # reply with (status, headers, body) instead of forwarding
+    cut_request_at: int = None  # disconnect after this many bytes of the request body
+    flip_at: int = None  # alter this byte of the request's body
+    drop_response: bool = False  # forward the request, but drop the response
+    cut_response_at: int = None  # disconnect after this many bytes of the response body
+    stall: bool = False  # do not respond until close()
     bytes_per_second: int = None  # rate limit for the request body
 
 
@@ -36,8 +37,7 @@ class Request:
 
 def error(status, code, **headers):
     body = f"<Error><Code>{code}</Code><Message>planned</Message></Error>".encode()
-    return Fault(response=(status, {name.replace("_", "-"): str(value)
-                                  for name, value in headers.items()}, body))
+    return Fault(response=(status, {name.replace("_", "-"): str(value) for name, value in headers.items()}, body))
 
 
 class Faults:
@@ -109,12 +109,13 @@ class Faults:
     def _record(self, head):
         lines = head.decode("latin-1").split("\r\n")
         method, target, _ = lines[0].split(" ")
-        headers = {name.strip().lower(): value.strip()
-                   for name, _, value in (line.partition(":") for line in lines[1:] if line)}
+        headers = {
+            name.strip().lower(): value.strip()
+            for name, _, value in (line.partition(":") for line in lines[1:] if line)
+        }
         path, _, query = target.partition("?")
         with self._lock:
-            request = Request(len(self.seen) + 1, method, path, query, headers,
-                              int(headers.get("content-length", 0)))
+            request = Request(len(self.seen) + 1, method, path, query, headers, int(headers.get("content-length", 0)))
             self.seen.append(request)
         return request
 
@@ -125,8 +126,11 @@ class Faults:
     def _forward(self, client, head, rest, request, fault):
         raw = socket.create_connection(("127.0.0.1", self.ceph.port), timeout=WAIT_TIMEOUT_S)
         with self._client.wrap_socket(raw, server_hostname="localhost") as server:
-            lines = [line for line in head.split(b"\r\n") if line and
-                     not line.lower().startswith((b"expect:", b"connection:"))]
+            lines = [
+                line
+                for line in head.split(b"\r\n")
+                if line and not line.lower().startswith((b"expect:", b"connection:"))
+            ]
             server.sendall(b"\r\n".join(lines) + b"\r\nConnection: close\r\n\r\n")
             if not self._forward_body(client, server, rest, request.size, fault):
                 return
@@ -143,7 +147,7 @@ class Faults:
                 piece = bytearray(piece)
                 piece[fault.flip_at - done] ^= 1
             if fault.cut_request_at is not None and done + len(piece) >= fault.cut_request_at:
-                server.sendall(piece[:fault.cut_request_at - done])
+                server.sendall(piece[: fault.cut_request_at - done])
                 return False
             server.sendall(piece)
             done += len(piece)
@@ -177,8 +181,12 @@ def drain(peer, size):
 
 
 def make_response(status, headers, body):
-    lines = [f"HTTP/1.1 {status} Planned", f"Content-Length: {len(body)}", "Connection: close",
-             *(f"{name}: {value}" for name, value in headers.items())]
+    lines = [
+        f"HTTP/1.1 {status} Planned",
+        f"Content-Length: {len(body)}",
+        "Connection: close",
+        *(f"{name}: {value}" for name, value in headers.items()),
+    ]
     return "\r\n".join(lines).encode() + b"\r\n\r\n" + body
 
 
@@ -190,7 +198,7 @@ def forward_response(server, client, cut_at):
     done = 0
     while piece or done == 0:
         if cut_at is not None and done + len(piece) >= cut_at:
-            client.sendall(piece[:cut_at - done])
+            client.sendall(piece[: cut_at - done])
             return
         client.sendall(piece)
         done += len(piece)

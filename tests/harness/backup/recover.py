@@ -5,19 +5,36 @@ import os
 import subprocess
 import time
 
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
 
 
 def add(cluster, node, *options, nodes):
-    cluster.strongroom("member", "add", node.name, "--zone", node.zone, "--peer-address",
-                       node.peer_address, "--client-url", node.endpoint, *options, nodes=nodes)
+    cluster.strongroom(
+        "member",
+        "add",
+        node.name,
+        "--zone",
+        node.zone,
+        "--peer-address",
+        node.peer_address,
+        "--client-url",
+        node.endpoint,
+        *options,
+        nodes=nodes,
+    )
 
 
 def recover(cluster, node, survivors, *options):
-    named = [word for survivor in survivors
-             for word in ("--from-dir", f"{survivor.data_dir}={survivor.master_key_path}")]
-    return subprocess.run([STRONGROOM, "cluster", "recover", "--config", node.config_path, *named, *options],
-                          capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
+    named = [
+        word for survivor in survivors for word in ("--from-dir", f"{survivor.data_dir}={survivor.master_key_path}")
+    ]
+    return subprocess.run(
+        [STRONGROOM, "cluster", "recover", "--config", node.config_path, *named, *options],
+        capture_output=True,
+        text=True,
+        timeout=WAIT_TIMEOUT_S,
+        check=False,
+    )
 
 
 def backdate(data_dir):

@@ -19,19 +19,25 @@ def targets(cluster):
 
 def superseded(cluster, old, target="far"):
     """Returns the target's entry for the cluster with the ID old. It is empty until a survey has found that cluster."""
-    return next((entry for entry in targets(cluster)[target]["superseded"] if int(entry["cluster"], 16) == int(old, 16)), {})
+    return next(
+        (entry for entry in targets(cluster)[target]["superseded"] if int(entry["cluster"], 16) == int(old, 16)), {}
+    )
 
 
 def wait_inherited(cluster, old, target="far"):
     """Waits until the target has neither a remainder nor subject keys of that cluster."""
-    wait_for(lambda: superseded(cluster, old, target).items() >= {"remainder": "none", "has_keys": False}.items(),
-             lambda: f"the keys of cluster {old} to be deleted: {superseded(cluster, old, target)}")
+    wait_for(
+        lambda: superseded(cluster, old, target).items() >= {"remainder": "none", "has_keys": False}.items(),
+        lambda: f"the keys of cluster {old} to be deleted: {superseded(cluster, old, target)}",
+    )
 
 
 def wait_remainder(cluster, old, target="far"):
     """Waits until the target lists a remainder of that cluster, and returns its entry."""
-    return wait_for(lambda: (entry := superseded(cluster, old, target)).get("remainder", "none") != "none" and entry,
-                    lambda: f"a remainder of cluster {old}: {superseded(cluster, old, target)}")
+    return wait_for(
+        lambda: (entry := superseded(cluster, old, target)).get("remainder", "none") != "none" and entry,
+        lambda: f"a remainder of cluster {old}: {superseded(cluster, old, target)}",
+    )
 
 
 def discard(cluster, old, *expected_losses, target="far"):

@@ -13,7 +13,7 @@ import time
 
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.cluster import WAIT_TIMEOUT_S, STRONGROOM, Cluster, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import everything
 
 
@@ -45,14 +45,23 @@ class BackedUpCluster:
         self.key = path / "recovery.key"
         self.cluster = Cluster(path, size, standbys=standbys, **cluster_options)
         self.public_key = path / "recovery.pub"
-        made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", self.public_key], check=True,
-                              capture_output=True, text=True)
+        made = subprocess.run(
+            [STRONGROOM, "key", "generate", "recovery", "--out", self.public_key],
+            check=True,
+            capture_output=True,
+            text=True,
+        )
         private = re.search(r"strongroom-recovery-private-\d \S+", made.stdout).group()
         self.key.touch(mode=0o600)
         self.key.write_text(private + "\n")
-        section = {"recovery_keys": [self.public_key], "jitter": "0", "incremental_interval": "500ms",
-                   "claim_timeout": "5s", "full_interval": "1d",
-                   "targets": [{"name": "far", "url": self.url}]}
+        section = {
+            "recovery_keys": [self.public_key],
+            "jitter": "0",
+            "incremental_interval": "500ms",
+            "claim_timeout": "5s",
+            "full_interval": "1d",
+            "targets": [{"name": "far", "url": self.url}],
+        }
         for node in self.cluster.nodes:
             node.backup = section
             node.write_config()
@@ -73,8 +82,8 @@ class BackedUpCluster:
         def reached():
             text = self.cluster.strongroom("backup", "status", "--json").stdout
             target = json.loads(text)["targets"][0]
-            return max(target[kind].get("revision", 0)
-                       for kind in ("full", "incremental")) >= revision
+            return max(target[kind].get("revision", 0) for kind in ("full", "incremental")) >= revision
+
         wait_for(reached, f"revision {revision} to be backed up")
         return revision
 
@@ -86,13 +95,27 @@ class BackedUpCluster:
 
     def words(self, *options, key=None):
         node = self.cluster.nodes[0]
-        return [str(word) for word in
-                (STRONGROOM, "backup", "restore", "--from", self.url, "--recovery-key", key or self.key,
-                 "--config", node.config_path, *self.policy_options, *options)]
+        return [
+            str(word)
+            for word in (
+                STRONGROOM,
+                "backup",
+                "restore",
+                "--from",
+                self.url,
+                "--recovery-key",
+                key or self.key,
+                "--config",
+                node.config_path,
+                *self.policy_options,
+                *options,
+            )
+        ]
 
     def restore(self, *options, **others):
-        return subprocess.run(self.words(*options, **others), capture_output=True, text=True,
-                              timeout=WAIT_TIMEOUT_S, check=False)
+        return subprocess.run(
+            self.words(*options, **others), capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False
+        )
 
     def start(self, backup=None):
         """Starts only the first node, on the restored data directory."""

@@ -35,8 +35,9 @@ class Site(BackedUpCluster):
     def new_key(self, name):
         """Returns the files with the private and the public half of another key."""
         private, public = self.path / f"{name}.key", self.path / f"{name}.pub"
-        made = subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", public], check=True,
-                              capture_output=True, text=True)
+        made = subprocess.run(
+            [STRONGROOM, "key", "generate", "recovery", "--out", public], check=True, capture_output=True, text=True
+        )
         private.touch(mode=0o600)
         private.write_text(re.search(r"strongroom-recovery-private-\d \S+", made.stdout).group() + "\n")
         return private, public
@@ -54,8 +55,18 @@ class Site(BackedUpCluster):
         return self.spares[-1]
 
     def restore_on(self, spare, *options):
-        return spare.strongroom("backup", "restore", "--from", self.url, "--recovery-key", self.key, "--config",
-                                spare.nodes[0].config_path, *options, check=False)
+        return spare.strongroom(
+            "backup",
+            "restore",
+            "--from",
+            self.url,
+            "--recovery-key",
+            self.key,
+            "--config",
+            spare.nodes[0].config_path,
+            *options,
+            check=False,
+        )
 
     def restored(self, *expected_losses, spare=None):
         """Restores on a spare machine, starts that, and waits for its first backup."""
@@ -74,8 +85,11 @@ class Site(BackedUpCluster):
 
         def reached():
             status = json.loads(cluster.strongroom("backup", "status", "--json", check=False).stdout)
-            return all(max(target[kind].get("revision", 0) for kind in ("full", "incremental")) >= revision
-                       for target in status["targets"][targets])
+            return all(
+                max(target[kind].get("revision", 0) for kind in ("full", "incremental")) >= revision
+                for target in status["targets"][targets]
+            )
+
         wait_for(reached, f"revision {revision} to be backed up")
 
     def close(self):

@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs OpenStack Swift with s3api on loopback, with one disk and one replica. It shares no code with Ceph, and has
 the interface of Ceph in ceph.py."""
+
 import getpass
 import pathlib
 import subprocess
 
-from harness.backup.ceph import REGION, responds, exit_with_parent, make_certificates
+from harness.backup.ceph import REGION, exit_with_parent, make_certificates, responds
 from harness.backup.s3 import Client
 from harness.cluster import LONG_TIMEOUT_S, WAIT_TIMEOUT_S, free_port, is_free, wait_for
 
@@ -31,13 +32,18 @@ conn_timeout = 60
 node_timeout = 60
 container_update_timeout = 60
 """
-STORAGE = COMMON + """\
+STORAGE = (
+    COMMON
+    + """\
 [pipeline:main]
 pipeline = {kind}-server
 [app:{kind}-server]
 use = egg:swift#{kind}
 """
-PROXY = COMMON + """\
+)
+PROXY = (
+    COMMON
+    + """\
 cert_file = {dir}/server.pem
 key_file = {dir}/server.key
 [pipeline:main]
@@ -53,8 +59,12 @@ user_strongroom_backup = {secret_key} .admin
 [filter:s3api]
 use = egg:swift#s3api
 location = {region}
-""" + "".join(f"[filter:{name}]\nuse = egg:swift#{name}\n" for name in (
-    "catch_errors", "gatekeeper", "listing_formats", "copy", "slo", "dlo", "symlink")) + """\
+"""
+    + "".join(
+        f"[filter:{name}]\nuse = egg:swift#{name}\n"
+        for name in ("catch_errors", "gatekeeper", "listing_formats", "copy", "slo", "dlo", "symlink")
+    )
+    + """\
 [filter:cache]
 use = egg:swift#memcache
 memcache_servers = 127.0.0.1:{cache_port}
@@ -62,6 +72,7 @@ memcache_servers = 127.0.0.1:{cache_port}
 use = egg:swift#versioned_writes
 allow_object_versioning = true
 """
+)
 HASH = """\
 [swift-hash]
 swift_hash_path_suffix = test
@@ -91,14 +102,14 @@ class Swift:
         for kind, port in ports.items():
             self._make_ring(kind, port)
             self._spawn(kind, STORAGE, port)
-        self._run("cache", "memcached", "-l", "127.0.0.1", "-p", str(self.cache_port), "-m", "16",
-                  "-u", USER)
+        self._run("cache", "memcached", "-l", "127.0.0.1", "-p", str(self.cache_port), "-m", "16", "-u", USER)
         self._spawn("proxy", PROXY, self.port)
 
         def serves():  # the proxy responds before the servers behind it do
             for name, child in self.children.items():
                 assert child.poll() is None, f"{name} exited: {self.log(name)}"
             return not any(map(is_free, ports.values())) and responds(self.client())
+
         wait_for(serves, lambda: f"Swift to respond: {self.log('proxy')}", LONG_TIMEOUT_S)
 
     def close(self):
@@ -112,20 +123,33 @@ class Swift:
 
     def _make_ring(self, kind, port):
         builder = str(self.dir / f"{kind}.builder")
-        for words in (["create", "4", "1", "0"], ["add", f"r1z1-127.0.0.1:{port}/disk", "1"],
-                      ["rebalance"]):
-            done = subprocess.run(["swift-ring-builder", builder, *words], capture_output=True,
-                                  text=True, timeout=WAIT_TIMEOUT_S, check=False)
+        for words in (["create", "4", "1", "0"], ["add", f"r1z1-127.0.0.1:{port}/disk", "1"], ["rebalance"]):
+            done = subprocess.run(
+                ["swift-ring-builder", builder, *words],
+                capture_output=True,
+                text=True,
+                timeout=WAIT_TIMEOUT_S,
+                check=False,
+            )
             assert done.returncode == 0, done.stdout + done.stderr
 
     def _spawn(self, kind, text, port):
         conf = self.dir / f"{kind}.conf"
-        conf.write_text(text.format(dir=self.dir, kind=kind, port=port, cache_port=self.cache_port,
-                                    region=REGION, secret_key=SECRET_KEY, user=USER))
+        conf.write_text(
+            text.format(
+                dir=self.dir,
+                kind=kind,
+                port=port,
+                cache_port=self.cache_port,
+                region=REGION,
+                secret_key=SECRET_KEY,
+                user=USER,
+            )
+        )
         self._run(kind, f"swift-{kind}-server", str(conf), "-v")
 
     def _run(self, name, *command):
         with open(self.dir / f"{name}.out", "ab") as out:
             self.children[name] = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=out, stderr=out,
-                preexec_fn=exit_with_parent)
+                command, stdin=subprocess.DEVNULL, stdout=out, stderr=out, preexec_fn=exit_with_parent
+            )

@@ -26,14 +26,18 @@ KEYLESS = "records or retained versions have no key"
 def wait_announced(target, cluster_id):
     """Waits until the directory target has the cluster's announcement and a heartbeat. A node stores them independently of
     its backups, and in either order, so neither a backup nor one of the two shows that a takeover will find both."""
-    wait_for(lambda: any(target.glob(f"generations/*-{cluster_id}")) and any(target.glob(f"heartbeats/*-{cluster_id}-*")),
-             f"the announcement and a heartbeat of cluster {cluster_id}")
+    wait_for(
+        lambda: any(target.glob(f"generations/*-{cluster_id}")) and any(target.glob(f"heartbeats/*-{cluster_id}-*")),
+        f"the announcement and a heartbeat of cluster {cluster_id}",
+    )
 
 
 def losses(result):
     """Returns the text of each loss that the command printed, as text or as JSON."""
     lines = [json.loads(line) for line in result.stdout.splitlines() if line.startswith("{")]
-    return [line["text"] for line in lines if line["type"] == "loss"] + re.findall(r"^  LOSS +(.*)", result.stdout, re.M)
+    return [line["text"] for line in lines if line["type"] == "loss"] + re.findall(
+        r"^  LOSS +(.*)", result.stdout, re.M
+    )
 
 
 def digest_of(rejected, *expected):
@@ -47,5 +51,10 @@ def digest_of(rejected, *expected):
 
 def accept_losses(rejected, *expected):
     """Runs a rejected command again with that digest and without its environment, and returns the result."""
-    return subprocess.run([*rejected.args, "--accept", digest_of(rejected, *expected)], capture_output=True, text=True,
-                          timeout=WAIT_TIMEOUT_S, check=False)
+    return subprocess.run(
+        [*rejected.args, "--accept", digest_of(rejected, *expected)],
+        capture_output=True,
+        text=True,
+        timeout=WAIT_TIMEOUT_S,
+        check=False,
+    )

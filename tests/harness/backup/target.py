@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs target_tool, which exposes storage/target/target.h, and parses its output."""
+
 import dataclasses
 import os
 import pathlib
@@ -45,7 +46,7 @@ class Outcome:
             elif kind == "stats":
                 self.requests, self.retries, self.sent, self.received = map(int, fields)
                 self.status = lines[number + 1]
-                self.message = "\n".join(lines[number + 2:])
+                self.message = "\n".join(lines[number + 2 :])
                 break
 
     @property
@@ -59,11 +60,15 @@ class Outcome:
 
 
 def start_tool(url, *arguments, environment=None, **settings):
-    command = [TOOL, url, *(f"{name}={value}" for name, value in settings.items()
-                            if value is not None),
-               *map(str, arguments)]
-    return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                            env={**os.environ, **(environment or {})})
+    command = [
+        TOOL,
+        url,
+        *(f"{name}={value}" for name, value in settings.items() if value is not None),
+        *map(str, arguments),
+    ]
+    return subprocess.Popen(
+        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env={**os.environ, **(environment or {})}
+    )
 
 
 def outcome_of(process, timeout=LONG_TIMEOUT_S):
@@ -78,14 +83,18 @@ def outcome_of(process, timeout=LONG_TIMEOUT_S):
 class Target:
     """Runs the tool on one target. Subclasses set url and dir. They also provide stored(name) and write(name, content),
     and with versions or locks hide(name) and lock_mode(name), none of which use Strongroom's code."""
+
     settings = {}
     environment = {}
     small_parts = {"part_bytes": 5 * MIB}  # the settings for the smallest parts
 
     def start(self, *arguments, environment=None, url=None, **settings):
-        return start_tool(url or self.url, *arguments,
-                          environment=self.environment if environment is None else environment,
-                          **{**self.settings, **settings})
+        return start_tool(
+            url or self.url,
+            *arguments,
+            environment=self.environment if environment is None else environment,
+            **{**self.settings, **settings},
+        )
 
     def run(self, *arguments, **more):
         return outcome_of(self.start(*arguments, **more))
@@ -143,8 +152,7 @@ class S3Target(Target):
         self.ceph, self.bucket, self.dir = ceph, bucket, pathlib.Path(directory)
         self.client = ceph.client()
         self.url = f"s3://{bucket}/{PREFIX}"
-        self.settings = {"endpoint": ceph.endpoint, "region": REGION, "ca_file": ceph.ca,
-                         "max_attempts": 4}
+        self.settings = {"endpoint": ceph.endpoint, "region": REGION, "ca_file": ceph.ca, "max_attempts": 4}
         self.environment = {"AWS_ACCESS_KEY_ID": self.client.access_key, "AWS_SECRET_ACCESS_KEY": SECRET_KEY}
 
     def key(self, name):
@@ -165,10 +173,21 @@ class S3Target(Target):
 
     def s3cmd(self, *arguments):
         done = subprocess.run(
-            ["s3cmd", "-c", "/dev/null", f"--access_key={self.client.access_key}",
-             f"--secret_key={SECRET_KEY}", f"--host=localhost:{self.ceph.port}",
-             f"--host-bucket=localhost:{self.ceph.port}", f"--region={REGION}",
-             f"--ca-certs={self.ceph.ca}", *map(str, arguments)],
-            capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
+            [
+                "s3cmd",
+                "-c",
+                "/dev/null",
+                f"--access_key={self.client.access_key}",
+                f"--secret_key={SECRET_KEY}",
+                f"--host=localhost:{self.ceph.port}",
+                f"--host-bucket=localhost:{self.ceph.port}",
+                f"--region={REGION}",
+                f"--ca-certs={self.ceph.ca}",
+                *map(str, arguments),
+            ],
+            capture_output=True,
+            text=True,
+            timeout=WAIT_TIMEOUT_S,
+        )
         assert done.returncode == 0, done.stderr
         return done.stdout

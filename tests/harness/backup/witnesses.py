@@ -15,4 +15,7 @@ def unwitnessed(cluster, *lines, **options):
 
 def wait_witnessed(cluster):
     """The command gives up early while a witness that has just returned still counts as failing."""
-    wait_for(lambda: cluster.strongroom("access", "wait", client=cluster.caller, check=False).returncode == 0, "all witnesses")
+    wait_for(
+        lambda: cluster.strongroom("access", "wait", client=cluster.caller, check=False).returncode == 0,
+        "all witnesses",
+    )

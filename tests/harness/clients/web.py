@@ -16,8 +16,14 @@ class Web:
             self.headers["Authorization"] = self.call("auth/authenticate", name=login[0], password=login[1])["token"]
 
     def connect(self):
-        return contextlib.closing(http.client.HTTPSConnection(
-            "127.0.0.1", self.node.client_port, timeout=WAIT_TIMEOUT_S, context=self.node.cluster.tls_context(alpn=("http/1.1",))))
+        return contextlib.closing(
+            http.client.HTTPSConnection(
+                "127.0.0.1",
+                self.node.client_port,
+                timeout=WAIT_TIMEOUT_S,
+                context=self.node.cluster.tls_context(alpn=("http/1.1",)),
+            )
+        )
 
     def send(self, method, path, body=None, headers=None):
         with self.connect() as connection:
@@ -36,7 +42,9 @@ class Web:
         return body if status == 200 else status
 
     def call(self, path, error=None, headers=None, **request):
-        status, body, _ = self.send("POST", path, json.dumps(request, default=lambda data: base64.b64encode(data).decode()), headers)
+        status, body, _ = self.send(
+            "POST", path, json.dumps(request, default=lambda data: base64.b64encode(data).decode()), headers
+        )
         assert status == 200 if error is None else error in body.decode(), body
         return json.loads(body)
 

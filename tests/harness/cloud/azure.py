@@ -4,6 +4,7 @@
 It follows the REST reference, not our client. It rejects operations and parameters that it does not implement, so
 that no test passes because one was ignored. URLs are /ACCOUNT/CONTAINER/BLOB, as on Azurite.
 """
+
 import base64
 import email.utils
 import hashlib
@@ -17,8 +18,20 @@ from harness.cloud.azure_container import ACCOUNT_SETTINGS, Container, copy_id, 
 from harness.cloud.bucket import TOKEN_CREDENTIALS
 from harness.cloud.model import Model, Response, ServiceError, download, http_date, require
 
-PARAMETERS = {"restype", "comp", "prefix", "marker", "maxresults", "include", "versionid", "snapshot", "blockid",
-              "blocklisttype", "timeout", *azure_auth.SAS_PARAMETERS}
+PARAMETERS = {
+    "restype",
+    "comp",
+    "prefix",
+    "marker",
+    "maxresults",
+    "include",
+    "versionid",
+    "snapshot",
+    "blockid",
+    "blocklisttype",
+    "timeout",
+    *azure_auth.SAS_PARAMETERS,
+}
 
 
 def md5(content):
@@ -30,14 +43,25 @@ def flag(value):
 
 
 def account_information(container, _):
-    return Response(200, {"x-ms-sku-name": "Standard_GRS" if container.secondary_location else "Standard_LRS",
-                          "x-ms-account-kind": "StorageV2", "x-ms-is-hns-enabled": flag(container.hierarchical)})
+    return Response(
+        200,
+        {
+            "x-ms-sku-name": "Standard_GRS" if container.secondary_location else "Standard_LRS",
+            "x-ms-account-kind": "StorageV2",
+            "x-ms-is-hns-enabled": flag(container.hierarchical),
+        },
+    )
 
 
 def container_properties(container, _):
-    return Response(200, {"x-ms-has-immutability-policy": flag(container.retention_days),
-                          "x-ms-has-legal-hold": flag(container.hold),
-                          "x-ms-immutable-storage-with-versioning-enabled": flag(container.object_lock)})
+    return Response(
+        200,
+        {
+            "x-ms-has-immutability-policy": flag(container.retention_days),
+            "x-ms-has-legal-hold": flag(container.hold),
+            "x-ms-immutable-storage-with-versioning-enabled": flag(container.object_lock),
+        },
+    )
 
 
 def check_if_match(request, copy):
@@ -48,10 +72,15 @@ def check_if_match(request, copy):
 def select(container, request):
     """Returns the blob, version, or snapshot that @request names."""
     if "versionid" in request.query:
-        found = [copy for copy in container.find_all(request.key, "current", "version")
-                 if copy.has_version_id and copy_id(copy) == request.query["versionid"]]
+        found = [
+            copy
+            for copy in container.find_all(request.key, "current", "version")
+            if copy.has_version_id and copy_id(copy) == request.query["versionid"]
+        ]
     elif "snapshot" in request.query:
-        found = [copy for copy in container.find_all(request.key, "snapshot") if copy_id(copy) == request.query["snapshot"]]
+        found = [
+            copy for copy in container.find_all(request.key, "snapshot") if copy_id(copy) == request.query["snapshot"]
+        ]
     else:
         found = container.find_all(request.key, "current")
     require(found, 404, "BlobNotFound")
@@ -60,19 +89,28 @@ def select(container, request):
 
 
 def identity_headers(copy):
-    return {"ETag": f'"{etag(copy)}"', "Last-Modified": http_date(copy.created),
-            "x-ms-version-id": copy_id(copy) if copy.has_version_id else None}
+    return {
+        "ETag": f'"{etag(copy)}"',
+        "Last-Modified": http_date(copy.created),
+        "x-ms-version-id": copy_id(copy) if copy.has_version_id else None,
+    }
 
 
 def get_blob(container, request):
     copy = select(container, request)
-    headers = {**identity_headers(copy), "x-ms-blob-type": "BlockBlob", "x-ms-legal-hold": "true" if copy.hold else None,
-               **{f"x-ms-meta-{name}": value for name, value in copy.metadata.items()}}
+    headers = {
+        **identity_headers(copy),
+        "x-ms-blob-type": "BlockBlob",
+        "x-ms-legal-hold": "true" if copy.hold else None,
+        **{f"x-ms-meta-{name}": value for name, value in copy.metadata.items()},
+    }
     if copy.retain_until:
         headers["x-ms-immutability-policy-until-date"] = http_date(copy.retain_until)
         headers["x-ms-immutability-policy-mode"] = (copy.lock_mode or "Unlocked").lower()
     if request.method == "HEAD":
-        return Response(200, {**headers, "Content-MD5": copy.md5, "x-ms-access-tier": copy.storage_class or "Hot"}, copy.content)
+        return Response(
+            200, {**headers, "Content-MD5": copy.md5, "x-ms-access-tier": copy.storage_class or "Hot"}, copy.content
+        )
     require(copy.storage_class != "Archive", 409, "BlobArchived")
     byte_range = request.headers.get("x-ms-range") or request.headers.get("range")
     headers["x-ms-blob-content-md5" if byte_range else "Content-MD5"] = copy.md5
@@ -91,14 +129,17 @@ def requested_lock(container, headers):
 
 def commit(container, request, content, **fields):
     headers, old = request.headers, container.find(request.key)
-    metadata = {name.removeprefix("x-ms-meta-"): value for name, value in headers.items() if name.startswith("x-ms-meta-")}
+    metadata = {
+        name.removeprefix("x-ms-meta-"): value for name, value in headers.items() if name.startswith("x-ms-meta-")
+    }
     require(all(name.isidentifier() for name in metadata), 400, "InvalidMetadata")
     tier = headers.get("x-ms-access-tier")
     require(tier in (None, "Hot", "Cool", "Cold", "Archive"), 400, "InvalidHeaderValue")
     require(not (old and headers.get("if-none-match") == "*"), 409, "BlobAlreadyExists")
     check_if_match(request, old)
-    copy = container.store(request.key, content, metadata=metadata, storage_class=tier, **fields,
-                           **requested_lock(container, headers))
+    copy = container.store(
+        request.key, content, metadata=metadata, storage_class=tier, **fields, **requested_lock(container, headers)
+    )
     return Response(201, {**identity_headers(copy), "Content-MD5": md5(request.body)})
 
 
@@ -138,8 +179,13 @@ def put_block_list(container, request):
     ids = [decode_block_id(entry.text) for entry in root]
     parts = [lists[entry.tag].get(block_id) for entry, block_id in zip(root, ids)]
     require(None not in parts, 400, "InvalidBlockList")
-    return commit(container, request, b"".join(parts), blocks=dict(zip(ids, parts)),
-                  md5=request.headers.get("x-ms-blob-content-md5"))  # stored, but not verified
+    return commit(
+        container,
+        request,
+        b"".join(parts),
+        blocks=dict(zip(ids, parts)),
+        md5=request.headers.get("x-ms-blob-content-md5"),
+    )  # stored, but not verified
 
 
 def get_block_list(container, request):
@@ -147,8 +193,10 @@ def get_block_list(container, request):
     text = ""
     for name, blocks in block_lists(container, request.key).items():
         if request.query.get("blocklisttype", "committed") in ("all", name.lower()):
-            entries = "".join(f"<Block>{elements({'Name': base64.b64encode(block_id).decode(), 'Size': len(content)})}</Block>"
-                              for block_id, content in blocks.items())
+            entries = "".join(
+                f"<Block>{elements({'Name': base64.b64encode(block_id).decode(), 'Size': len(content)})}</Block>"
+                for block_id, content in blocks.items()
+            )
             text += f"<{name}Blocks>{entries}</{name}Blocks>" if entries else f"<{name}Blocks />"
     return xml_response(200, f"<BlockList>{text}</BlockList>")
 
@@ -159,7 +207,9 @@ def delete_current(container, request):
     require(mode in (None, "include"), 400, "InvalidHeaderValue")
     require(mode or not snapshots, 409, "SnapshotsPresent")
     if "hdi_isfolder" in copy.metadata:
-        require(not any(other.key.startswith(copy.key + "/") for other in container.copies()), 409, "DirectoryIsNotEmpty")
+        require(
+            not any(other.key.startswith(copy.key + "/") for other in container.copies()), 409, "DirectoryIsNotEmpty"
+        )
     container.retire(copy, replaced=False)
     for other in container.find_all(request.key, "snapshot", "unfinished"):
         container.discard(other)
@@ -213,8 +263,13 @@ class AzureModel(Model):
         with self.lock:
             for other in self.containers_of(account):
                 settings = {**{setting: getattr(other, setting) for setting in ACCOUNT_SETTINGS}, **settings}
-            container = Container(self, name, f"azure://{account}/{name}", settings.get("location", Container.location),
-                                  TOKEN_CREDENTIALS if bearer else azure_auth.key_credentials(account))
+            container = Container(
+                self,
+                name,
+                f"azure://{account}/{name}",
+                settings.get("location", Container.location),
+                TOKEN_CREDENTIALS if bearer else azure_auth.key_credentials(account),
+            )
             self.buckets[account, name] = container
             container.configure(**settings)
         return container
@@ -228,13 +283,19 @@ class AzureModel(Model):
             return
         request.key = split_path(request)[2]
         for name, (methods, restype, comp, _, _) in OPERATIONS.items():
-            if (request.method in methods.split() and bool(request.key) == (restype is None)
-                    and (restype, comp) == (request.query.get("restype"), request.query.get("comp"))):
+            if (
+                request.method in methods.split()
+                and bool(request.key) == (restype is None)
+                and (restype, comp) == (request.query.get("restype"), request.query.get("comp"))
+            ):
                 request.operation = name
 
     def render(self, error):
-        return xml_response(error.status, f"<Error>{elements({'Code': error.code, 'Message': error.message})}</Error>",
-                            {"x-ms-error-code": error.code})
+        return xml_response(
+            error.status,
+            f"<Error>{elements({'Code': error.code, 'Message': error.message})}</Error>",
+            {"x-ms-error-code": error.code},
+        )
 
     def authenticate(self, request, account, container, action):
         if "authorization" not in request.headers:
@@ -270,7 +331,9 @@ class AzureModel(Model):
     def storage_account(self, request):
         require(request.token and self.accepts_token(request), 401, "InvalidAuthenticationToken")
         require("api-version" in request.query, 400, "MissingApiVersionParameter")
-        match = re.fullmatch(r"(.*)/providers/Microsoft\.Storage/storageAccounts/(\w+)", urllib.parse.unquote(request.path))
+        match = re.fullmatch(
+            r"(.*)/providers/Microsoft\.Storage/storageAccounts/(\w+)", urllib.parse.unquote(request.path)
+        )
         found = match and self.containers_of(match[2])
         require(found and found[0].resource_group.lower() == match[1].lower(), 404, "ResourceNotFound")
         container = found[0]

@@ -3,6 +3,7 @@
 
 Sources: "Blob versioning", "Soft delete for blobs", "Version-level WORM policies", and "List Blobs".
 """
+
 import time
 from xml.sax.saxutils import escape
 
@@ -27,14 +28,20 @@ def etag(copy):
 
 
 def elements(fields):
-    return "".join(f"<{name}>{escape(str(value))}</{name}>" if value != "" else f"<{name} />"
-                   for name, value in fields.items() if value is not None)
+    return "".join(
+        f"<{name}>{escape(str(value))}</{name}>" if value != "" else f"<{name} />"
+        for name, value in fields.items()
+        if value is not None
+    )
 
 
 def xml_response(status, text, headers=None):
     """The service starts its XML with a byte order mark."""
-    return Response(status, {"Content-Type": "application/xml", **(headers or {})},
-                    f'\ufeff<?xml version="1.0" encoding="utf-8"?>{text}'.encode())
+    return Response(
+        status,
+        {"Content-Type": "application/xml", **(headers or {})},
+        f'\ufeff<?xml version="1.0" encoding="utf-8"?>{text}'.encode(),
+    )
 
 
 class Container(ModelBucket):
@@ -114,33 +121,52 @@ class Container(ModelBucket):
             identity.update(VersionId=copy_id(copy), IsCurrentVersion="true" if copy.form == "current" else None)
         properties = {"Content-Length": 0, "BlobType": "BlockBlob"}
         if copy.form != "unfinished":
-            properties.update({"Creation-Time": http_date(copy.created), "Last-Modified": http_date(copy.created),
-                               "Etag": etag(copy), "Content-Length": len(copy.content), "Content-MD5": copy.md5 or "",
-                               "AccessTier": copy.storage_class or "Hot"})
+            properties.update(
+                {
+                    "Creation-Time": http_date(copy.created),
+                    "Last-Modified": http_date(copy.created),
+                    "Etag": etag(copy),
+                    "Content-Length": len(copy.content),
+                    "Content-MD5": copy.md5 or "",
+                    "AccessTier": copy.storage_class or "Hot",
+                }
+            )
         if self.hierarchical:
             properties["ResourceType"] = "directory" if "hdi_isfolder" in copy.metadata else "file"
         if copy.deleted:
             identity["Deleted"] = "true"
-            properties.update(DeletedTime=http_date(copy.deleted),  # the days are rounded down
-                              RemainingRetentionDays=int((copy.expires - self.server.now()) // DAY_S))
+            properties.update(
+                DeletedTime=http_date(copy.deleted),  # the days are rounded down
+                RemainingRetentionDays=int((copy.expires - self.server.now()) // DAY_S),
+            )
         if copy.retain_until and "immutabilitypolicy" in include:
-            properties.update(ImmutabilityPolicyUntilDate=http_date(copy.retain_until),
-                              ImmutabilityPolicyMode=(copy.lock_mode or "Unlocked").lower())
+            properties.update(
+                ImmutabilityPolicyUntilDate=http_date(copy.retain_until),
+                ImmutabilityPolicyMode=(copy.lock_mode or "Unlocked").lower(),
+            )
         if copy.hold and "legalhold" in include:
             properties["LegalHold"] = "true"
         metadata = f"<Metadata>{elements(copy.metadata)}</Metadata>" if "metadata" in include else ""
-        return f"<Blob>{elements(identity)}<Properties>{elements(properties)}</Properties>{metadata}<OrMetadata /></Blob>"
+        return (
+            f"<Blob>{elements(identity)}<Properties>{elements(properties)}</Properties>{metadata}<OrMetadata /></Blob>"
+        )
 
     def list_blobs(self, request):
         query = request.query
         include = set(query["include"].split(",")) if "include" in query else set()
         require(include <= INCLUDES, 400, "InvalidQueryParameterValue")
         require(int(query.get("maxresults", 1)) > 0, 400, "OutOfRangeQueryParameterValue")
-        listed = [copy for copy in self.copies()
-                  if copy.key.startswith(query.get("prefix", "")) and self.is_listed(copy, include)]
+        listed = [
+            copy
+            for copy in self.copies()
+            if copy.key.startswith(query.get("prefix", "")) and self.is_listed(copy, include)
+        ]
         page, marker = self.page(listed, query.get("marker"), query.get("maxresults"))
         echo = elements({name: query.get(name.lower()) for name in ("Prefix", "Marker", "MaxResults")})
         blobs = f"<Blobs>{''.join(self.entry(copy, include) for copy in page)}</Blobs>" if page else "<Blobs />"
-        return xml_response(200, f'<EnumerationResults ServiceEndpoint="{self.server.endpoint}/{self.account}/" '
-                                 f'ContainerName="{self.name}">{echo}{blobs}{elements({"NextMarker": marker})}'
-                                 "</EnumerationResults>")
+        return xml_response(
+            200,
+            f'<EnumerationResults ServiceEndpoint="{self.server.endpoint}/{self.account}/" '
+            f'ContainerName="{self.name}">{echo}{blobs}{elements({"NextMarker": marker})}'
+            "</EnumerationResults>",
+        )

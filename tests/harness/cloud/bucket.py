@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The interface that the models and the emulators share."""
+
 import itertools
 import json
 import pathlib
@@ -12,6 +13,7 @@ TOKEN_CREDENTIALS = json.dumps({"access_token": TOKEN})
 
 class Server:
     """Subclasses provide start(), close(), make_bucket(), and the attribute endpoint."""
+
     ca = None  # the path of the CA certificate, if the server uses TLS
 
     def __init__(self, directory):

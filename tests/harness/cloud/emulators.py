@@ -3,6 +3,7 @@
 
 Each is installed on first use in the user's cache (harness/external/cache.py).
 """
+
 import contextlib
 import http.client
 import json
@@ -30,8 +31,15 @@ class Emulator(Server):
         self.port = free_port()
         self.endpoint = f"http://127.0.0.1:{self.port}"
         with open(self.dir / "log", "wb") as log:
-            self.process = subprocess.Popen(self.command(), cwd=self.dir, env={**os.environ, **self.environment},
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=exit_with_parent)
+            self.process = subprocess.Popen(
+                self.command(),
+                cwd=self.dir,
+                env={**os.environ, **self.environment},
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                preexec_fn=exit_with_parent,
+            )
         wait_for(self.listens, "the emulator to listen", LONG_TIMEOUT_S)
 
     def listens(self):
@@ -46,7 +54,9 @@ class Emulator(Server):
 
     def call(self, method, path, query, body=b"", headers=None):
         """Sends a request that must succeed, and returns the body of the response."""
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=WAIT_TIMEOUT_S)) as connection:
+        with contextlib.closing(
+            http.client.HTTPConnection("127.0.0.1", self.port, timeout=WAIT_TIMEOUT_S)
+        ) as connection:
             connection.request(method, f"{path}?{urllib.parse.urlencode(query)}".rstrip("?"), body, headers or {})
             response = connection.getresponse()
             content = response.read()
@@ -56,7 +66,9 @@ class Emulator(Server):
 
 class AzuriteContainer(Bucket):
     def call(self, method, name, query, body=b"", headers=None):
-        return self.server.call(method, f"/{Azurite.ACCOUNT}/{self.name}/{urllib.parse.quote(self.key(name))}", query, body, headers)
+        return self.server.call(
+            method, f"/{Azurite.ACCOUNT}/{self.name}/{urllib.parse.quote(self.key(name))}", query, body, headers
+        )
 
     def read(self, name):
         return self.call("GET", name, {})
@@ -80,19 +92,33 @@ class Azurite(Emulator):
 
     def command(self):
         installed = npm.install("azurite", pathlib.Path(__file__).parent / "npm")
-        return [user_program("node"), installed / "node_modules/.bin/azurite-blob", "--blobHost", "127.0.0.1",
-                "--blobPort", str(self.port), "--inMemoryPersistence", "--disableTelemetry"]
+        return [
+            user_program("node"),
+            installed / "node_modules/.bin/azurite-blob",
+            "--blobHost",
+            "127.0.0.1",
+            "--blobPort",
+            str(self.port),
+            "--inMemoryPersistence",
+            "--disableTelemetry",
+        ]
 
     def call(self, method, path, query, body=b"", headers=None):
-        headers = {"x-ms-date": http_date(time.time()), "x-ms-version": azure_auth.API_VERSION,
-                   "content-length": str(len(body)), **(headers or {})}
+        headers = {
+            "x-ms-date": http_date(time.time()),
+            "x-ms-version": azure_auth.API_VERSION,
+            "content-length": str(len(body)),
+            **(headers or {}),
+        }
         headers["authorization"] = azure_auth.shared_key(self.ACCOUNT, Request(method, path, query, headers, body))
         return super().call(method, path, query, body, headers)
 
     def make_bucket(self, name=None):
         name = name or f"container-{next(self.numbers)}"
         self.call("PUT", f"/{self.ACCOUNT}/{name}", {"restype": "container"})
-        return AzuriteContainer(self, name, f"azure://{self.ACCOUNT}/{name}", "uksouth", azure_auth.key_credentials(self.ACCOUNT))
+        return AzuriteContainer(
+            self, name, f"azure://{self.ACCOUNT}/{name}", "uksouth", azure_auth.key_credentials(self.ACCOUNT)
+        )
 
 
 class FakeGcsBucket(Bucket):
@@ -106,16 +132,32 @@ class FakeGcsBucket(Bucket):
         self.server.call("DELETE", self.path(name), {})
 
     def write(self, name, content):
-        self.server.call("POST", f"/upload/storage/v1/b/{self.name}/o", {"uploadType": "media", "name": self.key(name)}, content)
+        self.server.call(
+            "POST", f"/upload/storage/v1/b/{self.name}/o", {"uploadType": "media", "name": self.key(name)}, content
+        )
 
 
 class FakeGcs(Emulator):
     def command(self):
-        return [go.install("github.com/fsouza/fake-gcs-server", "v1.56.1"), "-scheme", "http", "-host", "127.0.0.1",
-                "-port", str(self.port), "-backend", "memory", "-public-host", f"127.0.0.1:{self.port}",
-                "-external-url", self.endpoint]
+        return [
+            go.install("github.com/fsouza/fake-gcs-server", "v1.56.1"),
+            "-scheme",
+            "http",
+            "-host",
+            "127.0.0.1",
+            "-port",
+            str(self.port),
+            "-backend",
+            "memory",
+            "-public-host",
+            f"127.0.0.1:{self.port}",
+            "-external-url",
+            self.endpoint,
+        ]
 
     def make_bucket(self, name=None, versioning=False):
         name = name or f"bucket-{next(self.numbers)}"
-        self.call("POST", "/storage/v1/b", {}, json.dumps({"name": name, "versioning": {"enabled": versioning}}).encode())
+        self.call(
+            "POST", "/storage/v1/b", {}, json.dumps({"name": name, "versioning": {"enabled": versioning}}).encode()
+        )
         return FakeGcsBucket(self, name, f"gs://{name}", "us-central1", TOKEN_CREDENTIALS)

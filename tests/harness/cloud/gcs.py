@@ -4,6 +4,7 @@
 It follows the API reference and "Perform resumable uploads", not our client. It rejects operations and parameters that
 it does not implement, so that no test passes because one was ignored.
 """
+
 import dataclasses
 import datetime
 import json
@@ -18,13 +19,30 @@ from harness.cloud.store import Copy
 
 CHUNK_UNIT = 256 * 1024
 PATH = re.compile(r"(?P<root>/upload|/download|)/storage/v1/b/(?P<bucket>[^/]+)(?P<objects>/o(/(?P<key>[^/]+))?)?")
-PARAMETERS = {"alt", "fields", "prettyPrint", "projection", "prefix", "startOffset", "endOffset", "pageToken", "maxResults",
-              "versions", "softDeleted", "generation", "ifGenerationMatch", "uploadType", "name", "upload_id"}
+PARAMETERS = {
+    "alt",
+    "fields",
+    "prettyPrint",
+    "projection",
+    "prefix",
+    "startOffset",
+    "endOffset",
+    "pageToken",
+    "maxResults",
+    "versions",
+    "softDeleted",
+    "generation",
+    "ifGenerationMatch",
+    "uploadType",
+    "name",
+    "upload_id",
+}
 
 
 @dataclasses.dataclass
 class Session:
     """A resumable upload. No listing shows it."""
+
     query: dict
     resource: dict
     data: Copy
@@ -64,10 +82,19 @@ def list_objects(bucket, request):
         require("version" not in kinds, 400, "invalid", "versions and softDeleted exclude each other")
         require(bucket.soft_delete_days, 400, "invalid", "Soft delete policy is required to list soft-deleted versions")
         kinds = {"soft-deleted"}
-    listed = [copy for copy in bucket.copies() if copy.kind in kinds and copy.key.startswith(query.get("prefix", ""))
-              and query.get("startOffset", "") <= copy.key < (query.get("endOffset") or "\U0010ffff")]
+    listed = [
+        copy
+        for copy in bucket.copies()
+        if copy.kind in kinds
+        and copy.key.startswith(query.get("prefix", ""))
+        and query.get("startOffset", "") <= copy.key < (query.get("endOffset") or "\U0010ffff")
+    ]
     page, token = bucket.page(listed, query.get("pageToken"), query.get("maxResults"))
-    found = {"kind": "storage#objects", "nextPageToken": token, "items": [bucket.object_resource(copy) for copy in page]}
+    found = {
+        "kind": "storage#objects",
+        "nextPageToken": token,
+        "items": [bucket.object_resource(copy) for copy in page],
+    }
     return json_response({name: value for name, value in found.items() if value}, query)
 
 
@@ -79,8 +106,11 @@ def check_generation(query, copy):
 def select(bucket, request):
     found = bucket.find_all(request.key, "current")
     if "generation" in request.query:
-        found = [copy for copy in bucket.find_all(request.key, "current", "version")
-                 if str(copy.generation) == request.query["generation"]]
+        found = [
+            copy
+            for copy in bucket.find_all(request.key, "current", "version")
+            if str(copy.generation) == request.query["generation"]
+        ]
     require(found, 404, "notFound", f"No such object: {bucket.name}/{request.key}")
     check_generation(request.query, found[0])
     return found[0]
@@ -92,9 +122,13 @@ def get_object(bucket, request):
 
 def download_object(bucket, request):
     copy = select(bucket, request)
-    headers = {"ETag": f"C{copy.generation:x}EAE=", "Last-Modified": http_date(copy.created),
-               "X-Goog-Generation": copy.generation, "X-Goog-Stored-Content-Length": len(copy.content),
-               "X-Goog-Hash": "crc32c={crc32c},md5={md5Hash}".format(**checksums(copy.content))}
+    headers = {
+        "ETag": f"C{copy.generation:x}EAE=",
+        "Last-Modified": http_date(copy.created),
+        "X-Goog-Generation": copy.generation,
+        "X-Goog-Stored-Content-Length": len(copy.content),
+        "X-Goog-Hash": "crc32c={crc32c},md5={md5Hash}".format(**checksums(copy.content)),
+    }
     require(request.headers.get("if-match", headers["ETag"]).strip('"') == headers["ETag"], 412, "conditionNotMet")
     return download(copy.content, request.headers.get("range"), headers, "requestedRangeNotSatisfiable")
 
@@ -130,12 +164,21 @@ def commit(bucket, query, resource, content, headers):
     for field, actual in checksums(content).items():
         name = field.removesuffix("Hash")
         for value in resource.get(field), claimed.get(name):
-            require(value in (None, actual), 400, "invalid",
-                    f'Provided {name.upper()} "{value}" doesn\'t match calculated {name.upper()} "{actual}".')
+            require(
+                value in (None, actual),
+                400,
+                "invalid",
+                f'Provided {name.upper()} "{value}" doesn\'t match calculated {name.upper()} "{actual}".',
+            )
     if old := bucket.find(key):
-        require(not {"delete", "objects.delete"} & set(bucket.denied), 403, "forbidden", "storage.objects.delete is denied")
-        require(not bucket.write_interval_s or bucket.server.now() - old.created >= bucket.write_interval_s,
-                429, "rateLimitExceeded")
+        require(
+            not {"delete", "objects.delete"} & set(bucket.denied), 403, "forbidden", "storage.objects.delete is denied"
+        )
+        require(
+            not bucket.write_interval_s or bucket.server.now() - old.created >= bucket.write_interval_s,
+            429,
+            "rateLimitExceeded",
+        )
     return bucket.object_resource(bucket.store(key, content, **fields))
 
 
@@ -181,7 +224,7 @@ def put_chunk(bucket, request):
     if first is not None:
         require(first <= len(data.content), 400, "invalid", "the chunk leaves a gap")
         require(last + 1 == total or len(request.body) % CHUNK_UNIT == 0, 400, "invalid", "not a multiple of 256 KiB")
-        data.content += request.body[len(data.content) - first:][:bucket.persist_bytes]  # repeated bytes are ignored
+        data.content += request.body[len(data.content) - first :][: bucket.persist_bytes]  # repeated bytes are ignored
     if len(data.content) != total:
         return Response(308, {"Range": f"bytes=0-{len(data.content) - 1}" if data.content else None})
     session.result = commit(bucket, session.query, session.resource, data.content, request.headers)
@@ -233,7 +276,9 @@ class GcsModel(Model):
 
     def make_bucket(self, name=None, **settings):
         name = name or f"bucket-{next(self.numbers)}"
-        bucket = GcsBucket(self, name, f"gs://{name}", settings.get("location", GcsBucket.location).lower(), TOKEN_CREDENTIALS)
+        bucket = GcsBucket(
+            self, name, f"gs://{name}", settings.get("location", GcsBucket.location).lower(), TOKEN_CREDENTIALS
+        )
         bucket.configure(**settings)
         self.buckets[name] = bucket
         return bucket
@@ -252,7 +297,9 @@ class GcsModel(Model):
 
     def render(self, error):
         detail = {"message": error.message, "domain": "global", "reason": error.code}
-        return json_response({"error": {"code": error.status, "message": error.message, "errors": [detail]}}, {}, error.status)
+        return json_response(
+            {"error": {"code": error.status, "message": error.message, "errors": [detail]}}, {}, error.status
+        )
 
     def execute(self, request):
         if not request.operation:

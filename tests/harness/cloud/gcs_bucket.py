@@ -3,6 +3,7 @@
 
 Sources: "Object Versioning", "Soft delete", "Object Retention Lock", "Bucket Lock", and the resource representations.
 """
+
 import base64
 import ctypes
 import datetime
@@ -23,12 +24,16 @@ def crc32c_function():
 
 def checksums(content):
     crc = crc32c_function()(0xFFFFFFFF, content, len(content)) ^ 0xFFFFFFFF
-    return {"crc32c": base64.b64encode(crc.to_bytes(4, "big")).decode(),
-            "md5Hash": base64.b64encode(hashlib.md5(content).digest()).decode()}
+    return {
+        "crc32c": base64.b64encode(crc.to_bytes(4, "big")).decode(),
+        "md5Hash": base64.b64encode(hashlib.md5(content).digest()).decode(),
+    }
 
 
 def timestamp(seconds):
-    return datetime.datetime.fromtimestamp(seconds, datetime.UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    return (
+        datetime.datetime.fromtimestamp(seconds, datetime.UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+    )
 
 
 class GcsBucket(ModelBucket):
@@ -42,12 +47,20 @@ class GcsBucket(ModelBucket):
         return super().configure(**{"updated": self.server.now(), **settings})
 
     def check_mutable(self, copy, destroyed=True):
-        require(not (self.hold or copy.hold), 403, "forbidden",
-                f"Object '{self.name}/{copy.key}' is under active Temporary hold")
+        require(
+            not (self.hold or copy.hold),
+            403,
+            "forbidden",
+            f"Object '{self.name}/{copy.key}' is under active Temporary hold",
+        )
         until = self.locked_until(copy)
-        require(not destroyed or until <= self.server.now(), 403, "retentionPolicyNotMet",
-                f"Object '{self.name}/{copy.key}' is subject to bucket's retention policy or object retention "
-                f"until {timestamp(until)}")
+        require(
+            not destroyed or until <= self.server.now(),
+            403,
+            "retentionPolicyNotMet",
+            f"Object '{self.name}/{copy.key}' is subject to bucket's retention policy or object retention "
+            f"until {timestamp(until)}",
+        )
 
     def retire(self, copy, replaced):
         self.check_mutable(copy, destroyed=not self.versioning)  # a retained object may become noncurrent
@@ -57,12 +70,19 @@ class GcsBucket(ModelBucket):
             self.discard(copy)
 
     def resource(self):
-        found = {"kind": "storage#bucket", "name": self.name, "location": self.location.upper(),
-                 "locationType": "region" if "-" in self.location else "multi-region", "updated": timestamp(self.updated),
-                 "softDeletePolicy": {"retentionDurationSeconds": str(int(self.soft_delete_days * DAY_S))}}
+        found = {
+            "kind": "storage#bucket",
+            "name": self.name,
+            "location": self.location.upper(),
+            "locationType": "region" if "-" in self.location else "multi-region",
+            "updated": timestamp(self.updated),
+            "softDeletePolicy": {"retentionDurationSeconds": str(int(self.soft_delete_days * DAY_S))},
+        }
         if self.data_locations:
-            found.update(locationType="dual-region",
-                         customPlacementConfig={"dataLocations": [name.upper() for name in self.data_locations]})
+            found.update(
+                locationType="dual-region",
+                customPlacementConfig={"dataLocations": [name.upper() for name in self.data_locations]},
+            )
         if self.versioning:
             found["versioning"] = {"enabled": True}
         if self.object_lock:
@@ -77,13 +97,28 @@ class GcsBucket(ModelBucket):
 
     def object_resource(self, copy):
         """64-bit numbers are strings, and unset fields are omitted."""
-        times = {"timeCreated": copy.created, "updated": copy.created, "timeDeleted": copy.noncurrent_since,
-                 "softDeleteTime": copy.deleted, "hardDeleteTime": copy.expires,
-                 "retentionExpirationTime": self.locked_until(copy)}
-        found = {"kind": "storage#object", "bucket": self.name, "name": copy.key, "generation": str(copy.generation),
-                 "metageneration": "1", "size": str(len(copy.content)), "storageClass": copy.storage_class or "STANDARD",
-                 "metadata": copy.metadata, "temporaryHold": copy.hold, "eventBasedHold": self.hold,
-                 **checksums(copy.content), **{name: timestamp(value) for name, value in times.items() if value}}
+        times = {
+            "timeCreated": copy.created,
+            "updated": copy.created,
+            "timeDeleted": copy.noncurrent_since,
+            "softDeleteTime": copy.deleted,
+            "hardDeleteTime": copy.expires,
+            "retentionExpirationTime": self.locked_until(copy),
+        }
+        found = {
+            "kind": "storage#object",
+            "bucket": self.name,
+            "name": copy.key,
+            "generation": str(copy.generation),
+            "metageneration": "1",
+            "size": str(len(copy.content)),
+            "storageClass": copy.storage_class or "STANDARD",
+            "metadata": copy.metadata,
+            "temporaryHold": copy.hold,
+            "eventBasedHold": self.hold,
+            **checksums(copy.content),
+            **{name: timestamp(value) for name, value in times.items() if value},
+        }
         if copy.retain_until:
             found["retention"] = {"mode": copy.lock_mode or "Unlocked", "retainUntilTime": timestamp(copy.retain_until)}
         return {name: value for name, value in found.items() if value}

@@ -3,6 +3,7 @@
 
 A ciphertext is a random value under which a version of the key remembers the plaintext.
 """
+
 import base64
 import contextlib
 import json
@@ -35,7 +36,11 @@ class KeyService:
         with TokenService(directory).running() as tokens, serving(self._respond, tls) as self.url:
             response = {"access_token": self.token}
             tokens.issue = lambda *_: response
-            self.environment = {**tokens.metadata_variables(), "CURL_CA_BUNDLE": directory / "ca.pem", "KMS_ENDPOINT": self.url}
+            self.environment = {
+                **tokens.metadata_variables(),
+                "CURL_CA_BUNDLE": directory / "ca.pem",
+                "KMS_ENDPOINT": self.url,
+            }
             yield self
 
     def _respond(self, method, path, query, body, headers):

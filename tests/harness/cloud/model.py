@@ -5,6 +5,7 @@ Each connection has a thread. One lock protects all state, so each request is at
 test's hook, the injected faults, and then the service. An exception in the model fails the test when the server is
 closed; otherwise, the client's retries would hide it.
 """
+
 import contextlib
 import dataclasses
 import email.utils
@@ -74,7 +75,9 @@ def download(content, byte_range, headers, error_code):
     first = int(match[1])
     require(first < len(content), 416, error_code)
     last = min(int(match[2] or len(content)), len(content) - 1)
-    return Response(206, {**headers, "Content-Range": f"bytes {first}-{last}/{len(content)}"}, content[first:last + 1])
+    return Response(
+        206, {**headers, "Content-Range": f"bytes {first}-{last}/{len(content)}"}, content[first : last + 1]
+    )
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -91,8 +94,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
         path, _, query = self.path.partition("?")
         size = int(self.headers.get("content-length", 0))
         headers = {name.lower(): ",".join(self.headers.get_all(name)) for name in self.headers}
-        request = Request(self.command, path, dict(urllib.parse.parse_qsl(query, keep_blank_values=True)), headers,
-                          self.rfile.read(size))
+        request = Request(
+            self.command,
+            path,
+            dict(urllib.parse.parse_qsl(query, keep_blank_values=True)),
+            headers,
+            self.rfile.read(size),
+        )
         response = self.server.model.respond(request) if len(request.body) == size else None
         request.body = b""
         if response is None:

@@ -4,6 +4,7 @@
 A bucket is a list of copies. At most one copy of a key is current. Deletion either removes a copy or marks it as
 soft-deleted with an expiry, which later changes of the settings do not affect.
 """
+
 import base64
 import dataclasses
 import json
@@ -15,6 +16,7 @@ from harness.cloud.model import DAY_S, ServiceError
 @dataclasses.dataclass(eq=False)
 class Copy:
     """Times are in seconds, by the server's clock. Tests may set hold, retain_until, and storage_class."""
+
     key: str
     content: bytes = dataclasses.field(repr=False)
     generation: int  # unique and increasing: the time of creation in microseconds
@@ -46,6 +48,7 @@ class ModelBucket(Bucket):
 
     Subclasses provide retire(copy, replaced), which ends the life of a current copy by the rules of their service.
     """
+
     versioning = False
     soft_delete_days = 0  # both hosted services default to 7 in their consoles
     object_lock = False  # Azure's version-level immutability, or Cloud Storage's object retention
@@ -126,6 +129,7 @@ class ModelBucket(Bucket):
     def page(self, copies, marker, limit):
         """Returns one page of @copies, and the next marker or "". A marker is a position, so it survives deletions.
         It always contains characters that must be encoded in a URL."""
+
         def position(copy):
             return [copy.key, copy.form == "current", copy.generation]
 
@@ -133,8 +137,9 @@ class ModelBucket(Bucket):
             return "2!+/=" + base64.b64encode(json.dumps(state).encode()).decode()
 
         try:
-            start, after_empty = (json.loads(base64.b64decode(marker.removeprefix("2!+/="), validate=True))
-                                  if marker else ([], False))
+            start, after_empty = (
+                json.loads(base64.b64decode(marker.removeprefix("2!+/="), validate=True)) if marker else ([], False)
+            )
         except ValueError:
             raise ServiceError(400, self.server.INVALID_PARAMETER, "invalid marker") from None
         if self.empty_pages and not after_empty:

@@ -4,6 +4,7 @@
 Each checks its whole request, including signatures. Every secret contains SECRET, and a rejection quotes the request,
 so a test can detect whether a client repeats either.
 """
+
 import base64
 import contextlib
 import json
@@ -65,17 +66,43 @@ class TokenService:
         """Returns a new key file, and revokes the previous key."""
         key = rsa.generate_private_key(65537, 2048)
         self._public_key = key.public_key()
-        pem = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
-        return json.dumps({"type": "service_account", "client_email": EMAIL, "private_key_id": "key-1",
-                           "private_key": pem.decode(), "token_uri": self.url + "/token", **more})
+        pem = key.private_bytes(
+            serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+        )
+        return json.dumps(
+            {
+                "type": "service_account",
+                "client_email": EMAIL,
+                "private_key_id": "key-1",
+                "private_key": pem.decode(),
+                "token_uri": self.url + "/token",
+                **more,
+            }
+        )
 
     def authorized_user(self, **more):
-        return json.dumps({"type": "authorized_user", "client_id": CLIENT, "client_secret": CLIENT_SECRET,
-                           "refresh_token": f"1//{SECRET}", "token_uri": self.url + "/token", **more})
+        return json.dumps(
+            {
+                "type": "authorized_user",
+                "client_id": CLIENT,
+                "client_secret": CLIENT_SECRET,
+                "refresh_token": f"1//{SECRET}",
+                "token_uri": self.url + "/token",
+                **more,
+            }
+        )
 
     def external_account(self, **more):
-        return json.dumps({"type": "external_account", "audience": AUDIENCE, "subject_token_type": OAUTH + "token-type:jwt",
-                           "token_url": self.url + "/v1/token", "credential_source": {"file": str(self.token_file)}, **more})
+        return json.dumps(
+            {
+                "type": "external_account",
+                "audience": AUDIENCE,
+                "subject_token_type": OAUTH + "token-type:jwt",
+                "token_url": self.url + "/v1/token",
+                "credential_source": {"file": str(self.token_file)},
+                **more,
+            }
+        )
 
     # ---- The services ----
 
@@ -91,36 +118,61 @@ class TokenService:
     def _respond(self, method, path, query, body, headers):
         if self.failures:
             return self.failures.pop(0), {}, b""
-        services = {("POST", f"/{TENANT}/oauth2/v2.0/token"): self._entra, ("POST", "/token"): self._google_oauth,
-                    ("POST", "/v1/token"): self._sts, ("POST", IMPERSONATION): self._impersonate,
-                    ("GET", "/metadata/identity/oauth2/token"): self._azure_metadata,
-                    ("GET", "/computeMetadata/v1/instance/service-accounts/default/token"): self._google_metadata}
+        services = {
+            ("POST", f"/{TENANT}/oauth2/v2.0/token"): self._entra,
+            ("POST", "/token"): self._google_oauth,
+            ("POST", "/v1/token"): self._sts,
+            ("POST", IMPERSONATION): self._impersonate,
+            ("GET", "/metadata/identity/oauth2/token"): self._azure_metadata,
+            ("GET", "/computeMetadata/v1/instance/service-accounts/default/token"): self._google_metadata,
+        }
         text = query if method == "GET" else body.decode()
-        fields = json.loads(text) if headers["Content-Type"] == "application/json" else dict(urllib.parse.parse_qsl(text))
+        fields = (
+            json.loads(text) if headers["Content-Type"] == "application/json" else dict(urllib.parse.parse_qsl(text))
+        )
         try:
             return 200, {}, json.dumps(services[method, path](fields, headers)).encode()
         except (AssertionError, KeyError, InvalidSignature):
-            error = {"error": "invalid_client", "error_codes": [7000215]} if TENANT in path else {"error": "invalid_grant"}
+            error = (
+                {"error": "invalid_client", "error_codes": [7000215]} if TENANT in path else {"error": "invalid_grant"}
+            )
             return 400, {}, json.dumps({**error, "error_description": text}).encode()
 
     def _entra(self, fields, _):
         resource, _, suffix = fields.pop("scope").rpartition("/")
         assert (suffix, fields.pop("grant_type"), fields.pop("client_id")) == (".default", "client_credentials", CLIENT)
-        assert fields in ({"client_secret": CLIENT_SECRET}, {
-            "client_assertion": self.federated_token, "client_assertion_type": OAUTH + "client-assertion-type:jwt-bearer"})
+        assert fields in (
+            {"client_secret": CLIENT_SECRET},
+            {
+                "client_assertion": self.federated_token,
+                "client_assertion_type": OAUTH + "client-assertion-type:jwt-bearer",
+            },
+        )
         return self.issue(resource, "eyJ")
 
     def _azure_metadata(self, fields, headers):
-        assert (headers["Metadata"], fields["api-version"], fields.get("client_id")) == ("true", "2018-02-01", self.client_id)
-        return {**self.issue(fields["resource"], "eyJ"), "expires_in": "86399", "expires_on": str(int(time.time()) + 86399)}
+        assert (headers["Metadata"], fields["api-version"], fields.get("client_id")) == (
+            "true",
+            "2018-02-01",
+            self.client_id,
+        )
+        return {
+            **self.issue(fields["resource"], "eyJ"),
+            "expires_in": "86399",
+            "expires_on": str(int(time.time()) + 86399),
+        }
 
     def _google_metadata(self, _, headers):
         assert headers["Metadata-Flavor"] == "Google"
         return self.issue(FULL_CONTROL)
 
     def _google_oauth(self, fields, _):
-        if fields == {"grant_type": "refresh_token", "client_id": CLIENT, "client_secret": CLIENT_SECRET,
-                      "refresh_token": f"1//{SECRET}"}:
+        if fields == {
+            "grant_type": "refresh_token",
+            "client_id": CLIENT,
+            "client_secret": CLIENT_SECRET,
+            "refresh_token": f"1//{SECRET}",
+        }:
             return self.issue(FULL_CONTROL)
         assert fields["grant_type"] == OAUTH + "grant-type:jwt-bearer"
         signed, _, signature = fields["assertion"].rpartition(".")
@@ -133,12 +185,18 @@ class TokenService:
 
     def _sts(self, fields, _):
         scope = fields.pop("scope")
-        assert fields == {"grant_type": OAUTH + "grant-type:token-exchange", "audience": AUDIENCE,
-                          "requested_token_type": OAUTH + "token-type:access_token",
-                          "subject_token": self.federated_token, "subject_token_type": OAUTH + "token-type:jwt"}
+        assert fields == {
+            "grant_type": OAUTH + "grant-type:token-exchange",
+            "audience": AUDIENCE,
+            "requested_token_type": OAUTH + "token-type:access_token",
+            "subject_token": self.federated_token,
+            "subject_token_type": OAUTH + "token-type:jwt",
+        }
         return self.issue(scope)
 
     def _impersonate(self, fields, headers):
         assert self.issued[headers["Authorization"].removeprefix("Bearer ")] == CLOUD_PLATFORM
-        return {"accessToken": self.issue(" ".join(fields["scope"]))["access_token"],
-                "expireTime": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 3600))}
+        return {
+            "accessToken": self.issue(" ".join(fields["scope"]))["access_token"],
+            "expireTime": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 3600)),
+        }

@@ -30,11 +30,30 @@ def import_certificates(home, authorities, pki, certificate):
     """Fills the database that Chromium uses on Linux, so that it verifies servers and presents a certificate as it usually does."""
     database = home / ".pki" / "nssdb"
     database.mkdir(parents=True)
-    commands = [["certutil", "-d", database, "-N", "--empty-password"],
-                *(["certutil", "-d", database, "-A", "-t", "C,,", "-n", f"ca{i}", "-i", path] for i, path in enumerate(authorities))]
+    commands = [
+        ["certutil", "-d", database, "-N", "--empty-password"],
+        *(
+            ["certutil", "-d", database, "-A", "-t", "C,,", "-n", f"ca{i}", "-i", path]
+            for i, path in enumerate(authorities)
+        ),
+    ]
     if certificate:
-        commands += [["openssl", "pkcs12", "-export", "-in", pki.path(f"{certificate}.crt"), "-inkey", pki.path(f"{certificate}.key"),
-                      "-out", home / "own.p12", "-passout", "pass:"], ["pk12util", "-d", database, "-i", home / "own.p12", "-W", ""]]
+        commands += [
+            [
+                "openssl",
+                "pkcs12",
+                "-export",
+                "-in",
+                pki.path(f"{certificate}.crt"),
+                "-inkey",
+                pki.path(f"{certificate}.key"),
+                "-out",
+                home / "own.p12",
+                "-passout",
+                "pass:",
+            ],
+            ["pk12util", "-d", database, "-i", home / "own.p12", "-W", ""],
+        ]
     for command in commands:
         subprocess.run(command, check=True, capture_output=True)
 
@@ -46,13 +65,30 @@ class ConsoleBrowser(webdriver.Chrome):
         self.home, self.downloads = home, home / "downloads"
         import_certificates(home, authorities, pki, certificate)
         options = webdriver.ChromeOptions()
-        for flag in ("--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-proxy-server", "--hide-scrollbars",
-                     "--window-size=1200,900", f"--user-data-dir={home / 'profile'}", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"):
+        for flag in (
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--disable-dev-shm-usage",
+            "--no-proxy-server",
+            "--hide-scrollbars",
+            "--window-size=1200,900",
+            f"--user-data-dir={home / 'profile'}",
+            "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+        ):
             options.add_argument(flag)
         # Without a window, no person can choose a certificate.
-        options.add_experimental_option("prefs", {
-            "profile.content_settings.exceptions.auto_select_certificate": {"https://127.0.0.1:*,*": {"setting": {"filters": [{}]}}}})
-        super().__init__(service=Service("/usr/bin/chromedriver", env={"HOME": str(home), "PATH": "/usr/bin:/bin"}), options=options)
+        options.add_experimental_option(
+            "prefs",
+            {
+                "profile.content_settings.exceptions.auto_select_certificate": {
+                    "https://127.0.0.1:*,*": {"setting": {"filters": [{}]}}
+                }
+            },
+        )
+        super().__init__(
+            service=Service("/usr/bin/chromedriver", env={"HOME": str(home), "PATH": "/usr/bin:/bin"}), options=options
+        )
         self.set_script_timeout(LONG_TIMEOUT_S)
         self.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(self.downloads)})
 
@@ -64,11 +100,13 @@ class ConsoleBrowser(webdriver.Chrome):
 
     def until(self, condition, what):
         """Returns the first true result of condition. A failure shows the page."""
+
         def attempt():
             try:
                 return condition()
             except WebDriverException:  # the page or the element was replaced
                 return None
+
         try:
             return wait_for(attempt, what)
         except AssertionError as error:
@@ -84,10 +122,12 @@ class ConsoleBrowser(webdriver.Chrome):
 
     def press(self, label, near=None):
         """Activates a button or a link with the keyboard, so every test also shows that it takes the focus."""
+
         def attempt():
             if element := self.execute_script(FIND, "button, a, summary", label, near):
                 element.send_keys(Keys.ENTER)
             return element
+
         self.until(attempt, f"the button {label}")
 
     def offers(self, label, near=None):
@@ -98,17 +138,23 @@ class ConsoleBrowser(webdriver.Chrome):
         """Fills in the fields, by their labels, and presses the button."""
         self.settle()
         for label, text in fields.items():
-            control = self.until(lambda: self.execute_script(FIND, "label", label, None), f"the field {label}").get_property("control")
+            control = self.until(
+                lambda: self.execute_script(FIND, "label", label, None), f"the field {label}"
+            ).get_property("control")
             if control.tag_name == "select":
                 Select(control).select_by_visible_text(text)
             else:  # the keys for a date would depend on the locale
-                self.execute_script("arguments[0].value = arguments[1]; arguments[0].dispatchEvent(new Event('input'))", control, text)
+                self.execute_script(
+                    "arguments[0].value = arguments[1]; arguments[0].dispatchEvent(new Event('input'))", control, text
+                )
         self.press(button)
 
     def rows(self, label):
         """Returns the text of each cell of the tables with that label."""
         self.settle()
-        return self.value(f"""[...document.querySelectorAll('[aria-label="{label}"] tbody tr')].map(row => [...row.cells].map(c => c.innerText))""")
+        return self.value(
+            f"""[...document.querySelectorAll('[aria-label="{label}"] tbody tr')].map(row => [...row.cells].map(c => c.innerText))"""
+        )
 
     def download(self, button, name=None):
         """Returns the path of the file, which by default has the name of its button."""
@@ -134,14 +180,23 @@ class ConsoleBrowser(webdriver.Chrome):
         return self.settle()
 
     def emulate(self, width, scheme, height=900):
-        self.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
-        self.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False})
+        self.execute_cdp_cmd(
+            "Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]}
+        )
+        self.execute_cdp_cmd(
+            "Emulation.setDeviceMetricsOverride",
+            {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False},
+        )
 
     def check_accessibility(self):
         """Runs axe-core's rules for WCAG 2.2 AA on a dark tablet and a light desktop, and checks the reflow at 320 pixels."""
         self.settle()
         if self.value("typeof axe") == "undefined":
-            self.execute_script((npm.install("axe-core", pathlib.Path(__file__).parent / "npm") / "node_modules/axe-core/axe.min.js").read_text())
+            self.execute_script(
+                (
+                    npm.install("axe-core", pathlib.Path(__file__).parent / "npm") / "node_modules/axe-core/axe.min.js"
+                ).read_text()
+            )
         self.emulate(320, "light")
         assert self.value("document.documentElement.scrollWidth") <= 320
         for width, scheme in ((768, "dark"), (1200, "light")):
@@ -151,4 +206,8 @@ class ConsoleBrowser(webdriver.Chrome):
 
     def script_errors(self):
         """Returns the uncaught exceptions and the violations of the content security policy since the last call."""
-        return [entry["message"] for entry in self.get_log("browser") if entry["level"] == "SEVERE" and entry["source"] != "network"]
+        return [
+            entry["message"]
+            for entry in self.get_log("browser")
+            if entry["level"] == "SEVERE" and entry["source"] != "network"
+        ]

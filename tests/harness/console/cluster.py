@@ -17,7 +17,11 @@ def enable_console(cluster, **settings):
         node.console_port = free_port()
         node.console_url = f"https://127.0.0.1:{node.console_port}"
     for node in cluster.nodes:
-        node.console = {"listen": f"127.0.0.1:{node.console_port}", "urls": [other.console_url for other in cluster.nodes], **settings}
+        node.console = {
+            "listen": f"127.0.0.1:{node.console_port}",
+            "urls": [other.console_url for other in cluster.nodes],
+            **settings,
+        }
         node.write_config()
 
 
@@ -25,7 +29,9 @@ def connect_console(cluster, node=None, client=None, context=None):
     """Returns an HTTPS connection to the console port, with the certificate client or without one."""
     node = node or next(node for node in cluster.nodes if node.is_running())
     context = context or cluster.tls_context(client or "app", alpn=None, certificate=client is not None)
-    return contextlib.closing(http.client.HTTPSConnection("127.0.0.1", node.console_port, context=context, timeout=WAIT_TIMEOUT_S))
+    return contextlib.closing(
+        http.client.HTTPSConnection("127.0.0.1", node.console_port, context=context, timeout=WAIT_TIMEOUT_S)
+    )
 
 
 def fetch(cluster, method, path, headers=None, **options):
@@ -42,8 +48,14 @@ class ConsoleCluster(TokenCluster):
 
     def __init__(self, directory, size=1, console=None, **options):
         super().__init__(directory, size, **options)
-        self.entry.setdefault("console", {"client_id": CLIENT_ID, "authorization_url": f"{self.issuer.name}/authorize",
-                                          "token_url": f"{self.issuer.name}/token"})
+        self.entry.setdefault(
+            "console",
+            {
+                "client_id": CLIENT_ID,
+                "authorization_url": f"{self.issuer.name}/authorize",
+                "token_url": f"{self.issuer.name}/token",
+            },
+        )
         enable_console(self, **(console or {}))
 
     def console_call(self, token, path, node=None, client=None, headers=None, **request):

@@ -14,8 +14,13 @@ from harness.identity.oidc_provider import OidcProvider
 
 MARKUP = "<img src=x onerror=alert(1)>\"'&amp;<b>"
 # The groups of each account. dana and noor are privacy officers, but only dana may read records.
-ACCOUNTS = {"dana": ["privacy-officer", "reader"], "noor": ["privacy-officer"], "inspector": ["audit"], "nurse": ["care"],
-            "<b>mallory": ["privacy-officer", "reader"]}
+ACCOUNTS = {
+    "dana": ["privacy-officer", "reader"],
+    "noor": ["privacy-officer"],
+    "inspector": ["audit"],
+    "nurse": ["care"],
+    "<b>mallory": ["privacy-officer", "reader"],
+}
 DANA = "oidc:corp:dana"
 READER = {"name": "reader", "read": ["person/"], "require_attribution": ["person/"]}
 
@@ -40,18 +45,33 @@ class Office(contextlib.ExitStack):
         url = self.provider.url
         settings = self.provider.settings(
             rules=[*RULES, *({"claim": "groups", "value": role, "roles": [role]} for role in ("reader", "audit"))],
-            console={"client_id": CLIENT_ID, "authorization_url": f"{url}/auth", "token_url": f"{url}/token", "resource": "urn:strongroom"})
+            console={
+                "client_id": CLIENT_ID,
+                "authorization_url": f"{url}/auth",
+                "token_url": f"{url}/token",
+                "resource": "urn:strongroom",
+            },
+        )
         cluster = ConsoleCluster(self.dir, self.size, settings=settings, **self.options)
         self.provider.register_console([node.console_url for node in cluster.nodes], ACCOUNTS)
         cluster.auth["client_certificates"] = "required"
         cluster.storage["retention"] = [{"keys": "person/*/", "period": "2922d"}]
         cluster.top_level["access"]["roles"] = [*ROLES, READER]
-        cluster.top_level["indexes"] = [{"name": "nhs-number", "keys": "person/*/patient", "fields": [{"paths": ["$.nhs"]}]}]
+        cluster.top_level["indexes"] = [
+            {"name": "nhs-number", "keys": "person/*/patient", "fields": [{"paths": ["$.nhs"]}]}
+        ]
         (self.dir / "target").mkdir()
-        subprocess.run([STRONGROOM, "key", "generate", "recovery", "--out", self.dir / "recovery.pub"], check=True, capture_output=True)
+        subprocess.run(
+            [STRONGROOM, "key", "generate", "recovery", "--out", self.dir / "recovery.pub"],
+            check=True,
+            capture_output=True,
+        )
         for node in cluster.nodes:
-            node.backup = {"recovery_keys": [self.dir / "recovery.pub"], "claim_timeout": "5s",
-                           "targets": [{"name": "remote", "url": f"file://{self.dir / 'target'}"}]}
+            node.backup = {
+                "recovery_keys": [self.dir / "recovery.pub"],
+                "claim_timeout": "5s",
+                "targets": [{"name": "remote", "url": f"file://{self.dir / 'target'}"}],
+            }
             node.audit["max_subjects_per_hour"] = 20
         if self.prepare:
             self.prepare(cluster)
@@ -64,7 +84,10 @@ class Office(contextlib.ExitStack):
         if certificate not in self.browsers:
             pki = self.cluster.pki
             self.browsers[certificate] = self.enter_context(
-                ConsoleBrowser(self.dir / f"browser-{certificate}", [pki.path("ca.crt"), self.provider.ca_file], pki, certificate))
+                ConsoleBrowser(
+                    self.dir / f"browser-{certificate}", [pki.path("ca.crt"), self.provider.ca_file], pki, certificate
+                )
+            )
         return self.browsers[certificate]
 
     def sign_in(self, who, **options):
@@ -83,14 +106,18 @@ class Office(contextlib.ExitStack):
         self.put(f"person/{person_id}/patient", json.dumps({"nhs": nhs, "ward": 12}))
         self.put(f"person/{person_id}/allergy", "none")
         self.put(f"person/{person_id}/allergy", "penicillin")
-        self.cluster.strongroom("get", f"person/{person_id}/allergy", "--on-behalf-of", "dr-jones", "--purpose", "ward-round")
+        self.cluster.strongroom(
+            "get", f"person/{person_id}/allergy", "--on-behalf-of", "dr-jones", "--purpose", "ward-round"
+        )
 
     def entries(self, person_id, operation):
         """Returns the audit entries about a person, as the command finds and verifies them."""
         return search(self.cluster, "--prefix", f"person/{person_id}/", "--operation", operation, client="root")
 
     def erasure_state(self, person_id):
-        return self.cluster.call(None, "strongroom/erasure/query", client="root", subject=f"person/{person_id}/".encode()).get("state", "NONE")
+        return self.cluster.call(
+            None, "strongroom/erasure/query", client="root", subject=f"person/{person_id}/".encode()
+        ).get("state", "NONE")
 
 
 def place_hold(browser, case, reason="coroner's order"):

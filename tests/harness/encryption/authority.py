@@ -19,8 +19,10 @@ def in_days(days):
 
 
 def key_usage(*allowed):
-    names = ("digital_signature content_commitment key_encipherment data_encipherment key_agreement key_cert_sign "
-             "crl_sign encipher_only decipher_only")
+    names = (
+        "digital_signature content_commitment key_encipherment data_encipherment key_agreement key_cert_sign "
+        "crl_sign encipher_only decipher_only"
+    )
     return x509.KeyUsage(**{name: name in allowed for name in names.split()})
 
 
@@ -32,12 +34,17 @@ class Certificate:
         self.issuer = issuer
         self.subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name) for name in common_names])
         signer = issuer or self
-        builder = x509.CertificateBuilder(signer.subject, self.subject, self.key.public_key(),
-                                          x509.random_serial_number(), in_days(-2), in_days(days))
-        for extension in (*extensions, x509.SubjectKeyIdentifier.from_public_key(self.key.public_key()),
-                          x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.key.public_key())):
+        builder = x509.CertificateBuilder(
+            signer.subject, self.subject, self.key.public_key(), x509.random_serial_number(), in_days(-2), in_days(days)
+        )
+        for extension in (
+            *extensions,
+            x509.SubjectKeyIdentifier.from_public_key(self.key.public_key()),
+            x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.key.public_key()),
+        ):
             is_critical = isinstance(extension, x509.BasicConstraints) or (
-                isinstance(extension, x509.SubjectAlternativeName) and not common_names)
+                isinstance(extension, x509.SubjectAlternativeName) and not common_names
+            )
             builder = builder.add_extension(extension, is_critical)
         self.x509 = builder.sign(signer.key, hashes.SHA256())
         self.pem = self.x509.public_bytes(PEM)

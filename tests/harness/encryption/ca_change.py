@@ -15,8 +15,16 @@ def change_ca(cluster, reconnect=lambda: None, clients=("app",)):
     path = cluster.pki.path
 
     def run(block, name=""):
-        Runbook(cluster, "change-ca", None, NEW=new, CA=path("ca.crt"), NAME=name,
-                CERTIFICATE=path(f"{name}.crt"), PRIVATE_KEY=path(f"{name}.key")).run_block(block)
+        Runbook(
+            cluster,
+            "change-ca",
+            None,
+            NEW=new,
+            CA=path("ca.crt"),
+            NAME=name,
+            CERTIFICATE=path(f"{name}.crt"),
+            PRIVATE_KEY=path(f"{name}.key"),
+        ).run_block(block)
 
     for block in (make, trust_both, reload):
         run(block)

@@ -22,8 +22,10 @@ def start(cluster):
 
 def change_master_key(node):
     """Runs the runbook's command as if on the node's machine."""
-    command, = blocks("keys")
-    Runbook(node.cluster, "keys", node, HOST=node.address).shell(f'ssh() {{ "${{@:2}}" --config {node.config_path}; }}\n{command}')
+    (command,) = blocks("keys")
+    Runbook(node.cluster, "keys", node, HOST=node.address).shell(
+        f'ssh() {{ "${{@:2}}" --config {node.config_path}; }}\n{command}'
+    )
 
 
 def wait_destroyed(cluster):

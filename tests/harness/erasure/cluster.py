@@ -24,9 +24,13 @@ def method(channel, path, request):
 
 def call(channel, request, **options):
     name = request.DESCRIPTOR.name.removesuffix("Request")
-    path = {"Erase": "/strongroom.v1.Erasure/Erase", "ErasureStatus": "/strongroom.v1.Erasure/Status",
-            "Compaction": "/etcdserverpb.KV/Compact",
-            "ErasureQuery": "/strongroom.v1.Erasure/Query", "HashKV": "/etcdserverpb.Maintenance/HashKV"}.get(name, f"/etcdserverpb.KV/{name}")
+    path = {
+        "Erase": "/strongroom.v1.Erasure/Erase",
+        "ErasureStatus": "/strongroom.v1.Erasure/Status",
+        "Compaction": "/etcdserverpb.KV/Compact",
+        "ErasureQuery": "/strongroom.v1.Erasure/Query",
+        "HashKV": "/etcdserverpb.Maintenance/HashKV",
+    }.get(name, f"/etcdserverpb.KV/{name}")
     if request.DESCRIPTOR.file.name == "proto/index.proto":
         path = "/strongroom.v1.Index/" + name.removeprefix("Index")
     return method(channel, path, request)(request, timeout=WAIT_TIMEOUT_S, **options)
@@ -62,8 +66,7 @@ def wait_complete(node, number):
 
 
 def erase(cluster, subject, *options, code=0):
-    done = cluster.strongroom("erase", subject, "--reason", "article 17", "--yes", "--json", *options,
-                              check=False)
+    done = cluster.strongroom("erase", subject, "--reason", "article 17", "--yes", "--json", *options, check=False)
     assert done.returncode == code, done.stdout + done.stderr
     return json.loads(done.stdout)
 
@@ -110,5 +113,6 @@ def history(node, count):
     with node.channel() as channel:
         create = {"key": b"\0", "range_end": b"\0", "start_revision": 1, "prev_kv": True}
         stream = rpc_pb2_grpc.WatchStub(channel).Watch(
-            iter([rpc_pb2.WatchRequest(create_request=create)]), timeout=WAIT_TIMEOUT_S)
+            iter([rpc_pb2.WatchRequest(create_request=create)]), timeout=WAIT_TIMEOUT_S
+        )
         return list(itertools.islice((event for one in stream for event in one.events), count))

@@ -46,8 +46,11 @@ def u32(data, at=0):
 def decapsulate(seed, ciphertext):
     """Returns the shared secret of ML-KEM-768, which needs the openssl command of version 3.5 or later."""
     with tempfile.NamedTemporaryFile() as key:
-        subprocess.run(["openssl", "genpkey", "-algorithm", "ML-KEM-768", "-pkeyopt", f"hexseed:{seed.hex()}"],
-                       stdout=key, check=True)
+        subprocess.run(
+            ["openssl", "genpkey", "-algorithm", "ML-KEM-768", "-pkeyopt", f"hexseed:{seed.hex()}"],
+            stdout=key,
+            check=True,
+        )
         return subprocess.check_output(["openssl", "pkeyutl", "-decap", "-inkey", key.name], input=ciphertext)
 
 
@@ -57,7 +60,9 @@ def decrypt_subject_file(node, path):
     data_key = search.data_keys(node).get(u32(file)) if len(file) > 52 else None
     with contextlib.suppress(InvalidTag):
         if data_key:
-            return decrypt(search.hkdf(data_key, "subjects", file[4:36]), 16, file[36:], struct.pack(">Q", int(path.suffix[1:])))
+            return decrypt(
+                search.hkdf(data_key, "subjects", file[4:36]), 16, file[36:], struct.pack(">Q", int(path.suffix[1:]))
+            )
     return None
 
 
@@ -74,8 +79,7 @@ class Investigator:
 
     def __init__(self, recovery_key):
         root = base64.b64decode(recovery_key.read_text().split()[1])[:32]
-        self.private = X25519PrivateKey.from_private_bytes(
-            search.hkdf(root, "strongroom recovery x25519"))
+        self.private = X25519PrivateKey.from_private_bytes(search.hkdf(root, "strongroom recovery x25519"))
         self.mlkem_seed = b"".join(search.hkdf(root, f"strongroom recovery ml-kem {half}") for half in "dz")
         self.texts = []  # everything read or decrypted
         self.encrypted = set()  # (name, value) of records encrypted with a subject key
@@ -89,8 +93,10 @@ class Investigator:
         label = b"strongroom recovery 1"
         if entry.startswith(b"H"):
             label = b"strongroom recovery 2"
-            shared += decapsulate(self.mlkem_seed, entry[89:89 + 1088])
-        key = hmac.digest(hmac.digest(entry[9:41] + public, shared, "sha256"), label + sha256(context) + b"\1", "sha256")
+            shared += decapsulate(self.mlkem_seed, entry[89 : 89 + 1088])
+        key = hmac.digest(
+            hmac.digest(entry[9:41] + public, shared, "sha256"), label + sha256(context) + b"\1", "sha256"
+        )
         return decrypt(key, 10, entry[41:89], entry[:9])
 
     def take_part(self, part):
@@ -111,8 +117,8 @@ class Investigator:
     def take_chunks(self, stream):
         self.texts.append(stream)
         while stream and (size := u32(stream)):
-            chunk, stream, at = stream[4:4 + size], stream[4 + size:], 1
-            if chunk[0] == 0xb1:
+            chunk, stream, at = stream[4 : 4 + size], stream[4 + size :], 1
+            if chunk[0] == 0xB1:
                 self.entries.append(chunk)
             while chunk[:1] == b"V" and at < size:
                 name_size, word = struct.unpack_from(">8xH28xI", chunk, at)
@@ -127,12 +133,12 @@ class Investigator:
     def read_archive(self, file):
         """Reads an archive that has a single piece and is encrypted for the cluster and one recovery key."""
         end = 116 + u32(file, 112)
-        key = search.hkdf(self.unwrap(file[116 + 89:end], file[:112]), "strongroom archive pieces",
-                          file[80:112])
-        frame = decrypt(key, 9, file[end + 4:], sha256(file[:end]) + bytes(8) + file[end:end + 4])
+        key = search.hkdf(self.unwrap(file[116 + 89 : end], file[:112]), "strongroom archive pieces", file[80:112])
+        frame = decrypt(key, 9, file[end + 4 :], sha256(file[:end]) + bytes(8) + file[end : end + 4])
         out = ctypes.create_string_buffer(4 << 20)
         size = ctypes.CDLL("libzstd.so.1").ZSTD_decompress(
-            out, ctypes.c_size_t(len(out)), frame, ctypes.c_size_t(len(frame)))
+            out, ctypes.c_size_t(len(out)), frame, ctypes.c_size_t(len(frame))
+        )
         assert size > 0
         self.take_chunks(out[:size])
 
@@ -140,13 +146,13 @@ class Investigator:
         if name.endswith(".sra"):
             self.read_archive(file)
         elif name.endswith(".srk") and b"SRSIGNED" in file:
-            ciphertext = file[:-4 - u32(file, len(file) - 4)]
+            ciphertext = file[: -4 - u32(file, len(file) - 4)]
             wrapped = file.index(sha256(ciphertext)) + 32 + 3
-            key = self.unwrap(file[wrapped + 89:], name[name.index("subjects/"):].encode())
+            key = self.unwrap(file[wrapped + 89 :], name[name.index("subjects/") :].encode())
             plain = decrypt(key, 17, ciphertext)
             end = 4 + u32(plain) + HEAD_BYTES
-            self.take_part(plain[end - HEAD_BYTES:end])
-            self.page_keys.update(plain[at:at + 32] for at in range(end, len(plain), 32))
+            self.take_part(plain[end - HEAD_BYTES : end])
+            self.page_keys.update(plain[at : at + 32] for at in range(end, len(plain), 32))
         elif name.endswith(".srs"):
             self.pages.add(file)
         for page, key in itertools.product(set(self.pages), self.page_keys):
@@ -168,8 +174,13 @@ class Investigator:
                 self.take_part(part)
             else:
                 assert may_be_unreadable(path), f"{path} cannot be decrypted"
-        self.take_chunks(subprocess.run([BUILD / "tests" / "harness" / "programs" / "dump_datadir",
-                                         node.config_path], check=True, capture_output=True).stdout)
+        self.take_chunks(
+            subprocess.run(
+                [BUILD / "tests" / "harness" / "programs" / "dump_datadir", node.config_path],
+                check=True,
+                capture_output=True,
+            ).stdout
+        )
         return self
 
     def finds(self, needles):
@@ -177,7 +188,7 @@ class Investigator:
 
     def seed(self):
         """Returns the 32 bytes of the Raft log from which the first epoch key is derived."""
-        windows = (entry[at:at + 32] for entry in self.entries for at in range(len(entry)))
+        windows = (entry[at : at + 32] for entry in self.entries for at in range(len(entry)))
         return next(seed for seed in windows if derive(bytes(32), b"E", seed) in self.keys)
 
     def decrypts(self, subject):

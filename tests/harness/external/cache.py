@@ -9,9 +9,9 @@ A plain tests/run leaves the home directory untouched, so no test in tests/quick
 
 import fcntl
 import hashlib
+import os
 import pathlib
 import pwd
-import os
 import shutil
 import subprocess
 
@@ -50,7 +50,14 @@ def download(what, program, *arguments, cwd=None, env=None):
     test with a reason of one line."""
     if user_program(program) is None:
         pytest.skip(f"cannot install {what}: {program} is not installed")
-    done = subprocess.run([program, *arguments], cwd=cwd, env=USER | (env or {}), capture_output=True, text=True, timeout=INSTALL_TIMEOUT_S)
+    done = subprocess.run(
+        [program, *arguments],
+        cwd=cwd,
+        env=USER | (env or {}),
+        capture_output=True,
+        text=True,
+        timeout=INSTALL_TIMEOUT_S,
+    )
     if done.returncode != 0:
         pytest.skip(f"cannot install {what}: {' '.join((done.stdout + done.stderr).split())[:400]}")
     return done.stdout

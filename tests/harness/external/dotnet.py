@@ -26,7 +26,9 @@ ENVIRONMENT = {
 def program():
     """Returns the path of dotnet, or skips the test. A later SDK alone will not do: it would download the parts of .NET 8."""
     if (path := user_program("dotnet")) is not None:
-        listed = subprocess.run([path, "--list-sdks"], capture_output=True, text=True, check=False, env={**os.environ, **ENVIRONMENT})
+        listed = subprocess.run(
+            [path, "--list-sdks"], capture_output=True, text=True, check=False, env={**os.environ, **ENVIRONMENT}
+        )
         if re.search(r"(?m)^8\.", listed.stdout):
             return path
     return pinned()

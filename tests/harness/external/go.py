@@ -23,8 +23,7 @@ PROGRAMS = {
     "writer": (".", ["build", *QUICKLY], "./writer"),
     "go-tests": ("../../client/go", ["test", "-c", *QUICKLY], "."),
     "etcd": (".", ["build"], "go.etcd.io/etcd/server/v3"),
-    "kubernetes": ("kubernetes", ["test", "-c", "-vet=off", *QUICKLY],
-                   "k8s.io/apiserver/pkg/storage/etcd3"),
+    "kubernetes": ("kubernetes", ["test", "-c", "-vet=off", *QUICKLY], "k8s.io/apiserver/pkg/storage/etcd3"),
 }
 LARGE = {"etcd", "kubernetes"}  # each takes minutes to build
 
@@ -44,12 +43,14 @@ def program(name):
     path.parent.mkdir(parents=True, exist_ok=True)
     with open(path.parent / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        fetched = subprocess.run(["go", "mod", "download"], cwd=SOURCE / module, capture_output=True,
-                                 text=True, env=USER)
+        fetched = subprocess.run(
+            ["go", "mod", "download"], cwd=SOURCE / module, capture_output=True, text=True, env=USER
+        )
         if fetched.returncode != 0:
             pytest.skip(f"no Go modules: {fetched.stderr.strip()[-200:]}")
-        subprocess.run(["go", *command, "-buildvcs=false", "-o", path, package], cwd=SOURCE / module,
-                       check=True, env=USER)
+        subprocess.run(
+            ["go", *command, "-buildvcs=false", "-o", path, package], cwd=SOURCE / module, check=True, env=USER
+        )
     return path
 
 
@@ -60,17 +61,24 @@ def install(package, version):
     def fill(directory):
         # With -n, Go only downloads. The build is a separate step, because its failure must not skip the test.
         download(name, "go", "install", "-n", f"{package}@{version}", cwd=directory)
-        subprocess.run(["go", "install", *QUICKLY, f"{package}@{version}"], cwd=directory, check=True,
-                       env={**USER, "GOBIN": str(directory)})
+        subprocess.run(
+            ["go", "install", *QUICKLY, f"{package}@{version}"],
+            cwd=directory,
+            check=True,
+            env={**USER, "GOBIN": str(directory)},
+        )
+
     return cached(f"go-{name}-{version}", fill) / name
 
 
 def gofmt(toolchain):
     """Returns the gofmt of a toolchain, such as go1.26.8. Skips the test if Go cannot download that."""
+
     def fill(directory):
         output = download("gofmt", "go", "env", "GOVERSION", "GOROOT", cwd=directory, env={"GOTOOLCHAIN": toolchain})
         version, root = output.splitlines()
         if version.split()[0] != toolchain:  # Go before 1.21 ignores GOTOOLCHAIN
             pytest.skip(f"{version} cannot download {toolchain}")
         shutil.copy(f"{root}/bin/gofmt", directory)
+
     return cached(f"go-gofmt-{toolchain}", fill) / "gofmt"

@@ -16,7 +16,9 @@ PROJECT = """<project>
 
 def install(group, artifact, version):
     """Returns the class path. Skips the test without Maven or the registry."""
+
     def fill(directory):
         (directory / "pom.xml").write_text(PROJECT.format(group, artifact, version))
         download(artifact, "mvn", "-B", "-q", "dependency:copy-dependencies", "-DoutputDirectory=.", cwd=directory)
+
     return cached(f"maven-{artifact}-{version}", fill) / "*"

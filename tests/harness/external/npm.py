@@ -18,10 +18,21 @@ def install(name, source):
     def fill(directory):
         shutil.copytree(source, directory, ignore=shutil.ignore_patterns("node_modules"), dirs_exist_ok=True)
         try:
-            download(name, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", "--loglevel=error", cwd=directory)
+            download(
+                name,
+                "npm",
+                "ci",
+                "--ignore-scripts",
+                "--no-audit",
+                "--no-fund",
+                "--prefer-offline",
+                "--loglevel=error",
+                cwd=directory,
+            )
         except pytest.skip.Exception as reason:
             # A stale lock file or a wrong checksum would otherwise disable the test on every system.
             assert not re.search("EUSAGE|EINTEGRITY|EJSONPARSE", str(reason)), reason
             raise
+
     texts = [path.read_text(encoding="utf-8") for path in sorted(source.iterdir()) if path.is_file()]
     return cached(f"npm-{name}-{digest(*texts)}", fill)

@@ -37,10 +37,13 @@ class Access:
         errors = []
 
         def attempt():
-            done = self.cluster.strongroom(*line.split(), "--timeout", "5", nodes=[self.chooser.choice(self.cluster.primary)], check=False)
+            done = self.cluster.strongroom(
+                *line.split(), "--timeout", "5", nodes=[self.chooser.choice(self.cluster.primary)], check=False
+            )
             is_repeated = len(errors) > 0 and if_repeated and if_repeated in done.stderr
             errors.append(done.stderr)
             return done.returncode == 0 or is_unwitnessed(done) or is_repeated
+
         wait_for(attempt, lambda: f"`{line}` to take effect: {errors[-3:]}", RETRY_TIMEOUT_S)
         self.counts[" ".join(line.split()[:2])] += 1
 
@@ -88,7 +91,10 @@ class Access:
     def check(self, node):
         def words(*command):
             return self.cluster.strongroom(*command, nodes=[node]).stdout.split()
+
         users = {name: ROLE in words("user", "get", name) for name in words("user", "list")}
         assert users == self.users, f"{node.name} has {users}, instead of {self.users}"
         held = {hold["subject"] for hold in cli_json(self.cluster, "hold", "list", nodes=[node])}
-        assert {subject for subject in held if subject.startswith(WITNESS)} == self.holds, f"{node.name} has {held}, instead of {self.holds}"
+        assert {subject for subject in held if subject.startswith(WITNESS)} == self.holds, (
+            f"{node.name} has {held}, instead of {self.holds}"
+        )

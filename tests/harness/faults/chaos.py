@@ -9,8 +9,7 @@ import time
 
 import pytest
 
-from harness.audit import cluster as audited
-from harness.audit import expected
+from harness.audit import cluster as audited, expected
 from harness.cluster import ROOT, Cluster
 from harness.consistency import wait_equal
 from harness.faults import inject as faults
@@ -22,18 +21,31 @@ from harness.runner.soak import SOAK, seed_of_run
 
 MINUTES = float(os.environ.get("STRONGROOM_CHAOS_MINUTES") or (60 if SOAK else 0.75))
 LONG_MINUTES = 5  # runs of at least this length include the long faults
-ALL_FAULTS = [*faults.PROCESS_FAULTS, *faults.NETWORK_FAULTS, *faults.MEMORY_FAULTS,
-              faults.flood_connections, faults.jump_clocks, *faults.DISK_FAULTS,
-              faults.move_leader, faults.add_member, faults.leave_behind,
-              *(faults.LONG_FAULTS if MINUTES >= LONG_MINUTES else [])]
+ALL_FAULTS = [
+    *faults.PROCESS_FAULTS,
+    *faults.NETWORK_FAULTS,
+    *faults.MEMORY_FAULTS,
+    faults.flood_connections,
+    faults.jump_clocks,
+    *faults.DISK_FAULTS,
+    faults.move_leader,
+    faults.add_member,
+    faults.leave_behind,
+    *(faults.LONG_FAULTS if MINUTES >= LONG_MINUTES else []),
+]
 ROUND_S = float(os.environ.get("STRONGROOM_CHAOS_ROUND_SECONDS", 180))  # the history is checked at this interval
 ONLY_FAULTS = [getattr(faults, name) for name in os.environ.get("STRONGROOM_FAULTS", "").split(",") if name]
 NEED_DISKS = (*faults.DISK_FAULTS, faults.freeze_all_for_long)
-SMALL = {"memtable_entries": 2000, "index_buffer_entries": 4000, "log_segment_bytes": 256 << 10,
-         "log_retention_bytes": 0, "start_check_bytes": 1, "scrub_interval": "10s"}
+SMALL = {
+    "memtable_entries": 2000,
+    "index_buffer_entries": 4000,
+    "log_segment_bytes": 256 << 10,
+    "log_retention_bytes": 0,
+    "start_check_bytes": 1,
+    "scrub_interval": "10s",
+}
 no_network = why_not()
-needs_network = pytest.mark.skipif(no_network is not None,
-                                   reason=f"NO NETWORK NAMESPACES HERE: {no_network}")
+needs_network = pytest.mark.skipif(no_network is not None, reason=f"NO NETWORK NAMESPACES HERE: {no_network}")
 
 
 class ChaosEnvironment:
@@ -78,6 +90,7 @@ def make_chaos_cluster(tmp_path):
         make.nodes += environments[-1].cluster.nodes
         environments[-1].cluster.start()
         return environments[-1].cluster
+
     make.nodes = []  # their logs are attached to a failure
     yield make
     for environment in environments:
@@ -126,10 +139,13 @@ def one_fault(cluster, load, chooser, fault, begun):
 def check_audit(cluster, load, record_property):
     """Checks that one node has the expected audit entries for the calls, and that all nodes have the same chain."""
     ops, started = load.history.ops, time.monotonic()
-    entries = [entry for prefix in load.prefixes
-               for entry in audited.search(cluster, "--prefix", f"{prefix}{load.name}/", *cluster.moved_audit_options)
-               # This skips the entries for all keys: those of takeovers, and of wait_equal(), whose start key is not text.
-               if entry["keys"][0].get("key")]
+    entries = [
+        entry
+        for prefix in load.prefixes
+        for entry in audited.search(cluster, "--prefix", f"{prefix}{load.name}/", *cluster.moved_audit_options)
+        # This skips the entries for all keys: those of takeovers, and of wait_equal(), whose start key is not text.
+        if entry["keys"][0].get("key")
+    ]
     if wrong := expected.faults_of(ops, entries, audited.READS):
         path = keep(load.name, ops)
         path.with_suffix(".audit").write_text("".join(json.dumps(entry) + "\n" for entry in entries))
@@ -185,10 +201,14 @@ def run_chaos(cluster, name, seconds, record_property, beside=contextlib.nullcon
             started += time.monotonic() - paused
         left = seconds - (time.monotonic() - started)
         number += 1
-        for fault, count in chaos(cluster, chooser, order, f"{name}-{number}",
-                                  min(ROUND_S, left), record_property, beside, **load_options).items():
+        for fault, count in chaos(
+            cluster, chooser, order, f"{name}-{number}", min(ROUND_S, left), record_property, beside, **load_options
+        ).items():
             counts[fault] = counts.get(fault, 0) + count
         compact_history(cluster)
-    record_property("figures", f"{sum(counts.values())} faults in {number} rounds: " + ", ".join(
-        f"{fault} {count}" for fault, count in sorted(counts.items())))
+    record_property(
+        "figures",
+        f"{sum(counts.values())} faults in {number} rounds: "
+        + ", ".join(f"{fault} {count}" for fault, count in sorted(counts.items())),
+    )
     cluster.still_serves()

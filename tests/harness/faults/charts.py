@@ -28,13 +28,15 @@ Version = collections.namedtuple("Version", "revision value blob end_user")  # a
 
 
 def descriptor(blob):
-    digest = hashlib.sha256(b"".join(hashlib.sha256(blob[at:at + MIB]).digest() for at in range(0, len(blob), MIB)))
+    digest = hashlib.sha256(b"".join(hashlib.sha256(blob[at : at + MIB]).digest() for at in range(0, len(blob), MIB)))
     return f"strongroom-blob:1 size={len(blob)} digest={digest.hexdigest()}".encode()
 
 
 def call(channel, method, request, response, **options):
     path = f"/etcdserverpb.{method}" if method.startswith("KV/") else f"/strongroom.v1.{method}"
-    return response.FromString(channel.unary_unary(path)(request.SerializeToString(), timeout=CALL_TIMEOUT_S, **options))
+    return response.FromString(
+        channel.unary_unary(path)(request.SerializeToString(), timeout=CALL_TIMEOUT_S, **options)
+    )
 
 
 def pages(channel, method, request, response):
@@ -46,20 +48,35 @@ def pages(channel, method, request, response):
 
 
 def find(channel, index, **fields):
-    return sorted((kv.key.decode(), kv.value) for page in
-                  pages(channel, "Index/Find", m.FindRequest(index=index, **fields), m.FindResponse) for kv in page.kvs)
+    return sorted(
+        (kv.key.decode(), kv.value)
+        for page in pages(channel, "Index/Find", m.FindRequest(index=index, **fields), m.FindResponse)
+        for kv in page.kvs
+    )
 
 
 def upload(channel, key, blob):
     name = call(channel, "Blob/Create", m.BlobUploadRequest(key=key), m.BlobUploadResponse).upload
     for at in range(0, len(blob), MIB):
-        call(channel, "Blob/Write", m.BlobUploadRequest(key=key, upload=name, offset=at, data=blob[at:at + MIB]), m.BlobUploadResponse)
+        call(
+            channel,
+            "Blob/Write",
+            m.BlobUploadRequest(key=key, upload=name, offset=at, data=blob[at : at + MIB]),
+            m.BlobUploadResponse,
+        )
     return m.BlobSource(upload=name, size=len(blob))
 
 
 def download(channel, key, revision, size):
-    return b"".join(call(channel, "Blob/Read", m.BlobReadRequest(key=key.encode(), revision=revision, offset=at, limit=MIB),
-                         m.BlobReadResponse).data for at in range(0, size, MIB))
+    return b"".join(
+        call(
+            channel,
+            "Blob/Read",
+            m.BlobReadRequest(key=key.encode(), revision=revision, offset=at, limit=MIB),
+            m.BlobReadResponse,
+        ).data
+        for at in range(0, size, MIB)
+    )
 
 
 class Charts:
@@ -74,7 +91,17 @@ class Charts:
         self.writes = self.round = self.revision = 0
         self.erasing = None
         cluster.apply_policy({"storage.retention": [{"keys": CHARTS, "period": "8y"}]})
-        cluster.strongroom("index", "create", "number", "--keys", CHARTS + "patient", "--field", "$.number", "--unique", "--allow-empty")
+        cluster.strongroom(
+            "index",
+            "create",
+            "number",
+            "--keys",
+            CHARTS + "patient",
+            "--field",
+            "$.number",
+            "--unique",
+            "--allow-empty",
+        )
         self.write(HELD + "scan", blob=b"evidence")
         cluster.strongroom("hold", "place", HELD, "--case", "claim", "--reason", "chaos")
         self.write(HELD + "scan")
@@ -93,6 +120,7 @@ class Charts:
                     self.counts["retries"] += 1
                     errors.append(error.details())
                     return None
+
         return wait_for(attempt, lambda: f"a call to succeed: {errors[-3:]}", RETRY_TIMEOUT_S)[0]
 
     def write(self, key, value=b"", blob=None, source=None):
@@ -102,9 +130,16 @@ class Charts:
 
         def attempt(channel):
             origin = m.BlobSource(copy=source.encode()) if source else blob and upload(channel, name, blob)
-            change = {"request_put": {"key": name, "value": value, "blob": origin}} if value or blob else {"request_delete_range": {"key": name}}
-            request = m.TxnRequest(compare=[{"key": COUNTER, "version": self.writes}], success=[change, {"request_put": {"key": COUNTER}}],
-                                   failure=[{"request_range": {"key": COUNTER}}])
+            change = (
+                {"request_put": {"key": name, "value": value, "blob": origin}}
+                if value or blob
+                else {"request_delete_range": {"key": name}}
+            )
+            request = m.TxnRequest(
+                compare=[{"key": COUNTER, "version": self.writes}],
+                success=[change, {"request_put": {"key": COUNTER}}],
+                failure=[{"request_range": {"key": COUNTER}}],
+            )
             try:
                 response = call(channel, "KV/Txn", request, m.TxnResponse, metadata=[("on-behalf-of", end_user)])
             except grpc.RpcError as error:
@@ -116,6 +151,7 @@ class Charts:
             [counter] = response.responses[0].response_range.kvs
             assert counter.version == self.writes + 1
             return counter.mod_revision
+
         if revision := self.retry(attempt):
             self.writes, self.revision = self.writes + 1, revision
             self.versions[key].append(Version(revision, descriptor(blob) if blob else value, blob, end_user))
@@ -149,23 +185,46 @@ class Charts:
         def attempt(channel):
             current = call(channel, "KV/Range", m.RangeRequest(key=COUNTER), m.RangeResponse).header.revision
             try:  # the current revision is left for the compaction at the end of the round
-                call(channel, "KV/Compact", m.CompactionRequest(revision=max(self.revision, current - 1), physical=True), m.CompactionResponse)
+                call(
+                    channel,
+                    "KV/Compact",
+                    m.CompactionRequest(revision=max(self.revision, current - 1), physical=True),
+                    m.CompactionResponse,
+                )
             except grpc.RpcError as error:
                 if "has been compacted" not in error.details():
                     raise
+
         self.retry(attempt)
 
     def rebuild_index(self):
         """Creates a second index, or checks and drops it if it is ready. A delayed call may do either at any time."""
+
         def attempt(channel):
-            states = {one.name: one.state for one in call(channel, "Index/List", m.IndexListRequest(), m.IndexListResponse).indexes}
+            states = {
+                one.name: one.state
+                for one in call(channel, "Index/List", m.IndexListRequest(), m.IndexListResponse).indexes
+            }
             assert m.IndexStatus.FAILED not in states.values()
             if "rebuilt" not in states:
-                call(channel, "Index/Create", m.IndexCreateRequest(name="rebuilt", keys=CHARTS + "patient", fields=[m.IndexField(paths=["$.number"])], allow_empty=True), m.IndexChangeResponse)
+                call(
+                    channel,
+                    "Index/Create",
+                    m.IndexCreateRequest(
+                        name="rebuilt",
+                        keys=CHARTS + "patient",
+                        fields=[m.IndexField(paths=["$.number"])],
+                        allow_empty=True,
+                    ),
+                    m.IndexChangeResponse,
+                )
             elif states["rebuilt"] == m.IndexStatus.READY:
-                assert [one for one in find(channel, "rebuilt", all=True) if not one[0].startswith(self.erasing)] == self.patients()
+                assert [
+                    one for one in find(channel, "rebuilt", all=True) if not one[0].startswith(self.erasing)
+                ] == self.patients()
                 self.counts["builds"] += 1
                 call(channel, "Index/Drop", m.IndexDropRequest(name="rebuilt"), m.IndexChangeResponse)
+
         self.retry(attempt)
 
     # ---- Rounds ----
@@ -203,7 +262,12 @@ class Charts:
     def check_versions(self, channel, prefix):
         request = m.HistoryRequest(key=prefix.encode(), range_end=prefix[:-1].encode() + b"0", with_values=True)
         listed = [one for page in pages(channel, "History/List", request, m.HistoryResponse) for one in page.versions]
-        expected = [(key, one) for key in sorted(self.versions) if key.startswith(prefix) for one in reversed(self.versions[key])]
+        expected = [
+            (key, one)
+            for key in sorted(self.versions)
+            if key.startswith(prefix)
+            for one in reversed(self.versions[key])
+        ]
         if prefix == SCRATCH:  # shows that the others have survived a compaction
             del expected[1:]
         found = [(one.kv.key.decode(), one.kv.mod_revision, one.kv.value) for one in listed]
@@ -214,7 +278,9 @@ class Charts:
             if version.blob:
                 revision = 0 if prefix == SCRATCH else version.revision
                 assert download(channel, key, revision, len(version.blob)) == version.blob, (key, version.revision)
-            self.counts.update(checked_versions=1, checked_blobs=int(bool(version.blob)), checked_authors=int(bool(one.on_behalf_of)))
+            self.counts.update(
+                checked_versions=1, checked_blobs=int(bool(version.blob)), checked_authors=int(bool(one.on_behalf_of))
+            )
 
     def check(self, node):
         """Compacts, and compares all versions, blobs, and index entries of the node with the model. It changes no record."""
@@ -224,6 +290,8 @@ class Charts:
             self.retry(lambda channel, prefix=prefix: self.check_versions(channel, prefix))
         assert self.retry(lambda channel: find(channel, "number", all=True)) == self.patients()
         for key, value in self.patients():
-            assert self.retry(lambda channel, value=value: find(channel, "number", values=[json.loads(value)["number"]])) == [(key, value)]
+            assert self.retry(
+                lambda channel, value=value: find(channel, "number", values=[json.loads(value)["number"]])
+            ) == [(key, value)]
         assert not self.write(self.chart(2) + "patient", self.patients()[0][1]), "the unique index accepts a duplicate"
         self.nodes = self.voters

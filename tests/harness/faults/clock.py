@@ -18,5 +18,9 @@ def wait_rounds(node):
 
 
 def confirm(node, shift_s, **options):
-    reload(node, {"cluster.clock_confirmed_at": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + shift_s))}, **options)
+    reload(
+        node,
+        {"cluster.clock_confirmed_at": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + shift_s))},
+        **options,
+    )
     wait_for(lambda: metric(node, "clock_jumped") == 0, "the clock to be trusted")

@@ -32,7 +32,9 @@ class Consumer:
         self.catch_up()
 
     def request_page(self, channel):
-        request = m.ChangesRequest(key=PREFIX, range_end=b"chart0", pattern=CHARTS, position=self.position, limit=PAGE_CHANGES)
+        request = m.ChangesRequest(
+            key=PREFIX, range_end=b"chart0", pattern=CHARTS, position=self.position, limit=PAGE_CHANGES
+        )
         return call(channel, "History/Changes", request, m.ChangesResponse)
 
     def apply(self, change):
@@ -40,7 +42,9 @@ class Consumer:
         self.revision = change.revision
         self.counts[m.Change.Type.Name(change.type).lower()] += 1
         if change.subject:
-            self.copy = {key: record for key, record in self.copy.items() if not key.startswith(change.subject.decode())}
+            self.copy = {
+                key: record for key, record in self.copy.items() if not key.startswith(change.subject.decode())
+            }
             return
         key, record = change.key.decode(), change.version.kv
         assert (key, record.mod_revision) not in self.received, f"a change is repeated: {change}"
@@ -69,7 +73,12 @@ class Consumer:
         model = {key: versions for key, versions in self.charts.versions.items() if key.encode().startswith(PREFIX)}
         current = {key: (last.revision, last.value) for key, (*_, last) in model.items() if last.value}
         assert self.copy == current, f"the copy differs in {self.copy.items() ^ current.items()}"
-        written = {(key, one.revision) for key, versions in model.items() for one in versions if one.revision > self.start_revision}
+        written = {
+            (key, one.revision)
+            for key, versions in model.items()
+            for one in versions
+            if one.revision > self.start_revision
+        }
         assert written <= self.received, f"the feed has omitted {written - self.received}"
 
     def check_replaced(self, node):

@@ -10,10 +10,24 @@ def separate(stack, cluster, round_trip_ms):
     """Makes each node reach the members of other regions through a proxy. Call before the nodes start."""
     ports = {node: free_port() for node in cluster.nodes}
     for node, port in ports.items():
-        proxy = stack.enter_context(subprocess.Popen([
-            BUILD / "tests" / "bench" / "strongroom-delay", "0", str(round_trip_ms * 500), node.address, str(port),
-            str(node.peer_port), "sleep", "3600"]))
+        proxy = stack.enter_context(
+            subprocess.Popen(
+                [
+                    BUILD / "tests" / "bench" / "strongroom-delay",
+                    "0",
+                    str(round_trip_ms * 500),
+                    node.address,
+                    str(port),
+                    str(node.peer_port),
+                    "sleep",
+                    "3600",
+                ]
+            )
+        )
         stack.callback(proxy.kill)
-        node.address_overrides = [{"name": other.name, "peer_address": f"{other.address}:{ports[other]}"}
-                                  for other in cluster.nodes if other.region != node.region]
+        node.address_overrides = [
+            {"name": other.name, "peer_address": f"{other.address}:{ports[other]}"}
+            for other in cluster.nodes
+            if other.region != node.region
+        ]
         node.write_config()

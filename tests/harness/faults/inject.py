@@ -43,6 +43,7 @@ def follower_of(cluster, chooser):
 
 # ---- Processes ----
 
+
 def _kill(nodes, who):
     for node in nodes:
         node.kill()
@@ -50,6 +51,7 @@ def _kill(nodes, who):
     def heal():
         for node in nodes:
             node.start()
+
     return f"kill -9 of {who} ({', '.join(node.name for node in nodes)})", heal
 
 
@@ -71,6 +73,7 @@ def _stop(nodes, who):
     def heal():
         for process in processes:
             process.send_signal(signal.SIGCONT)
+
     for process in processes:
         process.send_signal(signal.SIGSTOP)
     return f"SIGSTOP of {who} ({', '.join(node.name for node in nodes)})", heal
@@ -120,6 +123,7 @@ def unread_log(cluster, chooser):
 
     def heal():
         threading.Thread(target=copy, daemon=True).start()
+
     return f"{node.name} restarted with a blocked log pipe", heal
 
 
@@ -169,17 +173,32 @@ def lose_disk(cluster, chooser):
         resume()
         others = [other for other in cluster.nodes if other is not node]
         node.kill()
-        wait_for(lambda: cluster.strongroom("node", "rebuild", "--config", node.config_path, "--force",
-                                            nodes=others, check=False).returncode == 0,
-                 "the node to be rebuilt")
+        wait_for(
+            lambda: (
+                cluster.strongroom(
+                    "node", "rebuild", "--config", node.config_path, "--force", nodes=others, check=False
+                ).returncode
+                == 0
+            ),
+            "the node to be rebuilt",
+        )
         node.start()
-        wait_for(lambda: cluster.strongroom("member", "wait", node.name, "--wait-timeout", "10", nodes=others,
-                                            check=False).returncode == 0,
-                 "the node to become a voter", 600)  # a snapshot yields the CPU to all other work
+        wait_for(
+            lambda: (
+                cluster.strongroom(
+                    "member", "wait", node.name, "--wait-timeout", "10", nodes=others, check=False
+                ).returncode
+                == 0
+            ),
+            "the node to become a voter",
+            600,
+        )  # a snapshot yields the CPU to all other work
+
     return f"disk of {node.name} lost, {what}", heal
 
 
 # ---- Network ----
+
 
 def _other_zones(cluster, zone):
     return [other for other in cluster.network.zones if other != zone]
@@ -247,12 +266,14 @@ def flap_link(cluster, chooser):
             done.wait(pauses.uniform(0.05, 0.3))
             cluster.network.heal()
             done.wait(pauses.uniform(0.05, 0.8))
+
     thread = threading.Thread(target=flap, daemon=True)
     thread.start()
 
     def heal():
         done.set()
         thread.join()
+
     return f"the links between zone {other} and the leader's zone {zone} flap", heal
 
 
@@ -279,10 +300,12 @@ def flood_connections(cluster, chooser):
     def heal():
         for silent in made:
             silent.close()
+
     return f"{len(made)} silent connections to {node.name}", heal
 
 
 # ---- Clocks ----
+
 
 def give_clocks(cluster):
     """Gives each node an adjustable wall clock. Call it before the cluster starts."""
@@ -291,8 +314,7 @@ def give_clocks(cluster):
         node.write_config()
         node.clock_path = node.dir / "clock-shift"
         node.clock_path.write_bytes(struct.pack("q", 0))
-        node.environment.update(preload("clock_shift"),
-                                STRONGROOM_CLOCK_SHIFT=str(node.clock_path))
+        node.environment.update(preload("clock_shift"), STRONGROOM_CLOCK_SHIFT=str(node.clock_path))
 
 
 def set_clock(node, seconds):
@@ -309,10 +331,12 @@ def jump_clocks(cluster, chooser):
     def heal():
         for node in cluster.nodes:
             set_clock(node, 0)
+
     return "clocks off by " + ", ".join(f"{n.name} {s} s" for n, s in shifts.items()), heal
 
 
 # ---- Disks ----
+
 
 class SmallDisks:
     """Puts each node's data directory on its own ext4 file system, small enough to fill."""
@@ -332,10 +356,8 @@ class SmallDisks:
             file.truncate(size_bytes)
         node.disk = node.dir / "disk"
         node.disk.mkdir()
-        subprocess.run(["mkfs.ext4", "-q", "-F", "-m", "0", image], check=True,
-                       capture_output=True)
-        subprocess.run(["mount", "-o", "loop", image, node.disk], check=True,
-                       capture_output=True)
+        subprocess.run(["mkfs.ext4", "-q", "-F", "-m", "0", image], check=True, capture_output=True)
+        subprocess.run(["mount", "-o", "loop", image, node.disk], check=True, capture_output=True)
         self.mounted.append(node.disk)
         node.data_dir = node.disk / "data"
         node.write_config()
@@ -370,6 +392,7 @@ def _freeze(nodes, who):
     def heal():
         for node in nodes:
             subprocess.run(["fsfreeze", "--unfreeze", node.disk], check=False, capture_output=True)
+
     try:
         for node in nodes:
             subprocess.run(["fsfreeze", "--freeze", node.disk], check=True, capture_output=True)
@@ -395,6 +418,7 @@ def freeze_all_for_long(cluster, _):
 
 # ---- Planned operations ----
 
+
 def move_leader(cluster, chooser):
     leader = leader_of(cluster)
     target = follower_of(cluster, chooser)
@@ -402,7 +426,8 @@ def move_leader(cluster, chooser):
     if status is not None:
         with leader.channel() as channel:
             rpc_pb2_grpc.MaintenanceStub(channel).MoveLeader.future(
-                rpc_pb2.MoveLeaderRequest(targetID=status.header.member_id), timeout=5).exception()
+                rpc_pb2.MoveLeaderRequest(targetID=status.header.member_id), timeout=5
+            ).exception()
     return f"leader moved from {leader.name} to {target.name}", lambda: None
 
 
@@ -419,6 +444,7 @@ def _member_call(cluster, call):
                     except grpc.RpcError as error:
                         errors.append(error.details())
         return None
+
     try:
         return wait_for(done, "members to be changed")
     except AssertionError as error:
@@ -435,6 +461,7 @@ def add_member(cluster, chooser):
             if url in member.peerURLs:
                 return member.ID
         return stub.MemberAdd(rpc_pb2.MemberAddRequest(peerURLs=[url]), timeout=5).member.ID
+
     member_id = _member_call(cluster, add)
 
     def remove(stub):
@@ -444,6 +471,7 @@ def add_member(cluster, chooser):
             if error.code() != grpc.StatusCode.NOT_FOUND:
                 raise
         return True
+
     return f"member {member_id:x} added", lambda: _member_call(cluster, remove)
 
 
@@ -463,12 +491,18 @@ def leave_behind(cluster, chooser):
     return f"{node.name} killed and left behind", node.start
 
 
-NETWORK_FAULTS = [partition_leader, partition_two_zones, deafen_leader, mute_leader, deafen_follower,
-                  reject_follower, flap_link, cut_zone]
-PROCESS_FAULTS = [kill_leader, kill_follower, kill_all, stop_leader, stop_follower, stop_all,
-                  unread_log]
+NETWORK_FAULTS = [
+    partition_leader,
+    partition_two_zones,
+    deafen_leader,
+    mute_leader,
+    deafen_follower,
+    reject_follower,
+    flap_link,
+    cut_zone,
+]
+PROCESS_FAULTS = [kill_leader, kill_follower, kill_all, stop_leader, stop_follower, stop_all, unread_log]
 DISK_FAULTS = [fill_disk, freeze_leader, freeze_follower]
 LONG_FAULTS = [stop_one_for_long, stop_all_for_long, freeze_all_for_long]  # for soak tests
-LASTS_S = {**dict.fromkeys([stop_leader, stop_follower, freeze_leader], 5),
-           **dict.fromkeys(LONG_FAULTS, 40)}
+LASTS_S = {**dict.fromkeys([stop_leader, stop_follower, freeze_leader], 5), **dict.fromkeys(LONG_FAULTS, 40)}
 MEMORY_FAULTS = [put_old_copy_back, lose_disk]

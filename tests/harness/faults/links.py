@@ -18,8 +18,11 @@ class Links:
         self._listeners = [socket.create_server((node.address, port)) for node, port in ports.items()]
         for node, listener in zip(ports, self._listeners):
             threading.Thread(target=self._accept, args=(listener, node), daemon=True).start()
-            node.address_overrides = [{"name": other.name, "peer_address": f"{other.address}:{port}"}
-                                      for other, port in ports.items() if other is not node]
+            node.address_overrides = [
+                {"name": other.name, "peer_address": f"{other.address}:{port}"}
+                for other, port in ports.items()
+                if other is not node
+            ]
             node.write_config()
 
     def _accept(self, listener, node):
@@ -28,7 +31,11 @@ class Links:
                 threading.Thread(target=self._relay, args=(listener.accept()[0], node), daemon=True).start()
 
     def _relay(self, incoming, node):
-        with contextlib.suppress(OSError), incoming, socket.create_connection((node.address, node.peer_port)) as outgoing:
+        with (
+            contextlib.suppress(OSError),
+            incoming,
+            socket.create_connection((node.address, node.peer_port)) as outgoing,
+        ):
             backward = threading.Thread(target=self._copy, args=(outgoing, incoming), daemon=True)
             backward.start()
             self._copy(incoming, outgoing)

@@ -14,7 +14,7 @@ LIMITS_H = pathlib.Path(__file__).resolve().parents[3] / "proto" / "limits.h"
 def limits_of_requests():
     """The limits of the section "Client requests", by name."""
     text = LIMITS_H.read_text()
-    section = text[text.index("---- Client requests"):].split("/* ----")[0]
+    section = text[text.index("---- Client requests") :].split("/* ----")[0]
     defined = re.findall(r"^#define SR_(\w+) +(.+)$", section, re.M)
     of_c = {"__builtins__": {}, "INT64_C": int, "UINT64_C": int}
     return {name: eval(value, of_c) for name, value in defined}  # pylint: disable=eval-used
@@ -28,8 +28,12 @@ def put(key, value, **options):
 
 
 def op(request):
-    kind = {rpc_pb2.PutRequest: "request_put", rpc_pb2.RangeRequest: "request_range",
-            rpc_pb2.DeleteRangeRequest: "request_delete_range", rpc_pb2.TxnRequest: "request_txn"}
+    kind = {
+        rpc_pb2.PutRequest: "request_put",
+        rpc_pb2.RangeRequest: "request_range",
+        rpc_pb2.DeleteRangeRequest: "request_delete_range",
+        rpc_pb2.TxnRequest: "request_txn",
+    }
     return rpc_pb2.RequestOp(**{kind[type(request)]: request})
 
 
@@ -58,15 +62,18 @@ def empty_transactions(count):
     width = 25
     leaf = op(rpc_pb2.TxnRequest(success=[op(rpc_pb2.TxnRequest())] * width))
     leaves, most = count // width, width * width
-    groups = [op(rpc_pb2.TxnRequest(success=[op(rpc_pb2.TxnRequest(success=[leaf] * width))] * width))
-              ] * (leaves // most)
-    rest = [op(rpc_pb2.TxnRequest(success=[leaf] * (leaves % width))),
-            op(rpc_pb2.TxnRequest(success=[op(rpc_pb2.TxnRequest(success=[leaf] * width))] *
-                                  (leaves % most // width)))]
+    groups = [op(rpc_pb2.TxnRequest(success=[op(rpc_pb2.TxnRequest(success=[leaf] * width))] * width))] * (
+        leaves // most
+    )
+    rest = [
+        op(rpc_pb2.TxnRequest(success=[leaf] * (leaves % width))),
+        op(rpc_pb2.TxnRequest(success=[op(rpc_pb2.TxnRequest(success=[leaf] * width))] * (leaves % most // width))),
+    ]
     return rpc_pb2.TxnRequest(success=groups + rest + [op(put(b"limits/memory", b"%d" % count))])
 
 
 def if_absent(key_size):
     """A serialized compare to append to a transaction. It is true, and uses key_size bytes of memory."""
-    return packed(rpc_pb2.TxnRequest(compare=[rpc_pb2.Compare(
-        key=b"-" * key_size, target="VERSION", result="EQUAL", version=0)]))
+    return packed(
+        rpc_pb2.TxnRequest(compare=[rpc_pb2.Compare(key=b"-" * key_size, target="VERSION", result="EQUAL", version=0)])
+    )

@@ -74,18 +74,15 @@ class Network:
         run("ip", "-n", space, "addr", "add", f"{self.address(zone)}/24", "dev", "eth0")
         run("ip", "-n", space, "link", "set", "eth0", "up")
         run("ip", "-n", space, "link", "set", "lo", "up")
-        self._nft(zone, "add table inet f; "
-                        "add chain inet f i { type filter hook input priority 0; }")
+        self._nft(zone, "add table inet f; add chain inet f i { type filter hook input priority 0; }")
 
     def _nft(self, zone, rules):
         run("ip", "netns", "exec", self.space(zone), "nft", rules)
 
     def _remove_all(self):
         for zone in self.zones:
-            subprocess.run(["ip", "netns", "del", self.space(zone)], capture_output=True,
-                           check=False)
-            subprocess.run(["ip", "link", "del", self.cable(zone)], capture_output=True,
-                           check=False)
+            subprocess.run(["ip", "netns", "del", self.space(zone)], capture_output=True, check=False)
+            subprocess.run(["ip", "link", "del", self.cable(zone)], capture_output=True, check=False)
         subprocess.run(["ip", "link", "del", self.name], capture_output=True, check=False)
 
     def close(self):
@@ -120,8 +117,7 @@ class Network:
     def reject(self, zone, other):
         """Resets all connections between two zones, as if their ports were closed."""
         for here, there in (zone, other), (other, zone):
-            self._nft(here, f"add rule inet f i ip saddr {self.address(there)} tcp flags == syn "
-                            "reject with tcp reset")
+            self._nft(here, f"add rule inet f i ip saddr {self.address(there)} tcp flags == syn reject with tcp reset")
         run(*self.prefix(zone), "ss", "--kill", "--tcp", "dst", self.address(other))
 
     def cut(self, zone):

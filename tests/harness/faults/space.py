@@ -11,8 +11,7 @@ def put(node, key, value=b"x" * 1000, timeout=10):
     """Returns the error of a put through the node, or None."""
     with node.channel() as channel:
         try:
-            rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=key.encode(), value=value),
-                                             timeout=timeout)
+            rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=key.encode(), value=value), timeout=timeout)
             return None
         except grpc.RpcError as error:
             return error
@@ -29,5 +28,6 @@ def rejects_puts(node):
 def get(node, key, serializable=False, timeout=10):
     with node.channel() as channel:
         response = rpc_pb2_grpc.KVStub(channel).Range(
-            rpc_pb2.RangeRequest(key=key.encode(), serializable=serializable), timeout=timeout)
+            rpc_pb2.RangeRequest(key=key.encode(), serializable=serializable), timeout=timeout
+        )
     return response.kvs[0].value if response.kvs else None

@@ -21,9 +21,16 @@ def join(cluster, nodes, member):
     for node in nodes:
         node.start()
     for node in nodes:
+
         def has_joined(name=node.name):
             cluster.check_alive()
-            return cluster.strongroom("member", "wait", name, "--wait-timeout", "10", nodes=[member], check=False).returncode == 0
+            return (
+                cluster.strongroom(
+                    "member", "wait", name, "--wait-timeout", "10", nodes=[member], check=False
+                ).returncode
+                == 0
+            )
+
         wait_for(has_joined, f"{node.name} to join", LONG_TIMEOUT_S)
 
 
@@ -61,7 +68,9 @@ def restore(deployment):
     cluster, first = deployment.cluster, deployment.cluster.primary[0]
     failover.lose(cluster.nodes)
     shutil.rmtree(first.data_dir)
-    cluster.strongroom("backup", "restore", "--from", deployment.url, "--recovery-key", deployment.key, "--config", first.config_path)
+    cluster.strongroom(
+        "backup", "restore", "--from", deployment.url, "--recovery-key", deployment.key, "--config", first.config_path
+    )
     start_from_first_voter(cluster)
 
 
@@ -69,8 +78,17 @@ def recover(deployment):
     cluster, first = deployment.cluster, deployment.cluster.primary[0]
     failover.lose([*cluster.primary[1:], *cluster.secondary, first])
     old = first.data_dir.rename(first.data_dir.with_suffix(".old"))
-    done = cluster.strongroom("cluster", "recover", "--config", first.config_path, "--from-dir", f"{old}={first.master_key_path}",
-                              "--takeover-key", deployment.key, check=False)
+    done = cluster.strongroom(
+        "cluster",
+        "recover",
+        "--config",
+        first.config_path,
+        "--from-dir",
+        f"{old}={first.master_key_path}",
+        "--takeover-key",
+        deployment.key,
+        check=False,
+    )
     if done.returncode != 0:
         done = accept_losses(done, JUST_STOPPED, CONFLICT)
     assert done.returncode == 0, done.stderr
@@ -92,7 +110,9 @@ def take_over(deployment, takeover):
     cluster.wait_ready()
     for node in cluster.nodes:
         assert wait_everything(node)[1] == records
-    assert int(old, 16) not in {wait_for(node.status, f"{node.name} to respond").header.cluster_id for node in cluster.nodes}
+    assert int(old, 16) not in {
+        wait_for(node.status, f"{node.name} to respond").header.cluster_id for node in cluster.nodes
+    }
     shutil.rmtree(cluster.dir / "copy", ignore_errors=True)  # of the fault put_old_copy_back
     for node in cluster.nodes:
         for moved_aside in node.data_dir.parent.glob(f"{node.data_dir.name}.*"):

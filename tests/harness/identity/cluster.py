@@ -16,8 +16,10 @@ from harness.policy import parse
 
 ROLES = [*ACCESS["roles"], {"name": "strict", "require_verified_end_user": ["person/"]}]
 # Each group gives the role of its name, and the group ops makes an administrator.
-RULES = [*({"claim": "groups", "value": role, "roles": [role]} for role in ("care", "rota", "strict", "privacy-officer")),
-         {"claim": "groups", "value": "ops", "administrator": True}]
+RULES = [
+    *({"claim": "groups", "value": role, "roles": [role]} for role in ("care", "rota", "strict", "privacy-officer")),
+    {"claim": "groups", "value": "ops", "administrator": True},
+]
 # The administrator deputy is not listed.
 PEOPLE = [{"certificate": "root", "accounts": ["ruth"]}, {"certificate": "officer"}]
 
@@ -58,16 +60,25 @@ class TokenCluster(ProtectedCluster):
         """Returns an HTTPS connection, with the certificate client or without one."""
         node = node or next(node for node in self.nodes if node.is_running())
         context = self.tls_context(client or "app", alpn=None, certificate=client is not None)
-        return contextlib.closing(http.client.HTTPSConnection("127.0.0.1", node.client_port, context=context, timeout=WAIT_TIMEOUT_S))
+        return contextlib.closing(
+            http.client.HTTPSConnection("127.0.0.1", node.client_port, context=context, timeout=WAIT_TIMEOUT_S)
+        )
 
     def anonymous_channel(self, node):
-        return grpc.secure_channel(f"ipv4:127.0.0.1:{node.client_port}", grpc.ssl_channel_credentials(self.pki.read("ca.crt")))
+        return grpc.secure_channel(
+            f"ipv4:127.0.0.1:{node.client_port}", grpc.ssl_channel_credentials(self.pki.read("ca.crt"))
+        )
 
     def call(self, token, path, node=None, client=None, headers=None, connection=None, **request):
         """Calls the JSON API, such as "kv/put", once. Returns the response, or raises Denied."""
         headers = {**({"Authorization": "Bearer " + token} if token else {}), **(headers or {})}
         with contextlib.nullcontext(connection) if connection else self.connect(node, client) as web:
-            web.request("POST", "/v3/" + path, json.dumps(request, default=lambda data: base64.b64encode(data).decode()), headers)
+            web.request(
+                "POST",
+                "/v3/" + path,
+                json.dumps(request, default=lambda data: base64.b64encode(data).decode()),
+                headers,
+            )
             response = web.getresponse()
             body = json.loads(response.read())
         if response.status != 200:

@@ -14,7 +14,11 @@ from cryptography.hazmat.primitives.asymmetric import ec, padding, rsa, utils
 
 from harness.cluster import WAIT_TIMEOUT_S, Pki
 
-CURVES = {"ES256": ("P-256", ec.SECP256R1, 32), "ES384": ("P-384", ec.SECP384R1, 48), "ES512": ("P-521", ec.SECP521R1, 66)}
+CURVES = {
+    "ES256": ("P-256", ec.SECP256R1, 32),
+    "ES384": ("P-384", ec.SECP384R1, 48),
+    "ES512": ("P-521", ec.SECP521R1, 66),
+}
 AUDIENCE, END_USER_AUDIENCE = "strongroom", "care-app"
 
 
@@ -34,10 +38,19 @@ class Key:
             name, curve, size = CURVES[algorithm]
             self.private = ec.generate_private_key(curve())
             point = self.private.public_key().public_numbers()
-            self.jwk = {"kty": "EC", "crv": name, "x": encode(point.x.to_bytes(size)), "y": encode(point.y.to_bytes(size))}
+            self.jwk = {
+                "kty": "EC",
+                "crv": name,
+                "x": encode(point.x.to_bytes(size)),
+                "y": encode(point.y.to_bytes(size)),
+            }
         else:
             self.private = rsa.generate_private_key(65537, bits)
-            self.jwk = {"kty": "RSA", "e": "AQAB", "n": encode(self.private.public_key().public_numbers().n.to_bytes(bits // 8))}
+            self.jwk = {
+                "kty": "RSA",
+                "e": "AQAB",
+                "n": encode(self.private.public_key().public_numbers().n.to_bytes(bits // 8)),
+            }
         self.jwk["kid"] = self.id
 
     def sign(self, claims, **header):
@@ -47,7 +60,9 @@ class Key:
         if self.algorithm in CURVES:
             numbers = utils.decode_dss_signature(self.private.sign(text.encode(), ec.ECDSA(digest)))
             return text + "." + encode(b"".join(number.to_bytes(CURVES[self.algorithm][2]) for number in numbers))
-        scheme = padding.PKCS1v15() if self.algorithm[0] == "R" else padding.PSS(padding.MGF1(digest), digest.digest_size)
+        scheme = (
+            padding.PKCS1v15() if self.algorithm[0] == "R" else padding.PSS(padding.MGF1(digest), digest.digest_size)
+        )
         return text + "." + encode(self.private.sign(text.encode(), scheme, digest))
 
 
@@ -56,8 +71,10 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         issuer = self.server.issuer
         issuer.requests.append((self.path, self.headers["Authorization"]))
         issuer.responsive.wait(WAIT_TIMEOUT_S)
-        documents = {issuer.discovery_path: {"issuer": issuer.name, "jwks_uri": issuer.url + issuer.keys_path},
-                     issuer.keys_path: issuer.key_set()}
+        documents = {
+            issuer.discovery_path: {"issuer": issuer.name, "jwks_uri": issuer.url + issuer.keys_path},
+            issuer.keys_path: issuer.key_set(),
+        }
         body = json.dumps(documents.get(self.path)).encode()
         self.send_response(issuer.status if self.path in documents else 404)
         self.send_header("Content-Length", str(len(body)))
@@ -97,14 +114,29 @@ class Issuer:
 
     def settings(self, **changes):
         """Returns an entry of auth.issuers, without rules. None removes a setting."""
-        entry = {"name": "corp", "issuer": self.name, "audience": AUDIENCE, "end_user_audiences": [END_USER_AUDIENCE],
-                 "algorithms": ["RS256"], "ca": self.pki.read("ca.crt").decode(), **changes}
+        entry = {
+            "name": "corp",
+            "issuer": self.name,
+            "audience": AUDIENCE,
+            "end_user_audiences": [END_USER_AUDIENCE],
+            "algorithms": ["RS256"],
+            "ca": self.pki.read("ca.crt").decode(),
+            **changes,
+        }
         return {name: value for name, value in entry.items() if value is not None}
 
     def token(self, account="billing", groups=("care",), lifetime=3600, key=None, header=None, **claims):
         """Returns a caller's token, which is valid for lifetime seconds. None removes a claim."""
         now = time.time()
-        claims = {"iss": self.name, "aud": AUDIENCE, "sub": account, "groups": groups, "iat": int(now), "exp": now + lifetime, **claims}
+        claims = {
+            "iss": self.name,
+            "aud": AUDIENCE,
+            "sub": account,
+            "groups": groups,
+            "iat": int(now),
+            "exp": now + lifetime,
+            **claims,
+        }
         return (key or self.keys[-1]).sign(claims, **(header or {}))
 
     def end_user_token(self, account="dr-jones", **options):

@@ -37,8 +37,18 @@ def install():
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (home / "installed").exists():
             options = {"cwd": home, "check": True, "timeout": LONG_TIMEOUT_S}
-            subprocess.run(["mvn", "-B", "-q", "dependency:copy", f"-Dartifact=org.keycloak:keycloak-quarkus-dist:{VERSION}:tar.gz",
-                            "-DoutputDirectory=."], env=USER, **options)
+            subprocess.run(
+                [
+                    "mvn",
+                    "-B",
+                    "-q",
+                    "dependency:copy",
+                    f"-Dartifact=org.keycloak:keycloak-quarkus-dist:{VERSION}:tar.gz",
+                    "-DoutputDirectory=.",
+                ],
+                env=USER,
+                **options,
+            )
             archive = home / f"keycloak-quarkus-dist-{VERSION}.tar.gz"
             subprocess.run(["tar", "--strip-components=1", "-xf", archive], **options)
             archive.unlink()
@@ -48,24 +58,47 @@ def install():
 
 
 def mapper(kind, config):
-    return {"name": kind, "protocol": "openid-connect", "protocolMapper": f"oidc-{kind}-mapper",
-            "config": {"access.token.claim": "true", "lightweight.claim": "true", **config}}
+    return {
+        "name": kind,
+        "protocol": "openid-connect",
+        "protocolMapper": f"oidc-{kind}-mapper",
+        "config": {"access.token.claim": "true", "lightweight.claim": "true", **config},
+    }
 
 
 class Keycloak(Provider):
     def start(self):
         self.issuer = self.url + "/realms/corp"
-        self.spawn([install(), "start", "--optimized", "--cache=local", "--hostname-strict=false", "--http-host=127.0.0.1",
-                    f"--https-port={self.port}", f"--https-certificate-file={self.certificate_file}",
-                    f"--https-certificate-key-file={self.key_file}"], self.sign_in_administrator,
-                   KC_BOOTSTRAP_ADMIN_USERNAME="admin", KC_BOOTSTRAP_ADMIN_PASSWORD=PASSWORD, **java_environment())
+        self.spawn(
+            [
+                install(),
+                "start",
+                "--optimized",
+                "--cache=local",
+                "--hostname-strict=false",
+                "--http-host=127.0.0.1",
+                f"--https-port={self.port}",
+                f"--https-certificate-file={self.certificate_file}",
+                f"--https-certificate-key-file={self.key_file}",
+            ],
+            self.sign_in_administrator,
+            KC_BOOTSTRAP_ADMIN_USERNAME="admin",
+            KC_BOOTSTRAP_ADMIN_PASSWORD=PASSWORD,
+            **java_environment(),
+        )
         self.request("/admin/realms/master", {"accessTokenLifespan": 1800}, token=self.admin_token, method="PUT")
         self.sign_in_administrator()
-        self.request("/admin/realms", {"realm": "corp", "enabled": True, "oauth2DevicePollingInterval": 1}, token=self.admin_token)
+        self.request(
+            "/admin/realms",
+            {"realm": "corp", "enabled": True, "oauth2DevicePollingInterval": 1},
+            token=self.admin_token,
+        )
 
     def sign_in_administrator(self):
-        self.admin_token = self.request("/realms/master/protocol/openid-connect/token", form={
-            "grant_type": "password", "client_id": "admin-cli", "username": "admin", "password": PASSWORD})["access_token"]
+        self.admin_token = self.request(
+            "/realms/master/protocol/openid-connect/token",
+            form={"grant_type": "password", "client_id": "admin-cli", "username": "admin", "password": PASSWORD},
+        )["access_token"]
 
     def admin(self, path, body=None, **options):
         return self.request("/admin/realms/corp/" + path, body, token=self.admin_token, **options)
@@ -74,27 +107,58 @@ class Keycloak(Provider):
         """Its tokens have the claim groups, and the audience unless that is None. settings are of a ClientRepresentation."""
         mappers = [mapper("group-membership", {"claim.name": "groups", "full.path": "false"})]
         mappers += [mapper("audience", {"included.custom.audience": audience})] if audience else []
-        self.admin("clients", {"id": name, "clientId": name, "secret": PASSWORD, "directAccessGrantsEnabled": True,
-                               "serviceAccountsEnabled": not settings.get("publicClient"), "protocolMappers": mappers, **settings})
+        self.admin(
+            "clients",
+            {
+                "id": name,
+                "clientId": name,
+                "secret": PASSWORD,
+                "directAccessGrantsEnabled": True,
+                "serviceAccountsEnabled": not settings.get("publicClient"),
+                "protocolMappers": mappers,
+                **settings,
+            },
+        )
 
     def add_user(self, name, groups):
         """Also creates the groups. Returns the user's ID, which is its claim sub."""
-        self.admin("partialImport", {"ifResourceExists": "SKIP", "groups": [{"name": group, "path": "/" + group} for group in groups]})
-        self.admin("users", {"username": name, "enabled": True, "email": f"{name}@example.org", "firstName": name, "lastName": name,
-                             "groups": groups, "credentials": [{"type": "password", "value": PASSWORD}]})
+        self.admin(
+            "partialImport",
+            {"ifResourceExists": "SKIP", "groups": [{"name": group, "path": "/" + group} for group in groups]},
+        )
+        self.admin(
+            "users",
+            {
+                "username": name,
+                "enabled": True,
+                "email": f"{name}@example.org",
+                "firstName": name,
+                "lastName": name,
+                "groups": groups,
+                "credentials": [{"type": "password", "value": PASSWORD}],
+            },
+        )
         return self.admin(f"users?exact=true&username={name}")[0]["id"]
 
     def token(self, client, user=None, **options):
         """Returns an access token of the user, or else of the client's service account."""
-        grant = {"grant_type": "password", "username": user, "password": PASSWORD} if user else {"grant_type": "client_credentials"}
-        return self.request(PROTOCOL + "token", form={"client_id": client, "client_secret": PASSWORD, **grant}, **options)["access_token"]
+        grant = (
+            {"grant_type": "password", "username": user, "password": PASSWORD}
+            if user
+            else {"grant_type": "client_credentials"}
+        )
+        return self.request(
+            PROTOCOL + "token", form={"client_id": client, "client_secret": PASSWORD, **grant}, **options
+        )["access_token"]
 
     def keys(self):
         return self.request(PROTOCOL + "certs")["keys"]
 
     def approve(self, user_code, user):
         """Submits the forms of the device flow, as that user's browser would."""
-        browser = urllib.request.build_opener(urllib.request.HTTPSHandler(context=self.tls), urllib.request.HTTPCookieProcessor())
+        browser = urllib.request.build_opener(
+            urllib.request.HTTPSHandler(context=self.tls), urllib.request.HTTPCookieProcessor()
+        )
 
         def load(url, data=None):
             with browser.open(urllib.parse.urljoin(self.url, url), data, WAIT_TIMEOUT_S) as response:
@@ -103,5 +167,8 @@ class Keycloak(Provider):
         page = load(f"{self.issuer}/device?user_code={user_code}")
         for fields in {"username": user, "password": PASSWORD}, {"accept": "Yes"}:
             hidden = dict(re.findall(r'type="hidden" name="(\w+)" value="([^"]*)"', page))
-            page = load(html.unescape(re.search(r'<form[^>]* action="([^"]+)"', page)[1]), urllib.parse.urlencode(hidden | fields).encode())
+            page = load(
+                html.unescape(re.search(r'<form[^>]* action="([^"]+)"', page)[1]),
+                urllib.parse.urlencode(hidden | fields).encode(),
+            )
         assert "Device Login Successful" in page, page

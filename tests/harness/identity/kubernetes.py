@@ -25,19 +25,34 @@ class Kubernetes(Provider):
         """The last key signs."""
         key = Key(algorithm)
         self.key_files.append(self.dir / f"{key.id}.key")
-        self.key_files[-1].write_bytes(key.private.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption()))
+        self.key_files[-1].write_bytes(
+            key.private.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption())
+        )
 
     def start(self):
         path = self.store.pki.path
-        self.spawn([conda.install("kubernetes-server=1.34", "kube-apiserver"), f"--etcd-servers={self.store.endpoints()}",
-                    f"--etcd-cafile={path('ca.crt')}", f"--etcd-certfile={path('app.crt')}", f"--etcd-keyfile={path('app.key')}",
-                    "--bind-address=127.0.0.1", "--advertise-address=192.0.2.1", f"--secure-port={self.port}",
-                    f"--tls-cert-file={self.certificate_file}", f"--tls-private-key-file={self.key_file}",
-                    "--token-auth-file=tokens", "--authorization-mode=RBAC", "--service-cluster-ip-range=10.201.0.0/24",
-                    f"--service-account-issuer={self.issuer}", f"--service-account-jwks-uri={self.keys_url}",
-                    f"--service-account-signing-key-file={self.key_files[-1]}",
-                    *(f"--service-account-key-file={file}" for file in self.key_files)],
-                   lambda: (self.request("/readyz", token=ADMIN_TOKEN), self.admin("")))
+        self.spawn(
+            [
+                conda.install("kubernetes-server=1.34", "kube-apiserver"),
+                f"--etcd-servers={self.store.endpoints()}",
+                f"--etcd-cafile={path('ca.crt')}",
+                f"--etcd-certfile={path('app.crt')}",
+                f"--etcd-keyfile={path('app.key')}",
+                "--bind-address=127.0.0.1",
+                "--advertise-address=192.0.2.1",
+                f"--secure-port={self.port}",
+                f"--tls-cert-file={self.certificate_file}",
+                f"--tls-private-key-file={self.key_file}",
+                "--token-auth-file=tokens",
+                "--authorization-mode=RBAC",
+                "--service-cluster-ip-range=10.201.0.0/24",
+                f"--service-account-issuer={self.issuer}",
+                f"--service-account-jwks-uri={self.keys_url}",
+                f"--service-account-signing-key-file={self.key_files[-1]}",
+                *(f"--service-account-key-file={file}" for file in self.key_files),
+            ],
+            lambda: (self.request("/readyz", token=ADMIN_TOKEN), self.admin("")),
+        )
 
     def restart(self):
         self.close()
@@ -52,4 +67,6 @@ class Kubernetes(Provider):
 
     def token(self, account, namespace="default", audiences=(AUDIENCE,), **spec):
         """Requests a token, as the kubelet does for a projected volume. Without audiences, it is for the API server."""
-        return self.admin(f"serviceaccounts/{account}/token", {"spec": {"audiences": audiences, **spec}}, namespace)["status"]["token"]
+        return self.admin(f"serviceaccounts/{account}/token", {"spec": {"audiences": audiences, **spec}}, namespace)[
+            "status"
+        ]["token"]

@@ -17,8 +17,9 @@ def send(node, method, request):
     """Returns "ok", or the error. With its request ID, the outcome becomes part of the state."""
     with node.channel() as channel:
         try:
-            channel.unary_unary(f"/strongroom.v1.{method}")(request, timeout=WAIT_TIMEOUT_S,
-                                                            metadata=[("strongroom-request-id", os.urandom(16).hex())])
+            channel.unary_unary(f"/strongroom.v1.{method}")(
+                request, timeout=WAIT_TIMEOUT_S, metadata=[("strongroom-request-id", os.urandom(16).hex())]
+            )
         except grpc.RpcError as error:
             return error.details()
     return "ok"

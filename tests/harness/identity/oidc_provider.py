@@ -21,8 +21,10 @@ CLIENT_ID = "strongroom-cli"
 class OidcProvider(Provider):
     def start(self):
         script = npm.install("oidc-provider", SOURCE) / "provider.js"
-        self.spawn([user_program("node"), script, self.certificate_file, self.key_file, str(self.port)],
-                   lambda: self.request(DISCOVERY))
+        self.spawn(
+            [user_program("node"), script, self.certificate_file, self.key_file, str(self.port)],
+            lambda: self.request(DISCOVERY),
+        )
 
     def configure(self, **changes):
         """lifetime is that of new access tokens, in seconds. With available=False, each response has the status 503.
@@ -39,8 +41,15 @@ class OidcProvider(Provider):
 
     def token(self, audience=AUDIENCE):
         """Returns a token of the application billing, which is in the group care. Without an audience, it is opaque."""
-        return self.request("/token", form={"grant_type": "client_credentials", "client_id": "billing", "client_secret": "only-for-tests",
-                                            **({"resource": "urn:" + audience} if audience else {})})["access_token"]
+        return self.request(
+            "/token",
+            form={
+                "grant_type": "client_credentials",
+                "client_id": "billing",
+                "client_secret": "only-for-tests",
+                **({"resource": "urn:" + audience} if audience else {}),
+            },
+        )["access_token"]
 
     def approve(self, user_code, account, groups=()):
         """Completes a device flow as that account."""
@@ -53,11 +62,15 @@ class OidcProvider(Provider):
         """Runs a device flow. Returns its access_token, id_token, and refresh_token."""
         device = self.request("/device/auth", form={"client_id": client, "scope": "openid"})
         self.approve(device["user_code"], account, groups)
-        return self.request("/token", form={"grant_type": DEVICE_GRANT, "client_id": client, "device_code": device["device_code"]})
+        return self.request(
+            "/token", form={"grant_type": DEVICE_GRANT, "client_id": client, "device_code": device["device_code"]}
+        )
 
     def refresh(self, refresh_token):
         """Returns new tokens, as sign_in does. Each refresh token works once, and a second use revokes its successors."""
-        return self.request("/token", form={"grant_type": "refresh_token", "client_id": CLIENT_ID, "refresh_token": refresh_token})
+        return self.request(
+            "/token", form={"grant_type": "refresh_token", "client_id": CLIENT_ID, "refresh_token": refresh_token}
+        )
 
     def revoke(self, refresh_token, client=CLIENT_ID):
         self.request("/token/revocation", form={"client_id": client, "token": refresh_token})

@@ -30,7 +30,9 @@ def claims_of(token):
 
 def final_outcome(cluster, token):
     """Returns cluster.outcome(token). Like a client, it retries only while the cluster fetches the token's key."""
-    return wait_for(lambda: "ISSUER_KEY_UNAVAILABLE" not in (outcome := cluster.outcome(token)) and outcome, "the token's key")
+    return wait_for(
+        lambda: "ISSUER_KEY_UNAVAILABLE" not in (outcome := cluster.outcome(token)) and outcome, "the token's key"
+    )
 
 
 class Rejected(OSError):
@@ -45,7 +47,9 @@ class Provider:
         self.dir.mkdir(parents=True, exist_ok=True)
         self.pki = Pki(self.dir / "pki")
         self.pki.node("provider")
-        self.ca_file, self.certificate_file, self.key_file = map(self.pki.path, ("ca.crt", "provider.crt", "provider.key"))
+        self.ca_file, self.certificate_file, self.key_file = map(
+            self.pki.path, ("ca.crt", "provider.crt", "provider.key")
+        )
         self.tls = ssl.create_default_context(cafile=self.ca_file)
         self.port, self.process = free_port(), None
         self.url = self.issuer = f"https://127.0.0.1:{self.port}"
@@ -74,14 +78,22 @@ class Provider:
     def spawn(self, command, probe, **environment):
         """Starts the process, and waits until probe() raises no OSError."""
         with open(self.dir / "log", "ab") as log:
-            self.process = subprocess.Popen(command, cwd=self.dir, env={**os.environ, **environment},
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0)
+            self.process = subprocess.Popen(
+                command,
+                cwd=self.dir,
+                env={**os.environ, **environment},
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                process_group=0,
+            )
 
         def is_ready():
             assert self.process.poll() is None, (self.dir / "log").read_text()[-4000:]
             with contextlib.suppress(OSError):
                 probe()
                 return True
+
         wait_for(is_ready, f"{command[0]} to start", LONG_TIMEOUT_S)
 
     def request(self, path, body=None, form=None, token=None, headers=None, method=None):
@@ -102,6 +114,13 @@ class Provider:
 
     def settings(self, **changes):
         """Returns an entry of auth.issuers, without rules. None removes a setting."""
-        entry = {"name": "corp", "issuer": self.issuer, "audience": AUDIENCE, "end_user_audiences": [END_USER_AUDIENCE],
-                 "algorithms": ["RS256"], "ca": self.pki.read("ca.crt").decode(), **changes}
+        entry = {
+            "name": "corp",
+            "issuer": self.issuer,
+            "audience": AUDIENCE,
+            "end_user_audiences": [END_USER_AUDIENCE],
+            "algorithms": ["RS256"],
+            "ca": self.pki.read("ca.crt").decode(),
+            **changes,
+        }
         return {name: value for name, value in entry.items() if value is not None}

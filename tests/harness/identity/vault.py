@@ -13,10 +13,26 @@ class Vault(Provider):
 
     def start(self):
         self.issuer = self.url + "/v1/identity/oidc"
-        listener = {"address": f"127.0.0.1:{self.port}", "tls_cert_file": self.certificate_file, "tls_key_file": self.key_file}
-        (self.dir / "vault.json").write_text(json.dumps({"storage": {"inmem": {}}, "listener": {"tcp": listener}, "api_addr": self.url,
-                                                         "disable_mlock": True, "disable_clustering": True}))
-        self.spawn([conda.install("vault=2.0.1", "vault"), "server", "-config=vault.json"], lambda: self.request("/v1/sys/init"))
+        listener = {
+            "address": f"127.0.0.1:{self.port}",
+            "tls_cert_file": self.certificate_file,
+            "tls_key_file": self.key_file,
+        }
+        (self.dir / "vault.json").write_text(
+            json.dumps(
+                {
+                    "storage": {"inmem": {}},
+                    "listener": {"tcp": listener},
+                    "api_addr": self.url,
+                    "disable_mlock": True,
+                    "disable_clustering": True,
+                }
+            )
+        )
+        self.spawn(
+            [conda.install("vault=2.0.1", "vault"), "server", "-config=vault.json"],
+            lambda: self.request("/v1/sys/init"),
+        )
         self.secrets = self.request("/v1/sys/init", {"secret_shares": 1, "secret_threshold": 1})
         self.unseal()
         self.admin("sys/policy/app", {"policy": 'path "identity/oidc/token/*" { capabilities = ["read"] }'})
@@ -38,8 +54,15 @@ class Vault(Provider):
     def add_role(self, name, algorithm="RS256", lifetime="1h"):
         """The role signs with a new key of the same name."""
         self.admin(f"identity/oidc/key/{name}", {"algorithm": algorithm, "allowed_client_ids": [AUDIENCE]})
-        self.admin(f"identity/oidc/role/{name}", {"key": name, "client_id": AUDIENCE, "ttl": lifetime,
-                                                  "template": '{"groups": {{identity.entity.groups.names}}}'})
+        self.admin(
+            f"identity/oidc/role/{name}",
+            {
+                "key": name,
+                "client_id": AUDIENCE,
+                "ttl": lifetime,
+                "template": '{"groups": {{identity.entity.groups.names}}}',
+            },
+        )
 
     def rotate(self):
         self.admin("identity/oidc/key/app/rotate", {})

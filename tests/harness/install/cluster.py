@@ -13,7 +13,7 @@ from harness.cluster import STRONGROOM, STRONGROOMD, WAIT_TIMEOUT_S, Cluster, fr
 from harness.runbook import Runbook, blocks
 
 # Sets `machine` for root@HOST in $1, and defines the filter that adapts a file or command to it.
-ON_MACHINE = r'''
+ON_MACHINE = r"""
 host=${1#root@}; host=${host%:}; export machine=$MACHINES/$host
 test ! -e "$machine/dead" || { echo "$host: no route to host" >&2; exit 255; }
 mkdir -p "$machine/home" "$machine/etc"
@@ -23,14 +23,17 @@ adapt() {
         -e "s|0\.0\.0\.0:|$host:|; s|127\.0\.0\.1:2382|$host:2382|; s|election_timeout: 500ms|election_timeout: 1s|" \
         -e 's|^cluster:$|storage: {disk_reserve_bytes: 1048576}\n&\n  bootstrap_delay: 0|' "$@"
 }
-'''
+"""
 TOOLS = {
     "ssh": f'{ON_MACHINE}\nshift; cd "$machine/home"; exec sh -c "$(printf "%s\\n" "$*" | adapt)"',
     "scp": f'files=("${{@:1:$#-1}}"); set -- "${{@: -1}}"\n{ON_MACHINE}\ncp "${{files[@]}}" "$machine/home"\n'
-           'for file in "$machine"/home/install.sh "$machine"/home/*/strongroom.yaml; do adapt -i "$file"; done',
+    'for file in "$machine"/home/install.sh "$machine"/home/*/strongroom.yaml; do adapt -i "$file"; done',
     "systemctl": 'strongroomd --config "$machine/etc/strongroom.yaml" </dev/null >>"$machine/log" 2>&1 &\necho $! >"$machine/pid"',
     "runuser": 'exec "${@:4}"',
-    "sync": ":", "sudo": ":", "apt-get": ":", "chown": ":",
+    "sync": ":",
+    "sudo": ":",
+    "apt-get": ":",
+    "chown": ":",
 }
 
 
@@ -60,7 +63,12 @@ class Installed:
     """Three nodes in the zones a, b, and c. directory must be the current one; `records` in it is from `cluster init`."""
 
     strongroom, members, status, findings, wait_member = (
-        Cluster.strongroom, Cluster.members, Cluster.status, Cluster.findings, Cluster.wait_member)
+        Cluster.strongroom,
+        Cluster.members,
+        Cluster.status,
+        Cluster.findings,
+        Cluster.wait_member,
+    )
 
     def __init__(self, directory):
         self.dir, self.pki, self.caller = directory, self, "root"
@@ -81,8 +89,10 @@ class Installed:
         if standby:
             host = self.machine(standby).address
             script = script.replace("cluster init", f"cluster init --standby {standby},x,{host}").replace(
-                "strongroom member wait", f"scp -r records/install.sh records/{standby} root@{host}:\n"
-                                          f"ssh root@{host} sh install.sh {standby}\nstrongroom member wait")
+                "strongroom member wait",
+                f"scp -r records/install.sh records/{standby} root@{host}:\n"
+                f"ssh root@{host} sh install.sh {standby}\nstrongroom member wait",
+            )
         Runbook(self, "install", None).shell(script)
         self.wait_healthy()
 
@@ -96,15 +106,26 @@ class Installed:
         return str(self.records / "operator" / file.replace("app.", "root."))
 
     def environment(self, nodes=None, client=None):
-        return {**os.environ, "PATH": f"{self.dir}/bin:{STRONGROOM.parent}:{STRONGROOMD.parent}:{os.environ['PATH']}",
-                "MACHINES": str(self.dir / "machines"), "STRONGROOM_PROFILES": str(self.dir / "no-profiles"),
-                "STRONGROOM_ENDPOINTS": ",".join(f"{node.address}:2379" for node in nodes or self.nodes),
-                "STRONGROOM_CACERT": self.path("ca.crt"), "STRONGROOM_CERT": self.path("root.crt"),
-                "STRONGROOM_KEY": self.path("root.key")}
+        return {
+            **os.environ,
+            "PATH": f"{self.dir}/bin:{STRONGROOM.parent}:{STRONGROOMD.parent}:{os.environ['PATH']}",
+            "MACHINES": str(self.dir / "machines"),
+            "STRONGROOM_PROFILES": str(self.dir / "no-profiles"),
+            "STRONGROOM_ENDPOINTS": ",".join(f"{node.address}:2379" for node in nodes or self.nodes),
+            "STRONGROOM_CACERT": self.path("ca.crt"),
+            "STRONGROOM_CERT": self.path("root.crt"),
+            "STRONGROOM_KEY": self.path("root.key"),
+        }
 
     def shell(self, script):
-        return subprocess.run(["bash", "-ec", script], env=self.environment(), capture_output=True, text=True,
-                              timeout=WAIT_TIMEOUT_S, check=False)
+        return subprocess.run(
+            ["bash", "-ec", script],
+            env=self.environment(),
+            capture_output=True,
+            text=True,
+            timeout=WAIT_TIMEOUT_S,
+            check=False,
+        )
 
     def wait_healthy(self):
         wait_for(lambda: self.strongroom("status", check=False).returncode == 0, self.status)

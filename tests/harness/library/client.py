@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Calls libstrongroom from tests, through programs/library_remote.c.
 
-  STRONGROOM_LIBRARY_BUILD=DIR   use another build for the clients than for the nodes, such as build/asan
+STRONGROOM_LIBRARY_BUILD=DIR   use another build for the clients than for the nodes, such as build/asan
 """
 
 import contextlib
@@ -26,8 +26,7 @@ def percentile(values, share):
 
 
 def identity(pki, name="app"):
-    return {"ca": pki.path("ca.crt"), "certificate": pki.path(f"{name}.crt"),
-            "private_key": pki.path(f"{name}.key")}
+    return {"ca": pki.path("ca.crt"), "certificate": pki.path(f"{name}.crt"), "private_key": pki.path(f"{name}.key")}
 
 
 def connect(cluster, nodes=None, **config):
@@ -43,8 +42,9 @@ class Client(contextlib.AbstractContextManager):
     def __init__(self, **config):
         # Memory in malloc's thread caches would count as heap in use.
         env = {**os.environ, "GLIBC_TUNABLES": "glibc.malloc.tcache_count=0"}
-        self.process = subprocess.Popen([PROGRAMS / "library_remote"], text=True, env=env,
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.process = subprocess.Popen(
+            [PROGRAMS / "library_remote"], text=True, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        )
         self.open(**{"timeout_ms": WAIT_TIMEOUT_S * 500, **config})
 
     def __exit__(self, *_):
@@ -58,13 +58,11 @@ class Client(contextlib.AbstractContextManager):
         return functools.partial(self._call, name)
 
     def _call(self, name, key="", value="", expect="OK", **more):
-        print(json.dumps({"call": name, "key": key, "value": value, **more}),
-              file=self.process.stdin, flush=True)
+        print(json.dumps({"call": name, "key": key, "value": value, **more}), file=self.process.stdin, flush=True)
         poller = select.poll()
         poller.register(self.process.stdout, select.POLLIN)
         assert poller.poll(WAIT_TIMEOUT_S * 1000), f"{name} hangs"
-        result = json.loads(self.process.stdout.readline(),
-                            object_hook=lambda fields: types.SimpleNamespace(**fields))
+        result = json.loads(self.process.stdout.readline(), object_hook=lambda fields: types.SimpleNamespace(**fields))
         assert expect in (None, result.code), f"{name}: {result}"
         return result
 
@@ -76,8 +74,7 @@ class Client(contextlib.AbstractContextManager):
         return values
 
     def wait_reads_at(self, node):
-        wait_for(lambda: is_from(self.get("none", expect="NOT_FOUND"), node),
-                 f"reads at {node.name}")
+        wait_for(lambda: is_from(self.get("none", expect="NOT_FOUND"), node), f"reads at {node.name}")
 
 
 def is_from(result, node):

@@ -23,8 +23,9 @@ class Interceptor(grpc.GenericRpcHandler, contextlib.AbstractContextManager):
         # Calls overlap, for example with discovery, so the last of `requests` need not be that of this response.
         self.on_response = lambda request, message, context: None  # may call context.abort
         self.channel = node.channel(client="app")
-        self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(32), [self],
-                                  options=[("grpc.http2.max_ping_strikes", 0)])
+        self.server = grpc.server(
+            concurrent.futures.ThreadPoolExecutor(32), [self], options=[("grpc.http2.max_ping_strikes", 0)]
+        )
         self.endpoint = f"http://127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
         pki = node.cluster.pki
         credentials = grpc.ssl_server_credentials([(pki.read(f"{node.name}.key"), pki.read(f"{node.name}.crt"))])

@@ -15,8 +15,19 @@ SOURCE = ROOT / "client" / "python"
 
 
 def install(target, **env):
-    run(sys.executable, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--no-cache-dir", "--target",
-        target, SOURCE, env=env)
+    run(
+        sys.executable,
+        "-m",
+        "pip",
+        "install",
+        "--no-index",
+        "--no-build-isolation",
+        "--no-cache-dir",
+        "--target",
+        target,
+        SOURCE,
+        env=env,
+    )
 
 
 def sanitizer_options(build):
@@ -28,9 +39,16 @@ def interpreter(build, directory):
     """Returns a Python that can load the package of this build. Unlike LD_PRELOAD, it affects no other program."""
     if not sanitizer_options(build):
         return sys.executable
-    run("cc", *sanitizer_options(build), "-xc", "-", "-o", directory / "python",
+    run(
+        "cc",
+        *sanitizer_options(build),
+        "-xc",
+        "-",
+        "-o",
+        directory / "python",
         f"-lpython{sysconfig.get_config_var('LDVERSION')}",
-        input="int Py_BytesMain(int, char **); int main(int count, char **words) { return Py_BytesMain(count, words); }")
+        input="int Py_BytesMain(int, char **); int main(int count, char **words) { return Py_BytesMain(count, words); }",
+    )
     return directory / "python"
 
 
@@ -52,6 +70,9 @@ def package(build=BUILD):
         changed = max(path.stat().st_mtime for path in (library, *SOURCE.glob("*.*"), *SOURCE.glob("[ns]*/**/*.*")))
         if not target.exists() or target.stat().st_mtime < changed:
             shutil.rmtree(target, ignore_errors=True)
-            install(target, STRONGROOM_STATIC_LIBRARY=library,
-                    CFLAGS=" ".join(["-Wall", "-Wextra", "-Werror", *sanitizer_options(build)]))
+            install(
+                target,
+                STRONGROOM_STATIC_LIBRARY=library,
+                CFLAGS=" ".join(["-Wall", "-Wextra", "-Werror", *sanitizer_options(build)]),
+            )
     return target

@@ -19,8 +19,7 @@ class Relay(contextlib.AbstractContextManager):
         self.accepted = 0
         self.open = set()
         self.listener = socket.create_server(("127.0.0.1", 0))
-        self.config = {"endpoints": f"{scheme}://127.0.0.1:{self.listener.getsockname()[1]}",
-                       "only_endpoints": True}
+        self.config = {"endpoints": f"{scheme}://127.0.0.1:{self.listener.getsockname()[1]}", "only_endpoints": True}
         threading.Thread(target=self._accept, daemon=True).start()
 
     def __exit__(self, *_):
@@ -40,8 +39,7 @@ class Relay(contextlib.AbstractContextManager):
                 threading.Thread(target=self._serve, args=(client,), daemon=True).start()
 
     def _serve(self, client):
-        with client, contextlib.suppress(OSError), \
-                socket.create_connection(("127.0.0.1", self.port or 0)) as server:
+        with client, contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.port or 0)) as server:
             requests = threading.Thread(target=self._copy, args=(client, server, False))
             requests.start()
             self._copy(server, client, True)

@@ -41,12 +41,17 @@ class Result:
         return not self.failing and not self.undecided and not self.revisions
 
     def summary(self):
-        return (f"{sum(self.counts.values())} operations on {self.keys} keys "
-                f"({self.counts[OK]} ok, {self.counts[FAILED]} failed, "
-                f"{self.counts[UNKNOWN]} unknown) checked in {self.seconds:.1f} s: "
-                + ("linearizable" if self.good else
-                   f"{len(self.failing)} keys not linearizable, {len(self.undecided)} undecided, "
-                   f"{len(self.revisions)} revisions wrong"))
+        return (
+            f"{sum(self.counts.values())} operations on {self.keys} keys "
+            f"({self.counts[OK]} ok, {self.counts[FAILED]} failed, "
+            f"{self.counts[UNKNOWN]} unknown) checked in {self.seconds:.1f} s: "
+            + (
+                "linearizable"
+                if self.good
+                else f"{len(self.failing)} keys not linearizable, {len(self.undecided)} undecided, "
+                f"{len(self.revisions)} revisions wrong"
+            )
+        )
 
     def text(self):
         parts = [self.summary()]
@@ -57,8 +62,11 @@ class Result:
                 smallest = key, initial, least
         if smallest is not None:
             key, initial, least = smallest
-            parts.append(f"no order explains this of {key}, whatever it held before:"
-                         if initial is ANYTHING else f"no order explains this of {key}:")
+            parts.append(
+                f"no order explains this of {key}, whatever it held before:"
+                if initial is ANYTHING
+                else f"no order explains this of {key}:"
+            )
             parts.append(describe(least))
         parts += [f"{key}: {why}" for key, why in list(self.undecided.items())[:SHOWN_MAX]]
         parts += self.revisions[:SHOWN_MAX]

@@ -14,23 +14,23 @@ MS = 1_000_000
 
 # Each fault happens once, near the middle of the history.
 FAULTS = (
-    "stale read",           # a read sees a value that was overwritten before its call
-    "lost update",          # a write is acknowledged and never happens
-    "double apply",         # a write happens again, later
+    "stale read",  # a read sees a value that was overwritten before its call
+    "lost update",  # a write is acknowledged and never happens
+    "double apply",  # a write happens again, later
     "double apply at once",  # a write happens twice, and nothing in between
     "seen before written",  # a read sees a write that is called after the read returned
     "failed write happens",
-    "two winners",          # a compare-and-swap ignores its condition
-    "wrong loser",          # a compare-and-swap fails although its condition holds
+    "two winners",  # a compare-and-swap ignores its condition
+    "wrong loser",  # a compare-and-swap fails although its condition holds
     "lost delete",
-    "dirty read",           # a read sees a write that then never happens
+    "dirty read",  # a read sees a write that then never happens
 )
 
 
 class _Store:
     def __init__(self):
         self.revision = 1
-        self.keys = {}          # key: (value, version, mod)
+        self.keys = {}  # key: (value, version, mod)
         self.before = {}  # key: [(time it was overwritten, state)]
 
     def get(self, key):
@@ -40,8 +40,7 @@ class _Store:
         old = self.get(key)
         self.before.setdefault(key, []).append((now, old))
         self.revision += 1
-        self.keys[key] = ((value, old[1] + 1, self.revision) if value is not None
-                          else (None, 0, 0))
+        self.keys[key] = (value, old[1] + 1, self.revision) if value is not None else (None, 0, 0)
 
 
 class _Generator:
@@ -128,8 +127,13 @@ class _Generator:
     # ---- Store behavior, correct or faulty ----
 
     def is_hit(self, fault, possible, op):
-        if (self.fault != fault or not possible or self.fault_done is not None
-                or len(self.ops) < self.count // 2 or op.note == "lost"):
+        if (
+            self.fault != fault
+            or not possible
+            or self.fault_done is not None
+            or len(self.ops) < self.count // 2
+            or op.note == "lost"
+        ):
             return False
         self.fault_done = op.key
         return True
@@ -179,8 +183,9 @@ class _Generator:
         if op.kind != GET:
             return None
         if self.fault == "stale read" and self.fault_done is None:
-            older = [state for until, state in self.store.before.get(op.key, ())
-                     if (until + 40) * MS < op.call]  # the overwrite was acknowledged before the call
+            older = [
+                state for until, state in self.store.before.get(op.key, ()) if (until + 40) * MS < op.call
+            ]  # the overwrite was acknowledged before the call
             return older[-1] if self.is_hit("stale read", older, op) else None
         state = self.store.get(op.key)
         if self.is_hit("dirty read", True, op):

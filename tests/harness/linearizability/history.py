@@ -16,28 +16,43 @@ import time
 
 OK, FAILED, UNKNOWN = "ok", "failed", "unknown"
 
-GET = "get"          # linearizable; saw (value, mod, version), or (None, 0, 0)
-LOCAL_GET = "sget"   # serializable: may be stale, but must be a state that existed
-PUT = "put"          # writes value
-DELETE = "delete"    # deleted: how many keys there were, 0 or 1
-CAS = "cas"          # writes value if the key is as expected, otherwise reads it
+GET = "get"  # linearizable; saw (value, mod, version), or (None, 0, 0)
+LOCAL_GET = "sget"  # serializable: may be stale, but must be a state that existed
+PUT = "put"  # writes value
+DELETE = "delete"  # deleted: how many keys there were, 0 or 1
+CAS = "cas"  # writes value if the key is as expected, otherwise reads it
 
-NEVER = 1 << 62      # the return time of an operation with unknown outcome
+NEVER = 1 << 62  # the return time of an operation with unknown outcome
 
-FIELDS = ("client", "kind", "key", "call", "ret", "outcome", "value", "expect", "succeeded",
-          "deleted", "seen", "mod", "version", "revision", "note")
+FIELDS = (
+    "client",
+    "kind",
+    "key",
+    "call",
+    "ret",
+    "outcome",
+    "value",
+    "expect",
+    "succeeded",
+    "deleted",
+    "seen",
+    "mod",
+    "version",
+    "revision",
+    "note",
+)
 
 
 class Op:
     """One call. Which fields are set depends on kind and outcome:
 
-     value      PUT, CAS: the value to write
-     expect     CAS: ("mod", revision), with 0 for an absent key, or ("value", value)
-     succeeded  CAS, ok: whether the key was as expected
-     deleted    DELETE, ok
-     seen, mod, version   GET, LOCAL_GET, and unsuccessful CAS, ok: the state that was read
-     revision   ok: the revision in the response header, or None if not recorded
-     note       for diagnosis: the error and the node
+    value      PUT, CAS: the value to write
+    expect     CAS: ("mod", revision), with 0 for an absent key, or ("value", value)
+    succeeded  CAS, ok: whether the key was as expected
+    deleted    DELETE, ok
+    seen, mod, version   GET, LOCAL_GET, and unsuccessful CAS, ok: the state that was read
+    revision   ok: the revision in the response header, or None if not recorded
+    note       for diagnosis: the error and the node
     """
 
     __slots__ = FIELDS
@@ -56,14 +71,16 @@ class Op:
             return False
         if self.outcome == UNKNOWN:
             return self.kind in (PUT, DELETE, CAS)
-        return (self.kind == PUT or (self.kind == CAS and bool(self.succeeded))
-                or (self.kind == DELETE and self.deleted > 0))
+        return (
+            self.kind == PUT
+            or (self.kind == CAS and bool(self.succeeded))
+            or (self.kind == DELETE and self.deleted > 0)
+        )
 
     @property
     def reads(self):
         """Whether it returned the key's state."""
-        return self.outcome == OK and (self.kind in (GET, LOCAL_GET)
-                                       or (self.kind == CAS and not self.succeeded))
+        return self.outcome == OK and (self.kind in (GET, LOCAL_GET) or (self.kind == CAS and not self.succeeded))
 
     def __str__(self):
         what = self.kind
@@ -117,8 +134,7 @@ class History:
         with open(path, "w", encoding="utf-8") as file:
             for op in self.ops:
                 fields = {name: getattr(op, name) for name in FIELDS}
-                file.write(json.dumps({name: value for name, value in fields.items()
-                                       if value is not None}) + "\n")
+                file.write(json.dumps({name: value for name, value in fields.items() if value is not None}) + "\n")
 
     @classmethod
     def load(cls, path):

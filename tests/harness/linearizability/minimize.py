@@ -22,15 +22,13 @@ def _fails(ops, initial):
 
 def _as_unknown(op):
     copy = Op(**{name: getattr(op, name) for name in FIELDS})
-    copy.ret, copy.outcome, copy.revision, copy.succeeded, copy.deleted = (
-        NEVER, UNKNOWN, None, None, None)
+    copy.ret, copy.outcome, copy.revision, copy.succeeded, copy.deleted = (NEVER, UNKNOWN, None, None, None)
     return copy
 
 
 def until(ops, end):
     """Returns the history as it was known at the time `end`."""
-    return search.relevant(op if op.outcome != OK or op.ret <= end else _as_unknown(op)
-                           for op in ops if op.call <= end)
+    return search.relevant(op if op.outcome != OK or op.ret <= end else _as_unknown(op) for op in ops if op.call <= end)
 
 
 def since(ops, begin):

@@ -30,9 +30,19 @@ class _Key:
 class RecordedLoad:
     """A context manager that runs the workload. Read history.ops only after it has exited."""
 
-    def __init__(self, cluster, name="h", clients=16, keys=8, call_timeout_s=2.0, seed=0,
-                 kinds=((GET, 38), (PUT, 24), (CAS, 24), (DELETE, 5), (LOCAL_GET, 9)),
-                 lie=False, prefixes=("",), pause_s=0):
+    def __init__(
+        self,
+        cluster,
+        name="h",
+        clients=16,
+        keys=8,
+        call_timeout_s=2.0,
+        seed=0,
+        kinds=((GET, 38), (PUT, 24), (CAS, 24), (DELETE, 5), (LOCAL_GET, 9)),
+        lie=False,
+        prefixes=("",),
+        pause_s=0,
+    ):
         """lie: record serializable reads as linearizable, to provoke violations. prefixes: prepended to the key
         names in rotation. pause_s: the time between the calls of a client."""
         self.history = History()
@@ -49,8 +59,7 @@ class RecordedLoad:
         self.keys = [self._fresh() for _ in range(keys)]
         self.names = [node.name for node in cluster.nodes]
         # Several clients share a connection, as in real applications.
-        self.channels = [[node.channel() for node in cluster.nodes]
-                         for _ in range(max(1, clients // 8))]
+        self.channels = [[node.channel() for node in cluster.nodes] for _ in range(max(1, clients // 8))]
         self.last_errors = {}
         self.write_times = []  # when writes were acknowledged, in ns
         self.threads = [threading.Thread(target=self._run, args=(i, seed)) for i in range(clients)]
@@ -87,8 +96,7 @@ class RecordedLoad:
 
     def _run(self, number, seed):
         chooser = random.Random(f"{seed}/{number}")
-        stubs = [rpc_pb2_grpc.KVStub(channel)
-                 for channel in self.channels[number % len(self.channels)]]
+        stubs = [rpc_pb2_grpc.KVStub(channel) for channel in self.channels[number % len(self.channels)]]
         home = at = number % len(stubs)
         # Half of the clients stay with their own node while it responds. Otherwise all would soon be blocked on an
         # unresponsive node, and gaps in writes would be caused by the clients.
@@ -139,15 +147,14 @@ class RecordedLoad:
         if op.kind in (GET, LOCAL_GET):
             response = stub.Range(
                 rpc_pb2.RangeRequest(key=name, serializable=op.kind == LOCAL_GET or self.lie),
-                timeout=self.call_timeout_s)
+                timeout=self.call_timeout_s,
+            )
             History.ok(op, revision=response.header.revision, **seen_in(response))
         elif op.kind == PUT:
-            response = stub.Put(rpc_pb2.PutRequest(key=name, value=op.value.encode()),
-                                timeout=self.call_timeout_s)
+            response = stub.Put(rpc_pb2.PutRequest(key=name, value=op.value.encode()), timeout=self.call_timeout_s)
             History.ok(op, revision=response.header.revision)
         elif op.kind == DELETE:
-            response = stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=name),
-                                        timeout=self.call_timeout_s)
+            response = stub.DeleteRange(rpc_pb2.DeleteRangeRequest(key=name), timeout=self.call_timeout_s)
             History.ok(op, revision=response.header.revision, deleted=response.deleted)
         else:
             response = stub.Txn(compare_and_swap(name, op), timeout=self.call_timeout_s)
@@ -162,8 +169,7 @@ class RecordedLoad:
 
     def longest_gap_s(self, begin_ns, end_ns):
         """Returns the longest time between begin and end without an acknowledged write."""
-        times = [begin_ns, *sorted(t for t in list(self.write_times) if begin_ns <= t <= end_ns),
-                 end_ns]
+        times = [begin_ns, *sorted(t for t in list(self.write_times) if begin_ns <= t <= end_ns), end_ns]
         return max(b - a for a, b in zip(times, times[1:])) / 1e9
 
     def wait_writes(self, count, timeout=WAIT_TIMEOUT_S):
@@ -181,17 +187,14 @@ class RecordedLoad:
             stub = rpc_pb2_grpc.KVStub(channel)
             for number in range(1, self.made + 1):
                 key = self._key_name(number)
-                wait_for(lambda: self._read(stub, node, key),
-                         f"{node.name} to respond")
+                wait_for(lambda: self._read(stub, node, key), f"{node.name} to respond")
 
     def _read(self, stub, node, key):
         op = self.history.begin(f"end/{node.name}", GET, key)
         try:
-            response = stub.Range(rpc_pb2.RangeRequest(key=key.encode(), serializable=self.lie),
-                                  timeout=30)
+            response = stub.Range(rpc_pb2.RangeRequest(key=key.encode(), serializable=self.lie), timeout=30)
         except grpc.RpcError as error:
-            if error.code() not in (grpc.StatusCode.UNAVAILABLE,
-                                    grpc.StatusCode.DEADLINE_EXCEEDED):
+            if error.code() not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED):
                 raise
             History.failed(op, f"{node.name}: {error.code().name}")  # a read has no effect
             return False

@@ -13,8 +13,7 @@ from .history import DELETE, LOCAL_GET, NEVER, OK, UNKNOWN
 
 def _order_by_clock(ops):
     """An operation called after another returned must not have a lower revision; a write must have a higher one."""
-    known = [op for op in ops
-             if op.outcome == OK and op.kind != LOCAL_GET and op.revision is not None]
+    known = [op for op in ops if op.outcome == OK and op.kind != LOCAL_GET and op.revision is not None]
     calls = sorted(known, key=lambda op: op.call)
     returns = sorted(known, key=lambda op: op.ret)
     latest, at = None, 0
@@ -24,8 +23,10 @@ def _order_by_clock(ops):
                 latest = returns[at]
             at += 1
         if latest is not None and op.revision < latest.revision + (1 if op.writes else 0):
-            yield (f"{op.key}: {op.client}: {op}: was called after revision {latest.revision} had "
-                   f"been returned to {latest.client}: {latest.key}: {latest}")
+            yield (
+                f"{op.key}: {op.client}: {op}: was called after revision {latest.revision} had "
+                f"been returned to {latest.client}: {latest.key}: {latest}"
+            )
 
 
 def _once_each(ops):
@@ -44,8 +45,7 @@ class _Key:
     def __init__(self, ops):
         self.errors = []
         self.writers = {op.value: op for op in ops if op.value is not None}
-        self.unknown_delete = min((op.call for op in ops if op.outcome == UNKNOWN
-                                   and op.kind == DELETE), default=NEVER)
+        self.unknown_delete = min((op.call for op in ops if op.outcome == UNKNOWN and op.kind == DELETE), default=NEVER)
         self.values = {}  # by revision
         for op in ops:
             if op.outcome == OK and op.writes and op.revision is not None:

@@ -25,8 +25,10 @@ class Undecided(Exception):
 def relevant(ops):
     """Returns the operations that the search needs, in call order. Failed writes and reads without a response are
     irrelevant."""
-    return sorted((op for op in ops if (op.outcome == OK and op.kind != LOCAL_GET)
-                   or (op.outcome == UNKNOWN and op.writes)), key=lambda op: op.call)
+    return sorted(
+        (op for op in ops if (op.outcome == OK and op.kind != LOCAL_GET) or (op.outcome == UNKNOWN and op.writes)),
+        key=lambda op: op.call,
+    )
 
 
 def _observed(ops):

@@ -31,7 +31,7 @@ def read_varint(data, at):
     value = shift = 0
     while True:
         byte = data[at]
-        value |= (byte & 0x7f) << shift
+        value |= (byte & 0x7F) << shift
         at, shift = at + 1, shift + 7
         if byte < 0x80:
             return value, at
@@ -45,10 +45,10 @@ def fields_of(message):
         if tag & 7 == 0:
             found[tag >> 3], at = read_varint(message, at)
         elif tag & 7 == 1:
-            found[tag >> 3], at = message[at:at + 8], at + 8
+            found[tag >> 3], at = message[at : at + 8], at + 8
         else:
             size, at = read_varint(message, at)
-            found[tag >> 3], at = message[at:at + size], at + size
+            found[tag >> 3], at = message[at : at + size], at + size
     return found
 
 
@@ -59,8 +59,7 @@ class JoinClient:
         context = member.cluster.tls_context(name, pki=pki, alpn=ALPN)
         raw = socket.create_connection((member.address, member.peer_port), timeout=WAIT_TIMEOUT_S)
         self.stream = context.wrap_socket(raw, server_hostname="localhost")
-        self.stream.sendall(frame(HELLO, number(4, FORMAT) + number(5, LEVEL) + number(7, 1) +
-                                  number(8, JOIN)))
+        self.stream.sendall(frame(HELLO, number(4, FORMAT) + number(5, LEVEL) + number(7, 1) + number(8, JOIN)))
         assert HELLO in self.receive()
 
     def take(self, size):
@@ -76,9 +75,14 @@ class JoinClient:
         return fields_of(self.take(total - 4)[:size])
 
     def send(self, node, token):
-        message = (text(1, node.name.encode()) + text(2, node.zone.encode()) +
-                   text(3, node.peer_address.encode()) + text(4, node.endpoint.encode()) +
-                   text(5, token) + number(6, LEVEL))
+        message = (
+            text(1, node.name.encode())
+            + text(2, node.zone.encode())
+            + text(3, node.peer_address.encode())
+            + text(4, node.endpoint.encode())
+            + text(5, token)
+            + number(6, LEVEL)
+        )
         self.stream.sendall(frame(REQUEST, message))
 
     def reply(self):

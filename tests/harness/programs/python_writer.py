@@ -19,8 +19,9 @@ async def write(kind, transaction):
     repeat = None
     for doublings in itertools.count(random.randrange(11)):
         try:
-            result = await transaction([], [txn.put(kind, ""), txn.get(kind)], repeat=repeat,
-                                       timeout=2 ** min(doublings, 11) / 1000)
+            result = await transaction(
+                [], [txn.put(kind, ""), txn.get(kind)], repeat=repeat, timeout=2 ** min(doublings, 11) / 1000
+            )
             os.write(1, f"done {kind} {result.responses[1].records[0].version} 0\n".encode())
             return
         except errors.OutcomeUnknown as unknown:
@@ -42,6 +43,7 @@ async def main():
     stopped = asyncio.create_task(asyncio.to_thread(sys.stdin.read))
     async with strongroom.AsyncClient() as client:
         with strongroom.Client() as blocking:
+
             def in_thread(*arguments, **options):
                 return asyncio.to_thread(blocking.transaction, *arguments, **options)
 

@@ -23,9 +23,16 @@ DETAIL_LINES = 60
 LISTED_MAX = 15  # failures in the summary, which must fit on a screen
 REASON_CHARACTERS = 320
 # What the compilers, the sanitizers, cmocka, and our programs print for a failure. The most specific is first.
-REASONS = (r"^SUMMARY: \w+Sanitizer.*", r"^\[  ERROR   \] --- .*(\n\[   LINE   \] .*)?", r"^\[   LINE   \] .*",
-           r"^(critical|warning)  .*", r"^quickstart: .*",
-           r"^.*\berror\b:.*", r"^\S+:\d+: .*", r"^.*\b(FAILED|failed|fatal)\b.*")
+REASONS = (
+    r"^SUMMARY: \w+Sanitizer.*",
+    r"^\[  ERROR   \] --- .*(\n\[   LINE   \] .*)?",
+    r"^\[   LINE   \] .*",
+    r"^(critical|warning)  .*",
+    r"^quickstart: .*",
+    r"^.*\berror\b:.*",
+    r"^\S+:\d+: .*",
+    r"^.*\b(FAILED|failed|fatal)\b.*",
+)
 
 # How ninja, CTest, and pytest show their progress in a log.
 PROGRESS = re.compile(r"^\[(\d+/\d+)\] |^ *(\d+/\d+) Test |\[ *(\d+%)\]", re.M)
@@ -90,7 +97,9 @@ def read_report(path):
 
 def counts(results):
     count = collections.Counter(result.status for result in results)
-    return f"{count['passed']} passed, {count['failed']} failed" + f", {count['skipped']} skipped" * (count["skipped"] > 0)
+    return f"{count['passed']} passed, {count['failed']} failed" + f", {count['skipped']} skipped" * (
+        count["skipped"] > 0
+    )
 
 
 def ends_the_job(result):

@@ -39,15 +39,21 @@ def trusting(keycloak, tmp_path):
 def test_a_service_account_gets_roles_from_a_nested_claim(keycloak, trusting):
     token = keycloak.token("billing")
     assert "match no rule" in trusting.outcome(token)
-    trusting.set_issuers(entry(keycloak, rules=[{"claim": "/realm_access/roles", "value": "default-roles-corp", "roles": ["rota"]}]))
+    trusting.set_issuers(
+        entry(keycloak, rules=[{"claim": "/realm_access/roles", "value": "default-roles-corp", "roles": ["rota"]}])
+    )
     assert trusting.describe(token)["user"] == "oidc:corp:" + claims_of(token)["sub"]
     assert trusting.outcome(token, "kv/put", key=b"rota/a") == "ok"
     assert "PERMISSION_DENIED" in trusting.outcome(token, "kv/put", key=b"notes/a")
 
 
 def test_the_audience_is_an_array_a_string_or_absent(keycloak, trusting):
-    cases = [(AUDIENCE, True, [AUDIENCE, "account"], "ok"), (AUDIENCE, False, AUDIENCE, "ok"),
-             (None, True, "account", r".*its audience \(account\).*"), (None, False, None, r".*its audience \(none\).*")]
+    cases = [
+        (AUDIENCE, True, [AUDIENCE, "account"], "ok"),
+        (AUDIENCE, False, AUDIENCE, "ok"),
+        (None, True, "account", r".*its audience \(account\).*"),
+        (None, False, None, r".*its audience \(none\).*"),
+    ]
     for number, (mapped, has_full_scope, audience, outcome) in enumerate(cases):
         keycloak.add_client(f"audience-{number}", mapped, fullScopeAllowed=has_full_scope)
         token = keycloak.token(f"audience-{number}", "nurse")
@@ -75,7 +81,9 @@ def test_each_host_name_is_another_issuer(keycloak, trusting):
     issuer = "https://sso.example.org:8443/realms/corp"
     token = keycloak.token("billing", "nurse", headers={"Host": "sso.example.org:8443"})
     assert f"its issuer ({issuer}) is not in auth.issuers" in trusting.outcome(token)
-    trusting.set_issuers(entry(keycloak), entry(keycloak, name="public", issuer=issuer, keys_url=keycloak.url + PROTOCOL + "certs"))
+    trusting.set_issuers(
+        entry(keycloak), entry(keycloak, name="public", issuer=issuer, keys_url=keycloak.url + PROTOCOL + "certs")
+    )
     assert trusting.describe(token)["user"].startswith("oidc:public:")
     assert trusting.describe(keycloak.token("billing", "nurse"))["user"].startswith("oidc:corp:")
 
@@ -102,8 +110,16 @@ def test_the_first_use_of_an_algorithm_adds_a_key(keycloak, trusting):
 
 def test_a_new_key_signs_at_once_and_a_deleted_one_stops_working(keycloak, trusting):
     old = keycloak.token("billing", "nurse")
-    keycloak.admin("components", {"id": "next", "name": "next", "providerId": "rsa-generated",
-                                  "providerType": "org.keycloak.keys.KeyProvider", "config": {"priority": ["200"]}})
+    keycloak.admin(
+        "components",
+        {
+            "id": "next",
+            "name": "next",
+            "providerId": "rsa-generated",
+            "providerType": "org.keycloak.keys.KeyProvider",
+            "config": {"priority": ["200"]},
+        },
+    )
     new = keycloak.token("billing", "nurse")
     assert header_of(new)["kid"] != header_of(old)["kid"]
     assert final_outcome(trusting, new) == "ok"
@@ -120,15 +136,21 @@ def test_two_tokens_with_200_groups_fit_in_a_call(keycloak, trusting):
     assert min(len(token), len(end_user)) > 11000
     assert trusting.describe(token, headers={"strongroom-end-user-token": end_user})["end_user"] == f"oidc:corp:{user}"
     with trusting.anonymous_channel(trusting.nodes[0]) as channel:
-        rpc_pb2_grpc.KVStub(channel).Put(rpc_pb2.PutRequest(key=b"notes/a"), timeout=WAIT_TIMEOUT_S,
-                                         metadata=[("token", token), ("strongroom-end-user-token", end_user)])
+        rpc_pb2_grpc.KVStub(channel).Put(
+            rpc_pb2.PutRequest(key=b"notes/a"),
+            timeout=WAIT_TIMEOUT_S,
+            metadata=[("token", token), ("strongroom-end-user-token", end_user)],
+        )
     keycloak.add_user("director", groups)
     assert "fewer groups" in trusting.outcome(keycloak.token("billing", "director"))
 
 
 def test_the_command_logs_in_where_the_device_flow_requires_pkce(keycloak, trusting, tmp_path):
-    keycloak.add_client("cli", publicClient=True, attributes={
-        "oauth2.device.authorization.grant.enabled": "true", "pkce.code.challenge.method": "S256"})
+    keycloak.add_client(
+        "cli",
+        publicClient=True,
+        attributes={"oauth2.device.authorization.grant.enabled": "true", "pkce.code.challenge.method": "S256"},
+    )
     with pytest.raises(Rejected, match="code_challenge"):
         keycloak.request(PROTOCOL + "auth/device", form={"client_id": "cli"})
     user = keycloak.add_user("ann", ["care"])
@@ -141,8 +163,11 @@ def test_the_command_logs_in_where_the_device_flow_requires_pkce(keycloak, trust
         return json.loads(saved.read_text())["tokens"]["refresh"]
 
     run("profile", "set", "work", "--endpoints", trusting.endpoints(), "--cacert", trusting.pki.path("ca.crt"))
-    with subprocess.Popen([STRONGROOM, "login", "--issuer", keycloak.issuer, "--client-id", "cli", "--issuer-cacert", keycloak.ca_file],
-                          stderr=subprocess.PIPE, **options) as login:
+    with subprocess.Popen(
+        [STRONGROOM, "login", "--issuer", keycloak.issuer, "--client-id", "cli", "--issuer-cacert", keycloak.ca_file],
+        stderr=subprocess.PIPE,
+        **options,
+    ) as login:
         try:
             prompt = login.stderr.readline()
             assert prompt.startswith("Open "), prompt
@@ -159,4 +184,6 @@ def test_the_command_logs_in_where_the_device_flow_requires_pkce(keycloak, trust
     assert last != first
     run("logout")
     with pytest.raises(Rejected, match="invalid_grant"):
-        keycloak.request(PROTOCOL + "token", form={"client_id": "cli", "grant_type": "refresh_token", "refresh_token": last})
+        keycloak.request(
+            PROTOCOL + "token", form={"client_id": "cli", "grant_type": "refresh_token", "refresh_token": last}
+        )

@@ -24,9 +24,16 @@ def kubernetes(tmp_path_factory):
 
 def entry(kubernetes, **changes):
     """The issuer's name does not resolve here, as it does not outside a Kubernetes cluster."""
-    return kubernetes.settings(**{"discovery_url": kubernetes.url + DISCOVERY, "ca": None, "algorithms": ["RS256", "ES256"],
-                                  "refresh_interval": "1s",
-                                  "rules": [{"claim": "/kubernetes.io/namespace", "value": "default", "roles": ["care"]}], **changes})
+    return kubernetes.settings(
+        **{
+            "discovery_url": kubernetes.url + DISCOVERY,
+            "ca": None,
+            "algorithms": ["RS256", "ES256"],
+            "refresh_interval": "1s",
+            "rules": [{"claim": "/kubernetes.io/namespace", "value": "default", "roles": ["care"]}],
+            **changes,
+        }
+    )
 
 
 def new_cluster(kubernetes, directory):
@@ -35,7 +42,8 @@ def new_cluster(kubernetes, directory):
     (directory / "token").write_text(kubernetes.token("strongroom", audiences=[]))
     cluster.top_level["identity_providers"] = [
         {"url": f"https://{host}:{kubernetes.port}/", "token_file": directory / "token", "ca_file": kubernetes.ca_file}
-        for host in ("127.0.0.1", "localhost")]
+        for host in ("127.0.0.1", "localhost")
+    ]
     cluster.nodes[0].write_config()
     return cluster
 
@@ -47,8 +55,13 @@ def trusting(kubernetes, tmp_path):
 
 
 def test_the_token_of_a_pod_works_even_after_the_pod_is_deleted(kubernetes, trusting):
-    kubernetes.admin("pods", {"metadata": {"name": "web"},
-                              "spec": {"serviceAccountName": "billing", "containers": [{"name": "web", "image": "none"}]}})
+    kubernetes.admin(
+        "pods",
+        {
+            "metadata": {"name": "web"},
+            "spec": {"serviceAccountName": "billing", "containers": [{"name": "web", "image": "none"}]},
+        },
+    )
     token = kubernetes.token("billing", boundObjectRef={"apiVersion": "v1", "kind": "Pod", "name": "web"})
     assert claims_of(token)["aud"] == ["strongroom"]
     assert trusting.describe(token)["user"] == "oidc:corp:system:serviceaccount:default:billing"
@@ -85,7 +98,9 @@ def test_only_the_uid_distinguishes_a_recreated_account(kubernetes, trusting):
     kubernetes.add_account("batch")
     new = kubernetes.token("batch")
     assert trusting.describe(old)["user"] == trusting.describe(new)["user"]
-    trusting.set_issuers(entry(kubernetes, rules=[{"claim": "/kubernetes.io/serviceaccount/uid", "value": uid, "roles": ["care"]}]))
+    trusting.set_issuers(
+        entry(kubernetes, rules=[{"claim": "/kubernetes.io/serviceaccount/uid", "value": uid, "roles": ["care"]}])
+    )
     assert trusting.outcome(old) == "ok" and "match no rule" in trusting.outcome(new)
 
 

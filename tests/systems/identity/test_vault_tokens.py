@@ -59,9 +59,15 @@ def test_a_rotation_without_a_quorum_takes_effect_when_it_returns(vault):
         vault.rotate()
         vault.rotate()  # past the key that was published in advance
         token = vault.token()
-        with cluster.anonymous_channel(*set(cluster.nodes) - set(followers)) as channel, pytest.raises(grpc.RpcError) as failure:
-            rpc_pb2_grpc.KVStub(channel).Range(rpc_pb2.RangeRequest(key=b"notes/a", serializable=True),
-                                               metadata=[("token", token)], timeout=WAIT_TIMEOUT_S)
+        with (
+            cluster.anonymous_channel(*set(cluster.nodes) - set(followers)) as channel,
+            pytest.raises(grpc.RpcError) as failure,
+        ):
+            rpc_pb2_grpc.KVStub(channel).Range(
+                rpc_pb2.RangeRequest(key=b"notes/a", serializable=True),
+                metadata=[("token", token)],
+                timeout=WAIT_TIMEOUT_S,
+            )
         assert failure.value.code() == grpc.StatusCode.UNAVAILABLE
         followers[0].start()
         cluster.wait_ready()
@@ -90,6 +96,7 @@ def test_a_hanging_vault_affects_no_other_caller(vault):
         def has_timed_out():
             assert cluster.outcome(token, "kv/put", key=b"notes/a") == cluster.outcome(None, client="app") == "ok"
             return cluster.issuer_keys().get("error")
+
         wait_for(has_timed_out, "the fetch to time out")
         cluster.issuer.keys.append(Key())
         assert final_outcome(cluster, cluster.issuer.token()) == "ok"
@@ -100,8 +107,12 @@ def test_a_hanging_vault_affects_no_other_caller(vault):
 def test_a_promoted_standby_has_the_keys_of_a_lost_vault(vault):
     with new_cluster(vault, standbys=1) as cluster:
         token = vault.token()
-        wait_for(lambda: cluster.outcome(token, "kv/range", node=cluster.secondary[0], key=b"notes/a", serializable=True) == "ok",
-                 "the standby to have the keys")
+        wait_for(
+            lambda: (
+                cluster.outcome(token, "kv/range", node=cluster.secondary[0], key=b"notes/a", serializable=True) == "ok"
+            ),
+            "the standby to have the keys",
+        )
         vault.close()
         failover.lose(cluster.primary)
         failover.wait_leaderless(cluster.secondary)
@@ -112,7 +123,11 @@ def test_a_promoted_standby_has_the_keys_of_a_lost_vault(vault):
 
 def test_a_restore_does_not_bring_back_a_deleted_key(vault, tmp_path):
     def describe(cluster, token):
-        return Web(cluster.nodes[0]).send("POST", "strongroom/auth/describe-caller", "{}", {"Authorization": token})[1].decode()
+        return (
+            Web(cluster.nodes[0])
+            .send("POST", "strongroom/auth/describe-caller", "{}", {"Authorization": token})[1]
+            .decode()
+        )
 
     with contextlib.closing(Site(tmp_path)) as site:
         site.cluster.auth.update(required=True, issuers=[vault.settings(rules=RULES)])
@@ -149,7 +164,9 @@ def test_a_watch_ends_when_its_token_expires(vault):
     with new_cluster(vault) as cluster, cluster.anonymous_channel(cluster.nodes[0]) as channel:
         token, requests = vault.token("brief"), queue.Queue()
         requests.put(rpc_pb2.WatchRequest(create_request={"key": b"notes/a"}))
-        watch = rpc_pb2_grpc.WatchStub(channel).Watch(iter(requests.get, None), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S)
+        watch = rpc_pb2_grpc.WatchStub(channel).Watch(
+            iter(requests.get, None), metadata=[("token", token)], timeout=WAIT_TIMEOUT_S
+        )
         watch.add_callback(lambda: requests.put(None))
         assert next(watch).created
         with pytest.raises(grpc.RpcError) as failure:

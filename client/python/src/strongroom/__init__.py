@@ -6,11 +6,52 @@ from ._async import AsyncClient, AsyncListing, AsyncWatch
 from ._blob import AsyncBlobReader, AsyncBlobWriter, BlobReader, BlobWriter
 from ._driver import interrupted_writes, on_behalf_of
 from ._sync import Client, Listing, Watch
-from ._types import (BlobInfo, Change, Erasure, ErasureState, Event, FeedChange, FeedPage, FeedType, Fence,
-                     InterruptedWrite, Record, Response, Retention, TxnResult)
+from ._types import (
+    BlobInfo,
+    Change,
+    Erasure,
+    ErasureState,
+    Event,
+    FeedChange,
+    FeedPage,
+    FeedType,
+    Fence,
+    InterruptedWrite,
+    Record,
+    Response,
+    Retention,
+    TxnResult,
+)
 from .errors import Error
 
-__all__ = ["AsyncBlobReader", "AsyncBlobWriter", "AsyncClient", "AsyncListing", "AsyncWatch", "BlobInfo", "BlobReader",
-           "BlobWriter", "Change", "Client", "Erasure", "ErasureState", "Error", "Event", "FeedChange", "FeedPage", "FeedType", "Fence",
-           "InterruptedWrite", "Listing", "Record", "Response", "Retention", "TxnResult", "Watch", "errors", "interrupted_writes",
-           "on_behalf_of", "txn"]
+__all__ = [
+    "AsyncBlobReader",
+    "AsyncBlobWriter",
+    "AsyncClient",
+    "AsyncListing",
+    "AsyncWatch",
+    "BlobInfo",
+    "BlobReader",
+    "BlobWriter",
+    "Change",
+    "Client",
+    "Erasure",
+    "ErasureState",
+    "Error",
+    "Event",
+    "FeedChange",
+    "FeedPage",
+    "FeedType",
+    "Fence",
+    "InterruptedWrite",
+    "Listing",
+    "Record",
+    "Response",
+    "Retention",
+    "TxnResult",
+    "Watch",
+    "errors",
+    "interrupted_writes",
+    "on_behalf_of",
+    "txn",
+]

@@ -13,8 +13,13 @@ _CHUNK = 1 << 20
 
 
 class _Reader:
-    def __init__(self, client: AsyncDriver | SyncDriver, handle: _native.Handle, info: tuple[int, int, bytes, str],
-                 timeout: float | None) -> None:
+    def __init__(
+        self,
+        client: AsyncDriver | SyncDriver,
+        handle: _native.Handle,
+        info: tuple[int, int, bytes, str],
+        timeout: float | None,
+    ) -> None:
         self.info = BlobInfo(*info)
         self._client, self._handle, self._timeout = client, handle, timeout
         self._position = 0
@@ -32,11 +37,12 @@ class _Reader:
 
     def _buffered(self, start: int, end: int) -> bytes:
         offset = self._chunk_offset
-        return self._chunk[start - offset:end - offset] if start >= offset else b""
+        return self._chunk[start - offset : end - offset] if start >= offset else b""
 
     def _fetch(self, offset: int) -> Any:
-        return self._client._call(_native.BLOB_READ, timeout=self._timeout, limit=_CHUNK, number=offset,
-                                  handle=self._handle)
+        return self._client._call(
+            _native.BLOB_READ, timeout=self._timeout, limit=_CHUNK, number=offset, handle=self._handle
+        )
 
 
 class BlobReader(_Reader, io.BufferedIOBase):
@@ -82,8 +88,9 @@ class AsyncBlobReader(_Reader):
 
 
 class _Writer:
-    def __init__(self, client: AsyncDriver | SyncDriver, handle: _native.Handle, fence: Fence | None,
-                 timeout: float | None) -> None:
+    def __init__(
+        self, client: AsyncDriver | SyncDriver, handle: _native.Handle, fence: Fence | None, timeout: float | None
+    ) -> None:
         self.revision = 0  #: set by the commit
         self._upload = b""
         self._size = 0

@@ -35,7 +35,7 @@ class Span:
             self.start = self._decode(cursor) + b"\0"
 
     def cursor_after(self, key: bytes) -> str:
-        return self._direction + base64.urlsafe_b64encode(key[len(self._omitted):]).decode().rstrip("=")
+        return self._direction + base64.urlsafe_b64encode(key[len(self._omitted) :]).decode().rstrip("=")
 
     def _decode(self, cursor: str) -> bytes:
         try:

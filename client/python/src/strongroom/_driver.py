@@ -24,13 +24,29 @@ _T = TypeVar("_T")
 #: Receives the value of a call that had succeeded when its caller was interrupted.
 Late: TypeAlias = Callable[[Any], object] | None
 
-_WRITES = {_native.PUT, _native.DELETE, _native.COMMIT, _native.REVOKE, _native.COUNTER_ADD, _native.JOURNAL_APPEND,
-           _native.BLOB_COMMIT, _native.ERASE, _native.ERASE_CANCEL, _native.HOLD, _native.HOLD_RELEASE, _native.RETENTION_SET}
+_WRITES = {
+    _native.PUT,
+    _native.DELETE,
+    _native.COMMIT,
+    _native.REVOKE,
+    _native.COUNTER_ADD,
+    _native.JOURNAL_APPEND,
+    _native.BLOB_COMMIT,
+    _native.ERASE,
+    _native.ERASE_CANCEL,
+    _native.HOLD,
+    _native.HOLD_RELEASE,
+    _native.RETENTION_SET,
+}
 _caller: contextvars.ContextVar[Caller | None] = contextvars.ContextVar("caller", default=None)
-_collectors: contextvars.ContextVar[tuple[list[InterruptedWrite], ...]] = contextvars.ContextVar("collectors", default=())
+_collectors: contextvars.ContextVar[tuple[list[InterruptedWrite], ...]] = contextvars.ContextVar(
+    "collectors", default=()
+)
 
 
-def _make_caller(user: str | None, purpose: str | None, correlation_id: str | None, end_user_token: str | None) -> Caller:
+def _make_caller(
+    user: str | None, purpose: str | None, correlation_id: str | None, end_user_token: str | None
+) -> Caller:
     if user is not None and end_user_token is not None:
         raise errors.Invalid("pass either the end user or end_user_token")
     if not user and not end_user_token:
@@ -39,8 +55,13 @@ def _make_caller(user: str | None, purpose: str | None, correlation_id: str | No
 
 
 @contextlib.contextmanager
-def on_behalf_of(user: str | None = None, *, purpose: str | None = None, correlation_id: str | None = None,
-                 end_user_token: str | None = None) -> Iterator[None]:
+def on_behalf_of(
+    user: str | None = None,
+    *,
+    purpose: str | None = None,
+    correlation_id: str | None = None,
+    end_user_token: str | None = None,
+) -> Iterator[None]:
     """Names the end user of the calls that this thread or task makes in the block. Prefer Client.on_behalf_of."""
     token = _caller.set(_make_caller(user, purpose, correlation_id, end_user_token))
     try:
@@ -49,8 +70,10 @@ def on_behalf_of(user: str | None = None, *, purpose: str | None = None, correla
         try:
             _caller.reset(token)
         except ValueError:
-            raise RuntimeError("the block of on_behalf_of ended in another context, so its calls may lack the end user: "
-                               "use client.on_behalf_of(user)") from None
+            raise RuntimeError(
+                "the block of on_behalf_of ended in another context, so its calls may lack the end user: "
+                "use client.on_behalf_of(user)"
+            ) from None
 
 
 def captures_caller(client: type[_T]) -> type[_T]:
@@ -58,13 +81,20 @@ def captures_caller(client: type[_T]) -> type[_T]:
 
     A body therefore must not call a public method.
     """
+
     def wrap(method: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(method)
         def wrapper(self: Any, /, *arguments: Any, **options: Any) -> Any:
             if self._caller is None and (caller := _caller.get()) is not None:
                 self = self._view(caller)
-            elif (own := self._caller) is not None and not (own.user or own.end_user_token) and (caller := _caller.get()) is not None:
-                self = self._view(caller._replace(correlation_id=own.correlation_id))  # this view has only a correlation ID
+            elif (
+                (own := self._caller) is not None
+                and not (own.user or own.end_user_token)
+                and (caller := _caller.get()) is not None
+            ):
+                self = self._view(
+                    caller._replace(correlation_id=own.correlation_id)
+                )  # this view has only a correlation ID
             return method(self, *arguments, **options)
 
         if inspect.iscoroutinefunction(method):  # for unittest.mock
@@ -135,12 +165,23 @@ class _Links(dict[int, _L]):
 class _Driver(Generic[_L]):
     _link_type: type[_L]
 
-    def __init__(self, endpoints: str | Sequence[str] | None = None, *, ca: Path | None = None,
-                 certificate: Path | None = None, private_key: Path | None = None, user: str | None = None,
-                 password: str | None = None, zone: str | None = None, region: str | None = None,
-                 timeout: float = 10, only_endpoints: bool = False,
-                 on_promoted: Callable[[str], object] | None = None, token_file: Path | None = None,
-                 token_provider: TokenProvider | None = None) -> None:
+    def __init__(
+        self,
+        endpoints: str | Sequence[str] | None = None,
+        *,
+        ca: Path | None = None,
+        certificate: Path | None = None,
+        private_key: Path | None = None,
+        user: str | None = None,
+        password: str | None = None,
+        zone: str | None = None,
+        region: str | None = None,
+        timeout: float = 10,
+        only_endpoints: bool = False,
+        on_promoted: Callable[[str], object] | None = None,
+        token_file: Path | None = None,
+        token_provider: TokenProvider | None = None,
+    ) -> None:
         """Connects in the background. Without endpoints, missing settings come from the STRONGROOM_* variables.
 
         timeout is the default for each call, in seconds, including its retries. Stale reads prefer the members in
@@ -160,20 +201,36 @@ class _Driver(Generic[_L]):
 
         files = setting("CACERT", ca), setting("CERT", certificate), setting("KEY", private_key)
         joined = endpoints if endpoints is None or isinstance(endpoints, str) else ",".join(endpoints)
-        if not (user or token_file or token_provider):  # a credential in the arguments replaces those of the environment
+        if not (
+            user or token_file or token_provider
+        ):  # a credential in the arguments replaces those of the environment
             user, token_file = setting("USER", user), setting("TOKEN_FILE", token_file)
-        settings = (setting("ENDPOINTS", joined), *(file and str(pathlib.Path(file).absolute()) for file in files), user,
-                    setting("PASSWORD", password) if user else password, setting("ZONE", zone),
-                    setting("REGION", region), int(timeout * 1000), only_endpoints, on_promoted is not None,
-                    str(pathlib.Path(token_file).absolute()) if token_file else None)
+        settings = (
+            setting("ENDPOINTS", joined),
+            *(file and str(pathlib.Path(file).absolute()) for file in files),
+            user,
+            setting("PASSWORD", password) if user else password,
+            setting("ZONE", zone),
+            setting("REGION", region),
+            int(timeout * 1000),
+            only_endpoints,
+            on_promoted is not None,
+            str(pathlib.Path(token_file).absolute()) if token_file else None,
+        )
         link_type = self._link_type
         self._caller: Caller | None = None  # set in a view
         tokens = Source(token_provider) if token_provider is not None else None
         self._links = _Links(lambda: link_type(settings, on_promoted, tokens))
         self._link()
 
-    def on_behalf_of(self, user: str | None = None, *, purpose: str | None = None, correlation_id: str | None = None,
-                     end_user_token: str | None = None) -> Self:
+    def on_behalf_of(
+        self,
+        user: str | None = None,
+        *,
+        purpose: str | None = None,
+        correlation_id: str | None = None,
+        end_user_token: str | None = None,
+    ) -> Self:
         """Returns a client whose calls name this end user in the audit log, whichever thread or task makes them.
 
         Pass either the name, which is only claimed, or that person's end_user_token, which the cluster verifies.

@@ -22,6 +22,7 @@ from . import _native, _token, errors
 
 class Caller(NamedTuple):
     """Whom and what a call is for. native/start.c depends on the order of the fields."""
+
     user: str | None = None
     purpose: str | None = None
     correlation_id: str | None = None
@@ -74,8 +75,9 @@ class Link(abc.ABC):
 
     has_thread: ClassVar[bool]
 
-    def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None,
-                 tokens: _token.Source | None) -> None:
+    def __init__(
+        self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None, tokens: _token.Source | None
+    ) -> None:
         if tokens is None:
             self.connection = _native.Connection(self.has_thread, -1, *settings)
         else:
@@ -109,16 +111,21 @@ class SyncLink(Link):
 
     has_thread = True
 
-    def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None,
-                 tokens: _token.Source | None) -> None:
+    def __init__(
+        self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None, tokens: _token.Source | None
+    ) -> None:
         if inspect.iscoroutinefunction(on_promoted):
             raise TypeError("only an AsyncClient can await on_promoted")
         if tokens is not None and inspect.iscoroutinefunction(tokens.provider):
             raise TypeError("only an AsyncClient can await token_provider")
         super().__init__(settings, on_promoted, tokens)
         if on_promoted is not None:
-            threading.Thread(target=contextvars.Context().run, args=(self._follow, on_promoted),
-                             name="strongroom-promotions", daemon=True).start()
+            threading.Thread(
+                target=contextvars.Context().run,
+                args=(self._follow, on_promoted),
+                name="strongroom-promotions",
+                daemon=True,
+            ).start()
 
     def _follow(self, on_promoted: Callable[[str], object]) -> None:
         with contextlib.suppress(errors.Closed):
@@ -154,13 +161,15 @@ class AsyncLink(Link):
     _follower: asyncio.Task[None] | None = None
     _closing: asyncio.Future[None] | None = None
 
-    def __init__(self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None,
-                 tokens: _token.Source | None) -> None:
+    def __init__(
+        self, settings: tuple[Any, ...], on_promoted: Callable[[str], object] | None, tokens: _token.Source | None
+    ) -> None:
         self._is_bound_or_closed = threading.Event()
         super().__init__(settings, on_promoted, tokens)
 
     def _get_token(self, provider: _token.TokenProvider) -> object:
         """Calls the provider off the event loop, because it may block, and awaits its result on the loop."""
+
         async def resolve(awaitable: Awaitable[str]) -> str:
             return await awaitable
 

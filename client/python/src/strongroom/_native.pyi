@@ -19,11 +19,32 @@ class Handle:
 
 class Connection:
     """Owns a client of libstrongroom. Destroying it closes it. In the child of a fork, it acts as closed."""
-    def __init__(self, has_thread: bool, token_socket: int, endpoints: str | None, ca: str | None, certificate: str | None,
-                 private_key: str | None, user: str | None, password: str | None, zone: str | None, region: str | None,
-                 timeout_ms: int, only_endpoints: bool, follows_promotions: bool, token_file: str | None, /) -> None: ...
-    def call(self, future: Future[None] | None, caller: tuple[str | None, ...] | None, arguments: tuple[Any, ...],
-             more: dict[str, Any], /) -> Call:
+    def __init__(
+        self,
+        has_thread: bool,
+        token_socket: int,
+        endpoints: str | None,
+        ca: str | None,
+        certificate: str | None,
+        private_key: str | None,
+        user: str | None,
+        password: str | None,
+        zone: str | None,
+        region: str | None,
+        timeout_ms: int,
+        only_endpoints: bool,
+        follows_promotions: bool,
+        token_file: str | None,
+        /,
+    ) -> None: ...
+    def call(
+        self,
+        future: Future[None] | None,
+        caller: tuple[str | None, ...] | None,
+        arguments: tuple[Any, ...],
+        more: dict[str, Any],
+        /,
+    ) -> Call:
         """Starts a call, or raises its error. It needs a future if, and only if, the connection has no thread.
 
         The arguments, by position or by name in more, are: operation, key, value, flags, timeout, revision, lease,

@@ -13,8 +13,22 @@ from . import _native, errors, txn
 from ._blob import BlobReader, BlobWriter
 from ._cursor import Span
 from ._driver import SyncDriver, captures_caller
-from ._types import (Change, Data, Erasure, Event, FeedPage, Fence, Record, Response, Retention, TxnResult, change_of, erasure_of,
-                     feed_change_of, ms_of)
+from ._types import (
+    Change,
+    Data,
+    Erasure,
+    Event,
+    FeedPage,
+    Fence,
+    Record,
+    Response,
+    Retention,
+    TxnResult,
+    change_of,
+    erasure_of,
+    feed_change_of,
+    ms_of,
+)
 
 _BATCH_RECORDS_MAX = 1000
 
@@ -40,8 +54,11 @@ class Watch:
     def __next__(self) -> Event:
         while not self._items and (handle := self._handle) is not None:
             try:
-                self._items.extend(self._client._call(_native.NEXT, timeout=self._timeout, handle=handle,
-                                                            late=self._items.extend))
+                self._items.extend(
+                    self._client._call(
+                        _native.NEXT, timeout=self._timeout, handle=handle, late=self._items.extend
+                    )
+                )
             except errors.Error:
                 if self._handle is not None:
                     raise
@@ -97,22 +114,44 @@ class Client(SyncDriver):
 
     # ---- Keys ----
 
-    def get(self, key: Data, *, revision: int = 0, at: datetime.datetime | None = None, stale: bool = False,
-                  timeout: float | None = None) -> Record | None:
+    def get(
+        self,
+        key: Data,
+        *,
+        revision: int = 0,
+        at: datetime.datetime | None = None,
+        stale: bool = False,
+        timeout: float | None = None,
+    ) -> Record | None:
         """Returns the record, or None."""
         if at is not None:
             revision = self._revision(revision, at, timeout)
         record: Record | None = self._call(_native.GET, key, b"", stale and _native.STALE, timeout, revision)
         return record
 
-    def put(self, key: Data, value: Data, *, lease: int = 0, fence: Fence | None = None,
-                  repeat: bytes | None = None, timeout: float | None = None) -> int:
+    def put(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        lease: int = 0,
+        fence: Fence | None = None,
+        repeat: bytes | None = None,
+        timeout: float | None = None,
+    ) -> int:
         """Returns the revision of the write."""
         revision: int = self._call(_native.PUT, key, value, 0, timeout, 0, lease, fence, repeat)
         return revision
 
-    def delete(self, key: Data, *, prefix: bool = False, fence: Fence | None = None, repeat: bytes | None = None,
-                     timeout: float | None = None) -> int:
+    def delete(
+        self,
+        key: Data,
+        *,
+        prefix: bool = False,
+        fence: Fence | None = None,
+        repeat: bytes | None = None,
+        timeout: float | None = None,
+    ) -> int:
         """Returns the number of deleted keys. A prefix must not be empty."""
         txn._check_deleted_prefix(key, prefix)
         return int(self._call(_native.DELETE, key, b"", prefix and _native.PREFIX, timeout, 0, 0, fence, repeat))
@@ -121,10 +160,20 @@ class Client(SyncDriver):
         """Returns the number of keys with the prefix."""
         return int((self._call(_native.GET_RANGE, prefix, b"", _native.PREFIX | _native.COUNT_ONLY, timeout))[1])
 
-    def list(self, prefix: Data, *, end: Data | None = None, limit: int | None = None, descending: bool = False,
-             cursor: str | None = None, revision: int = 0, at: datetime.datetime | None = None,
-             keys_only: bool = False, stale: bool = False,
-             timeout: float | None = None) -> Listing:
+    def list(
+        self,
+        prefix: Data,
+        *,
+        end: Data | None = None,
+        limit: int | None = None,
+        descending: bool = False,
+        cursor: str | None = None,
+        revision: int = 0,
+        at: datetime.datetime | None = None,
+        keys_only: bool = False,
+        stale: bool = False,
+        timeout: float | None = None,
+    ) -> Listing:
         """Yields the records with the prefix, or from there to end, in key order and at one revision.
 
         If limit ends the iteration, the result's cursor continues it, in any process. The timeout applies to each batch.
@@ -137,9 +186,17 @@ class Client(SyncDriver):
         def items() -> Generator[Record | str, None, None]:
             count, last = 0, b""
             with self._handle() as handle:
-                self._call(_native.RANGE, span.start, b"", flags, timeout,
-                                 self._revision(revision, at, timeout), end=span.end, handle=handle,
-                                 limit=min(limit + 1, _BATCH_RECORDS_MAX) if limit else 0)
+                self._call(
+                    _native.RANGE,
+                    span.start,
+                    b"",
+                    flags,
+                    timeout,
+                    self._revision(revision, at, timeout),
+                    end=span.end,
+                    handle=handle,
+                    limit=min(limit + 1, _BATCH_RECORDS_MAX) if limit else 0,
+                )
                 while records := self._call(_native.NEXT, timeout=timeout, handle=handle):
                     for record in records:
                         if count == limit:
@@ -152,8 +209,16 @@ class Client(SyncDriver):
         return Listing(items())
 
     @contextlib.contextmanager
-    def watch(self, key: Data, *, prefix: bool = False, revision: int = 0, previous: bool = False,
-                    idle_timeout: float = math.inf, timeout: float | None = None) -> Iterator[Watch]:
+    def watch(
+        self,
+        key: Data,
+        *,
+        prefix: bool = False,
+        revision: int = 0,
+        previous: bool = False,
+        idle_timeout: float = math.inf,
+        timeout: float | None = None,
+    ) -> Iterator[Watch]:
         """Provides an iterator of each change once and in order, from revision or from now, even if nodes fail.
 
         It raises Timeout after idle_timeout seconds without an event, and may then be used again.
@@ -166,22 +231,43 @@ class Client(SyncDriver):
 
     # ---- Transactions ----
 
-    def transaction(self, conditions: Iterable[txn.Condition], then: Iterable[txn.Operation],
-                          otherwise: Iterable[txn.Operation] = (), *, fence: Fence | None = None,
-                          repeat: bytes | None = None, timeout: float | None = None) -> TxnResult:
+    def transaction(
+        self,
+        conditions: Iterable[txn.Condition],
+        then: Iterable[txn.Operation],
+        otherwise: Iterable[txn.Operation] = (),
+        *,
+        fence: Fence | None = None,
+        repeat: bytes | None = None,
+        timeout: float | None = None,
+    ) -> TxnResult:
         """Atomically runs `then` if all conditions hold, and else `otherwise`. See the module txn."""
         succeeded, revision, responses = self._call(
-            _native.COMMIT, timeout=timeout, fence=fence, repeat=repeat,
-            items=txn._steps(conditions, then, otherwise))
+            _native.COMMIT, timeout=timeout, fence=fence, repeat=repeat, items=txn._steps(conditions, then, otherwise)
+        )
         return TxnResult(succeeded, revision, [Response(*response) for response in responses])
 
-    def counter_add(self, key: Data, amount: int = 1, *, fence: Fence | None = None, repeat: bytes | None = None,
-                          timeout: float | None = None) -> int:
+    def counter_add(
+        self,
+        key: Data,
+        amount: int = 1,
+        *,
+        fence: Fence | None = None,
+        repeat: bytes | None = None,
+        timeout: float | None = None,
+    ) -> int:
         """Adds to a decimal number, and returns the sum. A repeat raises Timeout if the original had no effect."""
         return int(self._call(_native.COUNTER_ADD, key, b"", 0, timeout, 0, 0, fence, repeat, number=amount))
 
-    def journal_append(self, name: Data, entry: Data, *, fence: Fence | None = None, repeat: bytes | None = None,
-                             timeout: float | None = None) -> int:
+    def journal_append(
+        self,
+        name: Data,
+        entry: Data,
+        *,
+        fence: Fence | None = None,
+        repeat: bytes | None = None,
+        timeout: float | None = None,
+    ) -> int:
         """Appends an entry under "name/", without gaps, and returns its number. A repeat is as for counter_add."""
         return int(self._call(_native.JOURNAL_APPEND, name, entry, 0, timeout, 0, 0, fence, repeat))
 
@@ -189,8 +275,13 @@ class Client(SyncDriver):
 
     def grant(self, ttl: int, *, renew: bool = True, timeout: float | None = None) -> int:
         """Returns the ID of a new lease of ttl seconds, which the client keeps alive if renew."""
-        granted = self._call(_native.GRANT, flags=0 if renew else _native.NO_RENEWAL, timeout=timeout, number=ttl,
-                                   late=lambda late: self._link().start_revoke(self._caller, late[0]))
+        granted = self._call(
+            _native.GRANT,
+            flags=0 if renew else _native.NO_RENEWAL,
+            timeout=timeout,
+            number=ttl,
+            late=lambda late: self._link().start_revoke(self._caller, late[0]),
+        )
         return int(granted[0])
 
     def renew(self, lease: int, *, timeout: float | None = None) -> int:
@@ -209,8 +300,9 @@ class Client(SyncDriver):
     def lease(self, ttl: int, *, timeout: float | None = None) -> Iterator[int]:
         """Provides the ID of a lease that is kept alive in the block. It is then revoked, or else expires."""
         link = self._link()  # the child of a fork must not revoke the parent's lease
-        lease, _ = self._call(_native.GRANT, timeout=timeout, number=ttl,
-                                    late=lambda late: link.start_revoke(self._caller, late[0]))
+        lease, _ = self._call(
+            _native.GRANT, timeout=timeout, number=ttl, late=lambda late: link.start_revoke(self._caller, late[0])
+        )
         try:
             yield lease
         finally:
@@ -221,16 +313,23 @@ class Client(SyncDriver):
                 link.abandon(self._caller, lease)
 
     @contextlib.contextmanager
-    def lock(self, name: Data, *, ttl: int = 10, value: Data = b"", wait: bool = True,
-                   timeout: float | None = math.inf) -> Iterator[Fence]:
+    def lock(
+        self, name: Data, *, ttl: int = 10, value: Data = b"", wait: bool = True, timeout: float | None = math.inf
+    ) -> Iterator[Fence]:
         """Holds a lock, or leads an election and publishes value, in the block. Pass the result as fence to writes.
 
         Raises Unavailable if it is held and not wait. Raises Expired at the end of the block if it was lost.
         """
         link = self._link()
         token, lease, key = self._call(
-            _native.CAMPAIGN, name, value, 0 if wait else _native.TRY, timeout if wait or timeout != math.inf else None,
-            number=ttl, late=lambda late: link.start_revoke(self._caller, late[1]))
+            _native.CAMPAIGN,
+            name,
+            value,
+            0 if wait else _native.TRY,
+            timeout if wait or timeout != math.inf else None,
+            number=ttl,
+            late=lambda late: link.start_revoke(self._caller, late[1]),
+        )
         try:  # no call may precede this, because a signal handler could interrupt it
             yield Fence(token, lease, key)
         finally:
@@ -263,25 +362,49 @@ class Client(SyncDriver):
         """Returns the revision that was current at the time. Raises Compacted if that is no longer retained."""
         return self._revision(0, time, timeout)
 
-    def history(self, key: Data, *, prefix: bool = False, keys_only: bool = False, oldest_first: bool = False,
-                      min_revision: int = 0, max_revision: int = 0, since: datetime.datetime | None = None,
-                      until: datetime.datetime | None = None, page_size: int = 100,
-                      timeout: float | None = None) -> Iterator[Change]:
+    def history(
+        self,
+        key: Data,
+        *,
+        prefix: bool = False,
+        keys_only: bool = False,
+        oldest_first: bool = False,
+        min_revision: int = 0,
+        max_revision: int = 0,
+        since: datetime.datetime | None = None,
+        until: datetime.datetime | None = None,
+        page_size: int = 100,
+        timeout: float | None = None,
+    ) -> Iterator[Change]:
         """Yields the retained changes of each key, by default newest first. All bounds are inclusive.
 
         Raises Invalid if a lower bound exceeds its upper bound.
         """
         flags = prefix * _native.PREFIX | keys_only * _native.KEYS_ONLY | oldest_first * _native.OLDEST_FIRST
         # The time 0 would mean that there is no upper bound.
-        bounds = (min_revision, max_revision, 0 if since is None else ms_of(since), 0 if until is None else max(ms_of(until), 1))
+        bounds = (
+            min_revision,
+            max_revision,
+            0 if since is None else ms_of(since),
+            0 if until is None else max(ms_of(until), 1),
+        )
         token = b""
         while token is not None:
-            changes, token = self._call(_native.HISTORY, key, token, flags, timeout, limit=page_size, items=bounds)
+            changes, token = self._call(
+                _native.HISTORY, key, token, flags, timeout, limit=page_size, items=bounds
+            )
             for change in changes:
                 yield change_of(*change)
 
-    def changes(self, keys: Data, position: bytes = b"", *, after_revision: int = 0, page_size: int = 0,
-                      timeout: float | None = None) -> FeedPage:
+    def changes(
+        self,
+        keys: Data,
+        position: bytes = b"",
+        *,
+        after_revision: int = 0,
+        page_size: int = 0,
+        timeout: float | None = None,
+    ) -> FeedPage:
         """Returns one page of the change feed of a prefix, or of a key pattern such as "person/*/". It does not wait.
 
         Without a position, the feed starts with a PUT for each current record, or else after after_revision if that is
@@ -290,14 +413,27 @@ class Client(SyncDriver):
         Raises Compacted if the changes since the position are no longer retained, and Replaced after a takeover. After
         both, discard your copy and start again; after Replaced, with a new client.
         """
-        changes, *rest = self._call(_native.CHANGES, keys, position, 0, timeout, revision=after_revision, limit=page_size)
+        changes, *rest = self._call(
+            _native.CHANGES, keys, position, 0, timeout, revision=after_revision, limit=page_size
+        )
         return FeedPage([feed_change_of(*change) for change in changes], *rest)
 
     # ---- Indexes ----
 
-    def find(self, index: str, *values: str, start: str = "", end: str = "", all: bool = False, prefix: Data = b"",
-             limit: int | None = None, descending: bool = False, cursor: str | None = None, keys_only: bool = False,
-             timeout: float | None = None) -> Listing:
+    def find(
+        self,
+        index: str,
+        *values: str,
+        start: str = "",
+        end: str = "",
+        all: bool = False,
+        prefix: Data = b"",
+        limit: int | None = None,
+        descending: bool = False,
+        cursor: str | None = None,
+        keys_only: bool = False,
+        timeout: float | None = None,
+    ) -> Listing:
         """Yields the records with the key prefix that have the values in the first fields of the index.
 
         start and end bound the next field, excluding end. A time field takes times such as "2026-03". A lookup without a
@@ -315,8 +451,9 @@ class Client(SyncDriver):
 
         def items(token: bytes, left: float) -> Generator[Record | str, None, None]:
             while left > 0:
-                records, token = self._call(_native.FIND, prefix, token, flags, timeout, items=query,
-                                                  limit=min(left, _BATCH_RECORDS_MAX))
+                records, token = self._call(
+                    _native.FIND, prefix, token, flags, timeout, items=query, limit=min(left, _BATCH_RECORDS_MAX)
+                )
                 left = left - len(records) if token else 0
                 for record in records:
                     yield record
@@ -330,8 +467,15 @@ class Client(SyncDriver):
     # ---- Blobs ----
 
     @contextlib.contextmanager
-    def create_blob(self, key: Data, *, size: int = 0, media_type: str = "", fence: Fence | None = None,
-                          timeout: float | None = None) -> Iterator[BlobWriter]:
+    def create_blob(
+        self,
+        key: Data,
+        *,
+        size: int = 0,
+        media_type: str = "",
+        fence: Fence | None = None,
+        timeout: float | None = None,
+    ) -> Iterator[BlobWriter]:
         """Provides a file to write. The key changes atomically at the end of the block; an exception aborts it.
 
         Pass the size in bytes if it is known. A blob that cannot fit then raises Rejected at once, and more or less
@@ -345,8 +489,9 @@ class Client(SyncDriver):
                 writer.commit()
 
     @contextlib.contextmanager
-    def open_blob(self, key: Data, *, revision: int = 0, at: datetime.datetime | None = None,
-                        timeout: float | None = None) -> Iterator[BlobReader]:
+    def open_blob(
+        self, key: Data, *, revision: int = 0, at: datetime.datetime | None = None, timeout: float | None = None
+    ) -> Iterator[BlobReader]:
         """Provides a seekable file. Later changes to the key do not affect it."""
         revision = self._revision(revision, at, timeout)
         with self._handle() as handle:
@@ -355,8 +500,9 @@ class Client(SyncDriver):
 
     # ---- Subject access requests ----
 
-    def export_subject(self, subject: Data, *, accesses: bool = True,
-                             timeout: float | None = None) -> Iterator[dict[str, Any]]:
+    def export_subject(
+        self, subject: Data, *, accesses: bool = True, timeout: float | None = None
+    ) -> Iterator[dict[str, Any]]:
         """Yields everything about a subject, such as "person/4711/", as the lines of `strongroom export --subject`.
 
         The last one is a summary: check its "unreadable", "purge_pending", and "audit". The timeout is for each page. Raises Denied
@@ -370,13 +516,15 @@ class Client(SyncDriver):
 
     # ---- Erasure. The audit log stores the reason, so it must not identify the person. ----
 
-    def erase(self, subject: Data, reason: str, *, repeat: bytes | None = None,
-                    timeout: float | None = None) -> Erasure:
+    def erase(
+        self, subject: Data, reason: str, *, repeat: bytes | None = None, timeout: float | None = None
+    ) -> Erasure:
         """Hides a subject, such as "person/4711/". After the cluster's grace period, its key is destroyed."""
         return erasure_of(*self._call(_native.ERASE, subject, reason, timeout=timeout, repeat=repeat))
 
-    def cancel_erasure(self, subject: Data, reason: str, *, repeat: bytes | None = None,
-                             timeout: float | None = None) -> None:
+    def cancel_erasure(
+        self, subject: Data, reason: str, *, repeat: bytes | None = None, timeout: float | None = None
+    ) -> None:
         """Makes a hidden subject visible again."""
         self._call(_native.ERASE_CANCEL, subject, reason, timeout=timeout, repeat=repeat)
 
@@ -384,26 +532,41 @@ class Client(SyncDriver):
         """Returns the state of a subject's erasure."""
         return erasure_of(*self._call(_native.ERASE_STATUS, subject, timeout=timeout))
 
-    def hold(self, subject: Data, case: str, reason: str, *, repeat: bytes | None = None,
-                   timeout: float | None = None) -> None:
+    def hold(
+        self, subject: Data, case: str, reason: str, *, repeat: bytes | None = None, timeout: float | None = None
+    ) -> None:
         """Places a case's legal hold, which blocks or cancels the erasure of a subject with records, and retains its history."""
         self._call(_native.HOLD, subject, reason, items=(case,), timeout=timeout, repeat=repeat)
 
-    def release_hold(self, subject: Data, case: str, reason: str, *, repeat: bytes | None = None,
-                           timeout: float | None = None) -> int:
+    def release_hold(
+        self, subject: Data, case: str, reason: str, *, repeat: bytes | None = None, timeout: float | None = None
+    ) -> int:
         """Requests the release of a case's hold. Returns the ID of the pending action, or 0 if the hold is released."""
-        return int(self._call(_native.HOLD_RELEASE, subject, reason, items=(case,), timeout=timeout, repeat=repeat))
+        return int(
+            self._call(_native.HOLD_RELEASE, subject, reason, items=(case,), timeout=timeout, repeat=repeat)
+        )
 
-    def set_retention(self, subject: Data, until: datetime.date, reason: str, *, repeat: bytes | None = None,
-                            timeout: float | None = None) -> int:
+    def set_retention(
+        self,
+        subject: Data,
+        until: datetime.date,
+        reason: str,
+        *,
+        repeat: bytes | None = None,
+        timeout: float | None = None,
+    ) -> int:
         """Retains a subject with records through the day `until` in UTC, instead of for its period.
 
         Returns 0 if the date is in effect. If it shortens the retention, returns the ID of the pending action."""
-        return int(self._call(_native.RETENTION_SET, subject, reason, items=(until.isoformat(),), timeout=timeout,
-                                    repeat=repeat))
+        return int(
+            self._call(
+                _native.RETENTION_SET, subject, reason, items=(until.isoformat(),), timeout=timeout, repeat=repeat
+            )
+        )
 
-    def remove_retention(self, subject: Data, reason: str, *, repeat: bytes | None = None,
-                               timeout: float | None = None) -> int:
+    def remove_retention(
+        self, subject: Data, reason: str, *, repeat: bytes | None = None, timeout: float | None = None
+    ) -> int:
         """Removes a subject's retain-until date, so that its period applies again. Returns as set_retention does."""
         return int(self._call(_native.RETENTION_SET, subject, reason, timeout=timeout, repeat=repeat))
 

@@ -63,6 +63,10 @@ def start(provider: Callable[[], object]) -> socket.socket:
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     ours.settimeout(None)  # despite socket.setdefaulttimeout
     os.set_blocking(theirs.fileno(), True)  # despite gevent
-    threading.Thread(target=contextvars.Context().run, args=(_serve, ours, provider, _native.forks()),
-                     name="strongroom-tokens", daemon=True).start()
+    threading.Thread(
+        target=contextvars.Context().run,
+        args=(_serve, ours, provider, _native.forks()),
+        name="strongroom-tokens",
+        daemon=True,
+    ).start()
     return theirs

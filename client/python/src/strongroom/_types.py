@@ -44,6 +44,7 @@ class Event(NamedTuple):
 
 class Change(NamedTuple):
     """One version in the history of a key. The last four fields describe the call that wrote it, and may be empty."""
+
     record: Record
     deleted: bool
     time: datetime.datetime
@@ -54,13 +55,22 @@ class Change(NamedTuple):
     end_user_verified: bool = False  #: a token proved on_behalf_of; otherwise the call only claimed it
 
 
-def change_of(record: Record, deleted: bool, time_ms: int, size: int, author: str, on_behalf_of: str, purpose: str,
-              end_user_verified: bool) -> Change:
+def change_of(
+    record: Record,
+    deleted: bool,
+    time_ms: int,
+    size: int,
+    author: str,
+    on_behalf_of: str,
+    purpose: str,
+    end_user_verified: bool,
+) -> Change:
     return Change(record, deleted, time_of(time_ms), size, author, on_behalf_of, purpose, end_user_verified)
 
 
 class FeedType(enum.IntEnum):
     """What a consumer of the change feed must do to keep its copy of the records correct."""
+
     PUT = 1  #: store the record
     DELETE = 2  #: delete the record
     HIDE = 3  #: delete the subject's records, or stop using them
@@ -71,6 +81,7 @@ class FeedType(enum.IntEnum):
 
 class FeedChange(NamedTuple):
     """One change in the change feed. A field that does not apply to its type is empty, 0, or None."""
+
     type: FeedType
     revision: int  #: its place in the feed; a PUT may have an earlier mod_revision
     time: datetime.datetime  #: when it was committed
@@ -80,10 +91,24 @@ class FeedChange(NamedTuple):
     before_revision: int  #: PURGE
 
 
-def feed_change_of(kind: int, revision: int, time_ms: int, key: bytes, subject: bytes, version: tuple[Any, ...] | None,
-                   before_revision: int) -> FeedChange:
-    return FeedChange(FeedType(kind), revision, time_of(time_ms), key, subject,
-                      None if version is None else change_of(*version), before_revision)
+def feed_change_of(
+    kind: int,
+    revision: int,
+    time_ms: int,
+    key: bytes,
+    subject: bytes,
+    version: tuple[Any, ...] | None,
+    before_revision: int,
+) -> FeedChange:
+    return FeedChange(
+        FeedType(kind),
+        revision,
+        time_of(time_ms),
+        key,
+        subject,
+        None if version is None else change_of(*version),
+        before_revision,
+    )
 
 
 class FeedPage(NamedTuple):
@@ -96,6 +121,7 @@ class FeedPage(NamedTuple):
 
 class Response(NamedTuple):
     """The result of one operation of a transaction."""
+
     records: list[Record]
     total: int  #: keys in the range, ignoring the limit; or keys deleted
     more: bool
@@ -104,6 +130,7 @@ class Response(NamedTuple):
 @dataclasses.dataclass(frozen=True, slots=True)
 class TxnResult:
     """It is true if all conditions held."""
+
     succeeded: bool
     revision: int
     responses: list[Response]
@@ -114,12 +141,14 @@ class TxnResult:
 
 class InterruptedWrite(NamedTuple):
     """A canceled write that may have taken effect."""
+
     key: Data | None  #: as it was passed; None for a transaction, a revocation, or the commit of a blob
     request_id: bytes | None  #: for repeat; None with etcd
 
 
 class Fence(NamedTuple):
     """An acquired lock. A write with fence=... raises Expired unless the lock is still held."""
+
     token: int  #: each later holder has a greater one
     lease: int
     key: bytes
@@ -153,5 +182,6 @@ class Erasure(NamedTuple):
 
 
 def erasure_of(state: int, time_ms: int, due_ms: int, records: int, held: bool) -> Erasure:
-    return Erasure(ErasureState(state), time_of(time_ms) if time_ms else None, time_of(due_ms) if due_ms else None,
-                   records, held)
+    return Erasure(
+        ErasureState(state), time_of(time_ms) if time_ms else None, time_of(due_ms) if due_ms else None, records, held
+    )

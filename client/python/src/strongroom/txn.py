@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds the conditions and operations of Client.transaction.
 
-    client.transaction([txn.mod_revision("plan") == seen.mod_revision], [txn.put("plan", text)], [txn.get("plan")])
+client.transaction([txn.mod_revision("plan") == seen.mod_revision], [txn.put("plan", text)], [txn.get("plan")])
 """
 
 from collections.abc import Iterable
@@ -15,8 +15,10 @@ class _Step(tuple[str, Data, Data, int, int, int]):
     """(kind, key, value, number, field or flags, relation), as add_step in native/start.c reads it."""
 
     def __bool__(self) -> NoReturn:
-        raise TypeError("only the cluster evaluates a transaction, so `and`, `or`, `not`, and `a < b < c` do not work: "
-                        "list the conditions, all of which must hold")
+        raise TypeError(
+            "only the cluster evaluates a transaction, so `and`, `or`, `not`, and `a < b < c` do not work: "
+            "list the conditions, all of which must hold"
+        )
 
 
 class Condition(_Step):
@@ -31,7 +33,9 @@ _T = TypeVar("_T", bound=int | Data)
 _ELSE = Operation(("e", b"", b"", 0, 0, 0))
 
 
-def _steps(conditions: Iterable[Condition], then: Iterable[Operation], otherwise: Iterable[Operation]) -> tuple[_Step, ...]:
+def _steps(
+    conditions: Iterable[Condition], then: Iterable[Operation], otherwise: Iterable[Operation]
+) -> tuple[_Step, ...]:
     checks, operations = tuple(conditions), (*then, _ELSE, *otherwise)
     if not (set(map(type, checks)) <= {Condition} and set(map(type, operations)) == {Operation}):
         raise TypeError("a transaction takes a list of conditions, and one or two lists of operations")

@@ -30,16 +30,19 @@ export function abortCalls() {
   calls = new AbortController();
 }
 
-export const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
+export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** The other nodes accept calls only from a page at a listed address. The relay of `strongroom console` fails over by itself. */
-export const origins = () => session.config.urls.includes(location.origin) ? session.config.urls : [location.origin];
+export const origins = () => (session.config.urls.includes(location.origin) ? session.config.urls : [location.origin]);
 
 /** Aborts `attempt` once `origin` stops responding. A frozen node would otherwise hold a long call until its timeout. */
 async function watchOrigin(origin, attempt, stop) {
   for (await sleep(PROBE_PAUSE_MS); !stop.aborted; await sleep(PROBE_PAUSE_MS)) {
-    await fetch(`${origin}/config.json`, { credentials: "include", cache: "no-store", signal: AbortSignal.timeout(ATTEMPT_MS) })
-      .catch(error => stop.aborted || attempt.abort(error));
+    await fetch(`${origin}/config.json`, {
+      credentials: "include",
+      cache: "no-store",
+      signal: AbortSignal.timeout(ATTEMPT_MS),
+    }).catch((error) => stop.aborted || attempt.abort(error));
   }
 }
 
@@ -51,7 +54,12 @@ async function send(url, request, headers, { signal, timeoutMs = ATTEMPT_MS }) {
   try {
     const reply = await fetch(url, {
       method: "POST",
-      headers: { ...headers, "content-type": "application/json", "strongroom-strict": "true", "grpc-timeout": `${timeoutMs}m` },
+      headers: {
+        ...headers,
+        "content-type": "application/json",
+        "strongroom-strict": "true",
+        "grpc-timeout": `${timeoutMs}m`,
+      },
       body: JSON.stringify(request),
       credentials: "include", // for a client certificate
       cache: "no-store",
@@ -60,8 +68,11 @@ async function send(url, request, headers, { signal, timeoutMs = ATTEMPT_MS }) {
     });
     probing.abort(); // on a slow link, a probe would wait behind the body
     const body = await reply.json();
-    return reply.ok ? { response: body } : { error: new CallError(body.message, body.details[0].reason, body.details[0].metadata) };
-  } catch (cause) { // including the error page of a load balancer
+    return reply.ok
+      ? { response: body }
+      : { error: new CallError(body.message, body.details[0].reason, body.details[0].metadata) };
+  } catch (cause) {
+    // including the error page of a load balancer
     probing.abort();
     return { error: new CallError(cause.message, "UNREACHABLE") };
   }
@@ -78,12 +89,17 @@ async function sendAsUser(url, request, options) {
   let isRenewed = false;
   for (;;) {
     const token = credential?.accessToken;
-    const result = await send(url, request, { ...headers, ...(token && { authorization: `Bearer ${token}` }) }, options);
+    const result = await send(
+      url,
+      request,
+      { ...headers, ...(token && { authorization: `Bearer ${token}` }) },
+      options,
+    );
     options.signal.throwIfAborted();
     options.mayHaveApplied ||= result.error && result.error.outcome !== "not_applied";
     if (!token || !EXPIRED.includes(result.error?.reason)) {
       return result;
-    } else if (!isRenewed && await credential.renew(token)) {
+    } else if (!isRenewed && (await credential.renew(token))) {
       isRenewed = true;
     } else {
       options.signal.throwIfAborted();
@@ -150,7 +166,7 @@ async function awaitWitnesses() {
     for (let index; ; await sleep(200)) {
       const response = await call("backup/witnesses", {}, { signal, isChange: true });
       index ??= Number(response.index ?? 0);
-      if ((response.witnesses ?? []).every(witness => Number(witness.index ?? 0) >= index)) return true;
+      if ((response.witnesses ?? []).every((witness) => Number(witness.index ?? 0) >= index)) return true;
     }
   } catch (error) {
     if (error.name === "AbortError") throw error;
@@ -162,7 +178,10 @@ async function awaitWitnesses() {
 export async function change(path, request) {
   session.openChanges++;
   try {
-    const response = await call(path, request, { isChange: true, headers: { "strongroom-request-id": crypto.randomUUID() } });
+    const response = await call(path, request, {
+      isChange: true,
+      headers: { "strongroom-request-id": crypto.randomUUID() },
+    });
     return { ...response, isWitnessed: await awaitWitnesses() };
   } finally {
     session.openChanges--;

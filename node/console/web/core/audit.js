@@ -21,24 +21,40 @@ export async function countAudit(query, { signal, progress }) {
 
 /** Describes the coverage in a result of countAudit. */
 export function coverage({ gaps, first_ms }) {
-  if (!first_ms) return notice("warn", "This cluster has no audit log, so nothing was recorded. An administrator can enable it.");
+  if (!first_ms)
+    return notice("warn", "This cluster has no audit log, so nothing was recorded. An administrator can enable it.");
   return [
-    gaps && notice("warn", el("strong", "This may be incomplete. Your operations team can help with these gaps:"), list(gaps)),
+    gaps &&
+      notice(
+        "warn",
+        el("strong", "This may be incomplete. Your operations team can help with these gaps:"),
+        list(gaps),
+      ),
     el("p.soft", `The audit log on the servers begins on ${date(first_ms)}.`),
   ];
 }
 
 /** Returns a part that pages through the entries of `query`, newest first. */
-export const entryPages = (query, render, signal) => paged(
-  page_token => nextItems("review/search-audit", { query, limit: PAGE_ENTRIES, page_token }, "entries", { signal }), render, ["Newer", "Older"]);
+export const entryPages = (query, render, signal) =>
+  paged(
+    (page_token) => nextItems("review/search-audit", { query, limit: PAGE_ENTRIES, page_token }, "entries", { signal }),
+    render,
+    ["Newer", "Older"],
+  );
 
-export const entriesWithCoverage = (query, render) => [entryPages(query, render), loaded(async task => coverage(await countAudit(query, task)))];
+export const entriesWithCoverage = (query, render) => [
+  entryPages(query, render),
+  loaded(async (task) => coverage(await countAudit(query, task))),
+];
 
-export const detailOf = (entry, wanted) => entry.details?.find(detail => detail.name === wanted)?.value;
+export const detailOf = (entry, wanted) => entry.details?.find((detail) => detail.name === wanted)?.value;
 
 export function callerOf({ user, certificate }) {
   if (!user && !certificate) return "Not identified";
-  return [name(user || certificate), user && certificate && user !== certificate && el("p.soft", "with the certificate ", name(certificate))];
+  return [
+    name(user || certificate),
+    user && certificate && user !== certificate && el("p.soft", "with the certificate ", name(certificate)),
+  ];
 }
 
 /** Only the mark distinguishes a verified end user, because an application can claim any name. */
@@ -48,4 +64,5 @@ export function endUserOf({ on_behalf_of: endUser, end_user_verified: isVerified
   return [name(endUser), " ", isVerified ? badge("good", "verified") : badge("plain", "claimed")];
 }
 
-export const denialOf = entry => entry.is_denial && el("p", badge("bad", "Denied or failed"), " ", el("span.soft", entry.outcome));
+export const denialOf = (entry) =>
+  entry.is_denial && el("p", badge("bad", "Denied or failed"), " ", el("span.soft", entry.outcome));

@@ -4,16 +4,17 @@
 // becomes a text node, and the content security policy forbids every function that parses markup.
 import { time } from "./format.js";
 
-const codeOf = character => `\\u{${character.codePointAt(0).toString(16)}}`;
+const codeOf = (character) => `\\u{${character.codePointAt(0).toString(16)}}`;
 
 /** Shows the characters that would be dropped, or would reorder the text around them. */
-const printable = text => text.replace(/[\0-\x08\v\f\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]/g, codeOf);
+const printable = (text) => text.replace(/[\0-\x08\v\f\x0e-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]/g, codeOf);
 
 /** Replaces the children of `parent` with nodes and strings. Arrays are flattened, and false, null, and undefined are skipped. */
 export function fill(parent, ...children) {
   parent.replaceChildren();
   for (const child of children.flat(Infinity)) {
-    if (child !== false && child !== "" && child != null) parent.append(child instanceof Node ? child : printable(String(child)));
+    if (child !== false && child !== "" && child != null)
+      parent.append(child instanceof Node ? child : printable(String(child)));
   }
   return parent;
 }
@@ -31,9 +32,10 @@ export function el(selector, ...children) {
 }
 
 /** A name or a reason. Invisible characters are shown, because they could make one person or user pass for another. */
-export const name = (text = "") => el("bdi", text.replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu, codeOf));
+export const name = (text = "") =>
+  el("bdi", text.replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}]/gu, codeOf));
 
-export const timestamp = ms => el("time", time(ms));
+export const timestamp = (ms) => el("time", time(ms));
 
 /** A tone is "good", "warn", "bad", or "plain". The text must have the same meaning without the color. */
 export const badge = (tone, text) => el(`span.badge.${tone}`, text);
@@ -41,21 +43,49 @@ export const notice = (tone, ...children) => el(`div.notice.${tone}`, children);
 
 export const card = (title, ...children) => el("section.card.stack", el("h2", title), children);
 
-export const list = items => el("ul", items.filter(Boolean).map(item => el("li", item)));
+export const list = (items) =>
+  el(
+    "ul",
+    items.filter(Boolean).map((item) => el("li", item)),
+  );
 
 /** A description list of [term, value] pairs. */
-export const facts = pairs => el("dl", pairs.filter(Boolean).map(([term, value]) => el("div", el("dt", term), el("dd", [value]))));
+export const facts = (pairs) =>
+  el(
+    "dl",
+    pairs.filter(Boolean).map(([term, value]) => el("div", el("dt", term), el("dd", [value]))),
+  );
 
 /** `style` is "primary", "danger", or "link". */
-export const button = (label, action, style) => el(style ? `button.${style}` : "button", { type: "button", click: () => action() }, label);
+export const button = (label, action, style) =>
+  el(style ? `button.${style}` : "button", { type: "button", click: () => action() }, label);
 
 /** A table, whose rows are arrays of cells. It takes the focus, so that a keyboard can scroll it on a narrow screen. */
 export function table(label, columns, rows, empty = "None.") {
   if (rows.length === 0) return el("p.soft", empty);
-  return el("div.scroller", { tabindex: 0, role: "group", "aria-label": label },
-    el("table",
-      el("thead", el("tr", columns.map(column => el("th", { scope: "col" }, column)))),
-      el("tbody", rows.map(cells => el("tr", cells.map(cell => el("td", [cell])))))));
+  return el(
+    "div.scroller",
+    { tabindex: 0, role: "group", "aria-label": label },
+    el(
+      "table",
+      el(
+        "thead",
+        el(
+          "tr",
+          columns.map((column) => el("th", { scope: "col" }, column)),
+        ),
+      ),
+      el(
+        "tbody",
+        rows.map((cells) =>
+          el(
+            "tr",
+            cells.map((cell) => el("td", [cell])),
+          ),
+        ),
+      ),
+    ),
+  );
 }
 
 /** A part that the user can expand. `build` runs when it is first opened. */

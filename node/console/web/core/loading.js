@@ -19,10 +19,15 @@ export async function load(part, build) {
   if (part.contains(document.activeElement)) focus(part); // the focused control is about to be removed
   fill(part, status);
   try {
-    const content = await build({ signal, progress: text => fill(status, text) });
+    const content = await build({ signal, progress: (text) => fill(status, text) });
     if (!signal.aborted) fill(part, content);
   } catch (error) {
-    if (error.name !== "AbortError" && !signal.aborted) fill(part, explain(error), button("Try again", () => load(part, build)));
+    if (error.name !== "AbortError" && !signal.aborted)
+      fill(
+        part,
+        explain(error),
+        button("Try again", () => load(part, build)),
+      );
   }
 }
 
@@ -36,17 +41,21 @@ export function loaded(build) {
 /** Returns a part that shows one page of a list. `fetchPage(position)` returns { items, next }, and `render(items)` shows those. */
 export function paged(fetchPage, render, [backward, forward] = ["Previous", "Next"]) {
   const part = el("div.stack");
-  const show = positions => load(part, async () => {
-    const { items, next } = await fetchPage(positions.at(-1));
-    const isFirst = positions.length === 1;
-    return [
-      isFirst || items.length > 0 ? render(items) : el("p.soft", "There are no more."),
-      (next || !isFirst) && el("div.buttons",
-        !isFirst && button(backward, () => show(positions.slice(0, -1))),
-        next && button(forward, () => show([...positions, next])),
-        el("span.soft", `Page ${positions.length}`)),
-    ];
-  });
+  const show = (positions) =>
+    load(part, async () => {
+      const { items, next } = await fetchPage(positions.at(-1));
+      const isFirst = positions.length === 1;
+      return [
+        isFirst || items.length > 0 ? render(items) : el("p.soft", "There are no more."),
+        (next || !isFirst) &&
+          el(
+            "div.buttons",
+            !isFirst && button(backward, () => show(positions.slice(0, -1))),
+            next && button(forward, () => show([...positions, next])),
+            el("span.soft", `Page ${positions.length}`),
+          ),
+      ];
+    });
   show([undefined]);
   return part;
 }

@@ -14,9 +14,13 @@ const TIMEOUT_MS = 10000;
 const RETRY_MS = 60000;
 const REDIRECT_URI = `${location.origin}/`;
 
-const base64url = bytes => btoa(String.fromCharCode(...new Uint8Array(bytes))).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+const base64url = (bytes) =>
+  btoa(String.fromCharCode(...new Uint8Array(bytes)))
+    .replaceAll("+", "-")
+    .replaceAll("/", "_")
+    .replaceAll("=", "");
 const randomText = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
-const clientOf = issuer => ({ client_id: issuer.client_id, ...(issuer.resource && { resource: issuer.resource }) });
+const clientOf = (issuer) => ({ client_id: issuer.client_id, ...(issuer.resource && { resource: issuer.resource }) });
 
 /** `issuer` is an entry of config.json. */
 export async function beginSignIn(issuer) {
@@ -49,8 +53,9 @@ async function requestTokens(issuer, grant) {
     signal: AbortSignal.timeout(TIMEOUT_MS),
   });
   const tokens = await response.json();
-  if (!response.ok || !tokens.access_token) throw new Error(tokens.error_description ?? tokens.error ?? `status ${response.status}`);
-  return { ...tokens, renewAtMs: Date.now() + tokens.expires_in * 1000 * 2 / 3 };
+  if (!response.ok || !tokens.access_token)
+    throw new Error(tokens.error_description ?? tokens.error ?? `status ${response.status}`);
+  return { ...tokens, renewAtMs: Date.now() + (tokens.expires_in * 1000 * 2) / 3 };
 }
 
 /** The tokens of one sign-in. */
@@ -77,10 +82,15 @@ class Credential {
    * treat the second use of a refresh token as a theft. */
   async renew(rejected) {
     if (rejected === this.accessToken && this.#tokens.refresh_token) {
-      this.#renewal ??= requestTokens(this.#issuer, { grant_type: "refresh_token", refresh_token: this.#tokens.refresh_token })
+      this.#renewal ??= requestTokens(this.#issuer, {
+        grant_type: "refresh_token",
+        refresh_token: this.#tokens.refresh_token,
+      })
         .catch(() => ({ renewAtMs: Date.now() + RETRY_MS })) // otherwise an outage of the provider would delay every call
-        .then(tokens => Object.assign(this.#tokens, tokens))
-        .finally(() => { this.#renewal = null; });
+        .then((tokens) => Object.assign(this.#tokens, tokens))
+        .finally(() => {
+          this.#renewal = null;
+        });
       await this.#renewal;
     }
     return rejected !== this.accessToken;
@@ -95,17 +105,26 @@ export async function finishSignIn(issuers) {
   history.replaceState(null, "", "/");
   if (!response.has("code") && !response.has("error")) return null;
 
-  const issuer = issuers.find(candidate => candidate.name === attempt?.issuer);
+  const issuer = issuers.find((candidate) => candidate.name === attempt?.issuer);
   // The state keeps a link from signing the user in as another person. `iss` keeps one issuer from getting another's code (RFC 9207).
   if (!issuer || response.get("state") !== attempt.state || (response.get("iss") ?? issuer.issuer) !== issuer.issuer) {
     throw new UserError("That sign-in was not started in this tab. Sign in again.");
   }
   try {
     if (response.has("error")) throw new Error(response.get("error_description") ?? response.get("error"));
-    return new Credential(issuer, await requestTokens(issuer, {
-      grant_type: "authorization_code", code: response.get("code"), code_verifier: attempt.verifier, redirect_uri: REDIRECT_URI,
-    }));
+    return new Credential(
+      issuer,
+      await requestTokens(issuer, {
+        grant_type: "authorization_code",
+        code: response.get("code"),
+        code_verifier: attempt.verifier,
+        redirect_uri: REDIRECT_URI,
+      }),
+    );
   } catch (cause) {
-    throw new UserError("Your identity provider has not completed the sign-in. Try again, or send the details to an administrator.", { cause });
+    throw new UserError(
+      "Your identity provider has not completed the sign-in. Try again, or send the details to an administrator.",
+      { cause },
+    );
   }
 }

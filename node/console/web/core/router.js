@@ -17,7 +17,7 @@ export function setRoutes(table) {
 }
 
 function navigationLink(page, isCurrent) {
-  const click = event => {
+  const click = (event) => {
     event.preventDefault();
     go(page);
   };
@@ -29,7 +29,9 @@ export function display(title, render, section) {
   abortCalls();
   for (const dialog of document.querySelectorAll("dialog")) dialog.remove();
   document.title = `${title} – Strongroom`;
-  const links = Object.keys(routes).filter(page => !routes[page].parent).map(page => navigationLink(page, page === section));
+  const links = Object.keys(routes)
+    .filter((page) => !routes[page].parent)
+    .map((page) => navigationLink(page, page === section));
   fill(document.getElementById("sections"), links).hidden = !section;
   fill(document.getElementById("announcement"));
   focus(fill(document.getElementById("page"), render()).querySelector("h1"));
@@ -53,14 +55,22 @@ export const refresh = () => show(current);
 
 /** Reports a change above the page. `response` is the result of `change` in api.js. */
 export function announce(text, response) {
-  fill(document.getElementById("announcement"), response.isWitnessed ? notice("good", text) : notice("warn", text,
-    " This is not known to have reached every backup yet, so a recovery from a disaster could undo it. Inform your operations team."));
+  fill(
+    document.getElementById("announcement"),
+    response.isWitnessed
+      ? notice("good", text)
+      : notice(
+          "warn",
+          text,
+          " This is not known to have reached every backup yet, so a recovery from a disaster could undo it. Inform your operations team.",
+        ),
+  );
 }
 
 /** A link to the page of `subject`, or to another `page` about it. */
 export const personLink = (subject, page = "person") => button(name(decode(subject)), () => go(page, subject), "link");
 
-addEventListener("popstate", event => session.caller && show(visits.get(event.state) ?? { page: "find" }));
+addEventListener("popstate", (event) => session.caller && show(visits.get(event.state) ?? { page: "find" }));
 session.addEventListener("end", () => {
   visits.clear();
   current = null;

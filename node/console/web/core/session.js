@@ -37,15 +37,19 @@ export function beginSession(caller) {
 
 export function endSession(reason) {
   session.caller = session.credential = null;
-  const detail = session.openChanges > 0 ? `${reason} After you sign in, check whether your last change was made.` : reason;
+  const detail =
+    session.openChanges > 0 ? `${reason} After you sign in, check whether your last change was made.` : reason;
   session.dispatchEvent(new CustomEvent("end", { detail }));
 }
 
 function warn() {
-  const dialog = el("dialog.stack", { role: "alertdialog", "aria-label": "You are about to be signed out", close: () => dialog.remove() },
+  const dialog = el(
+    "dialog.stack",
+    { role: "alertdialog", "aria-label": "You are about to be signed out", close: () => dialog.remove() },
     el("h2", "You are about to be signed out"),
     el("p", "The console has not been used for a while."),
-    button("Stay signed in", () => dialog.close(), "primary"));
+    button("Stay signed in", () => dialog.close(), "primary"),
+  );
   document.body.append(dialog);
   dialog.showModal();
   return dialog;

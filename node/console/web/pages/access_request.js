@@ -28,7 +28,7 @@ async function runExport(subject, reference, progress) {
     ]);
   }
   // A browser that has no space for a Blob reports that only when the Blob is read.
-  await new Blob([...parts, ...summary.documents.flatMap(file => file.parts ?? [])]).slice(-1).arrayBuffer();
+  await new Blob([...parts, ...summary.documents.flatMap((file) => file.parts ?? [])]).slice(-1).arrayBuffer();
   return { summary, parts };
 }
 
@@ -36,32 +36,67 @@ function result({ summary, parts }) {
   const stem = summary.fileStem;
   const warnings = summary.warnings();
   return [
-    card("1. Check the export",
-      warnings.length === 0 ? notice("good", "The export is complete.") :
-        notice("warn", el("strong", "Read this before you respond. Your operations team can help with it."), list(warnings)),
-      list(summary.overview())),
-    card("2. Download it",
-      el("p", "The summary is for the person to read or print. The data file has every detail, in a form that other systems can use."),
-      el("div.buttons",
+    card(
+      "1. Check the export",
+      warnings.length === 0
+        ? notice("good", "The export is complete.")
+        : notice(
+            "warn",
+            el("strong", "Read this before you respond. Your operations team can help with it."),
+            list(warnings),
+          ),
+      list(summary.overview()),
+    ),
+    card(
+      "2. Download it",
+      el(
+        "p",
+        "The summary is for the person to read or print. The data file has every detail, in a form that other systems can use.",
+      ),
+      el(
+        "div.buttons",
         button("Download the summary", () => download(`${stem}.html`, [summary.toHtml()]), "primary"),
-        button("Download the data file", () => download(`${stem}.jsonl`, parts))),
-      summary.documents.length > 0 && table("Documents", ["Document", "Written", "Download"], summary.documents.map(file =>
-        [name(file.key), timestamp(file.timeMs), file.parts ? button(file.fileName, () => download(file.fileName, file.parts), "link") : "Removed"]))),
-    card("3. Review it, and hand it over", list([
-      "The files name members of staff, and may mention other people. The data file also has network addresses, and the cases and " +
-        "reasons of legal holds. Remove what you must not disclose, for example by copying the summary into a word processor.",
-      "Add any data that your organization keeps elsewhere.",
-      "Send the result by a secure channel. Then delete your copies: they are not encrypted, and no erasure reaches them.",
-    ])),
+        button("Download the data file", () => download(`${stem}.jsonl`, parts)),
+      ),
+      summary.documents.length > 0 &&
+        table(
+          "Documents",
+          ["Document", "Written", "Download"],
+          summary.documents.map((file) => [
+            name(file.key),
+            timestamp(file.timeMs),
+            file.parts ? button(file.fileName, () => download(file.fileName, file.parts), "link") : "Removed",
+          ]),
+        ),
+    ),
+    card(
+      "3. Review it, and hand it over",
+      list([
+        "The files name members of staff, and may mention other people. The data file also has network addresses, and the cases and " +
+          "reasons of legal holds. Remove what you must not disclose, for example by copying the summary into a word processor.",
+        "Add any data that your organization keeps elsewhere.",
+        "Send the result by a secure channel. Then delete your copies: they are not encrypted, and no erasure reaches them.",
+      ]),
+    ),
   ];
 }
 
 export function accessRequestPage(subject) {
-  const submit = ({ reference }) => load(body, async ({ progress }) => result(await runExport(subject, reference, progress)));
-  const body = el("div.stack", form("card.stack.narrow", submit,
-    el("p", "This prepares a copy of every version of the person's records, and a list of who has accessed them. It changes nothing. " +
-      "Verify the identity of the person first."),
-    field("Your reference for the request", "reference", { required: true, hint: PERMANENT_HINT }),
-    submitButton("Prepare the export")));
+  const submit = ({ reference }) =>
+    load(body, async ({ progress }) => result(await runExport(subject, reference, progress)));
+  const body = el(
+    "div.stack",
+    form(
+      "card.stack.narrow",
+      submit,
+      el(
+        "p",
+        "This prepares a copy of every version of the person's records, and a list of who has accessed them. It changes nothing. " +
+          "Verify the identity of the person first.",
+      ),
+      field("Your reference for the request", "reference", { required: true, hint: PERMANENT_HINT }),
+      submitButton("Prepare the export"),
+    ),
+  );
   return [el("h1", "Respond to an access request"), el("p", "For ", personLink(subject)), body];
 }

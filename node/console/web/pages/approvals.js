@@ -11,24 +11,27 @@ import { loaded, paged } from "../core/loading.js";
 import { announce, go, personLink, refresh } from "../core/router.js";
 import { session } from "../core/session.js";
 
-const TITLES = new Map(Object.entries({
-  access: "Widen access",
-  discard: "Discard the backups of an earlier cluster",
-  drop: "Remove a unique index",
-  erasure: "Erase a person",
-  index: "Index protected records",
-  merge: "Finish a merge from an earlier cluster",
-  policy: "Change the policy",
-  purge: "Remove earlier versions of a record",
-  reinstate: "Reinstate a revoked identity",
-  release: "Release a legal hold",
-  retention: "Shorten a retention",
-}));
+const TITLES = new Map(
+  Object.entries({
+    access: "Widen access",
+    discard: "Discard the backups of an earlier cluster",
+    drop: "Remove a unique index",
+    erasure: "Erase a person",
+    index: "Index protected records",
+    merge: "Finish a merge from an earlier cluster",
+    policy: "Change the policy",
+    purge: "Remove earlier versions of a record",
+    reinstate: "Reinstate a revoked identity",
+    release: "Release a legal hold",
+    retention: "Shorten a retention",
+  }),
+);
 
 const OBSTACLES = {
   SAME_PERSON: "You have requested this, so a different person must approve it.",
   NEEDS_ADMINISTRATOR: "Your roles do not permit you to approve this.",
-  NEEDS_CERTIFICATE: "You cannot approve this. If one side uses single sign-on, the other needs an administrator's certificate and key, " +
+  NEEDS_CERTIFICATE:
+    "You cannot approve this. If one side uses single sign-on, the other needs an administrator's certificate and key, " +
     "because the identity provider could create both accounts.",
   ONLY_WAITS: "This cannot be approved now, for the reason under Effect.",
 };
@@ -40,42 +43,67 @@ export function gracePeriodNotice(effect) {
     const graceMs = Number((await call("erasure/status")).grace_period_ms ?? 0);
     result.isShown = true;
     if (graceMs === 0) return notice("bad", `${effect} at once, because this cluster has no waiting period.`);
-    return el("p", `${effect} when a second person approves, `, el("strong", `or automatically after ${duration(graceMs)}`),
+    return el(
+      "p",
+      `${effect} when a second person approves, `,
+      el("strong", `or automatically after ${duration(graceMs)}`),
       ". Until then, you can withdraw the request under Approvals.",
-      session.credential && " You use single sign-on, so that person must sign in with an administrator's certificate and key.");
+      session.credential &&
+        " You use single sign-on, so that person must sign in with an administrator's certificate and key.",
+    );
   });
   return result;
 }
 
-const titleOf = action => TITLES.get(action.kind) ?? action.kind;
+const titleOf = (action) => TITLES.get(action.kind) ?? action.kind;
 
-const effectsOf = action => list((action.effects ?? []).map(effect =>
-  [effect.weakens && [badge("warn", "Check"), " "], effect.text, effect.details && list(effect.details)]));
+const effectsOf = (action) =>
+  list(
+    (action.effects ?? []).map((effect) => [
+      effect.weakens && [badge("warn", "Check"), " "],
+      effect.text,
+      effect.details && list(effect.details),
+    ]),
+  );
 
-const summaryOf = (action, showSubject) => facts([
-  action.subject && ["Concerns", showSubject(action.subject)],
-  action.case_name && ["Case", name(action.case_name)],
-  ["Requested by", [name(action.requester), " on ", timestamp(action.time_ms)]],
-  ["Reason given", action.reason ? name(action.reason) : el("span.soft", "None")],
-  ["Effect", effectsOf(action)],
-  ["Due", action.due_ms ? ["About ", timestamp(action.due_ms),
-    action.eligibility !== "ONLY_WAITS" && ". Unless it is rejected, it then takes effect without an approval."] : "Not known yet"],
-]);
+const summaryOf = (action, showSubject) =>
+  facts([
+    action.subject && ["Concerns", showSubject(action.subject)],
+    action.case_name && ["Case", name(action.case_name)],
+    ["Requested by", [name(action.requester), " on ", timestamp(action.time_ms)]],
+    ["Reason given", action.reason ? name(action.reason) : el("span.soft", "None")],
+    ["Effect", effectsOf(action)],
+    [
+      "Due",
+      action.due_ms
+        ? [
+            "About ",
+            timestamp(action.due_ms),
+            action.eligibility !== "ONLY_WAITS" && ". Unless it is rejected, it then takes effect without an approval.",
+          ]
+        : "Not known yet",
+    ],
+  ]);
 
 /** `step` is "confirm" or "cancel". The revision keeps a decision from applying to a later request for the same person. */
-const decide = (action, step, reason) => action.id ? change(`policy/${step}`, { id: action.id, reason }) :
-  change(`erasure/${step}`, { subject: action.subject, reason, unchanged_since: action.revision });
+const decide = (action, step, reason) =>
+  action.id
+    ? change(`policy/${step}`, { id: action.id, reason })
+    : change(`erasure/${step}`, { subject: action.subject, reason, unchanged_since: action.revision });
 
-const plainSubject = subject => name(decode(subject));
+const plainSubject = (subject) => name(decode(subject));
 
 /** Returns the pending actions other than erasures, all of which are in the first page. */
-export const fetchActions = async () => ((await call("review/list-pending")).actions ?? []).filter(action => action.id);
+export const fetchActions = async () =>
+  ((await call("review/list-pending")).actions ?? []).filter((action) => action.id);
 
 /** An action is fixed, but its effect is not. For example, the other holds on a person can be released while the dialog is open. */
 async function checkEffects(action) {
-  const current = (await fetchActions()).find(other => other.id === action.id);
+  const current = (await fetchActions()).find((other) => other.id === action.id);
   if (current && JSON.stringify(current.effects) !== JSON.stringify(action.effects)) {
-    throw new UserError("The effect of this request has changed, so it was not approved. Open Approvals again, and review it.");
+    throw new UserError(
+      "The effect of this request has changed, so it was not approved. Open Approvals again, and review it.",
+    );
   }
 }
 
@@ -90,7 +118,10 @@ function approve(action) {
       const response = await decide(action, "confirm", reason);
       if (action.id) refresh();
       else go("certificate", action.subject);
-      announce(response.awaits_witnesses ? "Approved. It is carried out once the backups have this decision." : "Approved.", response);
+      announce(
+        response.awaits_witnesses ? "Approved. It is carried out once the backups have this decision." : "Approved.",
+        response,
+      );
     },
   });
 }
@@ -98,7 +129,11 @@ function approve(action) {
 function reject(action, verb) {
   confirmChange({
     title: `${verb}: ${titleOf(action)}`,
-    content: [el("p", "The following will not happen.", !action.id && " The records become visible again."), effectsOf(action), reasonField()],
+    content: [
+      el("p", "The following will not happen.", !action.id && " The records become visible again."),
+      effectsOf(action),
+      reasonField(),
+    ],
     action: `${verb} the request`,
     async perform({ reason }) {
       const response = await decide(action, "cancel", reason);
@@ -111,17 +146,35 @@ function reject(action, verb) {
 function actionCard(action) {
   const mayApprove = action.eligibility === "ALLOWED";
   const verb = action.eligibility === "SAME_PERSON" ? "Withdraw" : "Reject";
-  return card(titleOf(action),
+  return card(
+    titleOf(action),
     summaryOf(action, action.kind === "release" ? plainSubject : personLink), // a hold can be on a prefix, which has no page
-    !mayApprove && notice("plain", OBSTACLES[action.eligibility], " ", action.approvers ?
-      ["These administrators can approve it with their certificates: ", action.approvers.map((who, i) => [i > 0 && ", ", name(who)]), "."] :
-      action.eligibility !== "ONLY_WAITS" && "No administrator is set up to approve it."),
-    el("div.buttons", mayApprove && button("Approve", () => approve(action), "primary"), action.may_cancel && button(verb, () => reject(action, verb))));
+    !mayApprove &&
+      notice(
+        "plain",
+        OBSTACLES[action.eligibility],
+        " ",
+        action.approvers
+          ? [
+              "These administrators can approve it with their certificates: ",
+              action.approvers.map((who, i) => [i > 0 && ", ", name(who)]),
+              ".",
+            ]
+          : action.eligibility !== "ONLY_WAITS" && "No administrator is set up to approve it.",
+      ),
+    el(
+      "div.buttons",
+      mayApprove && button("Approve", () => approve(action), "primary"),
+      action.may_cancel && button(verb, () => reject(action, verb)),
+    ),
+  );
 }
 
 export const approvalsPage = () => [
   el("h1", "Approvals"),
   el("p", "These requests wait for a second person. The console sends no messages, so contact that person yourself."),
-  paged(page_token => nextItems("review/list-pending", { page_token }, "actions"),
-    actions => actions.length > 0 ? actions.map(actionCard) : el("p.card", "Nothing waits for approval.")),
+  paged(
+    (page_token) => nextItems("review/list-pending", { page_token }, "actions"),
+    (actions) => (actions.length > 0 ? actions.map(actionCard) : el("p.card", "Nothing waits for approval.")),
+  ),
 ];

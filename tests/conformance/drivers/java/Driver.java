@@ -42,7 +42,10 @@ public final class Driver {
         try {
             Lines.respond(operation, "result", run());
         } catch (Exception error) {
-            Lines.respond(operation, "error", describe(error.getCause() instanceof StrongroomException cause ? cause : error));
+            Lines.respond(
+                    operation,
+                    "error",
+                    describe(error.getCause() instanceof StrongroomException cause ? cause : error));
         } finally {
             RUNNING.remove(id);
         }
@@ -53,11 +56,28 @@ public final class Driver {
             REQUEST_IDS.put(id, unknown.requestId());
         }
         if (error instanceof StrongroomException typed) {
-            return Map.of("kind", lower(typed.getClass().getSimpleName().replaceAll("(?<=.)[A-Z]", "_$0")), "reason", typed.reason(),
-                    "outcome", lower(typed.outcome()), "details", typed.details(), "message", typed.getMessage());
+            return Map.of(
+                    "kind",
+                    lower(typed.getClass().getSimpleName().replaceAll("(?<=.)[A-Z]", "_$0")),
+                    "reason",
+                    typed.reason(),
+                    "outcome",
+                    lower(typed.outcome()),
+                    "details",
+                    typed.details(),
+                    "message",
+                    typed.getMessage());
         }
         boolean isCanceled = error instanceof CancellationException || error instanceof InterruptedIOException;
-        return Map.of("kind", isCanceled ? "canceled" : "other", "reason", "", "outcome", "unknown", "message", error.toString());
+        return Map.of(
+                "kind",
+                isCanceled ? "canceled" : "other",
+                "reason",
+                "",
+                "outcome",
+                "unknown",
+                "message",
+                error.toString());
     }
 
     private Object run() throws Exception {
@@ -71,8 +91,10 @@ public final class Driver {
                     target.join();
                 }
             }
-            case "cancel_erasure" -> view().cancelErasure(text("subject"), text("reason")).await();
-            case "hold" -> view().hold(text("subject"), text("case"), text("reason")).await();
+            case "cancel_erasure" ->
+                view().cancelErasure(text("subject"), text("reason")).await();
+            case "hold" ->
+                view().hold(text("subject"), text("case"), text("reason")).await();
             default -> {
                 return call(view(), Bytes.of(text("key")));
             }
@@ -81,7 +103,10 @@ public final class Driver {
     }
 
     private Client open() {
-        ClientBuilder builder = Client.builder().endpoints(Lines.texts(operation, "endpoints")).onlyEndpoints().ca(Path.of(text("ca")));
+        ClientBuilder builder = Client.builder()
+                .endpoints(Lines.texts(operation, "endpoints"))
+                .onlyEndpoints()
+                .ca(Path.of(text("ca")));
         if (operation.has("certificate")) {
             builder.certificate(Path.of(text("certificate")), Path.of(text("private_key")));
         }
@@ -95,11 +120,13 @@ public final class Driver {
     }
 
     private Client view() {
-        Client client = CLIENTS.get(text("client")).withTimeout(Duration.ofMillis(Lines.number(operation, "timeout_ms")));
+        Client client =
+                CLIENTS.get(text("client")).withTimeout(Duration.ofMillis(Lines.number(operation, "timeout_ms")));
         client = operation.has("on_behalf_of") ? client.onBehalfOf(text("on_behalf_of"), text("purpose")) : client;
         if (operation.has("end_users")) {
             for (JsonObject user : Lines.list(operation, "end_users", fields -> fields)) {
-                client = user.has("name") ? client.onBehalfOf(Lines.text(user, "name"), text("purpose"))
+                client = user.has("name")
+                        ? client.onBehalfOf(Lines.text(user, "name"), text("purpose"))
                         : client.withEndUserToken(Lines.text(user, "token"), text("purpose"));
             }
         }
@@ -108,21 +135,42 @@ public final class Driver {
 
     private Object call(Client client, Bytes key) throws Exception {
         return switch (text("op")) {
-            case "get" -> Collections.singletonMap("record",
-                    (operation.has("revision") ? client.get(key, Lines.number(operation, "revision")) : client.get(key))
-                            .await().map(Driver::record).orElse(null));
+            case "get" ->
+                Collections.singletonMap(
+                        "record",
+                        (operation.has("revision")
+                                        ? client.get(key, Lines.number(operation, "revision"))
+                                        : client.get(key))
+                                .await()
+                                .map(Driver::record)
+                                .orElse(null));
             case "put" -> Map.of("revision", written(client.put(key, bytes(operation, "value"))));
-            case "delete" -> Map.of("deleted", written(client.delete(text("prefix").equals("true") ? Keys.prefix(key) : Keys.of(key))));
+            case "delete" ->
+                Map.of(
+                        "deleted",
+                        written(client.delete(text("prefix").equals("true") ? Keys.prefix(key) : Keys.of(key))));
             case "txn" -> transaction(client);
             case "list" -> records(client.list(text("prefix")));
             case "find" -> records(client.find(text("index"), Lines.texts(operation, "values")));
-            case "history" -> Map.of("changes", client.history(text("key")).await().stream().map(Driver::version).toList());
-            case "changes" -> feed(client.changes(text("keys"), bytes(operation, "position")).await());
+            case "history" ->
+                Map.of(
+                        "changes",
+                        client.history(text("key")).await().stream()
+                                .map(Driver::version)
+                                .toList());
+            case "changes" ->
+                feed(client.changes(text("keys"), bytes(operation, "position")).await());
             case "put_blob" -> Map.of("revision", client.putBlob(key, Path.of(text("path")), text("media_type")));
             case "get_blob" -> getBlob(client, Path.of(text("path")));
-            case "erase" -> erasure(client.erase(text("subject"), text("reason")).await());
+            case "erase" ->
+                erasure(client.erase(text("subject"), text("reason")).await());
             case "erasure" -> erasure(client.erasure(text("subject")).await());
-            case "release_hold" -> Map.of("pending", client.releaseHold(text("subject"), text("case"), text("reason")).await() != 0);
+            case "release_hold" ->
+                Map.of(
+                        "pending",
+                        client.releaseHold(text("subject"), text("case"), text("reason"))
+                                        .await()
+                                != 0);
             case "load" -> load(client, bytes(operation, "value"));
             default -> throw new IllegalArgumentException("unknown operation");
         };
@@ -138,15 +186,26 @@ public final class Driver {
     }
 
     private Object transaction(Client client) {
-        Txn.Result result = written(client.transaction(Lines.list(operation, "if", Driver::condition),
-                Lines.list(operation, "then", Driver::step), Lines.list(operation, "else", Driver::step)));
-        return Map.of("succeeded", result.succeeded(), "revision", result.revision(),
-                "records", result.responses().stream().flatMap(response -> response.records().stream()).map(Driver::record).toList());
+        Txn.Result result = written(client.transaction(
+                Lines.list(operation, "if", Driver::condition),
+                Lines.list(operation, "then", Driver::step),
+                Lines.list(operation, "else", Driver::step)));
+        return Map.of(
+                "succeeded",
+                result.succeeded(),
+                "revision",
+                result.revision(),
+                "records",
+                result.responses().stream()
+                        .flatMap(response -> response.records().stream())
+                        .map(Driver::record)
+                        .toList());
     }
 
     private static Txn.Condition condition(JsonObject fields) {
         String key = Lines.text(fields, "key");
-        return fields.has("value") ? Txn.value(key).isEqualTo(bytes(fields, "value"))
+        return fields.has("value")
+                ? Txn.value(key).isEqualTo(bytes(fields, "value"))
                 : Txn.modRevision(key).isEqualTo(Lines.number(fields, "mod_revision"));
     }
 
@@ -160,15 +219,19 @@ public final class Driver {
     }
 
     private Object getBlob(Client client, Path path) throws IOException {
-        try (BlobReader blob = client.openBlob(text("key")).await(); OutputStream file = Files.newOutputStream(path)) {
+        try (BlobReader blob = client.openBlob(text("key")).await();
+                OutputStream file = Files.newOutputStream(path)) {
             blob.transferTo(file);
             return Map.of("size", blob.info().size(), "media_type", blob.info().mediaType());
         }
     }
 
     private Object load(Client client, Bytes value) throws Exception {
-        return Load.run(operation, text("call").equals("get") ? (loop, key) -> client.get(key).await().orElseThrow()
-                : (loop, key) -> client.put(Bytes.of(key), value).await());
+        return Load.run(
+                operation,
+                text("call").equals("get")
+                        ? (loop, key) -> client.get(key).await().orElseThrow()
+                        : (loop, key) -> client.put(Bytes.of(key), value).await());
     }
 
     private static Object records(CallFuture<Page<KeyValue>> first) {
@@ -176,24 +239,59 @@ public final class Driver {
     }
 
     private static Object record(KeyValue record) {
-        return Map.of("key", record.key().text(), "value", base64(record.value()), "create_revision", record.createRevision(),
-                "mod_revision", record.modRevision(), "version", record.version());
+        return Map.of(
+                "key",
+                record.key().text(),
+                "value",
+                base64(record.value()),
+                "create_revision",
+                record.createRevision(),
+                "mod_revision",
+                record.modRevision(),
+                "version",
+                record.version());
     }
 
     private static Object version(Change change) {
-        return Map.of("mod_revision", change.record().modRevision(), "value", base64(change.record().value()),
-                "deleted", change.deleted(), "author", change.author(), "on_behalf_of", change.onBehalfOf(), "purpose", change.purpose(),
-                "end_user_verified", change.endUserVerified());
+        return Map.of(
+                "mod_revision",
+                change.record().modRevision(),
+                "value",
+                base64(change.record().value()),
+                "deleted",
+                change.deleted(),
+                "author",
+                change.author(),
+                "on_behalf_of",
+                change.onBehalfOf(),
+                "purpose",
+                change.purpose(),
+                "end_user_verified",
+                change.endUserVerified());
     }
 
     private static Object feed(FeedPage page) {
-        return Map.of("changes", page.changes().stream().map(Driver::change).toList(), "position", base64(page.position()),
-                "more", page.more());
+        return Map.of(
+                "changes",
+                page.changes().stream().map(Driver::change).toList(),
+                "position",
+                base64(page.position()),
+                "more",
+                page.more());
     }
 
     private static Object change(FeedChange change) {
-        return Map.of("type", lower(change.type()), "revision", change.revision(), "key", change.key().text(),
-                "subject", change.subject().text(), "value", change.version().map(put -> base64(put.record().value())).orElse(""));
+        return Map.of(
+                "type",
+                lower(change.type()),
+                "revision",
+                change.revision(),
+                "key",
+                change.key().text(),
+                "subject",
+                change.subject().text(),
+                "value",
+                change.version().map(put -> base64(put.record().value())).orElse(""));
     }
 
     private static Object erasure(Erasure erasure) {

@@ -15,8 +15,10 @@ import java.util.function.Function;
 
 /** The JSON lines of ../../README.md. */
 final class Lines {
-    private static final Gson GSON = new GsonBuilder().serializeNulls().disableHtmlEscaping().create();
-    private static final BufferedReader IN = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
+    private static final Gson GSON =
+            new GsonBuilder().serializeNulls().disableHtmlEscaping().create();
+    private static final BufferedReader IN =
+            new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
     private static final PrintStream OUT = new PrintStream(System.out, true, StandardCharsets.UTF_8);
 
     /** Returns null at the end of the input. */
@@ -42,6 +44,9 @@ final class Lines {
     }
 
     static <T> List<T> list(JsonObject fields, String name, Function<JsonObject, T> convert) {
-        return fields.getAsJsonArray(name).asList().stream().map(JsonElement::getAsJsonObject).map(convert).toList();
+        return fields.getAsJsonArray(name).asList().stream()
+                .map(JsonElement::getAsJsonObject)
+                .map(convert)
+                .toList();
     }
 }

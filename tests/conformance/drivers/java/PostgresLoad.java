@@ -21,8 +21,11 @@ public final class PostgresLoad {
         settings.put("sslmode", "verify-ca");
         Map.of("user", "user", "sslrootcert", "ca", "sslcert", "certificate", "sslkey", "private_key_der")
                 .forEach((setting, field) -> settings.put(setting, Lines.text(operation, field)));
-        String url = "jdbc:postgresql://%s:%s/%s".formatted(Lines.text(operation, "host"), Lines.text(operation, "port"),
-                Lines.text(operation, "database"));
+        String url = "jdbc:postgresql://%s:%s/%s"
+                .formatted(
+                        Lines.text(operation, "host"),
+                        Lines.text(operation, "port"),
+                        Lines.text(operation, "database"));
         String sql = Lines.text(operation, "sql").replaceAll("\\$[12]", "?");
         String text = Lines.text(operation, "text");
         List<PreparedStatement> statements = new ArrayList<>();

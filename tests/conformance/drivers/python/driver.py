@@ -6,8 +6,9 @@ import base64
 import json
 import sys
 
-import strongroom
 from load import measure
+
+import strongroom
 from strongroom import txn
 
 PIECE_BYTES = 300_000  # of a blob; not a divisor of a chunk
@@ -19,7 +20,11 @@ def record_of(record):
 
 
 def condition_of(test):
-    return txn.value(test["key"]) == test["value"] if "value" in test else txn.mod_revision(test["key"]) == test["mod_revision"]
+    return (
+        txn.value(test["key"]) == test["value"]
+        if "value" in test
+        else txn.mod_revision(test["key"]) == test["mod_revision"]
+    )
 
 
 def step_of(step):
@@ -51,23 +56,49 @@ async def call(client, op, options):
         case "delete":
             return {"deleted": await client.delete(op["key"], prefix=op.get("prefix", False), **options)}
         case "txn":
-            result = await client.transaction(map(condition_of, op["if"]), map(step_of, op["then"]), map(step_of, op["else"]), **options)
-            return {"succeeded": result.succeeded, "revision": result.revision,
-                    "records": [record_of(record) for response in result.responses for record in response.records]}
+            result = await client.transaction(
+                map(condition_of, op["if"]), map(step_of, op["then"]), map(step_of, op["else"]), **options
+            )
+            return {
+                "succeeded": result.succeeded,
+                "revision": result.revision,
+                "records": [record_of(record) for response in result.responses for record in response.records],
+            }
         case "list":
             return {"records": [record_of(record) async for record in client.list(op["prefix"], **options)]}
         case "find":
-            return {"records": [record_of(record) async for record in client.find(op["index"], *op["values"], **options)]}
+            return {
+                "records": [record_of(record) async for record in client.find(op["index"], *op["values"], **options)]
+            }
         case "history":
-            return {"changes": [{**record_of(change.record), "deleted": change.deleted, "author": change.author,
-                                 "on_behalf_of": change.on_behalf_of, "purpose": change.purpose}
-                                async for change in client.history(op["key"], **options)]}
+            return {
+                "changes": [
+                    {
+                        **record_of(change.record),
+                        "deleted": change.deleted,
+                        "author": change.author,
+                        "on_behalf_of": change.on_behalf_of,
+                        "purpose": change.purpose,
+                    }
+                    async for change in client.history(op["key"], **options)
+                ]
+            }
         case "changes":
             page = await client.changes(op["keys"], bytes.fromhex(op.get("position", "")), **options)
-            return {"position": page.position.hex(), "more": page.more, "changes": [
-                {"type": change.type.name.lower(), "revision": change.revision, "key": change.key.decode(),
-                 "subject": change.subject.decode(), "value": change.version.record.value if change.version else b""}
-                for change in page.changes]}
+            return {
+                "position": page.position.hex(),
+                "more": page.more,
+                "changes": [
+                    {
+                        "type": change.type.name.lower(),
+                        "revision": change.revision,
+                        "key": change.key.decode(),
+                        "subject": change.subject.decode(),
+                        "value": change.version.record.value if change.version else b"",
+                    }
+                    for change in page.changes
+                ],
+            }
         case "put_blob":
             return await put_blob(client, op, options)
         case "get_blob":
@@ -115,11 +146,25 @@ async def respond(op):
             response = {"result": await execute(op) or {}}
     except asyncio.CancelledError:
         request_ids[op["id"]] = writes[0].request_id if writes else None
-        response = {"error": {"kind": "canceled", "reason": "", "outcome": "unknown" if writes else "not_applied", "message": ""}}
+        response = {
+            "error": {
+                "kind": "canceled",
+                "reason": "",
+                "outcome": "unknown" if writes else "not_applied",
+                "message": "",
+            }
+        }
     except strongroom.errors.Error as error:
         request_ids[op["id"]] = error.request_id
-        response = {"error": {"kind": type(error).code.lower(), "reason": error.reason, "outcome": error.outcome,
-                              "details": dict(error.details), "message": str(error)}}
+        response = {
+            "error": {
+                "kind": type(error).code.lower(),
+                "reason": error.reason,
+                "outcome": error.outcome,
+                "details": dict(error.details),
+                "message": str(error),
+            }
+        }
     print(json.dumps({"id": op["id"], **response}, default=lambda data: base64.b64encode(data).decode()), flush=True)
 
 

@@ -8,6 +8,7 @@ import time
 
 async def measure(op, call):
     """Awaits call(number of the loop, key), whose result must not be None."""
+
     async def repeat(number):
         calls = 0
         while time.monotonic() < until:

@@ -31,9 +31,35 @@ function step({ op, key, value }) {
 }
 
 const OPERATIONS = {
-  open(_, { client, endpoints, ca, certificate, private_key: privateKey, user, password, token_file: tokenFile, token_provider: path }) {
+  open(
+    _,
+    {
+      client,
+      endpoints,
+      ca,
+      certificate,
+      private_key: privateKey,
+      user,
+      password,
+      token_file: tokenFile,
+      token_provider: path,
+    },
+  ) {
     const tokenProvider = path && (() => readFile(path, "utf8"));
-    clients.set(client, new Client({ endpoints, ca, certificate, privateKey, user, password, tokenFile, tokenProvider, onlyEndpoints: true }));
+    clients.set(
+      client,
+      new Client({
+        endpoints,
+        ca,
+        certificate,
+        privateKey,
+        user,
+        password,
+        tokenFile,
+        tokenProvider,
+        onlyEndpoints: true,
+      }),
+    );
   },
   close: (_, op) => clients.get(op.client)?.close(),
   cancel: (_, op) => controllers.get(op.target)?.abort(),
@@ -44,11 +70,18 @@ const OPERATIONS = {
   put: async (client, op, options) => ({ revision: await client.put(op.key, decode(op.value), options) }),
   delete: async (client, op, options) => ({ deleted: await client.delete(op.key, { ...options, prefix: op.prefix }) }),
   async txn(client, op, options) {
-    const { responses, ...rest } = await client.transaction(op.if.map(condition), op.then.map(step), op.else.map(step), options);
+    const { responses, ...rest } = await client.transaction(
+      op.if.map(condition),
+      op.then.map(step),
+      op.else.map(step),
+      options,
+    );
     return { ...rest, records: responses.flatMap((response) => response.records).map(record) };
   },
   list: async (client, op, options) => ({ records: (await client.list(op.prefix, options).toArray()).map(record) }),
-  find: async (client, op, options) => ({ records: (await client.find(op.index, op.values, options).toArray()).map(record) }),
+  find: async (client, op, options) => ({
+    records: (await client.find(op.index, op.values, options).toArray()).map(record),
+  }),
   async history(client, op, options) {
     const changes = [];
     for await (const { record: version, onBehalfOf, endUserVerified, ...rest } of client.history(op.key, options)) {
@@ -58,12 +91,19 @@ const OPERATIONS = {
   },
   async changes(client, op, options) {
     const page = await client.changes(op.keys, { ...options, position: decode(op.position) });
-    const changes = page.changes.map(({ type, revision, key = "", subject = "", version }) => (
-      { type, revision, key: `${key}`, subject: `${subject}`, value: encode(version?.record.value) }));
+    const changes = page.changes.map(({ type, revision, key = "", subject = "", version }) => ({
+      type,
+      revision,
+      key: `${key}`,
+      subject: `${subject}`,
+      value: encode(version?.record.value),
+    }));
     return { changes, position: encode(page.position), more: page.more };
   },
   async put_blob(client, op, options) {
-    return { revision: await client.putBlob(op.key, createReadStream(op.path), { ...options, mediaType: op.media_type }) };
+    return {
+      revision: await client.putBlob(op.key, createReadStream(op.path), { ...options, mediaType: op.media_type }),
+    };
   },
   async get_blob(client, op, options) {
     const blob = await client.openBlob(op.key, options);
@@ -93,15 +133,20 @@ async function run(op) {
     const client = clients.get(op.client);
     let view = op.on_behalf_of ? client?.onBehalfOf(op.on_behalf_of, { purpose: op.purpose }) : client;
     for (const { name, token } of op.end_users ?? []) {
-      view = name ? view.onBehalfOf(name, { purpose: op.purpose }) : view.withEndUserToken(token, { purpose: op.purpose });
+      view = name
+        ? view.onBehalfOf(name, { purpose: op.purpose })
+        : view.withEndUserToken(token, { purpose: op.purpose });
     }
     const options = { signal: controller.signal, timeoutMs: op.timeout_ms, repeat: requestIds.get(op.repeat) };
     return { result: (await OPERATIONS[op.op](view, op, options)) ?? {} };
   } catch (error) {
-    if (!(error instanceof StrongroomError)) return { error: { kind: "other", reason: "", outcome: "", message: error.stack } };
+    if (!(error instanceof StrongroomError))
+      return { error: { kind: "other", reason: "", outcome: "", message: error.stack } };
     if (error instanceof OutcomeUnknownError) requestIds.set(op.id, error.requestId);
     const { code, reason, outcome, details, message } = error;
-    return { error: { kind: error instanceof AbortError ? "canceled" : code.toLowerCase(), reason, outcome, details, message } };
+    return {
+      error: { kind: error instanceof AbortError ? "canceled" : code.toLowerCase(), reason, outcome, details, message },
+    };
   } finally {
     controllers.delete(op.id);
   }

@@ -14,7 +14,10 @@ for await (const line of createInterface({ input: process.stdin })) {
   const { host, port, user, database } = op;
   // Without a host here, pg verifies the certificate of an IP address against the name localhost.
   const ssl = { host, ca: readFileSync(op.ca), cert: readFileSync(op.certificate), key: readFileSync(op.private_key) };
-  const clients = Array.from({ length: op.in_flight }, () => new pg.Client({ host, port, user, database, ssl: { ...ssl } }));
+  const clients = Array.from(
+    { length: op.in_flight },
+    () => new pg.Client({ host, port, user, database, ssl: { ...ssl } }),
+  );
   await Promise.all(clients.map((client) => client.connect()));
   const result = await load(op, async (key, number) => {
     const { rows } = await clients[number].query({ name: "load", text: op.sql, values: [key, op.text] });

@@ -34,7 +34,11 @@ public final class BlobReader extends InputStream {
     BlobReader(Caller caller, Bytes key, Message opened) {
         this.caller = caller;
         this.key = key;
-        info = new Info(opened.number("size"), opened.number("mod_revision"), opened.bytes("digest"), opened.text("media_type"));
+        info = new Info(
+                opened.number("size"),
+                opened.number("mod_revision"),
+                opened.bytes("digest"),
+                opened.text("media_type"));
     }
 
     /** Describes the blob. */
@@ -89,11 +93,16 @@ public final class BlobReader extends InputStream {
     }
 
     private void load() throws IOException {
-        Message request = new Message().set("key", key).set("revision", info.modRevision).set("offset", position)
+        Message request = new Message()
+                .set("key", key)
+                .set("revision", info.modRevision)
+                .set("offset", position)
                 .set("limit", BlobWriter.CHUNK_BYTES);
-        chunk = ByteBuffer.wrap(BlobWriter.await(caller.read("strongroom/blob/read", request, read -> read.bytes("data").data)));
+        chunk = ByteBuffer.wrap(
+                BlobWriter.await(caller.read("strongroom/blob/read", request, read -> read.bytes("data").data)));
         if (!chunk.hasRemaining()) {
-            throw new IOException(Failure.local(StrongroomException.Protocol::new, "the blob ends before its size").notApplied());
+            throw new IOException(Failure.local(StrongroomException.Protocol::new, "the blob ends before its size")
+                    .notApplied());
         }
     }
 

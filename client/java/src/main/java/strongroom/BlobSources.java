@@ -13,13 +13,15 @@ import java.util.function.Supplier;
  * A failure therefore closes the stream. It is also remembered, because some streams stay readable after their close.
  */
 final class BlobSources {
-    private static final Set<InputStream> FAILED = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
+    private static final Set<InputStream> FAILED =
+            Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
 
     private BlobSources() {}
 
     static long upload(InputStream source, Supplier<BlobWriter> create) throws IOException {
         if (FAILED.contains(source)) {
-            throw StrongroomException.invalid("a failed upload may have consumed a part of this stream; open a new one");
+            throw StrongroomException.invalid(
+                    "a failed upload may have consumed a part of this stream; open a new one");
         }
         try (BlobWriter blob = create.get()) {
             source.transferTo(blob.stream());

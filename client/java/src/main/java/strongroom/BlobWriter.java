@@ -92,11 +92,13 @@ public final class BlobWriter implements AutoCloseable {
         if (publication == null) {
             checkOpen();
             if (!content.isClosed) {
-                throw new IllegalStateException("close the stream of the blob first, because a wrapper may still buffer data");
+                throw new IllegalStateException(
+                        "close the stream of the blob first, because a wrapper may still buffer data");
             }
             if (declaredSize != 0 && sent + chunk.size() != declaredSize) {
                 close();
-                throw new IOException(StrongroomException.invalid("the blob does not have the size that its upload declared"));
+                throw new IOException(
+                        StrongroomException.invalid("the blob does not have the size that its upload declared"));
             }
             if (chunk.size() > 0) {
                 sendChunk();
@@ -124,7 +126,9 @@ public final class BlobWriter implements AutoCloseable {
     }
 
     private long publish(Caller publisher) throws IOException {
-        return publisher.write("kv/put", finish().message.message("request_put"), Message::revision).await();
+        return publisher
+                .write("kv/put", finish().message.message("request_put"), Message::revision)
+                .await();
     }
 
     /** Aborts the upload in the background, unless it is finished. If that fails, the upload expires after ten minutes. */

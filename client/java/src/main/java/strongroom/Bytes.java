@@ -40,11 +40,13 @@ public final class Bytes implements Comparable<Bytes> {
     /** Java would encode half of a surrogate pair as "?", so that different keys would name the same record. */
     static String wellFormed(String text) {
         if (text.contains(PLACEHOLDER_END)) {
-            throw StrongroomException.invalid("a string has the placeholder of Bytes.toString(); use Bytes.text() for the content");
+            throw StrongroomException.invalid(
+                    "a string has the placeholder of Bytes.toString(); use Bytes.text() for the content");
         }
         for (int i = 0; i < text.length(); i++) {
             char unit = text.charAt(i);
-            if (Character.isSurrogate(unit) && (++i == text.length() || !Character.isSurrogatePair(unit, text.charAt(i)))) {
+            if (Character.isSurrogate(unit)
+                    && (++i == text.length() || !Character.isSurrogatePair(unit, text.charAt(i)))) {
                 throw StrongroomException.invalid("a string has half of a surrogate pair");
             }
         }
@@ -72,7 +74,10 @@ public final class Bytes implements Comparable<Bytes> {
     }
 
     Bytes concat(Bytes tail) {
-        return new Bytes(ByteBuffer.allocate(size() + tail.size()).put(data).put(tail.data).array());
+        return new Bytes(ByteBuffer.allocate(size() + tail.size())
+                .put(data)
+                .put(tail.data)
+                .array());
     }
 
     /** Compares in the order of the store's keys. */

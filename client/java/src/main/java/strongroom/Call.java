@@ -7,7 +7,13 @@ import java.util.function.BiConsumer;
 
 /** One request, and what its attempts so far imply. Once it is submitted, only the loop uses its mutable fields. */
 final class Call {
-    enum Kind { READ, STALE_READ, WRITE, CANCELLATION, LOGIN }
+    enum Kind {
+        READ,
+        STALE_READ,
+        WRITE,
+        CANCELLATION,
+        LOGIN
+    }
 
     final Kind kind;
     final String path;
@@ -116,7 +122,8 @@ final class Call {
 
     StrongroomException exception(Failure failure) {
         if (outcome == Outcome.UNKNOWN) {
-            return new StrongroomException.OutcomeUnknown(failure, cancelsId ? RequestIds.markCanceled(requestId) : requestId);
+            return new StrongroomException.OutcomeUnknown(
+                    failure, cancelsId ? RequestIds.markCanceled(requestId) : requestId);
         }
         return failure.kind().create(failure, outcome);
     }

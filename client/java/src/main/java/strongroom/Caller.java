@@ -13,7 +13,8 @@ record Caller(Dispatcher dispatcher, Map<String, String> metadata, long timeoutM
     private static final Duration TIMEOUT_MAX = Duration.ofDays(36_500); // so that no deadline overflows
     // More than the JSON of the largest request that any policy allows.
     private static final int BODY_BYTES_MAX = 6 << 20;
-    private static final Pattern INVALID_TEXT = Pattern.compile("^ | $|[\\p{Cc}\\x{2028}-\\x{202e}\\x{2066}-\\x{2069}]");
+    private static final Pattern INVALID_TEXT =
+            Pattern.compile("^ | $|[\\p{Cc}\\x{2028}-\\x{202e}\\x{2066}-\\x{2069}]");
 
     static long millisOf(Duration timeout) {
         return timeout.isNegative() ? 0 : (timeout.compareTo(TIMEOUT_MAX) > 0 ? TIMEOUT_MAX : timeout).toMillis();
@@ -34,7 +35,8 @@ record Caller(Dispatcher dispatcher, Map<String, String> metadata, long timeoutM
         }
         if (INVALID_TEXT.matcher(text).find()) {
             throw StrongroomException.invalid(
-                    "an end user, a purpose, and a correlation ID must not have control characters or a space at either end");
+                    "an end user, a purpose, and a correlation ID must not have control characters or a space at"
+                            + " either end");
         }
         return with(name + "-Bin", Base64.getEncoder().encodeToString(encoded));
     }

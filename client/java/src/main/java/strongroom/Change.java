@@ -15,11 +15,24 @@ import java.time.Instant;
  * @param purpose the purpose that the write named, or empty
  * @param endUserVerified whether the write had a valid token of the end user; if not, onBehalfOf is only claimed, whatever its form
  */
-public record Change(KeyValue record, boolean deleted, Instant time, long size, String author, String onBehalfOf, String purpose,
+public record Change(
+        KeyValue record,
+        boolean deleted,
+        Instant time,
+        long size,
+        String author,
+        String onBehalfOf,
+        String purpose,
         boolean endUserVerified) {
     static Change decode(Message version) {
-        return new Change(KeyValue.decode(version.message("kv")), version.flag("deleted"), version.time("time_ms"),
-                version.number("size"), version.text("author"), version.text("on_behalf_of"), version.text("purpose"),
+        return new Change(
+                KeyValue.decode(version.message("kv")),
+                version.flag("deleted"),
+                version.time("time_ms"),
+                version.number("size"),
+                version.text("author"),
+                version.text("on_behalf_of"),
+                version.text("purpose"),
                 version.flag("end_user_verified"));
     }
 }

@@ -80,8 +80,12 @@ public final class Client implements AutoCloseable {
     }
 
     private Client viewFor(String user, String token, String purpose) {
-        return new Client(caller.withText("On-Behalf-Of", user).with("Strongroom-End-User-Token", token).withText("Purpose", purpose)
-                .withText("Correlation-Id", ""), false);
+        return new Client(
+                caller.withText("On-Behalf-Of", user)
+                        .with("Strongroom-End-User-Token", token)
+                        .withText("Purpose", purpose)
+                        .withText("Correlation-Id", ""),
+                false);
     }
 
     /** Returns a view whose audit entries have this ID, which links them to the application's own logs. Call it after onBehalfOf. */
@@ -118,7 +122,8 @@ public final class Client implements AutoCloseable {
 
     /** Reads a record as it was at a revision, such as that of {@link #revisionAt}. 0 is the current one. */
     public CallFuture<Optional<KeyValue>> get(Bytes key, long revision) {
-        return caller.retained().read("kv/range", new Message().set("key", key).set("revision", revision), Client::firstRecord);
+        return caller.retained()
+                .read("kv/range", new Message().set("key", key).set("revision", revision), Client::firstRecord);
     }
 
     /** Reads a record from one node, even without a quorum. The result may lack acknowledged writes. */
@@ -174,13 +179,16 @@ public final class Client implements AutoCloseable {
     }
 
     /** Atomically runs {@code then} if all conditions hold, and else {@code otherwise}. */
-    public CallFuture<Txn.Result> transaction(List<Txn.Condition> conditions, List<Txn.Operation> then, List<Txn.Operation> otherwise) {
+    public CallFuture<Txn.Result> transaction(
+            List<Txn.Condition> conditions, List<Txn.Operation> then, List<Txn.Operation> otherwise) {
         Message request = new Message();
         conditions.forEach(condition -> request.add("compare", condition.message));
         then.forEach(operation -> request.add("success", operation.message));
         otherwise.forEach(operation -> request.add("failure", operation.message));
         boolean writes = Stream.concat(then.stream(), otherwise.stream()).anyMatch(Txn.Operation::writes);
-        return writes ? caller.write("kv/txn", request, Txn.Result::decode) : caller.read("kv/txn", request, Txn.Result::decode);
+        return writes
+                ? caller.write("kv/txn", request, Txn.Result::decode)
+                : caller.read("kv/txn", request, Txn.Result::decode);
     }
 
     // ---- Indexes and history ----
@@ -207,7 +215,9 @@ public final class Client implements AutoCloseable {
 
     /** Finds the revision that was current at a time. It fails with {@link StrongroomException.Compacted} if that is too old. */
     public CallFuture<Long> revisionAt(Instant time) {
-        return caller.read("strongroom/history/revision-at", new Message().set("time_ms", Math.max(time.toEpochMilli(), 0)),
+        return caller.read(
+                "strongroom/history/revision-at",
+                new Message().set("time_ms", Math.max(time.toEpochMilli(), 0)),
                 response -> response.number("revision"));
     }
 
@@ -228,8 +238,12 @@ public final class Client implements AutoCloseable {
     public CallFuture<FeedPage> changes(String keys, Bytes position, long afterRevision, int pageSize) {
         // A position is valid only for the same range and pattern, so all clients derive them alike (decision 0268).
         int star = keys.indexOf('*');
-        Message request = Keys.prefix(star < 0 ? keys : keys.substring(0, star)).request().set("pattern", star < 0 ? "" : keys)
-                .set("position", position).set("after_revision", position.size() == 0 ? afterRevision : 0).set("limit", pageSize);
+        Message request = Keys.prefix(star < 0 ? keys : keys.substring(0, star))
+                .request()
+                .set("pattern", star < 0 ? "" : keys)
+                .set("position", position)
+                .set("after_revision", position.size() == 0 ? afterRevision : 0)
+                .set("limit", pageSize);
         return caller.read("strongroom/history/changes", request, FeedPage::decode);
     }
 
@@ -261,7 +275,8 @@ public final class Client implements AutoCloseable {
      */
     public long putBlob(Bytes key, InputStream source, long size, String mediaType) throws IOException {
         if (caller.repeatedId() != null) {
-            throw StrongroomException.invalid("a new upload cannot repeat an earlier one; use createBlob and repeatCommit");
+            throw StrongroomException.invalid(
+                    "a new upload cannot repeat an earlier one; use createBlob and repeatCommit");
         }
         return BlobSources.upload(source, () -> createBlob(key, size, mediaType).await());
     }
@@ -279,7 +294,9 @@ public final class Client implements AutoCloseable {
      * @param mediaType such as "application/pdf", or empty
      */
     public CallFuture<BlobWriter> createBlob(Bytes key, long size, String mediaType) {
-        return caller.read("strongroom/blob/create", new Message().set("key", key).set("size", size).set("media_type", mediaType),
+        return caller.read(
+                "strongroom/blob/create",
+                new Message().set("key", key).set("size", size).set("media_type", mediaType),
                 response -> new BlobWriter(caller, key, response.bytes("upload"), size));
     }
 
@@ -290,7 +307,9 @@ public final class Client implements AutoCloseable {
 
     /** Opens a blob as it was at a revision. 0 is the current one. */
     public CallFuture<BlobReader> openBlob(Bytes key, long revision) {
-        return caller.read("strongroom/blob/read", new Message().set("key", key).set("revision", revision),
+        return caller.read(
+                "strongroom/blob/read",
+                new Message().set("key", key).set("revision", revision),
                 response -> new BlobReader(caller, key, response));
     }
 
@@ -310,7 +329,10 @@ public final class Client implements AutoCloseable {
      * and, with accesses, for the audit log.
      */
     public CallFuture<Page<String>> exportSubject(String subject, boolean accesses) {
-        return Paging.ALL.read(caller, "strongroom/subject/export", size -> about(subject).set("no_audit", !accesses),
+        return Paging.ALL.read(
+                caller,
+                "strongroom/subject/export",
+                size -> about(subject).set("no_audit", !accesses),
                 response -> response.text("lines").lines().toList());
     }
 
@@ -331,12 +353,17 @@ public final class Client implements AutoCloseable {
 
     /** Places a case's legal hold, which blocks or cancels the erasure of a subject with records, and retains its history. */
     public CallFuture<Void> hold(String subject, String caseName, String reason) {
-        return caller.write("strongroom/policy/hold", about(subject).set("case_name", caseName).set("reason", reason), response -> null);
+        return caller.write(
+                "strongroom/policy/hold",
+                about(subject).set("case_name", caseName).set("reason", reason),
+                response -> null);
     }
 
     /** Requests the release of a case's hold. The result is the ID of the pending action, or 0 if the hold is released. */
     public CallFuture<Long> releaseHold(String subject, String caseName, String reason) {
-        return caller.write("strongroom/policy/release-hold", about(subject).set("case_name", caseName).set("reason", reason),
+        return caller.write(
+                "strongroom/policy/release-hold",
+                about(subject).set("case_name", caseName).set("reason", reason),
                 Client::pendingId);
     }
 
@@ -345,13 +372,18 @@ public final class Client implements AutoCloseable {
      * the ID of the pending action if it shortens the retention.
      */
     public CallFuture<Long> setRetention(String subject, LocalDate until, String reason) {
-        return caller.write("strongroom/policy/set-retention", about(subject).set("retain_until", until.toString()).set("reason", reason),
+        return caller.write(
+                "strongroom/policy/set-retention",
+                about(subject).set("retain_until", until.toString()).set("reason", reason),
                 Client::pendingId);
     }
 
     /** Removes a subject's retain-until date, so that its period applies again. The result is as for {@link #setRetention}. */
     public CallFuture<Long> removeRetention(String subject, String reason) {
-        return caller.write("strongroom/policy/set-retention", about(subject).set("remove", true).set("reason", reason), Client::pendingId);
+        return caller.write(
+                "strongroom/policy/set-retention",
+                about(subject).set("remove", true).set("reason", reason),
+                Client::pendingId);
     }
 
     /** Reads a subject's retain-until date. It fails if the subject has no records, or is hidden. */

@@ -133,19 +133,24 @@ public final class ClientBuilder {
      * @throws StrongroomException.Invalid if an endpoint or a PEM file is invalid, or two settings exclude each other
      */
     public Client build() {
-        List<URI> addresses = endpoints.stream().map(Node::parseAddress).distinct().toList();
+        List<URI> addresses =
+                endpoints.stream().map(Node::parseAddress).distinct().toList();
         if (addresses.isEmpty() || addresses.stream().anyMatch(Objects::isNull)) {
-            throw StrongroomException.invalid("the endpoints, or STRONGROOM_ENDPOINTS, must be like https://n1:2379,https://n2:2379");
+            throw StrongroomException.invalid(
+                    "the endpoints, or STRONGROOM_ENDPOINTS, must be like https://n1:2379,https://n2:2379");
         }
         if (addresses.stream().map(URI::getScheme).distinct().count() > 1) {
             throw StrongroomException.invalid("the endpoints mix http and https");
         }
-        TokenSource tokens = tokenFile != null || tokenProvider != null ? new TokenSource(tokenFile, tokenProvider) : null;
+        TokenSource tokens =
+                tokenFile != null || tokenProvider != null ? new TokenSource(tokenFile, tokenProvider) : null;
         if (tokenFile != null && tokenProvider != null || tokens != null && !user.isEmpty()) {
             throw StrongroomException.invalid("tokenFile, tokenProvider, and login are mutually exclusive");
         }
-        Credentials credentials = sslContext != null ? new Credentials(sslContext) : new Credentials(ca, certificate, privateKey);
-        Dispatcher dispatcher = new Dispatcher(addresses, onlyEndpoints, credentials, new Login(user, password, tokens), maxInFlight);
+        Credentials credentials =
+                sslContext != null ? new Credentials(sslContext) : new Credentials(ca, certificate, privateKey);
+        Dispatcher dispatcher =
+                new Dispatcher(addresses, onlyEndpoints, credentials, new Login(user, password, tokens), maxInFlight);
         return new Client(new Caller(dispatcher, Map.of(), Caller.millisOf(timeout), null), true);
     }
 }

@@ -44,7 +44,13 @@ final class Cluster {
     boolean isUsed; // a call of the application has been sent to this cluster
     Failure replacement; // not null while the cluster counts as replaced
 
-    Cluster(Loop loop, List<URI> endpoints, boolean onlyEndpoints, Credentials credentials, Login login, Runnable onProbed) {
+    Cluster(
+            Loop loop,
+            List<URI> endpoints,
+            boolean onlyEndpoints,
+            Credentials credentials,
+            Login login,
+            Runnable onProbed) {
         this.loop = loop;
         this.credentials = credentials;
         this.login = login;
@@ -77,15 +83,22 @@ final class Cluster {
     /** Higher is better. Among avoided nodes, the one whose failure is the oldest wins, so that retries reach all of them. */
     private long rank(Node node) {
         long avoidedMs = node.avoidUntilMs - Loop.nowMs();
-        return avoidedMs > 0 ? -avoidedMs
-                : (isPartitioned(node) ? 0 : 8) + (node.isLearner ? 0 : 4) + (node.isUnlisted ? 0 : 2) + (node.isLeader ? 1 : 0);
+        return avoidedMs > 0
+                ? -avoidedMs
+                : (isPartitioned(node) ? 0 : 8)
+                        + (node.isLearner ? 0 : 4)
+                        + (node.isUnlisted ? 0 : 2)
+                        + (node.isLeader ? 1 : 0);
     }
 
     String describeProblems() {
         StringBuilder text = new StringBuilder();
         for (Node node : nodes) {
             if (!node.isResponsive()) {
-                text.append("; ").append(node.address).append(": ").append(node.problem != null ? node.problem : "not responding");
+                text.append("; ")
+                        .append(node.address)
+                        .append(": ")
+                        .append(node.problem != null ? node.problem : "not responding");
             } else if (isPartitioned(node)) {
                 text.append("; ").append(node.address).append(": no leader");
             }
@@ -103,7 +116,8 @@ final class Cluster {
             loop.workers.execute(credentials::reload);
         }
         for (Node node : List.copyOf(nodes)) {
-            long intervalMs = isAlert || suspectedMs != 0 && replacement == null ? PROBE_ALERT_MS << Math.min(node.failures / 4, 2)
+            long intervalMs = isAlert || suspectedMs != 0 && replacement == null
+                    ? PROBE_ALERT_MS << Math.min(node.failures / 4, 2)
                     : PROBE_IDLE_MS;
             if (node.isUnlisted && node.attempts == 0) {
                 node.disconnect("not a member");
@@ -112,7 +126,9 @@ final class Cluster {
                 node.disconnect("not responding");
             } else if (node.hasOldCredentials()) {
                 node.disconnect("reconnecting with the renewed certificate");
-            } else if (node.probe == null && !hasSuccessor && (node.probedMs == 0 || now - node.probedMs >= intervalMs)) {
+            } else if (node.probe == null
+                    && !hasSuccessor
+                    && (node.probedMs == 0 || now - node.probedMs >= intervalMs)) {
                 probe(node, id);
             }
         }
@@ -192,7 +208,9 @@ final class Cluster {
             node.term = response.message("header").number("raft_term");
             node.isLeaderless = !response.has("leader");
             node.isLeader = response.text("leader").equals(node.memberId);
-            node.isLearner = members.stream().noneMatch(m -> m.text("id").equals(node.memberId) && m.text("role").equals("VOTER"));
+            node.isLearner = members.stream()
+                    .noneMatch(m ->
+                            m.text("id").equals(node.memberId) && m.text("role").equals("VOTER"));
             term = node.isLeaderless ? term : Math.max(term, node.term);
         }
         if (!onlyEndpoints) {
@@ -221,8 +239,10 @@ final class Cluster {
         Set<URI> listed = new LinkedHashSet<>();
         for (Message member : members) {
             String memberId = member.text(isStatus ? "id" : "ID");
-            if (nodes.stream().noneMatch(node -> node.isConfigured && node.problem == null && node.memberId.equals(memberId))) {
-                member.texts(isStatus ? "client_urls" : "clientURLs").forEach(url -> listed.add(Node.parseAddress(url)));
+            if (nodes.stream()
+                    .noneMatch(node -> node.isConfigured && node.problem == null && node.memberId.equals(memberId))) {
+                member.texts(isStatus ? "client_urls" : "clientURLs")
+                        .forEach(url -> listed.add(Node.parseAddress(url)));
             }
         }
         boolean isCurrent = isStatus && !reporter.isLearner && !isPartitioned(reporter);
@@ -231,7 +251,9 @@ final class Cluster {
             node.isUnlisted = !isListed && !node.isConfigured && (isCurrent || node.isUnlisted);
         }
         for (URI address : listed) {
-            if (address != null && address.getScheme().equals(reporter.address.getScheme()) && nodes.size() < NODES_MAX) {
+            if (address != null
+                    && address.getScheme().equals(reporter.address.getScheme())
+                    && nodes.size() < NODES_MAX) {
                 nodes.add(new Node(address, false, credentials, loop.workers));
             }
         }
@@ -270,8 +292,10 @@ final class Cluster {
     /** A client that has not used its cluster has nothing to discard: a node of the old one was merely the first to respond. */
     private void leaveFor(Node other) {
         if (isUsed || !other.isConfigured || other.otherClusterId.isEmpty()) {
-            replacement = Failure.local(StrongroomException.Replaced::new,
-                    "the cluster was replaced: " + other.address + " belongs to another one, which may lack the last writes");
+            replacement = Failure.local(
+                    StrongroomException.Replaced::new,
+                    "the cluster was replaced: " + other.address
+                            + " belongs to another one, which may lack the last writes");
             return;
         }
         predecessors.add(id);

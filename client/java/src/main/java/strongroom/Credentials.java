@@ -70,14 +70,17 @@ final class Credentials {
     private void load() {
         List<Certificate> authorities = readCertificates(ca, "the CA");
         List<Certificate> chain = readCertificates(certificate, "the certificate");
-        String name = chain.isEmpty() ? "" : ((X509Certificate) chain.get(0)).getSubjectX500Principal().getName();
+        String name = chain.isEmpty()
+                ? ""
+                : ((X509Certificate) chain.get(0)).getSubjectX500Principal().getName();
         // Under another identity, the cluster would not recognize the retry of a write.
         if (loaded != null && (loaded.equals(List.of(authorities, chain)) || !name.equals(subject))) {
             return;
         }
         try {
             SSLContext created = SSLContext.getInstance("TLS");
-            created.init(chain.isEmpty() ? null : keyManagers(chain), ca == null ? null : trustManagers(authorities), null);
+            created.init(
+                    chain.isEmpty() ? null : keyManagers(chain), ca == null ? null : trustManagers(authorities), null);
             context = created;
         } catch (IOException | GeneralSecurityException | IllegalArgumentException error) {
             throw unreadable("the private key", error);
@@ -88,7 +91,8 @@ final class Credentials {
 
     /** The path and the cause are omitted, because a common mistake is to set the contents of a key instead of its path. */
     private static StrongroomException unreadable(String what, Exception error) {
-        return StrongroomException.invalid("cannot read the PEM file of " + what + " (" + error.getClass().getSimpleName() + ")");
+        return StrongroomException.invalid(
+                "cannot read the PEM file of " + what + " (" + error.getClass().getSimpleName() + ")");
     }
 
     private static List<Certificate> readCertificates(Path file, String what) {
@@ -96,7 +100,8 @@ final class Credentials {
             return List.of();
         }
         try (InputStream in = Files.newInputStream(file)) {
-            List<Certificate> found = List.copyOf(CertificateFactory.getInstance("X.509").generateCertificates(in));
+            List<Certificate> found =
+                    List.copyOf(CertificateFactory.getInstance("X.509").generateCertificates(in));
             if (found.isEmpty()) {
                 throw StrongroomException.invalid("the PEM file of " + what + " is empty");
             }
@@ -109,7 +114,8 @@ final class Credentials {
     private KeyManager[] keyManagers(List<Certificate> chain) throws IOException, GeneralSecurityException {
         Matcher pem = PKCS8.matcher(Files.readString(privateKey, StandardCharsets.ISO_8859_1));
         if (!pem.find()) {
-            throw StrongroomException.invalid("the private key is not unencrypted PKCS #8: convert it with `openssl pkey`");
+            throw StrongroomException.invalid(
+                    "the private key is not unencrypted PKCS #8: convert it with `openssl pkey`");
         }
         PrivateKey key = KeyFactory.getInstance(chain.get(0).getPublicKey().getAlgorithm())
                 .generatePrivate(new PKCS8EncodedKeySpec(Base64.getMimeDecoder().decode(pem.group(1))));
@@ -123,11 +129,12 @@ final class Credentials {
 
     /** Java does not check this, and every handshake would fail without an explanation. */
     private static void checkPair(PrivateKey key, Certificate leaf) throws GeneralSecurityException {
-        Signature signature = Signature.getInstance(switch (key.getAlgorithm()) {
-            case "EC" -> "SHA256withECDSA";
-            case "RSA" -> "SHA256withRSA";
-            default -> key.getAlgorithm();
-        });
+        Signature signature = Signature.getInstance(
+                switch (key.getAlgorithm()) {
+                    case "EC" -> "SHA256withECDSA";
+                    case "RSA" -> "SHA256withRSA";
+                    default -> key.getAlgorithm();
+                });
         signature.initSign(key);
         byte[] signed = signature.sign();
         signature.initVerify(leaf.getPublicKey());
@@ -136,7 +143,8 @@ final class Credentials {
         }
     }
 
-    private static TrustManager[] trustManagers(List<Certificate> authorities) throws IOException, GeneralSecurityException {
+    private static TrustManager[] trustManagers(List<Certificate> authorities)
+            throws IOException, GeneralSecurityException {
         KeyStore store = emptyStore();
         for (Certificate authority : authorities) {
             store.setCertificateEntry("ca" + store.size(), authority);

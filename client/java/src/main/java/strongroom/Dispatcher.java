@@ -76,7 +76,9 @@ final class Dispatcher {
             if (isClosed) {
                 future.deliver(null, call.exception(CLOSED));
             } else if (!capacity.tryAcquire()) {
-                future.deliver(null, call.exception(Failure.local(StrongroomException.Limit::new, CALLS_MAX + " calls are open")));
+                future.deliver(
+                        null,
+                        call.exception(Failure.local(StrongroomException.Limit::new, CALLS_MAX + " calls are open")));
             } else {
                 loop.post(() -> start(call));
             }
@@ -84,15 +86,20 @@ final class Dispatcher {
         return future;
     }
 
-    private static <T> void deliver(Call call, CallFuture<T> future, Function<Message, T> decode, Message response, Failure failure) {
+    private static <T> void deliver(
+            Call call, CallFuture<T> future, Function<Message, T> decode, Message response, Failure failure) {
         try {
-            future.deliver(failure == null ? decode.apply(response) : null, failure == null ? null : call.exception(failure));
+            future.deliver(
+                    failure == null ? decode.apply(response) : null, failure == null ? null : call.exception(failure));
         } catch (StrongroomException rejected) {
             future.deliver(null, rejected);
         } catch (RuntimeException malformed) { // its message could quote a record
-            future.deliver(null, call.exception(Failure.local(StrongroomException.Protocol::new, "the response is invalid")));
+            future.deliver(
+                    null, call.exception(Failure.local(StrongroomException.Protocol::new, "the response is invalid")));
         } catch (OutOfMemoryError tooLarge) { // the call has no deadline anymore, so its future would never complete
-            future.deliver(null, call.exception(Failure.local(StrongroomException.Limit::new, "the response exceeds the heap")));
+            future.deliver(
+                    null,
+                    call.exception(Failure.local(StrongroomException.Limit::new, "the response exceeds the heap")));
         }
     }
 
@@ -156,14 +163,20 @@ final class Dispatcher {
             return cluster.replacement;
         }
         if (Loop.nowMs() >= call.deadlineMs) {
-            return Failure.local(StrongroomException.Timeout::new, "deadline exceeded"
-                    + (login.isNeeded() ? " while waiting for " + (login.source != null ? "an identity token" : "the login") : "")
-                    + (followsCancellation(call) ? "; an earlier write is still being canceled" : "")
-                    + (call.lastFailure != null ? "; the last attempt: " + call.lastFailure.message() : "")
-                    + cluster.describeProblems());
+            return Failure.local(
+                    StrongroomException.Timeout::new,
+                    "deadline exceeded"
+                            + (login.isNeeded()
+                                    ? " while waiting for " + (login.source != null ? "an identity token" : "the login")
+                                    : "")
+                            + (followsCancellation(call) ? "; an earlier write is still being canceled" : "")
+                            + (call.lastFailure != null ? "; the last attempt: " + call.lastFailure.message() : "")
+                            + cluster.describeProblems());
         }
         if (call.hasExpiredId()) {
-            return Failure.local(StrongroomException.Timeout::new, "the request ID may have expired, or belongs to another identity");
+            return Failure.local(
+                    StrongroomException.Timeout::new,
+                    "the request ID may have expired, or belongs to another identity");
         }
         // A cancellation outlasts a rejected login. Otherwise, writes with a corrected password could overtake it.
         return call.attempt == null && call.isFromApplication() ? login.rejection(call) : null;
@@ -172,7 +185,9 @@ final class Dispatcher {
     // ---- Attempts ----
 
     private boolean followsCancellation(Call call) {
-        return call.kind == Call.Kind.WRITE && !cancellations.isEmpty() && cancellations.iterator().next().order < call.order;
+        return call.kind == Call.Kind.WRITE
+                && !cancellations.isEmpty()
+                && cancellations.iterator().next().order < call.order;
     }
 
     /** A call that cannot be sent yet is parked, until a tick makes it ready again. */
@@ -256,7 +271,8 @@ final class Dispatcher {
             onTokenRejected(call, failure, token);
             return;
         }
-        boolean isElsewhere = failure.has("retry", "other_node") || failure.isOtherCluster()
+        boolean isElsewhere = failure.has("retry", "other_node")
+                || failure.isOtherCluster()
                 || failure.reason().equals("NO_SPACE") && call.retries < 2; // perhaps only this node is full
         if (isElsewhere || failure.reason().equals("NO_LEADER")) { // without a token, probes cannot show the latter
             call.node.avoid();
@@ -265,7 +281,10 @@ final class Dispatcher {
             call.node.suspend(failure.message());
         }
         boolean needsLogin = call.kind != Call.Kind.LOGIN && login.refresh(failure, token, call.retries);
-        if (isElsewhere || needsLogin || failure.has("retry", "any_node") || failure.code() == Failure.DEADLINE_EXCEEDED) {
+        if (isElsewhere
+                || needsLogin
+                || failure.has("retry", "any_node")
+                || failure.code() == Failure.DEADLINE_EXCEEDED) {
             long backoffMs = Math.min(10L << Math.min(call.retries++, 6), 500);
             call.wakeMs = Loop.nowMs() + ThreadLocalRandom.current().nextLong(backoffMs / 2, backoffMs);
             call.lastFailure = failure;
@@ -291,9 +310,11 @@ final class Dispatcher {
     private void checkAttempt(Call call, long now) {
         int doublings = Math.min(call.failovers, 10);
         long quietMs = now - call.attempt.heardMs;
-        long limitMs = cluster.canServe(call.node, call) ? (STALL_MS << doublings) + call.attempt.uploadAllowanceMs
+        long limitMs = cluster.canServe(call.node, call)
+                ? (STALL_MS << doublings) + call.attempt.uploadAllowanceMs
                 : Node.SILENCE_MS / 2 << doublings;
-        if (call.nodeGeneration != call.node.generation || quietMs >= limitMs && cluster.choose(call, call.node) != null) {
+        if (call.nodeGeneration != call.node.generation
+                || quietMs >= limitMs && cluster.choose(call, call.node) != null) {
             abandonAttempt(call);
             call.node.avoid();
             call.failovers++;

@@ -25,7 +25,8 @@ public record Erasure(State state, Optional<Instant> due, boolean held) {
     }
 
     static Erasure decodeErase(Message response) {
-        return new Erasure(response.has("hidden") ? State.HIDDEN : State.DESTROYING, dueOf(response.message("hidden")), false);
+        return new Erasure(
+                response.has("hidden") ? State.HIDDEN : State.DESTROYING, dueOf(response.message("hidden")), false);
     }
 
     static Erasure decodeQuery(Message response) {

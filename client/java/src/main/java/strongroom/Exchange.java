@@ -46,7 +46,8 @@ final class Exchange {
     /** onData runs on any thread, whenever a part of the response arrives. */
     void start(Supplier<HttpClient> http, HttpRequest.Builder request, Runnable onData) {
         try {
-            pending = http.get().sendAsync(request.POST(new Sender()).build(), head -> new Receiver(head.statusCode(), onData));
+            pending = http.get()
+                    .sendAsync(request.POST(new Sender()).build(), head -> new Receiver(head.statusCode(), onData));
             pending.whenComplete((response, error) -> {
                 if (error != null) {
                     fail(error);

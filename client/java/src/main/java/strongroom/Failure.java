@@ -26,10 +26,16 @@ record Failure(Kind kind, String message, String reason, int code, Map<String, S
 
     static Failure decode(int status, Message body) {
         for (Message info : body.list("details", detail -> detail)) {
-            if (info.text("@type").endsWith("/google.rpc.ErrorInfo") && info.text("domain").equals("strongroom")) {
+            if (info.text("@type").endsWith("/google.rpc.ErrorInfo")
+                    && info.text("domain").equals("strongroom")) {
                 String reason = info.text("reason");
                 int code = (int) body.number("code");
-                return new Failure(kindOf(reason, code), body.text("message"), reason, code, info.message("metadata").toMap());
+                return new Failure(
+                        kindOf(reason, code),
+                        body.text("message"),
+                        reason,
+                        code,
+                        info.message("metadata").toMap());
             }
         }
         return unrecognized(status);
@@ -45,21 +51,23 @@ record Failure(Kind kind, String message, String reason, int code, Map<String, S
     private static Kind kindOf(String reason, int code) {
         return switch (reason) {
             case "AUTHENTICATION_FAILED", "USER_EMPTY" -> StrongroomException.Unauthenticated::new;
-            case "COMPACTED", "TIME_COMPACTED", "SINCE_COMPACTED", "POSITION_COMPACTED" -> StrongroomException.Compacted::new;
+            case "COMPACTED", "TIME_COMPACTED", "SINCE_COMPACTED", "POSITION_COMPACTED" ->
+                StrongroomException.Compacted::new;
             case "UPLOAD_NOT_FOUND", "UPLOAD_INCOMPLETE" -> StrongroomException.Expired::new;
             case "REQUEST_CANCELED" -> StrongroomException.Closed::new;
             case "INDEX_DUPLICATE" -> StrongroomException.Duplicate::new;
             case "POSITION_REPLACED" -> StrongroomException.Replaced::new;
             case "RESULT_NOT_STORED" -> StrongroomException.ResponseLost::new;
             case "CORRUPT" -> StrongroomException.Rejected::new; // the cluster's alarm, not this record
-            default -> switch (code) {
-                case 3, 11 -> StrongroomException.Invalid::new; // INVALID_ARGUMENT, OUT_OF_RANGE
-                case 5 -> StrongroomException.NotFound::new;
-                case 7 -> StrongroomException.Denied::new;
-                case 15 -> StrongroomException.Corrupt::new; // DATA_LOSS
-                case 16 -> StrongroomException.Unauthenticated::new;
-                default -> StrongroomException.Rejected::new;
-            };
+            default ->
+                switch (code) {
+                    case 3, 11 -> StrongroomException.Invalid::new; // INVALID_ARGUMENT, OUT_OF_RANGE
+                    case 5 -> StrongroomException.NotFound::new;
+                    case 7 -> StrongroomException.Denied::new;
+                    case 15 -> StrongroomException.Corrupt::new; // DATA_LOSS
+                    case 16 -> StrongroomException.Unauthenticated::new;
+                    default -> StrongroomException.Rejected::new;
+                };
         };
     }
 

@@ -15,7 +15,13 @@ import java.util.Optional;
  * @param version for PUT and DELETE
  * @param beforeRevision for PURGE
  */
-public record FeedChange(Type type, long revision, Instant time, Bytes key, Bytes subject, Optional<Change> version,
+public record FeedChange(
+        Type type,
+        long revision,
+        Instant time,
+        Bytes key,
+        Bytes subject,
+        Optional<Change> version,
         long beforeRevision) {
     /** What a consumer must do to keep its copy of the records correct. */
     public enum Type {
@@ -35,8 +41,12 @@ public record FeedChange(Type type, long revision, Instant time, Bytes key, Byte
 
     /** An unknown type fails the page, because a consumer that skipped it might keep records that it must delete. */
     static FeedChange decode(Message change) {
-        return new FeedChange(Type.valueOf(change.text("type")), change.number("revision"), change.time("time_ms"),
-                change.bytes("key"), change.bytes("subject"),
+        return new FeedChange(
+                Type.valueOf(change.text("type")),
+                change.number("revision"),
+                change.time("time_ms"),
+                change.bytes("key"),
+                change.bytes("subject"),
                 change.has("version") ? Optional.of(Change.decode(change.message("version"))) : Optional.empty(),
                 change.number("before_revision"));
     }

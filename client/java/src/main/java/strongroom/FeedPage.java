@@ -12,9 +12,14 @@ import java.util.List;
  * @param completeRevision all changes up to it have been returned; 0 until the records at the start are complete
  * @param retained whether one retention or hold covers the keys. If not, a compaction can invalidate the position
  */
-public record FeedPage(List<FeedChange> changes, Bytes position, boolean more, long completeRevision, boolean retained) {
+public record FeedPage(
+        List<FeedChange> changes, Bytes position, boolean more, long completeRevision, boolean retained) {
     static FeedPage decode(Message page) {
-        return new FeedPage(page.list("changes", FeedChange::decode), page.bytes("position"), page.flag("more"),
-                page.number("complete_revision"), page.flag("retained"));
+        return new FeedPage(
+                page.list("changes", FeedChange::decode),
+                page.bytes("position"),
+                page.flag("more"),
+                page.number("complete_revision"),
+                page.flag("retained"));
     }
 }

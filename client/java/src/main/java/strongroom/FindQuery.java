@@ -61,7 +61,10 @@ public final class FindQuery {
     }
 
     CallFuture<Page<KeyValue>> read(Caller caller) {
-        return paging.read(caller, "strongroom/index/find", size -> options.copy().set("limit", size),
+        return paging.read(
+                caller,
+                "strongroom/index/find",
+                size -> options.copy().set("limit", size),
                 response -> response.list("kvs", KeyValue::decode));
     }
 }

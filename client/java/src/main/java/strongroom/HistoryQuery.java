@@ -55,7 +55,10 @@ public final class HistoryQuery {
     }
 
     CallFuture<Page<Change>> read(Caller caller) {
-        return paging.read(caller, "strongroom/history/list", size -> options.copy().set("limit", size),
+        return paging.read(
+                caller,
+                "strongroom/history/list",
+                size -> options.copy().set("limit", size),
                 response -> response.list("versions", Change::decode));
     }
 }

@@ -20,7 +20,12 @@ public record KeyValue(Bytes key, Bytes value, long createRevision, long modRevi
     }
 
     static KeyValue decode(Message kv) {
-        return new KeyValue(kv.bytes("key"), kv.bytes("value"), kv.number("create_revision"), kv.number("mod_revision"),
-                kv.number("version"), kv.number("lease"));
+        return new KeyValue(
+                kv.bytes("key"),
+                kv.bytes("value"),
+                kv.number("create_revision"),
+                kv.number("mod_revision"),
+                kv.number("version"),
+                kv.number("lease"));
     }
 }

@@ -62,14 +62,25 @@ public final class ListQuery {
         return caller.read("kv/range", request(), response -> {
             long count = response.number("count");
             if (expected >= 0 && count != expected) { // only an erasure changes the records of a revision
-                throw new Failure(StrongroomException.Rejected::new, "an erasure changed the records during the list",
-                        "READ_ERASED", 0, Map.of()).notApplied();
+                throw new Failure(
+                                StrongroomException.Rejected::new,
+                                "an erasure changed the records during the list",
+                                "READ_ERASED",
+                                0,
+                                Map.of())
+                        .notApplied();
             }
             List<KeyValue> records = response.list("kvs", KeyValue::decode);
             long revision = options.number("revision") > 0 ? options.number("revision") : response.revision();
-            String cursor = response.flag("more") ? cursorAfter(records.get(records.size() - 1).key()) : null;
-            return paging.page(records, cursor,
-                    rest -> new ListQuery(keys, options, rest).revision(revision).read(caller, count - records.size()));
+            String cursor = response.flag("more")
+                    ? cursorAfter(records.get(records.size() - 1).key())
+                    : null;
+            return paging.page(
+                    records,
+                    cursor,
+                    rest -> new ListQuery(keys, options, rest)
+                            .revision(revision)
+                            .read(caller, count - records.size()));
         });
     }
 
@@ -80,7 +91,8 @@ public final class ListQuery {
     /** A cursor has no revision, because a forged one would reveal deleted records. */
     private String cursorAfter(Bytes key) {
         byte[] suffix = Arrays.copyOfRange(key.data, keys.prefix.size(), key.size());
-        return (isDescending() ? "d" : "a") + Base64.getUrlEncoder().withoutPadding().encodeToString(suffix);
+        return (isDescending() ? "d" : "a")
+                + Base64.getUrlEncoder().withoutPadding().encodeToString(suffix);
     }
 
     private Message request() {
@@ -88,9 +100,12 @@ public final class ListQuery {
         if (paging.cursor().isEmpty()) {
             return request;
         }
-        Bytes last = keys.prefix.concat(Paging.decodeCursor(paging.cursor().substring(1), Base64.getUrlDecoder()::decode));
+        Bytes last =
+                keys.prefix.concat(Paging.decodeCursor(paging.cursor().substring(1), Base64.getUrlDecoder()::decode));
         // No page follows the lowest key in descending order. As the end of a range, it would select all keys.
-        if (!keys.rangeContains(last) || !cursorAfter(last).equals(paging.cursor()) || isDescending() && last.equals(Keys.ZERO)) {
+        if (!keys.rangeContains(last)
+                || !cursorAfter(last).equals(paging.cursor())
+                || isDescending() && last.equals(Keys.ZERO)) {
             throw StrongroomException.invalid("the cursor is not from this query");
         }
         return isDescending() ? request.set("range_end", last) : request.set("key", last.concat(Keys.ZERO));

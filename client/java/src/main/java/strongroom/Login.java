@@ -61,7 +61,9 @@ final class Login {
     }
 
     private Failure rejection() {
-        return rejection != null && Loop.nowMs() - endedMs < PAUSE_REJECTED_MS << Math.min(rejections - 1, 4) ? rejection : null;
+        return rejection != null && Loop.nowMs() - endedMs < PAUSE_REJECTED_MS << Math.min(rejections - 1, 4)
+                ? rejection
+                : null;
     }
 
     /** Returns a login for the dispatcher to start, or null if none is due. */
@@ -86,8 +88,12 @@ final class Login {
                 onToken.run();
             } else if (failure.isFromServer() && used.equals(password)) {
                 // This does not copy the metadata, which is about the login, and not about the calls that wait for it.
-                rejection = new Failure(StrongroomException.Unauthenticated::new, failure.message(), failure.reason(),
-                        failure.code(), Map.of());
+                rejection = new Failure(
+                        StrongroomException.Unauthenticated::new,
+                        failure.message(),
+                        failure.reason(),
+                        failure.code(),
+                        Map.of());
                 rejections++;
             }
         };
@@ -96,12 +102,13 @@ final class Login {
 
     /** Returns whether another login may cure the failure of a request with this token, and then requests one. */
     boolean refresh(Failure failure, String usedToken, int retries) {
-        boolean helps = !user.isEmpty() && switch (failure.reason()) {
-            case "INVALID_TOKEN", "AUTH_REVISION_OLD" -> true;
-            // Authentication may have been enabled since the login.
-            case "USER_EMPTY", "PERMISSION_DENIED" -> usedToken.isEmpty() && retries < 3;
-            default -> false;
-        };
+        boolean helps = !user.isEmpty()
+                && switch (failure.reason()) {
+                    case "INVALID_TOKEN", "AUTH_REVISION_OLD" -> true;
+                    // Authentication may have been enabled since the login.
+                    case "USER_EMPTY", "PERMISSION_DENIED" -> usedToken.isEmpty() && retries < 3;
+                    default -> false;
+                };
         if (helps && usedToken.equals(token)) { // a late rejection of the previous token must not discard the new one
             reset();
         }

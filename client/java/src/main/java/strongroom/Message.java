@@ -105,7 +105,9 @@ final class Message {
     }
 
     <T> List<T> list(String name, Function<Message, T> decode) {
-        return elements(name).map(element -> decode.apply(new Message(element.getAsJsonObject()))).toList();
+        return elements(name)
+                .map(element -> decode.apply(new Message(element.getAsJsonObject())))
+                .toList();
     }
 
     List<String> texts(String name) {

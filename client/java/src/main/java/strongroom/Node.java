@@ -55,9 +55,21 @@ final class Node {
     static URI parseAddress(String text) {
         try {
             URI uri = new URI(text.contains("://") ? text : "https://" + text);
-            boolean isValid = ("https".equals(uri.getScheme()) || "http".equals(uri.getScheme())) && uri.getHost() != null
-                    && uri.getPort() <= 65535 && uri.getUserInfo() == null && uri.getQuery() == null && uri.getPath().length() <= 1;
-            return isValid ? new URI(uri.getScheme(), null, uri.getHost(), uri.getPort() < 0 ? 2379 : uri.getPort(), null, null, null)
+            boolean isValid = ("https".equals(uri.getScheme()) || "http".equals(uri.getScheme()))
+                    && uri.getHost() != null
+                    && uri.getPort() <= 65535
+                    && uri.getUserInfo() == null
+                    && uri.getQuery() == null
+                    && uri.getPath().length() <= 1;
+            return isValid
+                    ? new URI(
+                            uri.getScheme(),
+                            null,
+                            uri.getHost(),
+                            uri.getPort() < 0 ? 2379 : uri.getPort(),
+                            null,
+                            null,
+                            null)
                     : null;
         } catch (URISyntaxException malformed) {
             return null;
@@ -68,7 +80,8 @@ final class Node {
     HttpRequest.Builder request(String path, String clusterId, String token) {
         HttpRequest.Builder request = HttpRequest.newBuilder(URI.create(address + "/v3/" + path))
                 .version(address.getScheme().equals("https") ? HttpClient.Version.HTTP_2 : HttpClient.Version.HTTP_1_1)
-                .header("Content-Type", "application/json").header("Grpc-Metadata-Strongroom-Strict", "true");
+                .header("Content-Type", "application/json")
+                .header("Grpc-Metadata-Strongroom-Strict", "true");
         if (!clusterId.isEmpty()) {
             request.header("Grpc-Metadata-Strongroom-Cluster-Id", clusterId);
         }
@@ -100,7 +113,8 @@ final class Node {
      * time for its handshake, and a probe may be queued behind requests on a slow link.
      */
     boolean isDead() {
-        return isSilentFor(DEAD_MS) || problem == null && isSilentFor(DEAD_ESTABLISHED_MS + requestBytes / UPLOAD_BYTES_PER_MS);
+        return isSilentFor(DEAD_MS)
+                || problem == null && isSilentFor(DEAD_ESTABLISHED_MS + requestBytes / UPLOAD_BYTES_PER_MS);
     }
 
     boolean isResponsive() {

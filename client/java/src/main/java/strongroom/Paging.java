@@ -36,15 +36,19 @@ record Paging(long limit, int pageSize, String cursor) {
     <T> Page<T> page(List<T> items, String nextCursor, Function<Paging, CallFuture<Page<T>>> readNext) {
         long left = limit - items.size();
         boolean isLast = nextCursor == null || left <= 0;
-        return new Page<>(items, nextCursor, isLast ? null : () -> readNext.apply(new Paging(left, pageSize, nextCursor)));
+        return new Page<>(
+                items, nextCursor, isLast ? null : () -> readNext.apply(new Paging(left, pageSize, nextCursor)));
     }
 
     /** Reads the page at the cursor. The function request builds a new message for a page size. */
-    <T> CallFuture<Page<T>> read(Caller caller, String path, Function<Long, Message> request, Function<Message, List<T>> decode) {
+    <T> CallFuture<Page<T>> read(
+            Caller caller, String path, Function<Long, Message> request, Function<Message, List<T>> decode) {
         Bytes start = decodeCursor(cursor, HexFormat.of()::parseHex);
         return caller.read(path, request.apply(nextSize()).set("page_token", start), response -> {
             Bytes token = response.bytes("next_page_token");
-            return page(decode.apply(response), token.size() == 0 ? null : HexFormat.of().formatHex(token.data),
+            return page(
+                    decode.apply(response),
+                    token.size() == 0 ? null : HexFormat.of().formatHex(token.data),
                     rest -> rest.read(caller, path, request, decode));
         });
     }

@@ -12,6 +12,7 @@ import java.util.concurrent.atomic.AtomicLong;
 final class RequestIds {
     /** The cluster keeps IDs for ten minutes. The margin covers the time in transit, and clock skew. */
     static final long WINDOW_MS = 9 * 60_000;
+
     static final long CLOCK_AHEAD_MS = 60_000;
 
     private static final String CANCELED = "-canceled";
@@ -37,12 +38,15 @@ final class RequestIds {
 
     String create() {
         HexFormat hex = HexFormat.of();
-        return hex.toHexDigits(System.currentTimeMillis() << 16 | identityHash) + hex.toHexDigits(next.getAndIncrement());
+        return hex.toHexDigits(System.currentTimeMillis() << 16 | identityHash)
+                + hex.toHexDigits(next.getAndIncrement());
     }
 
     /** Returns how long ago the ID was created, or WINDOW_MS if the cluster may not recognize it from this client. */
     long ageMs(String id) {
         long age = System.currentTimeMillis() - HexFormat.fromHexDigitsToLong(id, 0, 12);
-        return HexFormat.fromHexDigits(id, 12, 16) != identityHash || age < -CLOCK_AHEAD_MS ? WINDOW_MS : Math.max(age, 0);
+        return HexFormat.fromHexDigits(id, 12, 16) != identityHash || age < -CLOCK_AHEAD_MS
+                ? WINDOW_MS
+                : Math.max(age, 0);
     }
 }

@@ -12,7 +12,10 @@ import java.util.Optional;
  */
 public record Retention(Optional<LocalDate> until, long pendingId) {
     static Retention decode(Message response) {
-        return new Retention(Optional.of(response.text("retain_until")).filter(date -> !date.isEmpty()).map(LocalDate::parse),
+        return new Retention(
+                Optional.of(response.text("retain_until"))
+                        .filter(date -> !date.isEmpty())
+                        .map(LocalDate::parse),
                 response.number("pending_id"));
     }
 }

@@ -21,7 +21,8 @@ final class TokenSource {
     private static final long POLL_MS = 60_000; // for a file, and for a token without an expiry
     private static final long INTERVAL_MAX_MS = 24 * 3_600_000;
     private static final Pattern TOKEN = Pattern.compile("[!-~]{1,16384}");
-    private static final Set<String> REJECTIONS = Set.of("TOKEN_EXPIRED", "TOKEN_REJECTED", "INVALID_TOKEN", "LOG_IN_AGAIN");
+    private static final Set<String> REJECTIONS =
+            Set.of("TOKEN_EXPIRED", "TOKEN_REJECTED", "INVALID_TOKEN", "LOG_IN_AGAIN");
 
     private final Callable<String> provider;
     private final boolean isFile;
@@ -69,7 +70,8 @@ final class TokenSource {
         if (renewals < call.awaitedRenewal || !token.equals(call.unusableToken)) {
             return null;
         }
-        return token.isEmpty() ? Failure.local(StrongroomException.Unauthenticated::new, "cannot get an identity token: " + problem)
+        return token.isEmpty()
+                ? Failure.local(StrongroomException.Unauthenticated::new, "cannot get an identity token: " + problem)
                 : call.lastFailure;
     }
 
@@ -102,7 +104,8 @@ final class TokenSource {
         } catch (StrongroomException.Invalid malformed) {
             loop.post(() -> end(token, malformed.getMessage(), onToken));
         } catch (Throwable error) { // even after an Error, the next renewal must run
-            String text = (isFile ? "tokenFile: " : "tokenProvider: ") + error.getClass().getSimpleName();
+            String text = (isFile ? "tokenFile: " : "tokenProvider: ")
+                    + error.getClass().getSimpleName();
             loop.post(() -> end(token, text, onToken));
         }
     }
@@ -124,7 +127,8 @@ final class TokenSource {
     /** Returns two thirds of the token's remaining lifetime. */
     private long intervalMs() {
         try {
-            Message claims = Message.parse(new String(Base64.getUrlDecoder().decode(token.split("\\.")[1]), StandardCharsets.UTF_8));
+            Message claims = Message.parse(
+                    new String(Base64.getUrlDecoder().decode(token.split("\\.")[1]), StandardCharsets.UTF_8));
             return (long) ((Double.parseDouble(claims.text("exp")) * 1000 - System.currentTimeMillis()) * 2 / 3);
         } catch (RuntimeException malformed) { // the server will state what is wrong with it
             return POLL_MS;

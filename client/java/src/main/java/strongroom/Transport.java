@@ -23,8 +23,12 @@ final class Transport {
     private final Thread selector;
 
     Transport(SSLContext tls, Executor workers) {
-        http = HttpClient.newBuilder().sslContext(tls).executor(workers).proxy(HttpClient.Builder.NO_PROXY)
-                .connectTimeout(Duration.ofMillis(Node.DEAD_MS)).build();
+        http = HttpClient.newBuilder()
+                .sslContext(tls)
+                .executor(workers)
+                .proxy(HttpClient.Builder.NO_PROXY)
+                .connectTimeout(Duration.ofMillis(Node.DEAD_MS))
+                .build();
         selector = findSelector();
     }
 
@@ -36,7 +40,10 @@ final class Transport {
         String name = "HttpClient-" + number.group(1) + "-SelectorManager";
         Thread[] threads = new Thread[2 * Thread.activeCount() + 16];
         int count = Thread.enumerate(threads);
-        return Arrays.stream(threads, 0, count).filter(thread -> thread.getName().equals(name)).findAny().orElse(null);
+        return Arrays.stream(threads, 0, count)
+                .filter(thread -> thread.getName().equals(name))
+                .findAny()
+                .orElse(null);
     }
 
     void close() {

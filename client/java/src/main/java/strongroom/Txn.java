@@ -73,7 +73,8 @@ public final class Txn {
         }
 
         private Condition compare(String relation, T operand) {
-            Message compare = new Message().set("key", key).set("target", target).set("result", relation);
+            Message compare =
+                    new Message().set("key", key).set("target", target).set("result", relation);
             setOperand.accept(compare, operand);
             return new Condition(compare);
         }
@@ -88,7 +89,8 @@ public final class Txn {
      */
     public record Result(boolean succeeded, long revision, List<Response> responses) {
         static Result decode(Message response) {
-            return new Result(response.flag("succeeded"), response.revision(), response.list("responses", Response::decode));
+            return new Result(
+                    response.flag("succeeded"), response.revision(), response.list("responses", Response::decode));
         }
     }
 
@@ -105,7 +107,8 @@ public final class Txn {
                 Message range = response.message("response_range");
                 return new Response(range.list("kvs", KeyValue::decode), range.number("count"), range.flag("more"));
             }
-            return new Response(List.of(), response.message("response_delete_range").number("deleted"), false);
+            return new Response(
+                    List.of(), response.message("response_delete_range").number("deleted"), false);
         }
     }
 
