@@ -15,8 +15,8 @@
 #include "base/thread.h"
 #include "base/worker.h"
 #include "node/net/loop_heartbeat.h"
+#include "storage/mvcc/system_record.h"
 #include "storage/state/cluster/cluster.h"
-#include "storage/state/system_records.h"
 
 static void take_proposals(struct sr_consensus *consensus)
 {

@@ -280,6 +280,15 @@ void sr_system_records_publish(struct sr_store *store)
     }
 }
 
+uint64_t sr_system_records_epoch(const struct sr_store *store)
+{
+    uint64_t sum = 0;
+    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
+        sum += atomic_load(&store->record_epochs[id]);
+    }
+    return sum;
+}
+
 /* The reference is taken under the mutex, or a concurrent publish could free the version first. */
 struct sr_system_record *sr_system_record_published(struct sr_store *store,
                                                     enum sr_system_record_id id)

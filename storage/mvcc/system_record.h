@@ -144,6 +144,10 @@ void sr_system_record_secret_unref(
 
 /* ---- In a store ---- */
 
+/* Any thread: a number that grows whenever readers get a new version of any record. It takes no
+ * lock. */
+uint64_t sr_system_records_epoch(const struct sr_store *store);
+
 /* Any thread: a reference to the version that readers see. NULL: there is none. Unlike the
  * functions below, it gives access to the packed bytes, the secret, and the derived fields. */
 struct sr_system_record *sr_system_record_published(struct sr_store *store,

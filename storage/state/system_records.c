@@ -17,7 +17,6 @@
 #include "storage/state/system_records.h"
 
 #include "storage/mvcc/state_hash.h"
-#include "storage/mvcc/store_internal.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/catalog.h"
 #include "storage/state/cluster/membership.h"
@@ -94,12 +93,3 @@ const struct sr_system_record_type sr_system_record_types[SR_SYSTEM_RECORDS] = {
                                 .event = SR_HASH_DICTIONARIES,
                                 .check = sr_dictionary_state_check},
 };
-
-uint64_t sr_system_records_epoch(const struct sr_store *store)
-{
-    uint64_t sum = 0;
-    for (size_t id = 0; id < SR_SYSTEM_RECORDS; id++) {
-        sum += atomic_load(&store->record_epochs[id]);
-    }
-    return sum;
-}

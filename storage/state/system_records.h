@@ -14,8 +14,4 @@
  * them. The table is constant, so any thread may read it. */
 extern const struct sr_system_record_type sr_system_record_types[SR_SYSTEM_RECORDS];
 
-/* Returns a number that grows whenever readers get a new version of any system record. Any thread;
- * takes no lock. */
-uint64_t sr_system_records_epoch(const struct sr_store *store);
-
 #endif
