@@ -242,6 +242,8 @@ def test_the_evidence_page_has_every_cited_test(site):
 
 def test_the_lint_rejects_incomplete_evidence(tmp_path):
     for name, text in {
+        "docs/guarantees.md": "- **P1: Tested.**\n- **P10: Untested.**\n",
+        "tests/quick.txt": "# P1 Tested\ntests/test_a.py::test_renamed\n# P10 Untested\n",
         "tests/test_a.py": "def test_one():\n",
         "docs/security.md": "- **It holds,** always.\n- **Untested.**\n- A limit.\n",
         "docs/compliance.md": "- **Empty:** see `test_one`.\n",
@@ -252,6 +254,8 @@ def test_the_lint_rejects_incomplete_evidence(tmp_path):
         (tmp_path / name).write_text(text)
     done = subprocess.run([ROOT / "tests/lint/cited-tests", tmp_path], capture_output=True, text=True, check=False)
     assert done.returncode == 1 and done.stderr.splitlines() == [
+        "tests/quick.txt: the guarantee P10 has no test",
+        "tests/quick.txt: tests/test_a.py::test_renamed does not exist",
         "docs/evidence.toml: tests/test_a.py::test_two does not exist",
         "docs/evidence.toml: tests/test_b.py does not exist",
         "docs/security.md: the promise untested has no tests in docs/evidence.toml",

@@ -115,13 +115,7 @@ def run_parts(names, report):
         temporary_directory(os.environ.get("TMPDIR") or "/var/tmp") as disk,
         temporary_directory(MEMORY if can_use_memory(processors) else disk) as memory,
     ):
-        try:
-            return Scheduler(report, durations.read(durations.RECORDED), processors, disk, memory).run(plan.jobs)
-        finally:
-            path = LOGS / "durations.tsv"
-            measured = {job.name: duration for job, duration in report.durations.items()}
-            # --failed repeats only some tests of a job, so the first measurement is the better one.
-            durations.write(path, measured | (durations.read(path) if path.exists() else {}))
+        return Scheduler(report, durations.read(durations.RECORDED), processors, disk, memory).run(plan.jobs)
 
 
 def record_passes(options, commit, report, unfinished):

@@ -15,6 +15,8 @@ import re
 import time
 from xml.etree import ElementTree
 
+from harness.runner import durations
+
 EXIT_SKIPPED = 77
 EXIT_TESTS_FAILED = (1, 8)  # of pytest and CTest; any other code is a failure that their report does not explain
 SANITIZER_LOG = "sanitizer"  # a sanitizer's log_path in the temporary directory of a job
@@ -154,6 +156,12 @@ class Report:
         for suffix in "xml", "passed":
             self.path(job, suffix).unlink(missing_ok=True)
 
+    def record_duration(self, job, duration):
+        self.durations[job] = duration
+        path = self.logs / "durations.tsv"
+        # --failed repeats only some tests of a job, so the first measurement is the better one.
+        durations.write(path, {job.name: duration} | (durations.read(path) if path.exists() else {}))
+
     def record(self, job, code, duration, temporary):
         """Prints the output of the tests that failed, and returns whether there is none."""
         # A sanitizer's report ends a node, but a test that kills nodes might not notice.
@@ -165,7 +173,7 @@ class Report:
         cases = results_of(job.name, code, duration.wall_s, log, read_report(self.path(job, "xml")))
         failures = {result: output for result, output in cases if result.status == "failed"}
         self.results[job] = [result for result, _ in cases if failures or not job.is_step]
-        self.durations[job] = duration
+        self.record_duration(job, duration)
 
         is_complete = not any(result.name == job.name or ends_the_job(result) for result in failures)
         names = dict.fromkeys(result.name for result in failures if is_complete)

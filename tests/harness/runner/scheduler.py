@@ -48,12 +48,12 @@ def choose(ready, running, durations, processors):
     if any(job.priority is Priority.ALONE for job in running):
         return None
     load = sum(load_of(durations.get(job.name, UNKNOWN)) for job in running if job.priority is Priority.FOREGROUND)
-    has_room = {
+    has_capacity = {
         Priority.FOREGROUND: load < FOREGROUND_SHARE * processors,
         Priority.BACKGROUND: sum(job.priority is Priority.BACKGROUND for job in running) < processors,
         Priority.ALONE: not running,
     }
-    return max((job for job in ready if has_room[job.priority]), key=rank, default=None)
+    return max((job for job in ready if has_capacity[job.priority]), key=rank, default=None)
 
 
 @dataclasses.dataclass
