@@ -25,7 +25,7 @@ jobs:
       # Without an init process, a killed node whose parent has exited remains as a zombie.
       options: --privileged --init --shm-size 6g
       volumes:
-        - /tmp # the nodes need a real file system, not an overlay
+        - /var/tmp # the nodes need a real file system, not an overlay
     env:
       PART: ${{ inputs.part }}
       XDG_CACHE_HOME: /var/cache/ci
@@ -37,7 +37,7 @@ jobs:
       - name: Install the tools of the next steps
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends bzip2 ca-certificates ccache curl git zstd
+          apt-get install -y --no-install-recommends ca-certificates ccache curl git zstd
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
 
       - uses: actions/checkout@v5
@@ -62,13 +62,12 @@ jobs:
           node-version: 22
 
       # The tests install .NET and several servers from conda-forge.
-      - name: Install micromamba
+      - uses: mamba-org/setup-micromamba@v2
         if: env.NEEDS_TOOLCHAINS == 'true'
-        working-directory: /tmp
-        run: |
-          curl -fsSL --retry 3 -o micromamba.tar.bz2 https://conda.anaconda.org/conda-forge/linux-64/micromamba-2.9.0-0.tar.bz2
-          echo "8761c382127e6363bd9e0a2451aa3ef90d071a79133f736e2f759a3bf13040dd  micromamba.tar.bz2" | sha256sum --check
-          tar -xf micromamba.tar.bz2 -C /usr/local bin/micromamba
+        with:
+          micromamba-version: 2.9.0-0
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
 
       - name: Cache compiled objects
         uses: actions/cache@v4
