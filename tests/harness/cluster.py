@@ -442,7 +442,8 @@ class Cluster:
         self.wait_caught_up()
 
     def bootstrap(self):
-        """Initializes all data directories, but elects no leader. The nodes are stopped afterward."""
+        """Initializes all data directories, and stops the nodes before they elect a leader. The first election follows
+        an eighth of the election timeout after all nodes are up, so this uses the longest timeout."""
         configs = {node: node.config_path.read_text() for node in self.nodes}
         for node, text in configs.items():
             node.config_path.write_text(re.sub(r"election_timeout: \w+", "election_timeout: 1m", text))

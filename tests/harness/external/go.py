@@ -38,7 +38,7 @@ def program(name):
         pytest.skip("Go is not installed")
     path = BUILD / "tests" / "peers" / name
     if name in LARGE and not os.environ.get("STRONGROOM_PEERS") and not path.exists():
-        pytest.skip(f"{name} takes minutes to build: `tests/run --only differential` does it")
+        pytest.skip(f"{name} takes minutes to build: `tests/run --only peers` does it")
     module, command, package = PROGRAMS[name]
     path.parent.mkdir(parents=True, exist_ok=True)
     with open(path.parent / "lock", "w") as lock:
