@@ -40,7 +40,7 @@ struct planted_bug {
 
 static struct planted_bug planted_bugs[] = {
     {"a_lagging_source_is_found", FAILOVER, 22, "the source lacks", .bugs = WORLD_BUG_ANY_SOURCE},
-    {"a_second_successor_is_found", FAILOVER, 5, "two promoted clusters",
+    {"a_second_successor_is_found", FAILOVER, 11, "two promoted clusters",
      .bugs = WORLD_BUG_ANY_MINORITY},
     {"a_rehearsal_that_takes_the_target_is_found", FAILOVER, 7, "a rehearsal writes",
      .bugs = WORLD_BUG_REAL_REHEARSAL},
