@@ -2,6 +2,7 @@
 """Runs and controls a cluster of real strongroomd processes on this machine."""
 
 import contextlib
+import functools
 import json
 import os
 import pathlib
@@ -51,7 +52,8 @@ def is_unwitnessed(result):
 def wait_for(condition, what, timeout=WAIT_TIMEOUT_S):
     """Calls condition() until it returns something true, and returns that. what describes the condition in the error,
     and may be a function that returns the description."""
-    deadline = time.monotonic() + timeout
+    first_started = time.monotonic()
+    deadline = first_started + timeout
     while True:
         started = time.monotonic()
         result = condition()
@@ -60,7 +62,9 @@ def wait_for(condition, what, timeout=WAIT_TIMEOUT_S):
         if started > deadline:
             raise AssertionError(f"timed out waiting for {what() if callable(what) else what}")
         # Many conditions start a process or a TLS connection. Polling them must not take the nodes' processors.
-        time.sleep(min(max(0.05, 5 * (time.monotonic() - started)), 1))
+        # The longer a wait has lasted, the less a late check adds to it.
+        cost_s, waited_s = time.monotonic() - started, started - first_started
+        time.sleep(min(max(0.05, 5 * cost_s, min(waited_s / 2, 20 * cost_s)), 1))
 
 
 QUICKSTART_PORTS = range(23790, 23990)  # the user may start a quickstart cluster or its tour at any time
@@ -222,6 +226,8 @@ class Node:
         master_key = self.master_key or {"file": self.master_key_path}
         # Tests fill logs and disks with repetitive values, and count on their size.
         storage = {"disk_reserve_bytes": 1 << 20, "compression_min_bytes": 0, **self.cluster.storage}
+        # Each start fills or reads two segments, which at the default size takes much of its processor time.
+        storage.setdefault("log_segment_bytes", 2 << 20)
         unstable = {key: storage.pop(key) for key in UNSTABLE_KEYS if key in storage}
         return {
             "name": self.name,
@@ -500,21 +506,35 @@ class Cluster:
 
     def leader(self):
         """Returns the leader if all running nodes agree on it, otherwise None."""
+        with readiness.Channels() as channels:
+            return self._leader(channels)
+
+    def _leader(self, channels):
         self.check_alive()
         leaders = set()
         by_id = {}
         for node in self.nodes:
             if not node.is_running():
                 continue
-            status = node.status(ATTEMPT_TIMEOUT_S)
-            if status is None or status.leader == 0:
+            try:
+                with channels.to(node, self.caller) as channel:
+                    status = rpc_pb2_grpc.MaintenanceStub(channel).Status(
+                        rpc_pb2.StatusRequest(), timeout=ATTEMPT_TIMEOUT_S
+                    )
+            except grpc.RpcError:
+                return None
+            if status.leader == 0:
                 return None
             leaders.add(status.leader)
             by_id[status.header.member_id] = node
         return by_id.get(leaders.pop()) if len(leaders) == 1 else None
 
     def wait_leader(self):
-        return wait_for(self.leader, "a leader that all running nodes know")
+        with readiness.Channels() as channels:
+            return self._wait_leader(channels)
+
+    def _wait_leader(self, channels):
+        return wait_for(lambda: self._leader(channels), "a leader that all running nodes know")
 
     def can_read(self, node):
         with node.channel() as channel:
@@ -536,14 +556,12 @@ class Cluster:
     def wait_ready(self):
         """Waits until every running node knows the leader, has the membership and all else that its configuration
         enables, and, unless it is a standby, serves linearizable reads. Applies changes of the policy first. Returns the leader."""
-        leader = self.wait_leader()
-        self.apply_policy()
-        for node in self.nodes:
-            if node.is_running():
-                wait_for(
-                    lambda node=node: readiness.missing(node, ATTEMPT_TIMEOUT_S) is None,
-                    lambda node=node: f"{node.name} to have {readiness.missing(node, ATTEMPT_TIMEOUT_S)}",
-                )
+        with readiness.Channels() as channels:
+            leader = self._wait_leader(channels)
+            self.apply_policy()
+            for node in [node for node in self.nodes if node.is_running()]:
+                missing = functools.partial(readiness.missing, channels, node, ATTEMPT_TIMEOUT_S)
+                wait_for(lambda: missing() is None, lambda: f"{node.name} to have {missing()}")
         return leader
 
     def administrators(self):

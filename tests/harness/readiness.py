@@ -1,12 +1,36 @@
 # SPDX-License-Identifier: Apache-2.0
 """Determines whether a node has the replicated state that the leader sets up after its first election."""
 
+import contextlib
+
 import grpc
 import yaml
 
 from harness import messages as m
 
 STANDBY = 3  # strongroom.v1.Role
+
+
+class Channels(contextlib.AbstractContextManager):
+    """Keeps the connections of one wait open, because a TLS handshake costs much more than the call that follows it."""
+
+    def __init__(self):
+        self.open = {}
+
+    @contextlib.contextmanager
+    def to(self, node, client):
+        """A failed call closes its channel, which would otherwise pause before it connects again."""
+        if (node, client) not in self.open:
+            self.open[node, client] = node.channel(client=client)
+        try:
+            yield self.open[node, client]
+        except grpc.RpcError:
+            self.open.pop((node, client)).close()
+            raise
+
+    def __exit__(self, *_):
+        for channel in self.open.values():
+            channel.close()
 
 
 def call(channel, path, name, timeout):
@@ -43,12 +67,12 @@ def find_missing(channel, config, timeout):
     return None
 
 
-def missing(node, timeout):
+def missing(channels, node, timeout):
     """Returns None if the node has all that its initial policy enables and, unless it is a standby, serves
     linearizable reads. Otherwise returns what is missing. timeout limits each call, in seconds."""
     config = yaml.safe_load(node.policy_path.read_text())
-    with node.channel(client=administrator(node, config)) as channel:
-        try:
+    try:
+        with channels.to(node, administrator(node, config)) as channel:
             return find_missing(channel, config, timeout)
-        except grpc.RpcError as error:
-            return f"a response ({error.details()})"
+    except grpc.RpcError as error:
+        return f"a response ({error.details()})"

@@ -6,6 +6,9 @@
 #include <strongroom.h>
 #include <unistd.h>
 
+/* Short enough that each restart meets calls. Without it, the load takes all processors. */
+#define PAUSE_US 5000
+
 int main(int argc, char **argv)
 {
     struct strongroom *client;
@@ -16,6 +19,7 @@ int main(int argc, char **argv)
         strongroom_result_free(result);
         strongroom_put(client, strongroom_text(argv[argc - 1]), strongroom_text("x"), NULL,
                        &result);
+        usleep(PAUSE_US);
     }
     if (result->code != STRONGROOM_OK) {
         printf("failed: %s\n", result->message);
