@@ -11,7 +11,7 @@ permissions:
   contents: read
 
 concurrency:
-  # A push replaces the run of its pull request. On main, every run must finish, or tidy would miss its files.
+  # A push replaces the run of its pull request. On main, every commit gets its result.
   group: ci-${{ github.event.pull_request.number || github.sha }}
   cancel-in-progress: true
 

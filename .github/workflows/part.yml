@@ -92,8 +92,6 @@ jobs:
       - name: Run the part
         run: tests/run --only "$PART"
         env:
-          # The first push of a branch has no earlier commit, and after a forced push, the clone lacks it.
-          STRONGROOM_BASE: ${{ github.event.pull_request.base.sha || (github.event.created || github.event.forced) && github.sha || github.event.before }}
           GOTOOLCHAIN: auto # setup-go forbids the download of a toolchain that a module requires
 
       - uses: actions/upload-artifact@v4

@@ -2,7 +2,8 @@
 """Finds source files and runs pinned tools, for the lint scripts.
 
 A source archive has no .git, so the files come from a walk of the source folders. The tools come from
-tests/harness/external, which skips a test if a toolchain or a registry is unavailable. Here that becomes exit code 77.
+tests/harness/external, which skips a test if a toolchain or a registry is unavailable. Here that becomes exit code 77,
+except that a failed download fails in CI.
 """
 
 import os
@@ -14,6 +15,7 @@ import sys
 import pytest
 
 from harness.external import pypi
+from harness.external.cache import DownloadFailed
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDERS = (".ci", "base", "cli", "client", "deploy", "docs", "findings", "node", "proto", "storage", "tests")
@@ -67,6 +69,9 @@ def exit_after(*checks):
             results.append(check())
         except pytest.skip.Exception as reason:
             reasons.append(str(reason))
+            # Otherwise, a wrong version would turn a check off for good, and CI would still pass.
+            if isinstance(reason, DownloadFailed) and os.environ.get("CI"):
+                results.append(False)
     if reasons:
         print("; ".join(reasons))
     sys.exit(1 if not all(results) else SKIPPED if reasons else 0)

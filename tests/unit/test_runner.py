@@ -42,7 +42,8 @@ class Runs(unittest.TestCase):
         self.assertEqual(self.run_jobs(*jobs), (1, "1 passed, 2 failed, 1 skipped"))
 
     def test_a_run_that_only_skips_fails(self):
-        self.assertEqual(self.run_jobs(job("skipped", "exit 77"))[0], 1)
+        for _ in range(2):
+            self.assertEqual(self.run_jobs(job("step", is_step=True), job("skipped", "exit 77"))[0], 1)
 
     def test_a_job_runs_only_once_its_build_has_passed(self):
         build = job("build", f"test -e {self.logs}/fixed", is_step=True, expand=lambda _: [job("listed")])
@@ -70,8 +71,9 @@ class Runs(unittest.TestCase):
 
     def test_only_a_part_that_has_passed_is_recorded(self):
         (path := self.logs / "passes").write_text("\t".join(passes.COLUMNS))
-        for commit, statuses in ("a", "passed skipped"), ("b", "passed failed"), ("c", "skipped"):
-            passes.record("part", commit, [Result(status, "", "", 0) for status in statuses.split()], path)
+        for commit, statuses in ("a", "passed skipped"), ("b", "passed failed"), ("c", "passed, skipped"):
+            results = [[Result(status, "", "", 0) for status in part.split()] for part in statuses.split(",")]
+            passes.record("part", commit, results, path)
         self.assertEqual(passes.read(path)["part"]["commit"], "a")
 
 

@@ -7,7 +7,6 @@ tests/run runs this module before the tests, so that the build does not compete 
 import contextlib
 import os
 import pathlib
-import re
 import subprocess
 
 import pytest
@@ -15,8 +14,8 @@ import pytest
 from harness.external.cache import cached, digest
 from harness.runner.environment import USER
 from harness.runner.job import ROOT
+from upgrade.version import PREVIOUS, previous_commit
 
-VERSION = "0.9.0"
 SCRIPT = """git -C "$0" archive "$1" | tar -x
             cmake --preset release -DBUILD_TESTING=OFF
             cmake --build build/release --target strongroomd strongroom strongroom_shared"""
@@ -26,11 +25,11 @@ def build():
     """Returns its build directory. STRONGROOM_PREVIOUS_BUILD names one that was built before."""
     if "STRONGROOM_PREVIOUS_BUILD" in os.environ:
         return pathlib.Path(os.environ["STRONGROOM_PREVIOUS_BUILD"]).resolve()
-    commit = re.search(rf"^\| {re.escape(VERSION)} \| `(\w+)`", (ROOT / "docs/compatibility.md").read_text(), re.M)[1]
+    commit = previous_commit()
 
     def fill(source):
         if not (ROOT / ".git").exists() or (ROOT / ".git/shallow").exists():
-            pytest.skip(f"{VERSION} is built from the repository's history, which this checkout lacks")
+            pytest.skip(f"{PREVIOUS} is built from the repository's history, which this checkout lacks")
         subprocess.run(["bash", "-eo", "pipefail", "-c", SCRIPT, ROOT, commit], cwd=source, env=USER, check=True)
 
     # The programs link the system's libraries, which its next release replaces.

@@ -20,6 +20,7 @@ from harness.identity.issuer import Issuer
 from harness.identity.levels import UPGRADE_INCOMPLETE, require_verified_end_user
 from harness.members import LEVEL
 from upgrade import previous_release
+from upgrade.version import PREVIOUS
 
 UNSUPPORTED = "database uses features 0x20 that this version does not support"
 ACCESS = {
@@ -50,7 +51,7 @@ class Upgrade(Site):
         for node in self.nodes:
             node.program = self.old_daemon
             node.policy_path.write_text(initial)
-        assert previous_release.VERSION in self.run_command("version", program=self.old_command).stdout
+        assert PREVIOUS in self.run_command("version", program=self.old_command).stdout
 
     def begin(self):
         for node in self.nodes:

@@ -25,6 +25,10 @@ CACHE = pathlib.Path(USER.get("XDG_CACHE_HOME") or HOME / ".cache").absolute() /
 INSTALL_TIMEOUT_S = 1200
 
 
+class DownloadFailed(pytest.skip.Exception):
+    """Skips a test. Unlike a missing package manager, it can also mean that a pinned version is wrong."""
+
+
 def cached(name, fill):
     """Returns the directory of an entry. Unless it is complete, first calls fill(directory) with an empty directory."""
     directory = CACHE / name
@@ -59,5 +63,5 @@ def download(what, program, *arguments, cwd=None, env=None):
         timeout=INSTALL_TIMEOUT_S,
     )
     if done.returncode != 0:
-        pytest.skip(f"cannot install {what}: {' '.join((done.stdout + done.stderr).split())[:400]}")
+        raise DownloadFailed(f"cannot install {what}: {' '.join((done.stdout + done.stderr).split())[:400]}")
     return done.stdout

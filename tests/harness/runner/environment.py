@@ -34,9 +34,11 @@ ALLOWED = (
     "STRONGROOM_ROOTS",
     "STRONGROOM_RUN_SEED",
     "STRONGROOM_SEED",
+    "STRONGROOM_SIMULATION_MINUTES",
     "STRONGROOM_SOAK",
     "STRONGROOM_TEST_SEED",
     "STRONGROOM_TEST_SEEDS",
+    "STRONGROOM_YEARS_MINUTES",
     "ASAN_OPTIONS",
     "TSAN_OPTIONS",
     "UBSAN_OPTIONS",
@@ -84,6 +86,8 @@ def user_program(name):
 
 if __name__ == "__main__":
     isolate()
+    # The program gets Ctrl-C too. On a KeyboardInterrupt, Python would kill it while it cleans up.
+    signal.signal(signal.SIGINT, lambda *_: None)
     code = subprocess.call(sys.argv[1:])
     if code < 0:
         sys.exit(f"{sys.argv[1]} failed: {signal.strsignal(-code)}")

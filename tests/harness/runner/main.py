@@ -52,7 +52,13 @@ def parse_options():
     parser.add_argument("--all", action="store_true", help="what CI runs")
     parser.add_argument("--extended", action="store_true", help="what CI does not run; updates tests/last-passed.tsv")
     parser.add_argument("--soak", action="store_true", help="both, with the randomized tests for hours")
-    parser.add_argument("--only", action="append", choices=parts.PARTS, metavar="PART", help="may be repeated")
+    parser.add_argument(
+        "--only",
+        action="append",
+        choices=parts.PARTS,
+        metavar="PART",
+        help="no other part, even with the options above; may be repeated",
+    )
     parser.add_argument("--failed", action="store_true", help="what failed in the last run, or was not reached")
     options = parser.parse_args()
     if options.failed and len(sys.argv) > 2:
@@ -119,34 +125,37 @@ def run_parts(names, report):
 
 
 def record_passes(options, commit, report, unfinished):
-    """commit: that of the checkout when the run started, or None if it had changes."""
+    """commit: that of the checkout when the run started, or None if the run cannot stand for one."""
     rows = {name: [name] for name in selected_parts(options) if name in parts.EXTENDED}
     if options.soak and not options.only:
         rows["soak"] = selected_parts(options)
     if rows and (commit is None or commit != passes.clean_commit()):
-        print("tests/last-passed.tsv is unchanged, because the checkout was not at one commit, without changes")
+        print("tests/last-passed.tsv is unchanged, because the checkout had changes, or a variable altered the tests")
         return
     for row, names in rows.items():
-        results = [result for job, results in report.results.items() if job.part in names for result in results]
+        results = [report.results_of_part(name) for name in names]
         if all(job.part not in names for job in unfinished) and passes.record(row, commit, results):
             print(f"recorded in tests/last-passed.tsv that {row} has passed at {commit}; commit that file")
+        else:
+            print(f"{row} is not recorded as passed, because it has failed, or was skipped")
 
 
 def run(options):
-    settings = json.loads(SETTINGS.read_text()) if options.failed else {"parts": selected_parts(options)}
+    commit = None if passes.are_tests_altered() else passes.clean_commit()
+    # This precedes the installation. If that fails, --failed must not continue the run before this one.
+    if not options.failed:
+        shutil.rmtree(LOGS, ignore_errors=True)
+        LOGS.mkdir()
+        SETTINGS.write_text(json.dumps({"parts": selected_parts(options), "variables": new_variables(options.soak)}))
+    settings = json.loads(SETTINGS.read_text())
     arguments = [word for name in settings["parts"] for word in ("--part", name)]
     if code := subprocess.call(["deploy/dependencies", *arguments]):
         return code  # it has printed the reason
-    if not options.failed:
-        settings["variables"] = new_variables(options.soak)
-        shutil.rmtree(LOGS, ignore_errors=True)
-        LOGS.mkdir()
-        SETTINGS.write_text(json.dumps(settings))
     os.environ.update(settings["variables"] | SANITIZER_OPTIONS)
     for name in IGNORED_VARIABLES:
         os.environ.pop(name, None)
 
-    commit, report = passes.clean_commit(), Report(LOGS)
+    report = Report(LOGS)
     unfinished = run_parts(settings["parts"], report)
     if not options.failed:
         record_passes(options, commit, report, unfinished)

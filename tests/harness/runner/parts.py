@@ -10,6 +10,7 @@ import subprocess
 
 from harness.runner.job import ROOT, Priority
 from harness.runner.plan import PYTHON, files_in, isolated
+from upgrade.version import previous_commit
 
 PRODUCT = ["node/all", "client/all", "cli/all"]
 HELPERS = ["tests/harness/programs/all", "tests/backup/all"]
@@ -271,7 +272,7 @@ def systems(plan):
     if os.geteuid() != 0:
         plan.skip("systems", "the tests of systems need root")
         return
-    release = plan.tool("release", "", "deploy/release", **ALONE_ON_DISK)
+    release = plan.tool("release", "", "deploy/release", is_step=True, **ALONE_ON_DISK)
     files = [file for file in files_in("systems") if file not in files_in("systems/identity")]
     plan.pytest_by_file("packages", files, needs=[*nodes(plan), release], **ALONE_ON_DISK)
     for suite in "bookworm", "trixie", "testing", "experimental":
@@ -279,23 +280,20 @@ def systems(plan):
 
 
 def speed(plan):
-    """a table of this build beside the last tag; no number fails it"""
-    described = subprocess.run(["git", "describe", "--tags", "--abbrev=0"], cwd=ROOT, capture_output=True, text=True)
-    if described.returncode != 0:
-        plan.skip("speed", "there is no tag to compare with")
-        return
-    words = ["tests/bench/run", "--against", described.stdout.strip(), "--no-etcd", "--rows", "small"]
+    """a table of this build beside the previous release; no number fails it"""
+    words = ["tests/bench/run", "--against", previous_commit(), "--no-etcd", "--rows", "small"]
     plan.tool("speed", "", *words, shows_output=True, **ALONE_ON_DISK)
 
 
 def coverage(plan):
     """a table of the lines in each folder that a plain run executes; no percentage fails it"""
     os.environ["STRONGROOM_COVERAGE"] = "yes"
-    for counters in (ROOT / "build/coverage").rglob("*.gcda"):
-        counters.unlink()
+    # This is no step, because --failed must keep the counters of the tests that have passed.
+    reset = plan.tool("coverage", "reset", "find", "build", "-path", "build/coverage/*.gcda", "-delete")
     quick(plan, "coverage", SEEDS_PER_JOB)
+    plan.build("coverage", is_urgent=True).needs.append(reset)
     # It runs alone, and so also after the unit tests, whose jobs do not exist yet.
-    plan.tool("coverage", "", "tests/coverage-table", needs=list(plan.jobs), shows_output=True, **ALONE_ON_DISK)
+    plan.tool("coverage", "table", "tests/coverage-table", needs=list(plan.jobs), shows_output=True, **ALONE_ON_DISK)
 
 
 def by_name(*parts):

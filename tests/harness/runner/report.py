@@ -5,7 +5,7 @@ A job has these files in the directory of the logs:
 
     JOB.log     its output
     JOB.xml     its JUnit report, if it writes one
-    JOB.passed  empty; `tests/run --failed` omits the job
+    JOB.passed  empty; `tests/run --failed` omits the job. A step or a skipped job has none.
     JOB.failed  the tests to run again; an empty list means all
 """
 
@@ -178,7 +178,10 @@ class Report:
         is_complete = not any(result.name == job.name or ends_the_job(result) for result in failures)
         names = dict.fromkeys(result.name for result in failures if is_complete)
         self.path(job, "failed").unlink(missing_ok=True)
-        self.path(job, "failed" if failures else "passed").write_text("".join(f"{name}\n" for name in names))
+        if failures:
+            self.path(job, "failed").write_text("".join(f"{name}\n" for name in names))
+        elif any(result.status == "passed" for result in self.results[job]):
+            self.path(job, "passed").touch()
         for result, output in failures.items():
             self.announce(f"FAILED {result.name} ({job.suite})")
             if self.detailed < DETAILED_MAX:
@@ -189,6 +192,9 @@ class Report:
         return not failures
 
     # ---- The run ----
+
+    def results_of_part(self, part):
+        return [result for job, results in self.results.items() if job.part == part for result in results]
 
     def progress_of(self, job):
         """Returns the name of a running job, and how far it is if its log shows that."""
@@ -229,5 +235,5 @@ class Report:
             print(f"{len(unfinished)} jobs were not reached, because an earlier one has failed")
         self.print_failures()
         print(counts(results))
-        statuses = {result.status for result in results}
-        return int("failed" in statuses or "passed" not in statuses or bool(unfinished))
+        has_tested = any(self.logs.rglob("*.passed"))  # before --failed, too
+        return int(any(result.status == "failed" for result in results) or not has_tested or bool(unfinished))

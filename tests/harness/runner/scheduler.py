@@ -111,7 +111,7 @@ class Scheduler:
 
     def add(self, jobs):
         for job in jobs:
-            if job.is_step or not self.report.has_passed(job):
+            if not self.report.has_passed(job):
                 self.waiting.append(job)
             else:
                 self.passed.add(job)
