@@ -17,12 +17,18 @@
 
 #define POLICY        "erasure.subjects[0]=p/*/ erasure.grace_period=0"
 #define NESTED_POLICY "erasure.subjects[0]=p/*/m/*/ erasure.grace_period=0"
-#define HOLDS         100000
 #define RETENTION     SR_AUTO(sr_retention_close) struct sr_retention
 
 static struct fixture source;
 static struct fixture target; /* each test creates its store */
 static struct sr_err failure;
+/* The release build shows that all holds fit. A sanitizer meets the same code with fewer. */
+#ifdef __SANITIZE_ADDRESS__
+#define HOLDS 5000
+#else
+#define HOLDS 100000
+#endif
+
 #define OK(call) fixture_ok(call, &failure)
 
 static int open_source(void **state)
