@@ -127,6 +127,8 @@ def run_parts(names, report):
 def record_passes(options, commit, report, unfinished):
     """commit: that of the checkout when the run started, or None if the run cannot stand for one."""
     rows = {name: [name] for name in selected_parts(options) if name in parts.EXTENDED}
+    if "tidy" in (options.only or []):  # the base of later runs; --all must leave the checkout unchanged
+        rows["tidy"] = ["tidy"]
     if options.soak and not options.only:
         rows["soak"] = selected_parts(options)
     if rows and (commit is None or commit != passes.clean_commit()):
