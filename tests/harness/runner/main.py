@@ -27,6 +27,7 @@ from harness.runner.scheduler import Scheduler
 
 LOGS = ROOT / "build" / "test-logs"
 SETTINGS = LOGS / "settings.json"  # of the last run, for --failed
+MEASURED = LOGS / durations.RECORDED.name
 MEMORY = "/dev/shm"
 GIB = 1 << 30
 GIB_PER_PROCESSOR = 2  # of memory for its jobs, and again of MEMORY for their files
@@ -60,10 +61,11 @@ def parse_options():
         help="no other part, even with the options above; may be repeated",
     )
     parser.add_argument("--failed", action="store_true", help="what failed in the last run, or was not reached")
+    parser.add_argument("--record", action="store_true", help="copy the last run's times to tests/durations.tsv")
     options = parser.parse_args()
-    if options.failed and len(sys.argv) > 2:
-        parser.error("--failed accepts no other option")
-    if options.failed and not SETTINGS.exists():
+    if (options.failed or options.record) and len(sys.argv) > 2:
+        parser.error("--failed and --record accept no other option")
+    if (options.failed and not SETTINGS.exists()) or (options.record and not MEASURED.exists()):
         parser.error("there is no earlier run")
     if options.only and len(options.only) > 1 and not parts.OTHERS.keys().isdisjoint(options.only):
         parser.error(f"{' and '.join(parts.OTHERS)} cannot be combined with other parts")
@@ -166,6 +168,9 @@ def run(options):
 
 def main():
     options = parse_options()
+    if options.record:
+        durations.write(durations.RECORDED, durations.read(durations.RECORDED) | durations.read(MEASURED))
+        return
     os.chdir(ROOT)
     # The jobs are in process groups of their own, so only the scheduler can stop them. It uses SIGINT, which they must
     # not inherit as ignored. SIGHUP stays ignored under nohup.

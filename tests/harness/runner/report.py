@@ -158,7 +158,7 @@ class Report:
 
     def record_duration(self, job, duration):
         self.durations[job] = duration
-        path = self.logs / "durations.tsv"
+        path = self.logs / durations.RECORDED.name
         # --failed repeats only some tests of a job, so the first measurement is the better one.
         durations.write(path, {job.name: duration} | (durations.read(path) if path.exists() else {}))
 
