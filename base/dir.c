@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists directories with readdir.
+ * Lists directories with readdir, and looks up single entries.
  */
 #include "base/dir.h"
 
@@ -48,4 +48,20 @@ void sr_dir_close(struct sr_dir *dir)
     }
     sr_buf_close(&dir->names);
     *dir = (struct sr_dir){0};
+}
+
+int sr_dir_has(const char *dir, const char *name, bool *ret, struct sr_err *err)
+{
+    bool exists = sr_file_exists(dir, name);
+    if (!exists && errno != ENOENT && errno != ENOTDIR) {
+        return sr_err_errno(err, SR_IO, errno, "look up %s/%s", dir, name);
+    }
+    *ret = exists;
+    return SR_OK;
+}
+
+bool sr_dir_may_have(const char *dir, const char *name)
+{
+    bool exists = false;
+    return sr_dir_has(dir, name, &exists, &(struct sr_err){0}) != SR_OK || exists;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Lists a directory completely before the caller sees a name, so that an error cannot be mistaken
- * for its end. Blocks.
+ * Finds the entries of a directory, and never mistakes an error for their absence. A directory is
+ * listed completely before the caller sees a name. Blocks.
  */
 #ifndef SR_BASE_DIR_H
 #define SR_BASE_DIR_H
@@ -10,6 +10,7 @@
 #include <fcntl.h>
 
 #include "base/buf.h"
+#include "base/err.h"
 
 /* Zero-initialize it, and close it even after an error. */
 struct sr_dir {
@@ -26,5 +27,12 @@ bool sr_dir_read(struct sr_dir *dir, int at_fd, const char *path);
 /* Returns the next name other than "." and "..", which @dir owns, or NULL after the last. */
 const char *sr_dir_next(struct sr_dir *dir);
 void sr_dir_close(struct sr_dir *dir);
+
+/* Determines whether @dir/@name exists. SR_IO: that is unknown, for example because the disk fails,
+ * or this user may not search the directory. */
+int sr_dir_has(const char *dir, const char *name, bool *ret, struct sr_err *err);
+/* Returns false only if @dir/@name is certainly absent. This is for callers that cannot fail, and
+ * for which its presence is the safe assumption. */
+bool sr_dir_may_have(const char *dir, const char *name);
 
 #endif

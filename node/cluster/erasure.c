@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/file.h"
+#include "base/dir.h"
 #include "base/log.h"
 #include "base/secret.h"
 #include "node/cluster/policy/task.h"
@@ -87,7 +87,7 @@ static const char *find_remaining_copy(const struct sr_erasure_task *task,
     bool are_destroyed = sr_subjects_are_destroyed(sr_store_subjects(node->store), task->key_epoch);
     /* A re-encrypted copy of the state holds the log until it has applied the erasure. */
     uint64_t index =
-        sr_file_exists(node->config->data_dir, SR_DIR_REENCRYPT) ? task->index : task->key_index;
+        sr_dir_may_have(node->config->data_dir, SR_DIR_REENCRYPT) ? task->index : task->key_index;
     if (task->compacted > 0 && !sr_erasure_is_compacted(node->store, task->compacted)) {
         return "history";
     }
@@ -95,7 +95,7 @@ static const char *find_remaining_copy(const struct sr_erasure_task *task,
         return "log";
     }
     for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
-        if (sr_file_exists(node->config->data_dir, states[i])) {
+        if (sr_dir_may_have(node->config->data_dir, states[i])) {
             return states[i];
         }
     }

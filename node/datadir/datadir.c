@@ -27,6 +27,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/dir.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "node/datadir/format.h"
@@ -136,7 +137,7 @@ static int copy_joined_lineage(const struct sr_datadir *dir, struct sr_err *err)
 static int load_identity(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
     struct sr_bootstrap_state state = {0};
-    if (config->cluster.joined && sr_file_exists(dir->path, SR_FILE_JOINED)) {
+    if (config->cluster.joined && sr_dir_may_have(dir->path, SR_FILE_JOINED)) {
         SR_TRY(copy_joined_lineage(dir, err));
         return generate_incarnation(&dir->incarnation, err);
     }
@@ -168,18 +169,36 @@ static int initialize(struct sr_datadir *dir, const struct sr_config *config,
     return sr_format_write(dir, err);
 }
 
-static int check_files(const struct sr_datadir *dir, struct sr_err *err)
+/* Which of the essential files a directory has. */
+struct contents {
+    bool has_keyring;
+    bool has_vote;
+    bool has_database;
+    bool has_snapshot; /* a complete one, which waits to be installed */
+};
+
+/* A failed lookup is SR_IO. If it counted as a missing file, a directory with intact data would be
+ * reported as corrupt, or be taken for a new one. */
+static int find_contents(const struct sr_datadir *dir, struct contents *ret, struct sr_err *err)
+{
+    SR_TRY(sr_dir_has(dir->path, SR_FILE_KEYRING, &ret->has_keyring, err));
+    SR_TRY(sr_dir_has(dir->log_path, SR_FILE_VOTE, &ret->has_vote, err));
+    SR_TRY(sr_dir_has(dir->state_path, SR_FILE_DATABASE, &ret->has_database, err));
+    return sr_dir_has(dir->path, SR_DIR_INCOMING "/" SR_FILE_COMPLETE, &ret->has_snapshot, err);
+}
+
+static int check_files(const struct sr_datadir *dir, const struct contents *contents,
+                       struct sr_err *err)
 {
     const char *missing = NULL;
     /* The database is legitimately missing after a crash between the two renames that install a
      * snapshot. The complete snapshot is then still there, and this start finishes the
      * installation. */
-    if (!sr_file_exists(dir->path, SR_FILE_KEYRING)) {
+    if (!contents->has_keyring) {
         missing = SR_FILE_KEYRING;
-    } else if (dir->started && !sr_file_exists(dir->log_path, SR_FILE_VOTE)) {
+    } else if (dir->started && !contents->has_vote) {
         missing = SR_DIR_LOG "/" SR_FILE_VOTE;
-    } else if (dir->started && !sr_file_exists(dir->state_path, SR_FILE_DATABASE) &&
-               !sr_file_exists(dir->path, SR_DIR_INCOMING "/" SR_FILE_COMPLETE)) {
+    } else if (dir->started && !contents->has_database && !contents->has_snapshot) {
         missing = SR_DIR_STATE "/" SR_FILE_DATABASE;
     }
     if (missing == NULL) {
@@ -195,13 +214,17 @@ static int check_files(const struct sr_datadir *dir, struct sr_err *err)
 static int inspect(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)
 {
     int status = sr_format_read(dir, err);
-    if (status == SR_NOT_FOUND && (sr_file_exists(dir->log_path, SR_FILE_VOTE) ||
-                                   sr_file_exists(dir->state_path, SR_FILE_DATABASE))) {
+    if (status != SR_OK && status != SR_NOT_FOUND) {
+        return status;
+    }
+    struct contents contents = {0};
+    SR_TRY(find_contents(dir, &contents, err));
+    if (status == SR_NOT_FOUND && (contents.has_vote || contents.has_database)) {
         return sr_err_set(err, SR_CORRUPT, "data_dir %s has data but no format file", dir->path);
     }
     SR_TRY(status);
     SR_TRY(check_identity(dir, config, err));
-    return check_files(dir, err);
+    return check_files(dir, &contents, err);
 }
 
 static int open_keyring(struct sr_datadir *dir, const struct sr_config *config, struct sr_err *err)

@@ -191,6 +191,12 @@ int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err)
                       dest.work);
 }
 
+/* A work directory can have subject keys, so a failed lookup does not count as its absence. */
+static bool may_exist(const char *path)
+{
+    return sr_dir_may_have(path, "");
+}
+
 /* Checks both inside and next to the directory, because the command may have run as another user,
  * with other rights to the parent. */
 bool sr_destination_find_work(const char *data_dir, char ret[PATH_MAX])
@@ -202,8 +208,8 @@ bool sr_destination_find_work(const char *data_dir, char ret[PATH_MAX])
         return false;
     }
     for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
-        if ((name_work(dest.path, true, operations[i], ret) && access(ret, F_OK) == 0) ||
-            (name_work(dest.path, false, operations[i], ret) && access(ret, F_OK) == 0)) {
+        if ((name_work(dest.path, true, operations[i], ret) && may_exist(ret)) ||
+            (name_work(dest.path, false, operations[i], ret) && may_exist(ret))) {
             return true;
         }
     }

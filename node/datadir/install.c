@@ -31,7 +31,6 @@
 #include "storage/state/state.h"
 
 struct paths {
-    char database[PATH_MAX]; /* of the current state */
     char incoming[PATH_MAX];
     char staged[PATH_MAX];
     char complete[PATH_MAX];
@@ -40,16 +39,10 @@ struct paths {
 
 static void paths_of(const struct sr_datadir *dir, struct paths *ret)
 {
-    sr_path_join(ret->database, dir->state_path, SR_FILE_DATABASE);
     sr_path_join(ret->incoming, dir->path, SR_DIR_INCOMING);
     sr_path_join(ret->staged, ret->incoming, SR_DIR_STATE);
     sr_path_join(ret->complete, ret->incoming, SR_FILE_COMPLETE);
     sr_path_join(ret->replaced, dir->path, SR_DIR_REPLACED);
-}
-
-static bool exists(const char *path)
-{
-    return access(path, F_OK) == 0;
 }
 
 static int move(const char *from, const char *to, struct sr_err *err)
@@ -106,7 +99,9 @@ int sr_incoming_open(const struct sr_datadir *dir, char ret_path[PATH_MAX], stru
     paths_of(dir, &paths);
     /* The next start trusts the marker, so no transfer may change the staged files while it
      * exists. */
-    if (exists(paths.complete)) {
+    bool is_complete = false;
+    SR_TRY(sr_dir_has(paths.incoming, SR_FILE_COMPLETE, &is_complete, err));
+    if (is_complete) {
         return sr_err_set(err, SR_EXISTS,
                           "%s: a snapshot is waiting to be installed at the next start",
                           paths.incoming);
@@ -139,7 +134,7 @@ bool sr_incoming_is_complete(const struct sr_datadir *dir)
  * order, the next start would try to install a partly deleted one. */
 static int discard(const struct sr_datadir *dir, const struct paths *paths, struct sr_err *err)
 {
-    if (!exists(paths->incoming)) {
+    if (!sr_dir_may_have(dir->path, SR_DIR_INCOMING)) {
         return SR_OK;
     }
     if (unlink(paths->complete) != 0 && errno != ENOENT) {
@@ -164,6 +159,7 @@ struct installation {
     const struct sr_datadir *dir;
     const struct sr_install_options *options;
     struct paths paths;
+    bool has_database; /* in state/, before this start has changed anything */
     struct sr_store_point point;
     struct sr_raftlog *log;
     struct sr_raftlog_state log_state;
@@ -196,7 +192,7 @@ static int swap(struct installation *installation, struct sr_err *err)
 {
     const struct paths *paths = &installation->paths;
     const struct sr_datadir *dir = installation->dir;
-    if (!exists(paths->database)) {
+    if (!installation->has_database) {
         /* There is no old state, or a crash came after it was moved aside. Opening the data
          * directory has then created an empty state/, which must not overwrite replaced/. */
         SR_TRY(remove_dir(dir->state_path, err));
@@ -240,8 +236,9 @@ static int activate(struct installation *installation, bool staged, struct sr_er
 
 static int install(struct installation *installation, struct sr_err *err)
 {
-    bool staged = exists(installation->paths.staged);
-    bool has_old_state = exists(installation->paths.database);
+    bool staged = false;
+    SR_TRY(sr_dir_has(installation->paths.incoming, SR_DIR_STATE, &staged, err));
+    bool has_old_state = installation->has_database;
     bool is_log_ahead = false;
     const Strongroom__V1__LineageFile *lineage = installation->dir->lineage;
     /* A snapshot can be rejected only while it is staged and the old state is in place. After the
@@ -276,11 +273,15 @@ int sr_install(const struct sr_datadir *dir, const struct sr_install_options *op
 {
     struct installation installation = {.dir = dir, .options = options};
     paths_of(dir, &installation.paths);
-    if (!exists(installation.paths.complete)) {
+    /* A failed lookup must fail the start. If it counted as a missing file, the installation would
+     * resume at the wrong step, and could delete a state that is still needed. */
+    bool is_complete = false;
+    SR_TRY(sr_dir_has(installation.paths.incoming, SR_FILE_COMPLETE, &is_complete, err));
+    SR_TRY(sr_dir_has(dir->state_path, SR_FILE_DATABASE, &installation.has_database, err));
+    if (!is_complete) {
         /* A crash after the removal of the marker leaves the replaced state. That is kept if the
          * current one has no database, because it is then the only state. */
-        return exists(installation.paths.database) ? remove_dir(installation.paths.replaced, err)
-                                                   : SR_OK;
+        return installation.has_database ? remove_dir(installation.paths.replaced, err) : SR_OK;
     }
     int status = install(&installation, err);
     sr_buf_close(&installation.point.configuration);

@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/dir.h"
 #include "base/file.h"
 #include "proto/file_names.h"
 
@@ -21,7 +22,7 @@
 
 bool sr_needs_check_is_set(const char *data_dir)
 {
-    return sr_file_exists(data_dir, MARKER);
+    return sr_dir_may_have(data_dir, MARKER);
 }
 
 void sr_needs_check_set(const char *data_dir)

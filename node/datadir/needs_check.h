@@ -13,7 +13,7 @@
 
 #include <stdbool.h>
 
-/* Whether @data_dir has the marker file. */
+/* Whether @data_dir has the marker file. A failed lookup counts as a marker. */
 bool sr_needs_check_is_set(const char *data_dir);
 /* Creates and syncs the marker file. Errors are ignored, because the node is already failing. It is
  * async-signal-safe, so that the handler of a crash can call it. */

@@ -44,10 +44,11 @@ int sr_seal_marker_write(const char *data_dir, const char *note, struct sr_err *
 bool sr_seal_marker_read(const char *data_dir, char ret_note[SR_SEAL_NOTE_BYTES])
 {
     char path[PATH_MAX];
-    /* An I/O error counts as a marker, or a failing disk could unseal the node. */
+    /* A failed lookup counts as a marker, or a failing disk could unseal the node. A user who may
+     * not search the directory cannot start a node on it, and gets a clearer error later. */
     if (access(runtime_marker(path), F_OK) != 0 &&
-        access(sr_path_join(path, data_dir, SR_FILE_SEALED), F_OK) != 0 && errno != EIO &&
-        errno != ESTALE) {
+        access(sr_path_join(path, data_dir, SR_FILE_SEALED), F_OK) != 0 &&
+        (errno == ENOENT || errno == ENOTDIR || errno == EACCES)) {
         return false;
     }
     memset(ret_note, 0, SR_SEAL_NOTE_BYTES);

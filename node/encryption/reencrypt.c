@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/dir.h"
 #include "base/file.h"
 #include "base/rate_limit.h"
 #include "base/thread.h"
@@ -255,10 +256,10 @@ static void close_copy(struct sr_reencrypt *reencrypt)
 
 int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
 {
-    char path[PATH_MAX];
+    const char *path = SR_PATH(reencrypt->dir->path, SR_DIR_REENCRYPT);
     close_copy(reencrypt);
     atomic_store(&reencrypt->percent, 0);
-    if (access(sr_path_join(path, reencrypt->dir->path, SR_DIR_REENCRYPT), F_OK) == 0) {
+    if (sr_dir_may_have(reencrypt->dir->path, SR_DIR_REENCRYPT)) {
         /* Hold the log, because the directory may contain data that a log truncation is meant to
          * destroy. And an exchange must be durable before the old state is deleted. */
         sr_consensus_hold(reencrypt->consensus, 1);

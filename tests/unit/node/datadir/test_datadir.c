@@ -3,6 +3,8 @@
  * Tests that a data directory is initialized once, belongs to one member, and is never silently
  * reinitialized.
  */
+#include "node/datadir/needs_check.h"
+#include "node/datadir/seal_marker.h"
 #include "tests/unit/cmocka.h"
 
 #include <fcntl.h>
@@ -127,6 +129,42 @@ static void a_removed_members_directory_does_not_open(void **state)
     sr_datadir_close(&dir);
     rejected(fixture, SR_REMOVED, "was removed from the cluster");
     rejected(fixture, SR_REMOVED, "empty data_dir");
+}
+
+/* A link to itself makes the lookup fail, also for root. */
+static void break_lookup(const struct fixture *fixture, const char *name)
+{
+    const char *path = SR_PATH(fixture->data_dir, name);
+    unlink(path);
+    assert_int_equal(symlink(path, path), 0);
+}
+
+static void a_failed_lookup_is_neither_data_loss_nor_a_new_directory(void **state)
+{
+    struct fixture *fixture = *state;
+    open_and_close(fixture, true);
+    break_lookup(fixture, "state/data.mdb");
+    rejected(fixture, SR_IO, "state/data.mdb");
+    break_lookup(fixture, "log/vote");
+    rejected(fixture, SR_IO, "log/vote");
+    assert_int_equal(unlink(SR_PATH(fixture->data_dir, "format")), 0);
+    complete_bootstrap(fixture);
+    rejected(fixture, SR_IO, "log/vote");
+}
+
+static void a_failed_lookup_counts_as_a_marker(void **state)
+{
+    struct fixture *fixture = *state;
+    char note[SR_SEAL_NOTE_BYTES];
+    char work[PATH_MAX];
+    open_and_close(fixture, true);
+    break_lookup(fixture, "sealed");
+    assert_true(sr_seal_marker_read(fixture->data_dir, note));
+    break_lookup(fixture, "state/needs-check");
+    assert_true(sr_needs_check_is_set(fixture->data_dir));
+    assert_false(sr_destination_find_work(fixture->data_dir, work));
+    break_lookup(fixture, ".restoring");
+    assert_true(sr_destination_find_work(fixture->data_dir, work));
 }
 
 static void it_is_created_and_opens_again(void **state)
@@ -423,6 +461,8 @@ int main(void)
         TEST(a_flipped_format_file_is_rejected),
         TEST(a_truncated_format_file_is_rejected),
         TEST(a_missing_component_is_reported_as_data_loss),
+        TEST(a_failed_lookup_is_neither_data_loss_nor_a_new_directory),
+        TEST(a_failed_lookup_counts_as_a_marker),
         TEST(an_interrupted_creation_is_restarted),
         TEST(an_emptied_directory_is_not_initialized_again),
         TEST(a_bootstrap_keeps_its_incarnation_and_detects_corruption),

@@ -3,6 +3,7 @@
  * Tests that installing a snapshot is atomic, whenever the node is killed. Each round kills the
  * process one step later, until the installation completes.
  */
+#include "base/file.h"
 #include "node/datadir/install.h"
 #include "tests/wrap.h"
 
@@ -544,6 +545,30 @@ static void a_promotion_discards_a_staged_snapshot(void **state)
     check_nothing_left(node);
 }
 
+static void a_failed_lookup_installs_and_deletes_nothing(void **state)
+{
+    static const char *const names[] = {"incoming/complete", "incoming/state", "state/data.mdb"};
+    struct node *node = *state;
+    struct sr_err err = {0};
+    begin(node, "lookup");
+    make_old_state(node);
+    make_log(node, OLD_INDEX, 1);
+    stage(node);
+    complete(node);
+    const char *aside = SR_PATH(node->root, "aside");
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        const char *path = SR_PATH(node->dir.path, names[i]);
+        assert_int_equal(rename(path, aside), 0);
+        assert_int_equal(symlink(path, path), 0); /* its lookup fails, also for root */
+        assert_int_equal(sr_install(&node->dir, &node->options, &err), SR_IO);
+        assert_int_equal(unlink(path), 0);
+        assert_int_equal(rename(aside, path), 0);
+        assert_true(sr_incoming_is_complete(&node->dir));
+    }
+    fixture_ok(sr_install(&node->dir, &node->options, &err), &err);
+    check_nothing_left(node);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -559,6 +584,8 @@ int main(void)
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_promotion_discards_a_staged_snapshot, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_kill_at_any_step_gives_the_same_result, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_failed_lookup_installs_and_deletes_nothing, set_up,
                                         tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
