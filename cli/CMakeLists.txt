@@ -26,7 +26,7 @@ add_executable(strongroom
     maintenance/debug.c maintenance/debug_sources.c maintenance/debug_stacks.c maintenance/dev.c
     maintenance/dev_child.c maintenance/dev_node.c maintenance/dev_proxy.c
     offline/access_merge.c offline/check.c offline/disk_rows.c offline/takeover_conflicts.c offline/takeover_patterns.c
-    offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/rebuild.c
+    offline/export_lost.c offline/import_etcd.c offline/live_etcd.c offline/permit_bootstrap.c offline/rebuild.c
     offline/recover.c offline/restore.c offline/restore_losses.c offline/rotate_key.c offline/takeover.c offline/takeover_clusters.c offline/takeover_control.c offline/takeover_target.c
     offline/takeover_hidden.c offline/unseal.c offline/work_dir.c
     policy/access_changes.c policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c policy/purge_wait.c

@@ -64,7 +64,8 @@ cluster:
         - https://n3.zone-c.example:2379
   # How long a node with an empty data_dir waits for members of an existing cluster before it takes
   # part in a bootstrap, 0 to 10m. A bootstrap also needs all of cluster.members, each with an empty
-  # data_dir: see docs/operations/bootstrap.md.
+  # data_dir and the permission of `strongroom node permit-bootstrap`: see
+  # docs/operations/bootstrap.md.
   bootstrap_delay: 5s
   # For a node that joins an existing cluster, after `strongroom member add` or `etcdctl member add`.
   # cluster.members then lists only this node; the cluster sends the others. After the join, data_dir

@@ -21,12 +21,15 @@
 #define SR_FILE_LINEAGE     "lineage"
 #define SR_FILE_DIVERGED    "diverged"
 
-#define SR_DIR_LOG          "log"
-#define SR_DIR_STATE        "state"
-#define SR_DIR_INCOMING     "incoming"
-#define SR_DIR_REPLACED     "replaced"
-#define SR_DIR_REENCRYPT    "reencrypt"
-#define SR_DIR_RESTORE_TEST "restore-test"
+/* Written by an operator, before the first start. */
+#define SR_FILE_BOOTSTRAP_PERMISSION "bootstrap-permission"
+
+#define SR_DIR_LOG                   "log"
+#define SR_DIR_STATE                 "state"
+#define SR_DIR_INCOMING              "incoming"
+#define SR_DIR_REPLACED              "replaced"
+#define SR_DIR_REENCRYPT             "reencrypt"
+#define SR_DIR_RESTORE_TEST          "restore-test"
 
 /* In SR_DIR_LOG. */
 #define SR_FILE_VOTE     "vote"

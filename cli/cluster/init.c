@@ -141,7 +141,7 @@ static void print_commands(const struct plan *plan)
     const char *out = plan->out;
     json_t *lines = json_array();
     for (const struct machine *node = plan->nodes; node < plan->nodes + plan->count; node++) {
-        machine_add_commands(node, out, lines);
+        machine_add_commands(node, out, true, lines);
     }
     json_array_append_new(
         lines,

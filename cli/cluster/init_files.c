@@ -41,8 +41,12 @@ struct ca {
 
 static const char installer[] =
     "#!/bin/sh\n"
-    "# usage: sh install.sh NODE [--no-start], as root, beside the package and the directory NODE\n"
+    "# usage: sh install.sh NODE [--bootstrap | --no-start]\n"
+    "# Run it as root, beside the package and the directory NODE.\n"
+    "# --bootstrap permits the node to form a new, empty cluster.\n"
     "set -eu\n"
+    "case $#:${2-} in 1: | 2:--bootstrap | 2:--no-start) ;; *) sed -n 2p \"$0\" >&2; exit 2 ;; "
+    "esac\n"
     "test -f \"$1/master.key\" || { echo \"$1/master.key is missing\" >&2; exit 1; }\n"
     "test ! -e " ETC "master.key || { echo 'this machine has a master key' >&2; exit 1; }\n"
     "test -x /usr/local/sbin/strongroomd || { # unless the tarball is installed\n"
@@ -61,6 +65,10 @@ static const char installer[] =
     "cp -a --backup=numbered \"$1/.\" " ETC "\n"
     "sync -f " ETC "\n"
     "rm -r \"$1\"\n"
+    "test \"${2-}\" != --bootstrap ||\n"
+    "    runuser -u strongroom -- strongroom node permit-bootstrap --config " ETC
+    "strongroom.yaml ||\n"
+    "    { echo 'the node is installed, but neither enabled nor started' >&2; exit 1; }\n"
     "runuser -u strongroom -- strongroomd --config " ETC "strongroom.yaml --check ||\n"
     "    { echo 'fix that, then run: systemctl enable --now strongroom' >&2; exit 1; }\n"
     "test \"${2-}\" != --no-start || exec systemctl enable strongroom\n"

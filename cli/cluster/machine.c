@@ -33,11 +33,12 @@ const char *machine_parse(const char *text, struct machine *machine)
     return machine_name_is_valid(machine->name) ? NULL : "this name is reserved";
 }
 
-void machine_add_commands(const struct machine *machine, const char *out, json_t *lines)
+void machine_add_commands(const struct machine *machine, const char *out, bool is_initial,
+                          json_t *lines)
 {
     json_array_append_new(lines,
                           json_sprintf("scp -r strongroom_*.deb %s/install.sh %s/%s root@%s:", out,
                                        out, machine->name, machine->url_host));
-    json_array_append_new(
-        lines, json_sprintf("ssh root@%s sh install.sh %s", machine->host, machine->name));
+    json_array_append_new(lines, json_sprintf("ssh root@%s sh install.sh %s%s", machine->host,
+                                              machine->name, is_initial ? " --bootstrap" : ""));
 }

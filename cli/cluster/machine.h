@@ -20,7 +20,9 @@ struct machine {
 bool machine_name_is_valid(const char *name);
 /* Parses "NAME,ZONE,HOST" into @machine. Returns why it is invalid, or NULL. */
 const char *machine_parse(const char *text, struct machine *machine);
-/* Appends the shell commands that install @machine from the directory @out to the array @lines. */
-void machine_add_commands(const struct machine *machine, const char *out, json_t *lines);
+/* Appends the shell commands that install @machine from the directory @out to the array @lines.
+ * @is_initial: it is an initial member of a new cluster, and gets the permission to bootstrap. */
+void machine_add_commands(const struct machine *machine, const char *out, bool is_initial,
+                          json_t *lines);
 
 #endif

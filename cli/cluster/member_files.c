@@ -142,7 +142,7 @@ int member_files_commit(struct member_files *files, const char *token, struct sr
 json_t *member_files_commands(const struct member_files *files)
 {
     json_t *lines = json_array();
-    machine_add_commands(&files->machine, files->out, lines);
+    machine_add_commands(&files->machine, files->out, false, lines);
     json_array_append_new(lines, json_sprintf("strongroom member wait %s", files->machine.name));
     return lines;
 }

@@ -26,6 +26,7 @@
 #include "base/tree.h"
 #include "cli/encryption/certificate.h"
 #include "client/lib/strongroom.h"
+#include "node/datadir/bootstrap_permission.h"
 #include "proto/audit.pb-c.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/message.h"
@@ -278,6 +279,8 @@ static int start(struct dev_node *node, const char *program, struct sr_err *err)
     char config[DEV_PATH_BYTES];
     SR_TRY(write_config(node, sr_path_join(config, node->dir, "strongroom.yaml"), err));
     SR_TRY(write_policy(node, err));
+    SR_TRY(sr_bootstrap_permission_write(SR_PATH(node->dir, "data"), NULL,
+                                         (struct sr_bootstrap_permission){0}, err));
     pid_t parent = getpid();
     pid_t pid = fork();
     if (pid < 0) {

@@ -21,13 +21,21 @@ x-node: &node
 
 services:
   # Generates keys, certificates, and configurations once. Each node gets only its own.
+  # Only that first run permits a bootstrap, so nodes that lose their data form no new cluster.
   init:
     <<: *common
     user: "0"
     cap_add: [CHOWN, DAC_OVERRIDE]
     network_mode: none
     tmpfs: [/tmp]
-    volumes: [n1-keys:/keys/n1, n2-keys:/keys/n2, n3-keys:/keys/n3, operator:/keys/operator]
+    volumes:
+      - n1-keys:/keys/n1
+      - n2-keys:/keys/n2
+      - n3-keys:/keys/n3
+      - n1-data:/data/n1
+      - n2-data:/data/n2
+      - n3-data:/data/n3
+      - operator:/keys/operator
     command:
       - sh
       - -ec
@@ -37,11 +45,15 @@ services:
         done
         strongroom cluster init --name records --out /tmp/new --service localhost \
           --node n1,a,n1 --node n2,b,n2 --node n3,c,n3 >/dev/null
+        for node in n1 n2 n3; do
+          : >/data/$$node/bootstrap-permission
+          chown -R 65532:65532 /data/$$node
+        done
         for part in operator n1 n2 n3; do
           cp -R /tmp/new/$$part/* /keys/$$part/
           chown -R 65532:65532 /keys/$$part
         done
-        sync -f /keys/*
+        sync -f /data/* /keys/*
   n1:
     <<: *node
     ports: ["127.0.0.1:23791:2379"]

@@ -102,6 +102,8 @@ def metrics(command, daemon):
         )
         for name in addresses:
             (work / f"{name}.yaml").write_text(yaml.safe_dump(configuration(work, name, addresses)))
+            permit = [command, "node", "permit-bootstrap", "--config", work / f"{name}.yaml"]
+            subprocess.run(permit, env=environment, check=True, capture_output=True)
             nodes.append(
                 stack.enter_context(
                     subprocess.Popen([daemon, "--config", work / f"{name}.yaml"], env=environment, stderr=log)

@@ -52,7 +52,7 @@ const char *sr_bootstrap_saw_member(struct sr_bootstrap_rules *rules, size_t mem
         return "its cluster.initial_policy differs from this node's";
     }
     rules->round[member] = response->incarnation;
-    return response->incarnation == 0 ? "its cluster.bootstrap_delay has not elapsed" : NULL;
+    return response->incarnation == 0 ? "it may not bootstrap yet; see its log" : NULL;
 }
 
 void sr_bootstrap_end_round(struct sr_bootstrap_rules *rules)

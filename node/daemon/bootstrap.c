@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/dir.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "node/admin/port_tls.h"
@@ -22,10 +23,12 @@
 #include "node/cluster/initial_members.h"
 #include "node/cluster/join.h"
 #include "node/daemon/systemd.h"
+#include "node/datadir/bootstrap_permission.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/destination.h"
 #include "node/peer/bulk.h"
 #include "node/seal/sealed.h"
+#include "proto/file_names.h"
 #include "storage/policy/diff.h"
 
 #define CONNECT_MS   3000
@@ -54,6 +57,8 @@ struct bootstrap {
     uint64_t excluded_ms; /* from then on, the cluster that it has seen is reported as an error */
     uint64_t lookup_ms;   /* when to read the heartbeats at the backup targets again */
     char target_use[TEXT_BYTES / 4]; /* which cluster has used one of them; "": none is known */
+    struct sr_err target_error;      /* why one of them was not read; status SR_OK: all were */
+    struct sr_err denial;            /* why check_permission has failed; status SR_OK: it has not */
     pthread_mutex_t mutex;           /* the admin port's thread reads status */
     char status[TEXT_BYTES];         /* why the node waits */
 };
@@ -161,6 +166,19 @@ static void report_target_use(struct bootstrap *bootstrap)
     }
 }
 
+static void report_denial(struct bootstrap *bootstrap)
+{
+    static const char hint[] =
+        "if this cluster has run before, mount its storage or restore it; only for a new cluster, "
+        "use strongroom node permit-bootstrap; see docs/operations/bootstrap.md";
+    char text[TEXT_BYTES];
+    (void)snprintf(text, sizeof(text), "data_dir is empty: %s: %s", bootstrap->denial.text, hint);
+    if (set_status(bootstrap, text)) {
+        sr_log(SR_LOG_WARN, "bootstrap", "data_dir is empty, and this node may not bootstrap",
+               "reason=\"%s\" hint=\"%s\"", bootstrap->denial.text, hint);
+    }
+}
+
 static void report_missing(struct bootstrap *bootstrap, const char *missing)
 {
     char text[TEXT_BYTES];
@@ -186,12 +204,13 @@ static void add_missing(char missing[TEXT_BYTES], const char *name, const char *
 
 /* ---- Rounds ---- */
 
-/* Sets bootstrap->target_use. A silent cluster counts too: its data must be restored, not replaced.
- */
+/* Sets bootstrap->target_use and bootstrap->target_error. A silent cluster counts too: its data
+ * must be restored, not replaced. */
 static void look_up_heartbeats(struct bootstrap *bootstrap)
 {
     struct sr_heartbeat_lookup lookup;
     bool are_unused = true;
+    bootstrap->target_error = (struct sr_err){0};
     sr_heartbeat_lookup(bootstrap->config->backup, LOOKUP_MS, &lookup);
     for (unsigned i = 0; i < lookup.count; i++) {
         const struct sr_heartbeat_result *result = &lookup.results[i];
@@ -200,16 +219,39 @@ static void look_up_heartbeats(struct bootstrap *bootstrap)
             (void)snprintf(bootstrap->target_use, sizeof(bootstrap->target_use),
                            "%s has used the backup target %s", result->heartbeat.text,
                            result->target);
-        } else if (result->err.status != SR_OK && bootstrap->lookup_ms == 0) {
-            sr_log(SR_LOG_WARN, "bootstrap",
-                   "failed to read the heartbeats at a backup target; continuing",
-                   "target=%s reason=\"%s\"", result->target, result->err.text);
+        } else if (result->err.status != SR_OK) {
+            bootstrap->target_error = result->err;
+            (void)sr_err_prefix(&bootstrap->target_error,
+                                "cannot determine whether a cluster uses the backup target %s",
+                                result->target);
         }
     }
     if (are_unused) {
         bootstrap->target_use[0] = 0;
     }
     bootstrap->lookup_ms = sr_clock_monotonic_ms() + RECHECK_MS;
+}
+
+/* Checks that an operator has permitted a bootstrap, and that no backup target could be hiding an
+ * existing cluster. It runs in each round, because the permission can arrive or expire. */
+static int check_permission(const struct bootstrap *bootstrap, struct sr_err *err)
+{
+    struct sr_bootstrap_permission permission = {0};
+    SR_TRY(sr_bootstrap_permission_read(bootstrap->config->data_dir, &permission, err));
+    *err = permission.ignores_unreadable_targets ? (struct sr_err){0} : bootstrap->target_error;
+    return err->status;
+}
+
+/* Fails once the node's volume has been mounted over the empty directory. The process must start
+ * again, because it has locked the hidden directory, and has looked for a seal only there. */
+static int check_still_empty(const char *data_dir, struct sr_err *err)
+{
+    bool has_data = false;
+    SR_TRY(sr_dir_has(data_dir, SR_FILE_FORMAT, &has_data, err));
+    return has_data ? sr_err_set(err, SR_REJECTED,
+                                 "data_dir %s was empty, and now has data: start the node again",
+                                 data_dir)
+                    : SR_OK;
 }
 
 /* Requests a reserved slot from @member. Fails only if the disk does. */
@@ -284,7 +326,8 @@ static int persist(struct bootstrap *bootstrap, struct sr_err *err)
     return SR_OK;
 }
 
-/* @may_create: cluster.bootstrap_delay has elapsed, and no backup target is in use. */
+/* @may_create: it is permitted, cluster.bootstrap_delay has elapsed, and no backup target is in
+ * use. */
 static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err *err)
 {
     struct sr_bootstrap_rules *rules = &bootstrap->rules;
@@ -311,6 +354,8 @@ static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err
         report_existing_cluster(bootstrap);
     } else if (bootstrap->target_use[0] != '\0' && rules->state.cluster_id == 0) {
         report_target_use(bootstrap);
+    } else if (bootstrap->denial.status != SR_OK && rules->state.cluster_id == 0) {
+        report_denial(bootstrap);
     } else if (missing[0] != '\0' && rules->state.cluster_id == 0) {
         report_missing(bootstrap, missing);
     }
@@ -324,8 +369,10 @@ static int run_rounds(struct bootstrap *bootstrap, struct sr_err *err)
         if (sr_clock_monotonic_ms() >= bootstrap->lookup_ms) {
             look_up_heartbeats(bootstrap);
         }
+        SR_TRY(check_still_empty(bootstrap->config->data_dir, err));
         uint64_t waited_ms = sr_clock_monotonic_ms() - start_ms;
-        bool may_create = waited_ms >= bootstrap->config->cluster.bootstrap_delay_ms &&
+        bool may_create = check_permission(bootstrap, &bootstrap->denial) == SR_OK &&
+                          waited_ms >= bootstrap->config->cluster.bootstrap_delay_ms &&
                           bootstrap->target_use[0] == '\0';
         bootstrap->shared.incarnation = may_create ? bootstrap->durable.incarnation : 0;
         SR_TRY(run_round(bootstrap, may_create, err));

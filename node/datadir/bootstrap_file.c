@@ -69,14 +69,21 @@ int sr_bootstrap_file_write(const char *dir, const struct sr_bootstrap_state *st
     return sr_message_file_write(dir, SR_FILE_BOOTSTRAP, &file.base, err);
 }
 
-int sr_bootstrap_file_remove(const char *dir, struct sr_err *err)
+static int remove_durably(const char *dir, const char *name, struct sr_err *err)
 {
-    const char *path = SR_PATH(dir, SR_FILE_BOOTSTRAP);
+    const char *path = SR_PATH(dir, name);
     if (access(path, F_OK) != 0 && errno == ENOENT) {
         return SR_OK;
     }
-    /* The removal must be durable. With this file, a directory that has lost its data could be
-     * initialized again under the same incarnation, and its peers would not notice. */
     return unlink(path) == 0 ? sr_file_sync_dir(dir, err)
                              : sr_err_errno(err, SR_IO, errno, "remove %s", path);
+}
+
+int sr_bootstrap_file_remove(const char *dir, struct sr_err *err)
+{
+    /* With the permission, a directory that has lost its data could create another cluster. With
+     * the bootstrap file, it could be initialized again under the same incarnation, and its peers
+     * would not notice. */
+    SR_TRY(remove_durably(dir, SR_FILE_BOOTSTRAP_PERMISSION, err));
+    return remove_durably(dir, SR_FILE_BOOTSTRAP, err);
 }

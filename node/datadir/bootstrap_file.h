@@ -45,6 +45,6 @@ int sr_bootstrap_file_read(const char *dir, struct sr_bootstrap_state *ret, stru
  * its data could start again under the same incarnation, and its peers would not notice. */
 int sr_bootstrap_file_write(const char *dir, const struct sr_bootstrap_state *state,
                             struct sr_err *err);
-int sr_bootstrap_file_remove(const char *dir, struct sr_err *err);
+int sr_bootstrap_file_remove(const char *dir, struct sr_err *err); /* and the permission */
 
 #endif

@@ -428,6 +428,12 @@ class Strongroom(Cluster):
     def command(self, i):
         return [self.build / "node" / "strongroomd", "--config", self.configure(i)]
 
+    def create(self):
+        super().create()
+        for i in self.voters:  # older builds lack `node permit-bootstrap`, and ignore its file
+            self.data(i).mkdir(mode=0o700, exist_ok=True)
+            (self.data(i) / "bootstrap-permission").touch()
+
     def start(self):
         super().start()
         # The load runs as root, which needs a grant for protected keys. Unlike a declaration, these calls work in older builds too.

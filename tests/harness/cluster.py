@@ -18,6 +18,7 @@ import grpc
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness import messages, policy, readiness
+from harness.install import bootstrap
 from harness.runner.report import last_line
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -313,6 +314,7 @@ class Node:
         """stderr: a file that receives the log instead of the node's log file."""
         assert self.process is None
         self.cluster.has_started = True
+        bootstrap.permit_if_new(self)
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 [*self.prefix, self.program or STRONGROOMD, "--config", self.config_path],
@@ -413,6 +415,7 @@ class Cluster:
         self.top_level = {}  # settings outside the sections
         self.raft = {}
         self.has_started = False
+        self.permits_bootstrap = True  # False: Node.start never gives that permission
         self.policy_changes = {}  # not applied yet, by dotted names; None: the default
         self.client = client or {}
         self.storage = (

@@ -52,8 +52,11 @@ class Initialized:
         self.processes[f"n{i}"] = process
 
     def start_all(self):
-        """Returns as soon as one client port is open, before the cluster has a leader."""
+        """Returns as soon as one client port is open, before the cluster has a leader. Only a node that has never been
+        started gets the permission to bootstrap."""
         for i in (1, 2, 3):
+            if f"n{i}" not in self.processes:
+                run("node", "permit-bootstrap", "--config", self.configure(i), check=True)
             self.start(i)
 
         def is_open():

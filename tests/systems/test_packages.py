@@ -506,7 +506,7 @@ def test_a_new_cluster_from_the_tarball(site):
         site.operator.run(f"scp -r records/install.sh records/{node.name} {node.name}.example:")
         node.run(f'sh install.sh {node.name} --no-start; test -z "$(ls {DATA})"')
         assert (node.unit("UnitFileState"), node.unit("ActiveState")) == ("enabled", "inactive")
-        node.run("systemctl start strongroom")
+        node.run(f"strongroom node permit-bootstrap --config {CONFIG}; systemctl start strongroom")
         assert "/opt/strongroom-" in node.run(f"readlink /proc/{node.unit('MainPID')}/exe")
     assert "penicillin" in site.operator.run(
         """cp records/operator/{ca.crt,root.*} /srv; strongroom member wait n1

@@ -3,8 +3,8 @@
  * Reads the newest heartbeat at each backup target before a bootstrap. A heartbeat is a small
  * object that a running cluster keeps storing, so it shows that a target is already in use.
  *
- * An unreachable target must not block the bootstrap, or delay the other targets. So each is read
- * on a thread of its own, and those that miss a common deadline are canceled.
+ * An unreachable target must not delay the probes of the peers, or the other targets. So each is
+ * read on a thread of its own, and those that miss a common deadline are canceled.
  */
 #include "node/backup/takeover/heartbeat_lookup.h"
 

@@ -4,7 +4,7 @@
  * running cluster keeps storing, so it shows a node with an empty data directory that a cluster
  * already uses the target. An old heartbeat counts too, because that cluster's data must be
  * restored, and not replaced by an empty cluster. The lookup has a time limit, because an
- * unreachable target must not block the bootstrap of a new cluster.
+ * unreachable target must not keep the node from probing its peers.
  */
 #ifndef SR_NODE_BACKUP_TAKEOVER_HEARTBEAT_LOOKUP_H
 #define SR_NODE_BACKUP_TAKEOVER_HEARTBEAT_LOOKUP_H

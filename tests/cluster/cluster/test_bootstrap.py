@@ -1,14 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that a cluster is bootstrapped only by all of its initial members, and never next to an existing one."""
+"""Tests that a cluster is bootstrapped only by all of its initial members, with permission, and never next to an existing one."""
 
+import contextlib
+import os
 import shutil
 import signal
 import subprocess
+import time
 
 import pytest
 
 from harness.admin import wait_blocked, wait_unready
+from harness.backup.restore import BackedUpCluster
+from harness.backup.takeover import wait_announced
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, Node, wait_for
+from harness.install.bootstrap import PERMISSION
 
 
 @pytest.fixture
@@ -194,3 +200,85 @@ def test_a_node_that_waits_can_be_sealed_and_unsealed(new):
     for other in new.nodes[1:]:
         other.start()
     new.wait_ready()
+
+
+# ---- The permission ----
+
+
+def permit(node, *options, check=True):
+    return node.cluster.strongroom("node", "permit-bootstrap", "--config", node.config_path, *options, check=check)
+
+
+def test_machines_that_boot_before_their_volumes_form_no_cluster(cluster):
+    """There is no backup target, so nothing shows that a cluster has existed."""
+    cluster.permits_bootstrap = False
+    cluster.put("k", "v")
+    for node in cluster.nodes:
+        node.kill()
+        node.data_dir.rename(node.dir / "volume")
+    for node in cluster.nodes:
+        node.start()
+    for node in cluster.nodes:
+        wait_unready(node, "no permission to bootstrap", "mount its storage")
+
+    # Each node notices its volume, and exits with a code after which its supervisor restarts it.
+    for node in cluster.nodes:
+        node.data_dir.rename(node.dir / "hidden")
+        (node.dir / "volume").rename(node.data_dir)
+        assert node.wait_exit() == 1 and "now has data" in node.log()
+    cluster.start()
+    assert cluster.get("k") == "v"
+
+
+def test_every_member_needs_a_current_permission_and_consumes_it(new):
+    new.permits_bootstrap = False
+    first, _, last = new.nodes
+    for node in new.nodes:
+        permit(node)
+    os.utime(last.data_dir / PERMISSION, (time.time() - 25 * 3600,) * 2)
+    for node in new.nodes:
+        node.start()
+    wait_unready(last, "permission to bootstrap has expired")
+    wait_unready(first, "missing: n3 (it may not bootstrap yet")
+    permit(last)
+    new.wait_ready()
+    assert "already belongs to a cluster" in permit(first, check=False).stderr
+    assert not any((node.data_dir / PERMISSION).exists() for node in new.nodes)
+
+    # A node without the permission still finds its cluster.
+    wipe(last)
+    last.start()
+    wait_blocked(last, cluster_id(first))
+    assert f"cluster {cluster_id(first):016x} exists" in permit(last, check=False).stderr
+
+
+def test_an_unmounted_target_does_not_count_as_unused(tmp_path):
+    site = BackedUpCluster(tmp_path, size=1)
+    with contextlib.closing(site.cluster) as cluster:
+        [node] = cluster.nodes
+        cluster.start()
+        cluster.permits_bootstrap = False
+        wait_announced(site.target, node.stored_cluster_id())
+        wipe(node)
+        share = site.target.rename(tmp_path / "share")
+        site.target.mkdir()
+        node.start()
+        wait_unready(node, "no permission to bootstrap")
+
+        # An operator who permits a bootstrap by mistake is still protected.
+        node.kill()
+        site.target.rmdir()
+        permit(node)
+        node.start()
+        wait_unready(node, "cannot determine whether a cluster uses the backup target")
+
+        # The option overrides only a target that cannot be read.
+        node.kill()
+        share.rename(site.target)
+        permit(node, "--ignore-unreadable-targets")
+        node.start()
+        wait_unready(node, "has used the backup target")
+        node.kill()
+        site.target.rename(share)
+        node.start()
+        assert cluster_id(node)

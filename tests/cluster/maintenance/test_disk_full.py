@@ -10,6 +10,7 @@ from harness.consistency import wait_equal
 from harness.faults import disk
 from harness.faults.disk import MIB, Disk
 from harness.faults.space import get, put, rejects_puts
+from harness.install import bootstrap
 from harness.workload import Workload
 
 RESERVE = 12 * MIB
@@ -157,6 +158,8 @@ def test_a_start_on_a_full_disk_waits_for_space(one_node):
     try:
         node.data_dir = node.disk.mountpoint / "data"
         node.write_config()
+        bootstrap.permit(node.data_dir)
+        one_node.permits_bootstrap = False  # a full disk has no space for another permission
         node.disk.fill()
         node.start()
         wait_for(lambda: waits in node.log(), "the node to log that it is waiting")

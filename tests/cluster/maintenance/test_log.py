@@ -10,6 +10,7 @@ import pytest
 
 from harness.admin import admin
 from harness.cluster import STRONGROOMD
+from harness.install import bootstrap
 
 
 @pytest.fixture
@@ -37,6 +38,7 @@ def test_a_node_with_a_blocked_log_serves_and_stops(one_node, full_pipe):
     """As with `2> >(sleep)`. Calls, health checks, and shutdown must not block."""
     writer, _ = full_pipe
     node = one_node.nodes[0]
+    bootstrap.permit(node.data_dir)
     start(node, writer)
     one_node.wait_ready()
     one_node.put("colour", "blue")

@@ -10,6 +10,7 @@ import zlib
 import pytest
 
 from harness.cluster import STRONGROOM, Cluster, free_port
+from harness.install import bootstrap
 from harness.process import preload
 
 
@@ -251,6 +252,7 @@ def test_port_in_use(one_node):
             c["admin"].update(listen=f"127.0.0.1:{free_port()}"),
         ),
     )
+    bootstrap.permit(node.dir / "other-data")
     expect_exit(node, 1, "failed to start", "client port", str(node.client_port))
     one_node.still_serves()
 

@@ -91,7 +91,7 @@ class Installed:
             script = script.replace("cluster init", f"cluster init --standby {standby},x,{host}").replace(
                 "strongroom member wait",
                 f"scp -r records/install.sh records/{standby} root@{host}:\n"
-                f"ssh root@{host} sh install.sh {standby}\nstrongroom member wait",
+                f"ssh root@{host} sh install.sh {standby} --bootstrap\nstrongroom member wait",
             )
         Runbook(self, "install", None).shell(script)
         self.wait_healthy()
