@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Removes directory trees, without following symbolic links.
+ * Measures and removes directory trees, without following the symbolic links in them.
  */
 #include "base/tree.h"
 
@@ -18,6 +18,23 @@
 /* Throttled removal frees this much between pauses: a gigabyte takes five seconds. */
 #define STEP_BYTES    ((off_t)2 * 1024 * 1024)
 #define STEP_PAUSE_NS (10 * 1000 * 1000L)
+
+uint64_t sr_tree_bytes(const char *path)
+{
+    char *const roots[] = {sr_unconst(path), NULL}; /* fts does not write there */
+    FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
+    if (walk == NULL) {
+        return 0;
+    }
+    uint64_t bytes = 0;
+    for (const FTSENT *entry = fts_read(walk); entry != NULL; entry = fts_read(walk)) {
+        if (entry->fts_info == FTS_F) {
+            bytes += (uint64_t)entry->fts_statp->st_blocks * S_BLKSIZE;
+        }
+    }
+    (void)fts_close(walk);
+    return bytes;
+}
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *walk)
 {
@@ -50,7 +67,8 @@ int sr_tree_remove_slowly(const char *path, const atomic_bool *stop, struct sr_e
     FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
     const FTSENT *entry = NULL;
     while (walk != NULL && (entry = fts_read(walk)) != NULL) {
-        if (entry->fts_info == FTS_F) {
+        /* A file that consists mostly of holes needs no pauses, however long it is. */
+        if (entry->fts_info == FTS_F && entry->fts_statp->st_blocks * S_BLKSIZE > STEP_BYTES) {
             truncate_slowly(entry->fts_path, entry->fts_statp->st_size, stop);
         }
     }

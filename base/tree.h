@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Removes directory trees.
+ * Measures and removes directory trees.
  */
 #ifndef SR_BASE_TREE_H
 #define SR_BASE_TREE_H
 
 #include <stdatomic.h>
+#include <stdint.h>
 
 #include "base/err.h"
+
+/* Returns the disk space of the regular files below @path, which may itself be a symbolic link.
+ * Files that are missing or cannot be examined count as 0, so the tree may change meanwhile. */
+uint64_t sr_tree_bytes(const char *path);
 
 /* Removes @path recursively. It need not exist. */
 int sr_tree_remove(const char *path, struct sr_err *err);

@@ -470,7 +470,7 @@ groups:
           description: "{{ $labels.member }} of {{ $labels.cluster }} rejects puts."
           runbook_url: "docs/operations/alerts.md#strongroomspacelow"
       - alert: StrongroomSpaceLow
-        expr: strongroom_disk_free_bytes / strongroom_disk_size_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 0.15
+        expr: (strongroom_disk_free_bytes + strongroom_disk_copy_bytes) / strongroom_disk_size_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info < 0.15
         for: 15m
         labels: {severity: warning, condition: disk}
         annotations:
@@ -482,16 +482,16 @@ groups:
         for: 5m
         labels: {severity: warning, condition: database}
         annotations:
-          summary: A database is close to its size limit.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of what its disk or its quota allows."
+          summary: A database is close to its usable size.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its usable size."
           runbook_url: "docs/operations/alerts.md#strongroomspacelow"
       - alert: StrongroomSpaceLow
         expr: predict_linear(strongroom_db_in_use_bytes[6h], 3 * 86400) / strongroom_db_limit_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 1
         for: 1h
         labels: {severity: warning, condition: growth}
         annotations:
-          summary: A database will be full within three days.
-          description: "{{ $labels.member }} of {{ $labels.cluster }} will reject puts within three days if it keeps growing as in the last six hours."
+          summary: A database will exceed its usable size within three days.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} will exceed its usable size within three days if it keeps growing as in the last six hours."
           runbook_url: "docs/operations/alerts.md#strongroomspacelow"
       - alert: StrongroomSpaceLow
         expr: strongroom_audit_bytes / strongroom_audit_budget_bytes * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info > 0.8

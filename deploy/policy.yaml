@@ -100,9 +100,9 @@ audit:
   max_subjects_per_hour: 1000
   # How long entries are kept. The default is six years.
   retention: 2192d
-  # Above three quarters of this size, the oldest entries are moved to the backup targets. The full
-  # size is the largest share of one identity. No entry is deleted to meet the budget.
-  # 0: half of the size that the disk or storage.quota_bytes allows the database.
+  # Above three quarters of this size, the oldest entries are moved to the backup targets. A size that
+  # is set is also the largest share of one identity. No entry is deleted to meet the budget.
+  # 0: half of the database's usable size.
   budget_bytes: 0
 
 # The login rules, once authentication is enabled (docs/operations/users.md).
@@ -242,8 +242,8 @@ erasure:
 #   # The cluster's heartbeat at a target has the same timeout, but at most 30s.
 #   claim_timeout: 30s
 #   # After each full backup, the node that made it downloads it, restores it below its data directory,
-#   # and compares the result (decision 0022). This temporarily needs three times the backup's size on
-#   # disk; with less, the test is postponed and a metric reports that. Results of
+#   # and compares the result (decision 0022). This needs disk space for a copy of the state. Above the
+#   # database's usable size, the test may be postponed, and a metric reports that. Results of
 #   # `strongroom backup test` on another machine are imported even if this is disabled.
 #   restore_test:
 #     enabled: true # whether the nodes run restore tests

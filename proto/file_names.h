@@ -30,6 +30,7 @@
 #define SR_DIR_REPLACED              "replaced"
 #define SR_DIR_REENCRYPT             "reencrypt"
 #define SR_DIR_RESTORE_TEST          "restore-test"
+#define SR_DIR_PREVIOUS              "previous"
 
 /* In SR_DIR_LOG. */
 #define SR_FILE_VOTE     "vote"

@@ -112,7 +112,7 @@ void sr_etcd_metrics(const struct sr_admin_options *node, struct sr_buf *page)
         {"etcd_server_has_leader", "Whether this node has a leader.", info.leader != 0},
         {"etcd_server_is_leader", "Whether this node is the leader.", info.is_leader},
         {"etcd_server_quota_backend_bytes", "Size in use above which puts are rejected.",
-         sr_gauge_read(&sr_store_metrics(node->store)->limit_bytes)},
+         sr_gauge_read(&sr_store_metrics(node->store)->hard_limit_bytes)},
         {"etcd_debugging_mvcc_current_revision", "Current revision.",
          sr_store_revision(node->store)},
         {"etcd_debugging_mvcc_compact_revision", "Revision of the last compaction; -1 if none.",

@@ -74,6 +74,9 @@ SR_FINDING_KIND(administrator_revoked, SR_WARNING,
 SR_FINDING_KIND(issuer_failing, SR_NOTICE,
                 "see StrongroomIssuerFailing in docs/operations/alerts.md");
 SR_FINDING_KIND(disk_full, SR_CRITICAL, "free disk space; see docs/operations/space.md");
+/* A notice, because it must not stop a rolling upgrade, or the change to larger disks. */
+SR_FINDING_KIND(usable_size_exceeded, SR_NOTICE,
+                "enlarge the disk, or compact and defragment; see docs/operations/space.md");
 SR_FINDING_KIND(disk_stalled, SR_CRITICAL, "repair the disk; the node resumes when it responds");
 SR_FINDING_KIND(diverged, SR_CRITICAL,
                 "keep its data directory, and see Alarms in docs/operations/troubleshooting.md");
@@ -389,6 +392,12 @@ static void check_rollback(const struct sr_admin_options *node, struct sr_findin
            "started after its rollback check timed out");
 }
 
+static bool exceeds_usable_size(const struct sr_store *store)
+{
+    const struct sr_store_metrics *metrics = sr_store_metrics(store);
+    return sr_gauge_read(&metrics->in_use_bytes) > sr_gauge_read(&metrics->usable_bytes);
+}
+
 static void check_node(const struct sr_admin_options *node, struct sr_findings *findings)
 {
     const char *name = node->node_name;
@@ -398,6 +407,8 @@ static void check_node(const struct sr_admin_options *node, struct sr_findings *
     add_if(findings, health.store_status != SR_OK, &store_failed, name, "has a failed store");
     add_if(findings, health.quarantined, &diverged, name, "is quarantined");
     add_if(findings, !health.has_space || health.log_full, &disk_full, name, "is out of space");
+    add_if(findings, health.has_space && exceeds_usable_size(node->store), &usable_size_exceeded,
+           name, "has too little disk space for restore tests, key rotations, and snapshots");
     add_if(findings, health.disk_stall_ms >= SR_DISK_STALL_TIMEOUT_MS, &disk_stalled, name,
            "has a stalled disk");
     add_if(findings, health.stopping, &member_restarting, name, "is stopping");

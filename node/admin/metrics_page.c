@@ -191,15 +191,20 @@ static const struct sr_family store_families[] = {
           "Time of the last scrub that completed without finding corruption; 0 if none."),
     STORE(GAUGE, disk_free_bytes, "disk_free_bytes", "Free space on the data disk."),
     STORE(GAUGE, disk_size_bytes, "disk_size_bytes", "Size of the data disk."),
+    STORE(GAUGE, copy_bytes, "disk_copy_bytes",
+          "Space that temporary copies of the state take on the data disk."),
     STORE(GAUGE, database_bytes, "db_size_bytes", "Size of the database file."),
     STORE(GAUGE, in_use_bytes, "db_in_use_bytes",
           "Size of the database file, excluding free pages."),
-    STORE(GAUGE, limit_bytes, "db_limit_bytes",
+    STORE(
+        GAUGE, usable_bytes, "db_limit_bytes",
+        "Usable size: the size in use that is within the quota and leaves space for maintenance."),
+    STORE(GAUGE, hard_limit_bytes, "db_hard_limit_bytes",
           "Size in use above which puts are rejected, because of the disk or the quota."),
     STORE(GAUGE, audit_enabled, "audit_enabled", "Whether the cluster keeps an audit log."),
     STORE(GAUGE, audit_bytes, "audit_bytes", "Size of the audit log in the database."),
     STORE(GAUGE, audit_budget_bytes, "audit_budget_bytes",
-          "Size of the audit log above which audited reads are throttled."),
+          "Budget of the audit log. Above three quarters of it, old entries are moved."),
 };
 
 struct issuer_metrics {

@@ -264,12 +264,12 @@ static void *storage_main(void *arg)
 /* ---- Flush thread ---- */
 
 /* A paced compaction can fall behind the writes. So once the database has reached three quarters
- * of its limit, space takes priority over latency. */
+ * of its usable size, space takes priority over latency. */
 static bool should_pace(const struct sr_applier *applier)
 {
     const struct sr_store_metrics *metrics = sr_store_metrics(applier->options.store);
     return applier->options.load() >= ACTIVE_LOAD &&
-           sr_gauge_read(&metrics->in_use_bytes) < sr_gauge_read(&metrics->limit_bytes) / 4 * 3;
+           sr_gauge_read(&metrics->in_use_bytes) < sr_gauge_read(&metrics->usable_bytes) / 4 * 3;
 }
 
 /* Writes a batch of compaction if one is due, and then the frozen memtable. They are separate

@@ -38,6 +38,7 @@
 #include "node/seal/sealed.h"
 #include "node/snapshot/snapshots.h"
 #include "proto/lineage.h"
+#include "storage/mvcc/usable_size.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/state.h"
 
@@ -166,7 +167,6 @@ static void start_snapshots(struct sr_node *node)
     node->snapshots = sr_snapshots_start(&options);
 }
 
-/* The retained log takes at most a quarter of its disk: no compaction or delete would free it. */
 static uint64_t log_keep_bytes(const struct sr_node *node)
 {
     uint64_t configured = node->config->raft.log_retention_bytes;
@@ -174,8 +174,7 @@ static uint64_t log_keep_bytes(const struct sr_node *node)
     if (statvfs(node->dir.log_path, &vfs) != 0 || vfs.f_blocks == 0) {
         return configured;
     }
-    uint64_t quarter = (uint64_t)vfs.f_blocks * vfs.f_frsize / 4;
-    return configured < quarter ? configured : quarter;
+    return sr_log_retention_bytes(configured, (uint64_t)vfs.f_blocks * vfs.f_frsize);
 }
 
 static int start_consensus(struct sr_node *node, struct sr_err *err)

@@ -62,6 +62,8 @@ static struct sr_install_options options_of(const struct sr_config *config,
             sr_budget_cap(SR_BUDGET_INDEX_BUFFER, config->unstable.index_buffer_entries),
         .memtable_bytes_max = sr_budget_cap(SR_BUDGET_MEMTABLE, config->unstable.memtable_bytes),
         .disk_reserve_bytes = config->storage.disk_reserve_bytes,
+        .data_dir = dir->path,
+        .log_retention_bytes = config->raft.log_retention_bytes,
         .feature_level = config->cluster.max_feature_level,
     };
     struct sr_raftlog_options log = {

@@ -10,9 +10,12 @@
 #include "base/file.h"
 #include "node/encryption/internal.h"
 #include "proto/file_names.h"
+#include "storage/mvcc/copy_space.h"
 
 #define RETRY_MS        3000
 #define LAG_WAIT_MS_MAX ((uint64_t)10 * 60 * 1000)
+/* As a multiple of backup.claim_timeout: how long a complete copy may delay a restore test. */
+#define YIELD_FACTOR 10
 
 static int change_keyring(struct sr_rotation *rotation, enum sr_keyring_change change,
                           const char *actor, struct sr_err *err)
@@ -54,13 +57,24 @@ static bool needs_snapshot(const struct sr_rotation *rotation)
     return false;
 }
 
+/* A complete copy cannot be installed while another member is down, which can last for days.
+ * Backups must not stay untested meanwhile, so the copy is then built again later. */
+static bool must_yield_space(const struct sr_rotation *rotation)
+{
+    uint64_t ready_ms = rotation->reencrypt.ready_ms;
+    const struct sr_config_backup *backup = rotation->config->policy.backup;
+    return ready_ms != 0 && backup != NULL &&
+           sr_clock_monotonic_ms() - ready_ms > YIELD_FACTOR * backup->claim_timeout_ms &&
+           sr_copy_space_is_awaited(rotation->options.store);
+}
+
 static int copy_and_catch_up(struct sr_rotation *rotation, struct sr_reencrypt *reencrypt,
                              struct sr_err *err)
 {
     if (needs_snapshot(rotation)) {
         return sr_err_set(err, SR_AGAIN, "this node is receiving a snapshot");
     }
-    if (!is_current(rotation, reencrypt->copy)) {
+    if (!is_current(rotation, reencrypt->copy) || must_yield_space(rotation)) {
         SR_TRY(sr_reencrypt_discard(reencrypt, err));
         SR_TRY(sr_reencrypt_copy(reencrypt, rotation->config, err));
     }

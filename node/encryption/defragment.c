@@ -12,8 +12,8 @@
 /* A restart is not worth less than this many bytes, or this fraction of the file. */
 #define GAIN_BYTES_MIN (INT64_C(4) << 20)
 #define GAIN_DIVISOR   10
-/* How long a complete copy waits for the restart lock. */
-#define LOCK_WAIT_MS (UINT64_C(30) * 60 * 1000)
+/* How long a request waits for the space of another copy, and then for the restart lock. */
+#define WAIT_MS_MAX (UINT64_C(30) * 60 * 1000)
 /* How long the restart waits for the responses to be sent. */
 #define RESPONSE_WAIT_MS 3000
 #define RESPONSE_POLL_MS 10
@@ -51,12 +51,18 @@ static int copy_and_lock(struct sr_rotation *rotation, struct sr_err *err)
     if (rotation->is_reencrypted || (status != SR_OK && status != SR_AGAIN)) {
         return status;
     }
-    run->copied_ms = run->copied_ms == 0 ? sr_clock_monotonic_ms() : run->copied_ms;
-    if (sr_clock_monotonic_ms() - run->copied_ms < LOCK_WAIT_MS) {
+    bool has_copy = rotation->reencrypt.copy != NULL;
+    if (run->waiting_ms == 0 || (has_copy && !run->was_copied)) {
+        run->waiting_ms = sr_clock_monotonic_ms();
+        run->was_copied = has_copy;
+    }
+    if (sr_clock_monotonic_ms() - run->waiting_ms < WAIT_MS_MAX) {
         return SR_AGAIN;
     }
     (void)sr_reencrypt_discard(&rotation->reencrypt, err); /* the next copy will report an error */
-    return sr_err_set(err, SR_TIMEOUT, "timed out waiting until this node can safely restart");
+    return sr_err_set(err, SR_TIMEOUT, "timed out waiting until %s",
+                      run->was_copied ? "this node can safely restart"
+                                      : "a restore test or a snapshot frees its disk space");
 }
 
 static void finish(struct sr_rotation *rotation, const struct sr_err *result)

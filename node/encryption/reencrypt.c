@@ -21,6 +21,7 @@
 #include "base/tree.h"
 #include "node/datadir/install.h"
 #include "proto/file_names.h"
+#include "storage/mvcc/copy_space.h"
 #include "storage/snapshot/progress.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/entry.h"
@@ -166,26 +167,19 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
         .index_buffer_entries_max = config->unstable.index_buffer_entries,
         .check_bytes_max = 1, /* the writer has checked all of it */
     };
-    const struct sr_store_metrics *metrics = sr_store_metrics(reencrypt->store);
-    uint64_t bytes = (uint64_t)sr_gauge_read(&metrics->in_use_bytes);
-    uint64_t free_bytes = (uint64_t)sr_gauge_read(&metrics->disk_free_bytes);
-    uint64_t copy_bytes = bytes + bytes / 4;
-    uint64_t reserve = config->storage.disk_reserve_bytes;
-    uint64_t kept = reencrypt->may_use_reserve ? TRANSACTION_BYTES : reserve;
-    uint64_t needed = copy_bytes + kept;
-    if (free_bytes < needed) {
-        return sr_err_set(err, SR_NO_SPACE,
-                          "a copy of the state needs %" PRIu64
-                          " MiB of free disk space; available: %" PRIu64,
-                          needed >> 20, free_bytes >> 20);
-    }
-    /* As far as there is space, the copy aborts before the node would have to reject writes. */
-    uint64_t spare = (free_bytes - needed) / 2;
-    options.disk_reserve_bytes = kept + (spare < reserve ? spare : reserve);
+    struct sr_copy_request request = {
+        .task = SR_COPY_REENCRYPT,
+        .data_dir = reencrypt->dir->path,
+        .reserve_bytes =
+            reencrypt->may_use_reserve ? TRANSACTION_BYTES : config->storage.disk_reserve_bytes,
+    };
+    struct sr_copy_grant grant;
+    SR_TRY(sr_copy_space_acquire(reencrypt->store, &request, &grant, err));
+    options.disk_reserve_bytes = grant.reserve_bytes;
     sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->store) + 1);
     SR_TRY(make_workdir(reencrypt, err));
-    SR_TRY(copy_snapshot(reencrypt, &options, bytes, config->encryption.reencrypt_bytes_per_second,
-                         err));
+    SR_TRY(copy_snapshot(reencrypt, &options, grant.state_bytes,
+                         config->encryption.reencrypt_bytes_per_second, err));
     return sr_store_open(&options, &reencrypt->copy, err);
 }
 
@@ -236,6 +230,7 @@ int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err)
         }
         if (last >= applied) {
             atomic_store(&reencrypt->percent, 100);
+            reencrypt->ready_ms = reencrypt->ready_ms == 0 ? now_ns / MS_NS : reencrypt->ready_ms;
             return SR_OK;
         }
         if (now_ns > until_ns) {
@@ -252,6 +247,7 @@ static void close_copy(struct sr_reencrypt *reencrypt)
 {
     sr_store_close(reencrypt->copy);
     reencrypt->copy = NULL;
+    reencrypt->ready_ms = 0;
 }
 
 int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
@@ -259,6 +255,8 @@ int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err)
     const char *path = SR_PATH(reencrypt->dir->path, SR_DIR_REENCRYPT);
     close_copy(reencrypt);
     atomic_store(&reencrypt->percent, 0);
+    /* This comes first, because the removal can fail. Other tasks wait for the files themselves. */
+    sr_copy_space_release(reencrypt->store, SR_COPY_REENCRYPT);
     if (sr_dir_may_have(reencrypt->dir->path, SR_DIR_REENCRYPT)) {
         /* Hold the log, because the directory may contain data that a log truncation is meant to
          * destroy. And an exchange must be durable before the old state is deleted. */

@@ -27,16 +27,18 @@ struct sr_reencrypt {
     bool may_use_reserve;  /* the next copy frees disk space, so it may use the disk's reserve */
     struct sr_store *copy; /* NULL: there is none yet */
     uint64_t flushed_ns;
+    uint64_t ready_ms;   /* monotonic: when the copy first caught up; 0: not yet */
     atomic_uint percent; /* any thread may read it */
 };
 
 /* Makes the copy, and holds back log truncation for it. SR_NO_SPACE: a second state does not fit on
- * the disk. After an error from this or the next function, discard the copy. */
+ * the disk. SR_AGAIN: another copy has the space. After an error from this or the next function,
+ * discard the copy. */
 int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *config,
                       struct sr_err *err);
 /* Applies the log to the copy until it has nearly caught up with the state. */
 int sr_reencrypt_catch_up(struct sr_reencrypt *reencrypt, struct sr_err *err);
-/* Deletes DIR/reencrypt, if it exists, and releases the hold on the log. */
+/* Deletes DIR/reencrypt, if it exists, and releases its disk space and the hold on the log. */
 int sr_reencrypt_discard(struct sr_reencrypt *reencrypt, struct sr_err *err);
 /* After consensus has stopped: apply the rest, and exchange the directories. From then on the store
  * can only be closed. SR_CORRUPT: the copy differs, and the state stays. */

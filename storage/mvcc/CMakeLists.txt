@@ -9,7 +9,7 @@ strongroom_library(sr_mvcc
         lmdb/meta_values.c lmdb/table_digest.c lmdb/pages.c lmdb/pages_live.c lmdb/pages_read.c
         lmdb/pages_walk.c system_record.c pin.c lmdb/read_ahead.c lmdb/record.c
         dedup/request_clock.c dedup/request_ids.c dedup/request_record.c dedup/request_ring.c scan.c
-        scrub.c erasure/hidden.c lmdb/encrypted_value.c space.c state_hash.c store.c
+        scrub.c erasure/hidden.c lmdb/encrypted_value.c space.c state_hash.c store.c copy_space.c usable_size.c
         erasure/subject_file.c erasure/subject_value.c timeline.c view.c writer.c compression.c gaps.c
         shares/read_volume.c shares/share_limits.c shares/share_store.c shares/shares.c
     LINK sr_audit sr_erasure sr_sort PkgConfig::lmdb PkgConfig::libzstd m)

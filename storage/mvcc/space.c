@@ -2,9 +2,11 @@
  *
  * Decides whether the store has space for puts, and for audited reads.
  *
- *   limit = the least of: the quota, most of LMDB's map, and file + free disk - reserve
+ *   hard limit  = the least of: the quota, most of LMDB's map, and file + free disk - reserve
+ *   usable size = likewise, but leaving space for the Raft log and a copy (usable_size.h)
  *
- * The limit is compared with the bytes in use, so free pages inside the file count as free space.
+ * Puts stop at the hard limit. The alerts and the audit budget follow the usable size.
+ * Both are compared with the bytes in use, so free pages inside the file count as free space.
  *
  * LMDB reuses those pages, but never shrinks its file. If only the free disk counted, a node
  * that had once filled it would reject puts forever, even after a compaction. The reserve stops
@@ -15,10 +17,16 @@
  * disk cannot be measured, the previous results stay. The results do not include unflushed writes,
  * so the database can exceed its limit by those.
  */
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include "base/check.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/tree.h"
+#include "proto/file_names.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/mvcc/usable_size.h"
 
 /* An estimate of the pages that belong to no table and cannot be reused either: LMDB's own tables,
  * and what the last two commits have replaced. They would otherwise count as free space. */
@@ -92,9 +100,11 @@ static void refresh_sizes(struct sr_store *store)
 /* In a full map, no flush can commit, not even that of a compaction. Puts therefore stop while this
  * fraction is still free. */
 #define MAP_RESERVE_DIVISOR 8
-/* The fraction of the limit that is the default budget of the audit log. As the log approaches its
- * budget, its old blocks are moved to the backup targets, which leaves space for records. */
+/* The fraction of the usable size that is the default budget of the audit log. As the log
+ * approaches its budget, its old blocks are moved to the backup targets. */
 #define AUDIT_BUDGET_DIVISOR 2
+/* Measuring the capacity lists directories, which is too slow to do after every flush. */
+#define CAPACITY_INTERVAL_MS 900
 
 static uint64_t read_bytes(const struct sr_gauge *gauge)
 {
@@ -115,20 +125,84 @@ bool sr_store_measure_disk(struct sr_store *store)
     return true;
 }
 
-static uint64_t size_limit(const struct sr_store *store)
+static uint64_t subtract_or_zero(uint64_t bytes, uint64_t amount)
 {
-    const struct sr_store_options *options = &store->options;
-    uint64_t limit =
-        read_bytes(&store->metrics.database_bytes) + read_bytes(&store->metrics.disk_free_bytes);
+    return bytes > amount ? bytes - amount : 0;
+}
+
+static uint64_t file_and_free_bytes(const struct sr_store *store)
+{
+    return read_bytes(&store->metrics.database_bytes) + read_bytes(&store->metrics.disk_free_bytes);
+}
+
+static bool shares_disk(const struct sr_store *store, const char *path)
+{
+    struct stat ours;
+    struct stat theirs;
+    return stat(store->options.dir, &ours) == 0 && stat(path, &theirs) == 0 &&
+           ours.st_dev == theirs.st_dev;
+}
+
+/* Returns how much of @available_bytes the Raft log will take until it has its full retention. */
+static uint64_t log_growth_bytes(const struct sr_store *store, uint64_t available_bytes)
+{
+    const char *path = SR_PATH(store->options.data_dir, SR_DIR_LOG);
+    if (!shares_disk(store, path)) {
+        return 0;
+    }
+    /* The space of other programs does not count as disk here. The log cannot have it, and is
+     * truncated early when the disk fills. */
+    uint64_t bytes = sr_tree_bytes(path);
+    return subtract_or_zero(
+        sr_log_retention_bytes(store->options.log_retention_bytes, available_bytes + bytes), bytes);
+}
+
+/* Existing copies count as free space. Otherwise each restore test would lower the usable size,
+ * fire its alert, and make the cluster move audit entries. */
+static void refresh_capacity(struct sr_store *store)
+{
+    const char *data_dir = store->options.data_dir;
+    uint64_t bytes = file_and_free_bytes(store);
+    if (data_dir != NULL) {
+        uint64_t now_ms = sr_clock_monotonic_ms();
+        if (now_ms < store->capacity_due_ms) {
+            return;
+        }
+        store->capacity_due_ms = now_ms + CAPACITY_INTERVAL_MS;
+        uint64_t copies = shares_disk(store, data_dir) ? sr_measure_copies(data_dir) : 0;
+        sr_gauge_set(&store->metrics.copy_bytes, (int64_t)copies);
+        bytes += copies;
+        bytes -= log_growth_bytes(store, bytes);
+    }
+    store->capacity_bytes = subtract_or_zero(bytes, store->options.disk_reserve_bytes);
+}
+
+/* Returns @bytes, or less if the quota or LMDB's map requires that. */
+static uint64_t cap_size(const struct sr_store *store, uint64_t bytes)
+{
     MDB_envinfo info;
 
     /* This call fails only for a NULL argument. */
     sr_check(mdb_env_info(store->lmdb.env, &info) == MDB_SUCCESS);
-    limit = limit > options->disk_reserve_bytes ? limit - options->disk_reserve_bytes : 0;
     uint64_t mapped = info.me_mapsize - info.me_mapsize / MAP_RESERVE_DIVISOR;
-    limit = limit < mapped ? limit : mapped;
+    uint64_t limit = bytes < mapped ? bytes : mapped;
     uint64_t quota = atomic_load(&store->quota_bytes);
     return quota > 0 && quota < limit ? quota : limit;
+}
+
+static void refresh_audit_budget(struct sr_store *store, uint64_t hard_limit)
+{
+    uint64_t budget = atomic_load(&store->audit_budget_bytes);
+    uint64_t share = budget;
+    if (budget == 0) {
+        /* Moving entries does not shrink the file, so an oversized file must not lower the budget.
+         */
+        budget = cap_size(store, sr_usable_bytes(store->capacity_bytes, 0)) / AUDIT_BUDGET_DIVISOR;
+        /* Calls beyond a share are rejected, which the usable size must never cause. */
+        share = hard_limit / AUDIT_BUDGET_DIVISOR;
+    }
+    sr_gauge_set(&store->metrics.audit_budget_bytes, (int64_t)budget);
+    atomic_store(&store->audit_share_bytes, (int64_t)share);
 }
 
 void sr_store_refresh(struct sr_store *store)
@@ -142,15 +216,17 @@ void sr_store_refresh(struct sr_store *store)
     if (!sr_store_measure_disk(store)) {
         return;
     }
-    uint64_t limit = size_limit(store);
-    uint64_t audit_budget = atomic_load(&store->audit_budget_bytes);
-    bool is_full = read_bytes(&metrics->in_use_bytes) > limit;
+    refresh_capacity(store);
+    uint64_t usable = sr_usable_bytes(store->capacity_bytes, read_bytes(&metrics->database_bytes));
+    uint64_t hard_limit = cap_size(
+        store, subtract_or_zero(file_and_free_bytes(store), store->options.disk_reserve_bytes));
+    bool is_full = read_bytes(&metrics->in_use_bytes) > hard_limit;
     bool log_has_space = read_bytes(&metrics->disk_free_bytes) >=
                          store->options.disk_reserve_bytes / LOG_RESERVE_DIVISOR;
 
-    sr_gauge_set(&metrics->limit_bytes, (int64_t)limit);
-    sr_gauge_set(&metrics->audit_budget_bytes,
-                 (int64_t)(audit_budget > 0 ? audit_budget : limit / AUDIT_BUDGET_DIVISOR));
+    sr_gauge_set(&metrics->hard_limit_bytes, (int64_t)hard_limit);
+    sr_gauge_set(&metrics->usable_bytes, (int64_t)cap_size(store, usable));
+    refresh_audit_budget(store, hard_limit);
     /* These differ if only the Raft log lacks space. A full database can cancel the snapshots
      * that delay its compaction (pin.c), which would not help the Raft log. */
     atomic_store(&store->is_database_full, is_full);

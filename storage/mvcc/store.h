@@ -69,6 +69,10 @@ struct sr_store_options {
     /* sr_store_has_space is false with less free space than this, including free pages of the file.
      * Puts thus stop while deletes and compactions can still be written. */
     uint64_t disk_reserve_bytes;
+    /* The node's data directory, which must outlive the store, and raft.log_retention_bytes. The
+     * usable size depends on both (usable_size.h). NULL: no running node serves this store. */
+    const char *data_dir;
+    uint64_t log_retention_bytes;
     /* Checking every page takes about a second per gigabyte. For a file above this size, opening
      * checks only what it needs, and the caller must check the rest later (scrub.h). 0: always
      * check every page. */
@@ -158,7 +162,7 @@ uint32_t sr_store_oldest_key(const struct sr_store *store);
 /* Returns the number of values encrypted since the store was opened. It counts toward the uses
  * after which the data key is rotated. */
 uint64_t sr_store_encrypted_count(const struct sr_store *store);
-/* Set the size budget of the audit log, from the next flush on. 0: half of the size limit. As the
+/* Set the size budget of the audit log, from the next flush on. 0: half of the usable size. As the
  * log approaches it, old blocks are moved to the backup targets. */
 void sr_store_set_audit_budget(struct sr_store *store, uint64_t bytes);
 /* Reject puts while more than @bytes are in use, from the next refresh on. 0: no quota. */
@@ -247,7 +251,9 @@ struct sr_store_metrics {
     struct sr_gauge disk_free_bytes, disk_size_bytes; /* of the file system */
     struct sr_gauge database_bytes;                   /* size of the file */
     struct sr_gauge in_use_bytes;                     /* of these, what is not free */
-    struct sr_gauge limit_bytes;                      /* with more in use, puts are rejected */
+    struct sr_gauge copy_bytes;                       /* of temporary copies of the state */
+    struct sr_gauge usable_bytes;                     /* with more in use, a copy may not fit */
+    struct sr_gauge hard_limit_bytes;                 /* with more in use, puts are rejected */
     struct sr_gauge audit_budget_bytes;
     struct sr_gauge keys; /* versions outside the memtables; after a crash during an index write,
                              some count twice until rewritten */

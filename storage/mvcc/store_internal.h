@@ -139,6 +139,17 @@ struct sr_store {
     bool removing;          /* a transaction of the flush thread is removing versions */
     pthread_cond_t removed; /* new pins wait here until `removing` is false */
     struct sr_err failure;  /* status SR_OK: none */
+    /* The tasks that copy the state, as bits of enum sr_copy_task. The mutex guards them. */
+    struct {
+        unsigned granted;
+        unsigned waiting;          /* the one that is next */
+        uint64_t waiting_until_ms; /* monotonic: when it loses its place */
+    } copy_tasks;
+
+    /* Flush thread: the disk space for the database and one copy (usable_size.h), and the monotonic
+     * time from which it is measured again. */
+    uint64_t capacity_bytes;
+    uint64_t capacity_due_ms;
 
     /* Any thread may read the atomic fields below without the mutex. */
     _Atomic(struct sr_store_notifier *) notifiers;
@@ -163,6 +174,7 @@ struct sr_store {
     _Atomic uint64_t compaction_batches; /* as of the last flush */
     _Atomic uint64_t quota_bytes;        /* see sr_store_set_quota */
     _Atomic uint64_t audit_budget_bytes; /* see sr_store_set_audit_budget */
+    _Atomic int64_t audit_share_bytes;   /* the largest share of one identity in the audit log */
     /* The number of request IDs after the last command. Other threads need it for the shares of
      * clients, and must not read `requests`. */
     _Atomic int64_t request_count;

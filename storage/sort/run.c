@@ -48,6 +48,19 @@ struct sr_run {
     struct sr_buf item;      /* the last one that was read */
 };
 
+static _Atomic uint64_t files_bytes;
+
+uint64_t sr_run_files_bytes(void)
+{
+    return files_bytes;
+}
+
+void sr_run_file_close(struct sr_run_file *file)
+{
+    sr_fd_close(&file->fd);
+    files_bytes -= file->size_bytes - file->freed_bytes;
+}
+
 struct sr_run *sr_run_new(struct sr_run_file *file)
 {
     uint8_t *key = sr_secret_alloc(SR_KEY_BYTES);
@@ -124,6 +137,7 @@ static int write_block(struct sr_run *run, struct sr_err *err)
                            block, err));
     sr_buf_clear(&run->block);
     file->size_bytes += SR_RUN_BLOCK_BYTES;
+    files_bytes += SR_RUN_BLOCK_BYTES;
     int code = sr_file_pwrite(file->fd, block, SR_RUN_BLOCK_BYTES, offset);
     code = code == 0 ? sr_write_behind_to(&file->behind, file->size_bytes) : code;
     return code == 0 ? SR_OK
@@ -177,9 +191,12 @@ int sr_run_finish(struct sr_run *run, struct sr_err *err)
  * If the file system cannot do that, closing the file frees them. */
 static void free_blocks(struct sr_run *run)
 {
-    (void)fallocate(run->file->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                    (off_t)offset_of(run, run->blocks_freed),
-                    (off_t)((run->blocks_read - run->blocks_freed) * SR_RUN_BLOCK_BYTES));
+    uint64_t bytes = (run->blocks_read - run->blocks_freed) * SR_RUN_BLOCK_BYTES;
+    if (fallocate(run->file->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                  (off_t)offset_of(run, run->blocks_freed), (off_t)bytes) == 0) {
+        run->file->freed_bytes += bytes;
+        files_bytes -= bytes;
+    }
     run->blocks_freed = run->blocks_read;
 }
 

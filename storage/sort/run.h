@@ -13,14 +13,21 @@
 #define SR_RUN_BLOCK_BYTES ((size_t)32 * 1024)
 
 /* Holds consecutive runs, of which only the last can be unfinished. Set the first two fields, set
- * `fd` to -1, and zero the rest. The first write creates the file, and the owner closes `fd`. */
+ * `fd` to -1, and zero the rest. The first write creates the file, and the owner closes it. */
 struct sr_run_file {
     const char *dir;
     uint64_t disk_reserve_bytes;
     int fd;
     uint64_t size_bytes;
+    uint64_t freed_bytes; /* of those, what has been returned to the file system */
     struct sr_write_behind behind;
 };
+
+/* Closes and thereby deletes @file, if it was created. Call it once. */
+void sr_run_file_close(struct sr_run_file *file);
+/* Returns the disk space of all such files of this process. They have no names, so a listing of
+ * their directory misses them. Any thread. */
+uint64_t sr_run_files_bytes(void);
 
 struct sr_run;
 /* Starts a run at the end of @file, which must outlive it. */

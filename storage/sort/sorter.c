@@ -91,7 +91,7 @@ void sr_sorter_free(struct sr_sorter *sorter)
     for (size_t i = 0; i < sorter->options.inputs; i++) {
         close_runs(&sorter->inputs[i].runs);
         sr_sort_buffer_close(&sorter->inputs[i].buffer);
-        sr_fd_close(&sorter->inputs[i].file.fd);
+        sr_run_file_close(&sorter->inputs[i].file);
     }
     sr_free(sorter->inputs);
     sr_free(sorter);

@@ -226,7 +226,7 @@ static void handle_status(struct sr_api *api, struct sr_call *call, ProtobufCMes
     response.dbsize = sr_gauge_read(&metrics->database_bytes);
     response.dbsizeinuse = sr_gauge_read(&metrics->in_use_bytes);
     response.storageversion = version;
-    response.dbsizequota = sr_gauge_read(&metrics->limit_bytes);
+    response.dbsizequota = sr_gauge_read(&metrics->hard_limit_bytes);
     response.leader = info.leader;
     response.raftindex = info.commit_index;
     response.raftterm = info.term;

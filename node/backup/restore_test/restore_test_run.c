@@ -11,8 +11,10 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/tree.h"
 #include "node/backup/restore_test/restore_tests_internal.h"
 #include "storage/backup/restore/restore_test.h"
+#include "storage/mvcc/copy_space.h"
 
 #define SHIFT_MAX 6
 
@@ -111,8 +113,8 @@ static void log_result(struct restore_test_job *job, const struct sr_restore_tes
 /* ---- Running ---- */
 
 static int test_backup(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
-                       const Strongroom__BackupEntry *entry, struct sr_restore_test_result **ret,
-                       struct sr_err *err)
+                       const Strongroom__BackupEntry *entry, const struct sr_copy_grant *grant,
+                       struct sr_restore_test_result **ret, struct sr_err *err)
 {
     const struct sr_restore_tests *tests = job->tests;
     const struct sr_restore_tests_options *options = &tests->options;
@@ -133,8 +135,8 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
         .keys = {.secret = secret},
         .subjects = {.target = job->subject_keys},
         .work = tests->path,
-        .disk_reserve_bytes = options->disk_reserve_bytes,
-        .state_bytes = (uint64_t)sr_gauge_read(&sr_store_metrics(options->store)->in_use_bytes),
+        .disk_reserve_bytes = grant->reserve_bytes,
+        .state_bytes = grant->state_bytes,
         .signing_seed = secret->signing_seed,
         .tester = options->member_name,
         .stop = &tests->worker.is_stopping,
@@ -162,14 +164,12 @@ static bool has_secret_rotated(const struct restore_test_job *job,
            memcmp(secret->public_key, catalog->public_key.data, SR_SIGNING_BYTES) != 0;
 }
 
-void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
-                      const Strongroom__BackupEntry *entry)
+static void test_and_publish(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                             const Strongroom__BackupEntry *entry,
+                             const struct sr_copy_grant *grant)
 {
     struct sr_err err = {0};
     struct sr_restore_test_result *result = NULL;
-    if (restore_test_import(job, catalog, entry)) {
-        return;
-    }
     struct sr_subjects *subjects = sr_store_subjects(job->tests->options.store);
     sr_subjects_copy_begin(subjects);
     if (is_erasing(job)) {
@@ -177,7 +177,7 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCata
         return;
     }
     sr_gauge_set(&job->metrics.in_progress, 1);
-    int status = test_backup(job, catalog, entry, &result, &err);
+    int status = test_backup(job, catalog, entry, grant, &result, &err);
     sr_gauge_set(&job->metrics.in_progress, 0);
     sr_subjects_copy_end(subjects);
     if (status == SR_OK && !result->body.success && has_secret_rotated(job, catalog)) {
@@ -190,4 +190,39 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCata
         postpone(job, reason_of(status), err.text);
     }
     sr_restore_test_result_close(result);
+}
+
+/* Fails like sr_copy_space_acquire. */
+static int acquire_space(const struct sr_restore_tests *tests, struct sr_copy_grant *ret,
+                         struct sr_err *err)
+{
+    struct sr_copy_request request = {.task = SR_COPY_RESTORE_TEST,
+                                      .data_dir = tests->options.data_dir,
+                                      .reserve_bytes = tests->options.disk_reserve_bytes};
+    /* If the cleanup of the last test has failed, this one would wait for those files forever. */
+    SR_TRY(sr_tree_remove_slowly(tests->path, &tests->worker.is_stopping, err));
+    return sr_copy_space_acquire(tests->options.store, &request, ret, err);
+}
+
+void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                      const Strongroom__BackupEntry *entry)
+{
+    struct sr_err err = {0};
+    struct sr_copy_grant grant = {0};
+    /* A waiting test is tried in every round, which must not cost a request each time. */
+    if (!job->awaits_space && restore_test_import(job, catalog, entry)) {
+        return;
+    }
+    int status = acquire_space(job->tests, &grant, &err);
+    if (status == SR_OK) {
+        test_and_publish(job, catalog, entry, &grant);
+        sr_copy_space_release(job->tests->options.store, SR_COPY_RESTORE_TEST);
+    } else if (status != SR_AGAIN) {
+        postpone(job, reason_of(status), err.text);
+    } else if (!job->awaits_space) {
+        sr_log(SR_LOG_INFO, "backup", "restore test delayed",
+               "target=%s sequence=%" PRIu64 " reason=\"%s\"", job->config->name, entry->sequence,
+               err.text);
+    }
+    job->awaits_space = status == SR_AGAIN;
 }

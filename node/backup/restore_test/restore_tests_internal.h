@@ -29,6 +29,7 @@ struct restore_test_job {
     uint64_t seen_ns;       /* when this node first saw it */
     uint64_t not_before_ns; /* after a failure */
     unsigned consecutive_failures;
+    bool awaits_space;   /* another copy of the state had it at the last attempt */
     uint64_t results_ns; /* when results were last read; 0: never */
 };
 

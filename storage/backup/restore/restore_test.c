@@ -32,9 +32,10 @@
 #include "proto/file_names.h"
 #include "storage/backup/restore/stage.h"
 #include "storage/encryption/aead.h"
+#include "storage/mvcc/usable_size.h"
 
-/* An estimate of the space for an archive and its restored state, as a multiple of its size. If it
- * is too low, the test fails later with SR_NO_SPACE. */
+/* Where no node knows the size of the state, it is estimated as this multiple of its archives. If
+ * that is too low, the test fails later with SR_NO_SPACE. */
 #define SPACE_FACTOR 3
 /* The cluster prunes backups during the test. If it does so after the target was listed, the plan
  * sees a gap that a new listing does not have. So it is made up to this many times. */
@@ -66,10 +67,10 @@ static int check_space(struct test_run *test_run, struct sr_err *err)
     uint64_t free_bytes = 0;
     SR_TRY(sr_fetch_space(&test_run->fetch, plan->steps, plan->step_count, &needed_bytes,
                           &free_bytes, err));
-    /* Archives are compressed, so the factor can be too low. The size of the node's own state is
-     * then the better estimate. The reserve must stay free for the node. */
-    uint64_t restored = (SPACE_FACTOR - 1) * needed_bytes;
-    needed_bytes += restored > options->state_bytes ? restored : options->state_bytes;
+    /* The state replaces the archives as they are read, so only the larger of the two counts. That
+     * can be the archives, if they have versions that the node has since compacted. */
+    uint64_t larger = needed_bytes > options->state_bytes ? needed_bytes : options->state_bytes;
+    needed_bytes = options->state_bytes > 0 ? sr_copy_bytes(larger) : SPACE_FACTOR * needed_bytes;
     needed_bytes += options->disk_reserve_bytes;
     if (free_bytes < needed_bytes) {
         return sr_err_set(err, SR_NO_SPACE,
@@ -282,6 +283,7 @@ static int stage(struct test_run *test_run, struct sr_stage_result *ret, struct 
                               .member_id = test_run->member_id,
                               .disk_reserve_bytes = options->disk_reserve_bytes},
                    .configuration = sr_bytes_of("restore-test")}, /* no node ever starts with it */
+        .consumes_archives = true,
         .stopping = options->stop,
         .progress = on_stage,
         .arg = test_run,

@@ -21,7 +21,11 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/tree.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
+
+/* A consumed archive is freed in steps of this size, a multiple of every usual block size. */
+#define FREE_STEP_BYTES (UINT64_C(1) << 20)
 
 struct staging {
     struct sr_stage *stage;
@@ -31,10 +35,22 @@ struct staging {
     size_t number; /* of the step */
     int fd;        /* of its archive */
     uint64_t bytes;
+    uint64_t freed_bytes;        /* at the start of that archive */
     struct sr_archive_info info; /* of the last archive that was read; it matches its manifest */
 };
 
 /* ---- One archive ---- */
+
+/* If the file system cannot punch holes, the archive keeps its space until it is deleted. */
+static void free_consumed(struct staging *staging)
+{
+    uint64_t end = staging->bytes - staging->bytes % FREE_STEP_BYTES;
+    if (end > staging->freed_bytes) {
+        (void)fallocate(staging->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                        (off_t)staging->freed_bytes, (off_t)(end - staging->freed_bytes));
+        staging->freed_bytes = end;
+    }
+}
 
 /* Supplies the archive reader with bytes. It is called throughout a long archive, so it is also
  * where a cancellation is noticed. The thread that reads ahead may call it. */
@@ -53,6 +69,9 @@ static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_e
         return sr_err_errno(err, SR_IO, errno, "read the archive");
     }
     staging->bytes += (uint64_t)got;
+    if (stage->consumes_archives) {
+        free_consumed(staging);
+    }
     if (stage->progress != NULL) {
         stage->progress(stage->arg, staging->number, staging->bytes);
     }
@@ -100,8 +119,10 @@ static int put_step(struct staging *staging, struct sr_err *err)
     staging->keyring = keyring_for(staging->stage, manifest);
     staging->keys = sr_archive_keys_of(&staging->keyring);
     staging->bytes = 0;
+    staging->freed_bytes = 0;
+    bool consumes = staging->stage->consumes_archives;
     /* A download creates a regular file, so a symbolic link under its name is not the archive. */
-    staging->fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    staging->fd = open(path, (consumes ? O_RDWR : O_RDONLY) | O_NOFOLLOW | O_CLOEXEC);
     if (staging->fd < 0) {
         return sr_err_errno(err, SR_IO, errno, "open %s", path);
     }
@@ -109,7 +130,7 @@ static int put_step(struct staging *staging, struct sr_err *err)
     int status = put_archive(staging, manifest, err);
     close(staging->fd);
     SR_TRY_PREFIX(status, err, "%s", manifest->body->object);
-    return SR_OK;
+    return consumes ? sr_tree_remove_slowly(path, staging->stage->stopping, err) : SR_OK;
 }
 
 /* ---- Verifying the result ---- */

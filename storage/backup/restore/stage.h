@@ -42,6 +42,9 @@ struct sr_stage {
      * cluster's ID, the bounds, the stop flag, and everything about subject keys. It derives those
      * from the other fields, so that they cannot disagree with the plan. */
     struct sr_staged_options staged;
+    /* Frees the disk space of each archive as it is read, so that the state can take its place.
+     * Another attempt must then download the archives again. */
+    bool consumes_archives;
     const atomic_bool *stopping; /* NULL: never */
     /* Called periodically: @bytes of step @number (from 0) are staged. Optional. A second thread
      * reads ahead in the archive, and may call it, but never two at once. */

@@ -63,8 +63,8 @@ struct sr_space sr_store_space(struct sr_store *store)
                    [SR_RESOURCE_LEASES] = (int64_t)sr_lease_count(store),
                    [SR_RESOURCE_HIDDEN] =
                        (int64_t)sr_hidden_set_summary(sr_hidden_of(erasure)).cost},
-        .capacities = {[SR_RESOURCE_DATABASE] = sr_gauge_read(&metrics->limit_bytes),
-                       [SR_RESOURCE_AUDIT] = sr_gauge_read(&metrics->audit_budget_bytes),
+        .capacities = {[SR_RESOURCE_DATABASE] = sr_gauge_read(&metrics->hard_limit_bytes),
+                       [SR_RESOURCE_AUDIT] = store->audit_share_bytes,
                        [SR_RESOURCE_SUBJECTS] = (int64_t)sr_budget(SR_BUDGET_SUBJECTS),
                        [SR_RESOURCE_REQUEST_IDS] = (int64_t)sr_budget(SR_BUDGET_REQUEST_IDS),
                        [SR_RESOURCE_LEASES] = (int64_t)sr_budget(SR_BUDGET_LEASES),

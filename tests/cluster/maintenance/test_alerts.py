@@ -116,7 +116,7 @@ CASES = {
         {f'raft_log_fsync_duration_seconds_bucket,le="{le}"': "0+100" for le in ("1", "+Inf")},
     ),
     "SpaceLow:full": (2, "has_space", "0", "1", {}),
-    "SpaceLow:disk": (16, "disk_free_bytes", "14", "16", {"disk_size_bytes": "100"}),
+    "SpaceLow:disk": (16, "disk_free_bytes", "4", "6", {"disk_size_bytes": "100", "disk_copy_bytes": "10"}),
     "SpaceLow:database": (6, "db_in_use_bytes", "81", "79", {"db_limit_bytes": "100"}),
     "SpaceLow:growth": (70, "db_in_use_bytes", "0+3", "0+2", {"db_limit_bytes": "10000"}),
     "CompactionDenied": (3, "compactions_denied_total", "0 1", "1", {}),

@@ -67,7 +67,7 @@ def fill_with_history(node):
     """Overwrites one key until the node rejects puts because of its database."""
     for _ in range(400):
         error = put(node, "history", os.urandom(MIB // 2))
-        if error and metric(node, "db_in_use_bytes") > metric(node, "db_limit_bytes"):
+        if error and metric(node, "db_in_use_bytes") > metric(node, "db_hard_limit_bytes"):
             assert error.details() == EXCEEDED
             return
     pytest.fail("the database has no limit")

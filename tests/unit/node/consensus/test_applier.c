@@ -225,7 +225,7 @@ static int set_up(void **state)
     pthread_mutex_init(&fixture->store.mutex, NULL);
     pthread_cond_init(&fixture->store.changed, NULL);
     fixture->store.space = 10;
-    sr_gauge_set(&fixture->store.metrics.limit_bytes, 1000);
+    sr_gauge_set(&fixture->store.metrics.usable_bytes, 1000);
     atomic_store(&client_load, 0);
     sr_mailbox_init(&fixture->results, NULL, NULL);
     fixture->store.origin = sr_origins_add(&fixture->origins, &fixture->results);
