@@ -31,6 +31,7 @@ encryption:
     # A systemd credential of the unit.
     # credential: master.key
     # How often the node checks that the command still works, rounded up to a minute. 0: never.
+    # After a failure, it checks every minute. A blocked key rotation retries it at least this often.
     check_interval: 5m
   # The rate at which the database is re-encrypted with a new data key.
   reencrypt_bytes_per_second: 8388608

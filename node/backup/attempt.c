@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -14,6 +15,12 @@
 /* A full backup contains everything up to its request, if the flush is done within this time. */
 #define FLUSH_WAIT_MS 15000
 #define PAUSE_MS      20
+/* The first pause after a failure is this fraction of claim_timeout. It grows to claim_timeout, or
+ * after expensive attempts to this multiple of it. */
+#define FIRST_PAUSE_DIVISOR    6
+#define EXPENSIVE_PAUSE_FACTOR 10
+/* An upload can buffer a few parts before it notices that the target is down. */
+#define CHEAP_BYTES_MAX (UINT64_C(64) << 20)
 
 /* ---- Beginning and end ---- */
 
@@ -67,7 +74,7 @@ static void report_success(struct sr_backup_job *job, const struct attempt *atte
     uint64_t duration_ms = attempt->finished_ms - attempt->started_ms;
     sr_count(&job->metrics.completed, 1);
     sr_gauge_set(&job->metrics.last_duration_ms, (int64_t)duration_ms);
-    job->consecutive_failures = 0;
+    job->pause_ms = 0;
     atomic_store(&job->compacted, false);
     sr_log(job->kind == SR_ARCHIVE_FULL ? SR_LOG_INFO : SR_LOG_DEBUG, "backup", "backup completed",
            "target=%s type=%s sequence=%" PRIu64 " since=%" PRId64 " revision=%" PRId64
@@ -146,14 +153,26 @@ static enum sr_backup_job_reason reason_of(int status)
     }
 }
 
-/* Counts a failure, logs @text, and delays the next attempt with exponential backoff. */
-static void back_off(struct sr_backup_job *job, enum sr_backup_job_reason reason, const char *text)
+/* Returns whether the failed attempt should not be repeated often. An uploaded archive may be
+ * locked, and then stays at the target. A full catalog or target starts a pruning. */
+static bool was_expensive(const struct attempt *attempt, enum sr_backup_job_reason reason)
 {
-    const struct sr_backup_context *context = job->context;
-    uint64_t wait_ns = context->config->claim_timeout_ms * UINT64_C(1000000) / 6;
+    const struct sr_backup_job *job = attempt->job;
+    return attempt->is_uploaded || reason == SR_BACKUP_CATALOG ||
+           (reason == SR_BACKUP_FULL && job->kind == SR_ARCHIVE_FULL) ||
+           (attempt->phase == ATTEMPT_UPLOADING && job->metrics.progress_bytes > CHEAP_BYTES_MAX);
+}
+
+/* Counts a failure, logs @text, and delays the next attempt with exponential backoff. */
+static void back_off(const struct attempt *attempt, enum sr_backup_job_reason reason,
+                     const char *text)
+{
+    struct sr_backup_job *job = attempt->job;
+    uint64_t timeout_ms = job->context->config->claim_timeout_ms;
+    uint64_t max_ms = timeout_ms * (was_expensive(attempt, reason) ? EXPENSIVE_PAUSE_FACTOR : 1);
     sr_count(&job->metrics.failed[reason], 1);
-    job->not_before_ns = sr_clock_monotonic_ns() + (wait_ns << job->consecutive_failures);
-    job->consecutive_failures += job->consecutive_failures < 6 ? 1 : 0;
+    job->pause_ms = sr_backoff_ms(job->pause_ms, timeout_ms / FIRST_PAUSE_DIVISOR, max_ms);
+    job->not_before_ns = sr_clock_monotonic_ns() + job->pause_ms * UINT64_C(1000000);
     sr_log(SR_LOG_WARN, "backup", "backup failed", "target=%s type=%s class=%s reason=\"%s\"",
            job->config->name, sr_archive_kind_text(job->kind), sr_backup_job_reason_text(reason),
            text);
@@ -163,7 +182,7 @@ static void fail(const struct attempt *attempt, enum sr_backup_job_reason reason
                  const struct sr_err *err)
 {
     attempt->job->failed_sequence = attempt->claim->sequence;
-    back_off(attempt->job, reason, err->text);
+    back_off(attempt, reason, err->text);
     attempt_release_claim(attempt, err->text);
 }
 
@@ -222,7 +241,7 @@ static void handle_failure(const struct attempt *attempt, int status, const stru
     switch (attempt->phase) {
     case ATTEMPT_CLAIMING:
         if (status == SR_LIMIT) {
-            back_off(attempt->job, SR_BACKUP_CATALOG, err->text);
+            back_off(attempt, SR_BACKUP_CATALOG, err->text);
             sr_backup_job_prune(attempt->job);
         }
         break;

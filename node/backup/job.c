@@ -47,7 +47,7 @@ static void check_catalog(struct sr_backup_job *job, const Strongroom__BackupCat
         return;
     }
     job_check_existence(job, catalog);
-    /* After an outage, the pause between attempts is minutes. A change of access ends it once. */
+    /* The pause after a failure can be minutes. A change of access ends it once. */
     uint64_t control_index = sr_store_control_index(context->store);
     bool is_urgent = job->kind == SR_ARCHIVE_INCREMENTAL && control_index > job->tried_index;
     if (due && claimable && (is_urgent || sr_clock_monotonic_ns() >= job->not_before_ns)) {

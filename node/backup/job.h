@@ -58,8 +58,8 @@ struct sr_backup_job {
     struct sr_backup_watch watch;
     uint64_t failed_sequence; /* a backup with this sequence failed; never use it again */
     bool probed;
-    atomic_bool compacted; /* incremental: the next revisions have been compacted */
-    unsigned consecutive_failures;
+    atomic_bool compacted;        /* incremental: the next revisions have been compacted */
+    uint64_t pause_ms;            /* after the last attempt; 0: it succeeded */
     uint64_t not_before_ns;       /* after a failure */
     uint64_t tried_index;         /* sr_store_control_index at the last attempt */
     uint64_t due_since_ns;        /* 0: nothing is due */

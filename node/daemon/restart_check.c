@@ -80,7 +80,8 @@ static bool check_config(struct sr_restart_check *check, struct sr_err *finding)
 }
 
 /* A call to a key service may be billed and audited, so a command runs less often than a file is
- * read. A systemd credential cannot change while the process runs. */
+ * read. After a failure it runs in every round, so that the finding ends with the outage. A systemd
+ * credential cannot change while the process runs. */
 static bool check_master_key(struct sr_restart_check *check, struct sr_err *finding)
 {
     struct sr_config *config = NULL;
@@ -93,7 +94,8 @@ static bool check_master_key(struct sr_restart_check *check, struct sr_err *find
     uint64_t interval_ms = is_command ? config->encryption.master_key_check_interval_ms : 0;
     if (config->master_key_credential != NULL || (is_command && interval_ms == 0)) {
         check->key_finding = (struct sr_err){0};
-    } else if (check->key_checked_ms == 0 || now_ms - check->key_checked_ms >= interval_ms) {
+    } else if (check->key_checked_ms == 0 || check->key_finding.status != SR_OK ||
+               now_ms - check->key_checked_ms >= interval_ms) {
         check->key_checked_ms = now_ms;
         check->key_finding = (struct sr_err){0};
         (void)sr_preflight_master_key(config, &check->is_stopping, &check->key_finding);

@@ -176,6 +176,7 @@ int sr_reencrypt_copy(struct sr_reencrypt *reencrypt, const struct sr_config *co
     struct sr_copy_grant grant;
     SR_TRY(sr_copy_space_acquire(reencrypt->store, &request, &grant, err));
     options.disk_reserve_bytes = grant.reserve_bytes;
+    reencrypt->started_copies++;
     sr_consensus_hold(reencrypt->consensus, sr_store_durable_index(reencrypt->store) + 1);
     SR_TRY(make_workdir(reencrypt, err));
     SR_TRY(copy_snapshot(reencrypt, &options, grant.state_bytes,

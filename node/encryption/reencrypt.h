@@ -24,8 +24,9 @@ struct sr_reencrypt {
     struct sr_consensus *consensus;
     const atomic_bool *stop; /* once true, long operations fail with SR_CLOSED */
 
-    bool may_use_reserve;  /* the next copy frees disk space, so it may use the disk's reserve */
-    struct sr_store *copy; /* NULL: there is none yet */
+    bool may_use_reserve;    /* the next copy frees disk space, so it may use the disk's reserve */
+    struct sr_store *copy;   /* NULL: there is none yet */
+    uint64_t started_copies; /* how many were granted their disk space */
     uint64_t flushed_ns;
     uint64_t ready_ms;   /* monotonic: when the copy first caught up; 0: not yet */
     atomic_uint percent; /* any thread may read it */

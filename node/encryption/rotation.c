@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "node/encryption/internal.h"
 #include "storage/state/state.h"
@@ -13,8 +14,9 @@
 #define ROUND_MS  250
 #define SECOND_MS UINT64_C(1000)
 #define MINUTE_MS (60 * SECOND_MS)
-/* The pause after a failure doubles up to this. */
-#define PAUSE_MS_MAX (60 * MINUTE_MS)
+/* The pause after a failure doubles up to one of these, depending on the cost of an attempt. */
+#define CHEAP_PAUSE_MS_MAX (30 * SECOND_MS)
+#define PAUSE_MS_MAX       (60 * MINUTE_MS)
 
 /* These survive the in-process restart, which would otherwise repeat endlessly. The cause of a
  * failure may be brief, such as a full disk, so the first pause is short. It grows quickly, because
@@ -111,6 +113,18 @@ struct task {
     uint64_t done_ms;
 };
 
+/* Returns the longest pause after a failure with @status that has wasted no copy of the state. */
+static uint64_t pause_ms_max(const struct sr_config *config, enum sr_key_kind kind, int status)
+{
+    /* The operator has accepted calls of the master key source at this interval. */
+    uint64_t check_ms = config->encryption.master_key_check_interval_ms;
+    /* A master key can be overdue for months, and each call of a key service may be billed. */
+    bool awaits_new_key =
+        kind == SR_MASTER_KEY && status == SR_NOT_FOUND && config->master_key_command != NULL;
+    uint64_t max_ms = awaits_new_key ? PAUSE_MS_MAX : CHEAP_PAUSE_MS_MAX;
+    return check_ms > 0 && check_ms < max_ms ? check_ms : max_ms;
+}
+
 static void run_task(struct sr_rotation *rotation, enum sr_key_kind kind, struct task *task)
 {
     struct sr_err err = {0};
@@ -122,12 +136,15 @@ static void run_task(struct sr_rotation *rotation, enum sr_key_kind kind, struct
     if (sr_clock_monotonic_ms() - task->done_ms < task->pause_ms) {
         return;
     }
+    const struct sr_reencrypt *reencrypt = &rotation->reencrypt;
+    bool had_copy = kind == SR_DATA_KEY && reencrypt->copy != NULL;
+    uint64_t started_copies = reencrypt->started_copies;
     int status = task->run(rotation, &err);
     set_blocker(rotation, kind, status, &err);
-    uint64_t longer_ms = 2 * task->pause_ms + SECOND_MS;
-    task->pause_ms = status == SR_AGAIN         ? task->interval_ms
-                     : longer_ms < PAUSE_MS_MAX ? longer_ms
-                                                : PAUSE_MS_MAX;
+    bool was_expensive = had_copy || reencrypt->started_copies != started_copies;
+    uint64_t max_ms = was_expensive ? PAUSE_MS_MAX : pause_ms_max(rotation->config, kind, status);
+    task->pause_ms =
+        status == SR_AGAIN ? task->interval_ms : sr_backoff_ms(task->pause_ms, SECOND_MS, max_ms);
     task->done_ms = sr_clock_monotonic_ms();
 }
 

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -16,7 +17,10 @@
 #include "storage/backup/restore/restore_test.h"
 #include "storage/mvcc/copy_space.h"
 
-#define SHIFT_MAX 6
+/* After attempts that download more than this, the pause grows to this multiple of claim_timeout.
+ */
+#define CHEAP_BYTES_MAX        (UINT64_C(1) << 20)
+#define EXPENSIVE_PAUSE_FACTOR 64
 
 /* ---- Failures ---- */
 
@@ -41,13 +45,15 @@ static enum sr_restore_test_reason reason_of(int status)
     }
 }
 
-/* Delays the next attempt with exponential backoff. */
+/* Delays the next attempt. Downloads may be billed, but finding that the target is still down, or
+ * the disk still full, costs little. */
 static void back_off(struct restore_test_job *job)
 {
-    const struct sr_restore_tests_options *options = &job->tests->options;
-    uint64_t wait_ns = options->config->claim_timeout_ms * UINT64_C(1000000);
-    job->not_before_ns = sr_clock_monotonic_ns() + (wait_ns << job->consecutive_failures);
-    job->consecutive_failures += job->consecutive_failures < SHIFT_MAX ? 1 : 0;
+    uint64_t timeout_ms = job->tests->options.config->claim_timeout_ms;
+    bool was_expensive = sr_target_moved_bytes(job->target) - job->moved_bytes > CHEAP_BYTES_MAX;
+    uint64_t max_ms = timeout_ms * (was_expensive ? EXPENSIVE_PAUSE_FACTOR : 1);
+    job->pause_ms = sr_backoff_ms(job->pause_ms, timeout_ms, max_ms);
+    job->not_before_ns = sr_clock_monotonic_ns() + job->pause_ms * UINT64_C(1000000);
 }
 
 /* The test could not run. */
@@ -85,7 +91,7 @@ static void publish_result(struct restore_test_job *job, const Strongroom__Backu
     outcome.success = body->success;
     outcome.reason = body->reason;
     if (restore_test_publish(job, &outcome)) {
-        job->consecutive_failures = 0;
+        job->pause_ms = 0;
     } else {
         back_off(job); /* the next attempt imports the result, if it was uploaded */
     }
@@ -213,6 +219,7 @@ void restore_test_run(struct restore_test_job *job, const Strongroom__BackupCata
     if (!job->awaits_space && restore_test_import(job, catalog, entry)) {
         return;
     }
+    job->moved_bytes = sr_target_moved_bytes(job->target);
     int status = acquire_space(job->tests, &grant, &err);
     if (status == SR_OK) {
         test_and_publish(job, catalog, entry, &grant);

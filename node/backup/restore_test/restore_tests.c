@@ -43,7 +43,7 @@ static void track_newest(struct restore_test_job *job, const Strongroom__BackupE
         job->seen_sequence = newest->sequence;
         job->seen_ns = sr_clock_monotonic_ns();
         job->not_before_ns = 0;
-        job->consecutive_failures = 0;
+        job->pause_ms = 0;
     }
 }
 

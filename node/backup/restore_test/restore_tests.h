@@ -9,7 +9,8 @@
  * repeats the earlier one.
  *
  * A test that could not run, because the target is unreachable or the disk is full, does not count
- * as a failure of the backup. It is retried with exponential backoff.
+ * as a failure of the backup. It is retried after claim_timeout, or with exponential backoff if it
+ * has wasted a download.
  *
  * Other machines can also run tests (`strongroom backup test`) and sign the results with a recovery
  * key. Nodes import these results into the catalog, even if they run no tests themselves.

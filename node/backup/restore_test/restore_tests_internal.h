@@ -28,9 +28,10 @@ struct restore_test_job {
     uint64_t seen_sequence; /* the newest full backup */
     uint64_t seen_ns;       /* when this node first saw it */
     uint64_t not_before_ns; /* after a failure */
-    unsigned consecutive_failures;
-    bool awaits_space;   /* another copy of the state had it at the last attempt */
-    uint64_t results_ns; /* when results were last read; 0: never */
+    uint64_t pause_ms;      /* after the last attempt; 0: it succeeded */
+    uint64_t moved_bytes;   /* sr_target_moved_bytes before the last attempt */
+    bool awaits_space;      /* another copy of the state had it at the last attempt */
+    uint64_t results_ns;    /* when results were last read; 0: never */
 };
 
 struct sr_restore_tests {

@@ -247,6 +247,24 @@ def test_an_overdue_key_is_replaced_once_the_source_has_another(one_node):
     assert [one_node.strongroom("key", "rewrap", check=False).returncode for _ in range(2)] == [0, 1]
 
 
+def test_a_rotation_keeps_trying_a_source_that_is_down(one_node):
+    """With pauses that keep doubling, ten attempts would take a quarter of an hour."""
+    node, down = one_node.nodes[0], one_node.dir / "down"
+    node.encryption = {"master_key.max_age": "1s", "master_key.check_interval": "1ms"}
+    start_with(one_node, command=f"if [ -e {down} ]; then echo >>{down}; exit 1; fi; cat {node.master_key_path}")
+    down.touch()
+    wait_for(lambda: down.stat().st_size >= 10, "ten attempts")
+
+
+def test_a_failed_check_of_the_command_is_repeated_soon(one_node):
+    node, calls = one_node.nodes[0], one_node.dir / "calls"
+    one_node.storage["scrub_interval"] = "200ms"
+    node.encryption = {"master_key.check_interval": "1d"}
+    # The first call is that of the start, and the second is the first check.
+    start_with(one_node, command=f"echo >>{calls}; [ $(wc -l <{calls}) != 2 ] && cat {node.master_key_path}")
+    wait_for(lambda: "a restart check passes again" in node.log(), "the second check")
+
+
 def test_a_running_node_tests_its_command(one_node):
     script, running = one_node.dir / "source", one_node.dir / "running"
     script.write_text(good := f"cat {one_node.nodes[0].master_key_path}")

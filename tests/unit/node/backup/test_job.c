@@ -206,8 +206,9 @@ static void test_a_target_that_is_gone_and_comes_back(void **state)
         }
     }
     assert_true(failures >= 3);
+    world_run(world, 6 * MINUTE, SECOND); /* a long outage does not delay the recovery */
     assert_int_equal(rename(away, world->dir), 0);
-    world_run(world, 10 * MINUTE, SECOND);
+    world_run(world, 40 * SECOND, SECOND);
     record = world_record(world);
     assert_int_equal(record->n_entry, 1);
     assert_string_equal(sr_backup_chain(record, "far", SR_ARCHIVE_FULL)->failure, "");

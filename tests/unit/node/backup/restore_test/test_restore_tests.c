@@ -427,6 +427,15 @@ static void test_a_rejected_download_gives_no_result(void **state)
     end(tester);
 }
 
+/* Repeats a failing test so often that an exponential backoff would reach its maximum. */
+static void prolong_outage(struct tester *tester)
+{
+    for (int i = 0; i < 7; i++) {
+        test_clock_advance(40 * MINUTE);
+        step(tester);
+    }
+}
+
 static void test_an_unreachable_target_gives_no_result(void **state)
 {
     struct tester *tester = begin(2);
@@ -440,6 +449,7 @@ static void test_an_unreachable_target_gives_no_result(void **state)
     assert_int_equal(failed(tester, SR_RESTORE_TEST_NOT_FOUND),
                      1); /* the second is not tried yet */
     assert_false(has_scratch(tester));
+    prolong_outage(tester);
     assert_int_equal(rename(tester->away, tester->world->dir), 0);
     test_clock_advance(MINUTE);
     step(tester);
@@ -457,6 +467,7 @@ static void test_a_full_disk(void **state)
     assert_int_equal(failed(tester, SR_RESTORE_TEST_DISK), 1);
     assert_int_equal(sr_counter_read(&metrics(tester)->fetched_bytes), 0);
     assert_false(has_scratch(tester));
+    prolong_outage(tester);
     tester->restore_tests->options.disk_reserve_bytes = 0;
     test_clock_advance(MINUTE);
     step(tester);
