@@ -431,6 +431,13 @@ groups:
           summary: A node has an empty data directory and is not part of a cluster.
           description: "{{ $labels.member }} of {{ $labels.cluster }} serves nothing. Its /readyz page gives the reason."
           runbook_url: "docs/operations/alerts.md#strongroombootstrappending"
+      - alert: StrongroomMemberRepaired
+        expr: max by (cluster, cluster_id, member) (strongroom_member_recent_repairs * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A member has replaced its data with a new copy.
+          description: "{{ $labels.member }} of {{ $labels.cluster }} was repaired in the last 24 hours. Find the cause."
+          runbook_url: "docs/operations/alerts.md#strongroommemberrepaired"
       - alert: StrongroomRestartUnsafe
         expr: strongroom_restart_check_failed * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info == 1
         for: 10m

@@ -29,6 +29,11 @@ cluster:
   # How often the leader makes all members compare their state, 1s to 1d.
   consistency_check_interval: 1m
 
+# A member whose data is lost, corrupt, or diverged repairs itself from the others. This section needs feature level 2.
+# repair:
+#   # How often each member may do so in 24 hours, 0 to 16. With 0, an administrator must rebuild it.
+#   max_per_day: 3
+
 # Keys are rotated at their max_age or max_uses, where 0 means never, or with `strongroom key rotate`.
 encryption:
   # Each node has its own master key.

@@ -75,10 +75,11 @@ stop_writers() {
 
 acknowledged() { wc -l <tour/acknowledged; }
 has_acknowledged() { [ "$(acknowledged)" -ge "$1" ]; }
+repair_finding() { grep -o 'n[0-9] was repaired.*cause: empty' <<<"$(strongroom status)"; }
 
 tour_failover() {
-    local i old lost
-    step "Kill the leader while $writers clients write."
+    local i old old_id lost
+    step "Kill the leader while $writers clients write. Wipe its disk, and see it repair itself."
     touch tour/acknowledged tour/failed
     for i in $(seq $writers); do
         write_load "$i" &
@@ -87,6 +88,7 @@ tour_failover() {
     eventually "writes" has_acknowledged $writes_per_phase
     eventually "a leader" leader
     old=$(leader)
+    old_id=$(sed -n 's/^member=//p' "n$old/data/format")
     check 0 '' "kill -9 $(pid_of "$old")  # n$old, the leader"
     eventually "writes after the failover" has_acknowledged $(($(acknowledged) + writes_per_phase))
     stop_writers
@@ -95,9 +97,15 @@ tour_failover() {
     eventually "a new leader" leader
     note "n$(leader) is the new leader. Writes acknowledged: $(acknowledged), failed: $(wc -l <tour/failed), lost: $lost."
     [ "$lost" -eq 0 ] || die "tour: acknowledged writes are missing"
+    wait_until_gone "$old" $stop_within_s || die "tour: n$old did not exit"
+    check 0 '' "rm -r n$old/data"
     start_node "$old"
+    eventually "the repair" repair_finding
+    note "After its next start, with no further command: $(repair_finding)."
     wait_until_ready
     strongroom member wait "n$old" >/dev/null
+    # Only a person knows that the old disk, with its keys, no longer exists. The erasure below would wait for it.
+    check 0 '' "strongroom erase wiped $old_id --reason 'the old disk is destroyed'"
 }
 
 tour_encryption() {

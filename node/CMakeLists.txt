@@ -31,7 +31,7 @@ add_subdirectory(seal)
 add_library(sr_daemon OBJECT main.c
     daemon/bootstrap.c daemon/clock_check.c daemon/crash.c daemon/main_loop.c daemon/member_checks.c daemon/memory.c
     daemon/node.c daemon/preflight.c daemon/promotion.c daemon/reload.c daemon/restart_check.c daemon/services.c
-    daemon/shutdown.c daemon/storage.c daemon/systemd.c daemon/tls.c)
+    daemon/shutdown.c daemon/storage.c daemon/systemd.c daemon/tls.c daemon/joining.c daemon/waiting.c)
 target_link_libraries(sr_daemon PUBLIC
     sr_seal sr_backup_manager sr_rotation sr_admin sr_controller sr_cluster sr_snapshots sr_api sr_console sr_rpc sr_consensus sr_config sr_net)
 strongroom_use_precompiled(sr_daemon)

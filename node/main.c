@@ -2,7 +2,8 @@
  *
  * strongroomd: one node of a Strongroom cluster. It reads the configuration, joins or bootstraps
  * the cluster if its data directory is empty, and runs the node until it is stopped or fails. A
- * node that has fetched a snapshot, or takes part in a promotion, starts again in the same process.
+ * node that has fetched a snapshot, is being repaired, or takes part in a promotion, starts again
+ * in the same process.
  */
 #include <getopt.h>
 #include <signal.h>
@@ -18,10 +19,10 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/secret.h"
-#include "node/cluster/join.h"
 #include "node/daemon/bootstrap.h"
 #include "node/daemon/clock_check.h"
 #include "node/daemon/crash.h"
+#include "node/daemon/joining.h"
 #include "node/daemon/memory.h"
 #include "node/daemon/node.h"
 #include "node/daemon/preflight.h"
@@ -37,9 +38,10 @@
 
 static struct sr_node *_Atomic running; /* for the signal handler; NULL while no node runs */
 static atomic_bool stop_requested;
-/* The configuration, until the bootstrap is complete: a restart within the process must find its
- * data. */
-static struct sr_config *to_bootstrap;
+/* The configuration, until the node has its identity: any later restart within the process must
+ * find its data. */
+static struct sr_config *unidentified;
+static struct sr_repair_memory repair_memory;
 static atomic_bool reload_pending; /* SIGHUP came while no node ran */
 
 static void on_signal(int number)
@@ -95,7 +97,7 @@ static void print_help(void)
          "\n"
          "Exit codes: 0 stopped on request, 1 failed (see the last log line),\n"
          "2 invalid usage or configuration, 3 removed or superseded: do not restart it,\n"
-         "4 data corruption: rebuild this node from its peers,\n"
+         "4 data corruption that it could not repair: rebuild this node from its peers,\n"
          "5 disk failure: find the cause before restarting,\n"
          "6 its log conflicts with the leader's: keep its data, it may be the last copy.");
 }
@@ -178,21 +180,29 @@ static int exit_code(const char *what, const struct sr_err *err)
     return code;
 }
 
+/* Gives @config the identity in the data directory, or obtains one. SR_CLOSED: a stop was
+ * requested. */
+static int identify(struct sr_config *config, struct sr_err *err)
+{
+    sr_systemd_notify("STATUS=joining the cluster");
+    SR_TRY(sr_join(config, &repair_memory, &stop_requested, err));
+    return sr_bootstrap(config, &stop_requested, err);
+}
+
 /* Starts the node. If the disk is full, waits for space, as a running node does (decision 0015).
  * SR_OK without a node in @ret: a stop was requested in the meantime. */
 static int start_node(const struct sr_config *config, struct sr_node **ret, struct sr_err *err)
 {
     const struct timespec pause = {.tv_sec = 1};
     for (unsigned tries = 0; !stop_requested; tries++) {
-        int status =
-            to_bootstrap == NULL ? SR_OK : sr_bootstrap(to_bootstrap, &stop_requested, err);
+        int status = unidentified == NULL ? SR_OK : identify(unidentified, err);
         if (status == SR_CLOSED) {
             break;
         }
         if (status == SR_OK) {
-            to_bootstrap = NULL;
+            unidentified = NULL;
             sr_systemd_notify("STATUS=opening and checking the data");
-            status = sr_node_start(config, ret, err);
+            status = sr_node_start(config, &repair_memory, ret, err);
         }
         if (status != SR_NO_SPACE && !(status == SR_IO && err->is_shortage)) {
             return status;
@@ -208,19 +218,16 @@ static int start_node(const struct sr_config *config, struct sr_node **ret, stru
     return SR_OK;
 }
 
-/* Run the node from start to stop. Returns the exit code. @ret_restart: start it again instead. */
-static int run_once(const struct sr_config *config, bool *ret_restart)
+/* How one run of the node has ended. */
+struct ending {
+    struct sr_err failure; /* status SR_OK: none */
+    bool has_started;
+    bool restarts;
+    Strongroom__Repair__Cause repair_cause; /* not UNKNOWN: request a repair before the restart */
+};
+
+static void announce_running(struct sr_node *node)
 {
-    struct sr_err err = {0};
-    struct sr_node *node = NULL;
-    if (start_node(config, &node, &err) != SR_OK) {
-        sr_sealed_respond(&err);
-        return exit_code("failed to start", &err);
-    }
-    if (node == NULL) {
-        sr_log(SR_LOG_INFO, "node", "stopped", "");
-        return EXIT_STOPPED;
-    }
     sr_sealed_respond(NULL);
     running = node;
     if (atomic_exchange(&reload_pending, false)) {
@@ -231,23 +238,59 @@ static int run_once(const struct sr_config *config, bool *ret_restart)
     if (stop_requested) { /* the signal may have come before running was set */
         sr_node_request_stop(node);
     }
-    int status = sr_node_wait(node, ret_restart, &err);
-    int code = status == SR_OK ? EXIT_STOPPED : exit_code("stopped serving", &err);
+}
+
+/* Runs the node from start to stop. */
+static struct ending run_once(const struct sr_config *config)
+{
+    struct ending ending = {0};
+    struct sr_err err = {0};
+    struct sr_node *node = NULL;
+    if (start_node(config, &node, &err) != SR_OK) {
+        sr_sealed_respond(&err);
+        ending.failure = err;
+    }
+    if (node == NULL) {
+        return ending;
+    }
+    ending.has_started = true;
+    announce_running(node);
+    if (sr_node_wait(node, &ending.restarts, &err) != SR_OK) {
+        ending.failure = err;
+        (void)exit_code("stopped serving",
+                        &err); /* at once: a failed disk can make the stop hang */
+    }
+    ending.repair_cause = sr_node_repair_cause(node);
     running = NULL;
-    if (*ret_restart) {
+    /* systemd kills a service that has announced its stop, and then keeps running for a repair. */
+    if (ending.restarts ||
+        (!stop_requested && sr_repair_may_help(config, &repair_memory, &ending.failure))) {
         sr_systemd_notify("STATUS=restarting");
     } else {
         sr_systemd_stopping(config->client.drain_timeout_ms);
     }
     sr_node_stop(node);
-    if (status == SR_OK) {
-        sr_log(SR_LOG_INFO, "node", *ret_restart ? "stopped; restarting" : "stopped", "");
-    } else {
-        /* The cause was logged at once, because a failed disk can make the stop hang. Other lines
-         * follow, such as those of the slow calls that end now, and operators read the last one. */
-        (void)exit_code("stopped serving; exiting", &err);
+    return ending;
+}
+
+/* Requests a repair if @ending calls for one, and prepares the start under the new identity. The
+ * results are those of sr_repair_after_failure. */
+static int repair(const struct ending *ending, struct sr_err *err)
+{
+    const struct sr_config *config = sr_reload_config();
+    if (stop_requested || atomic_load(sr_seal_flag())) {
+        return SR_REJECTED;
     }
-    return code;
+    if (sr_repair_may_help(config, &repair_memory, &ending->failure)) {
+        SR_TRY(sr_repair_after_failure(config, &repair_memory, &ending->failure, &stop_requested,
+                                       err));
+    } else if (ending->restarts && ending->repair_cause != STRONGROOM__REPAIR__CAUSE__UNKNOWN) {
+        SR_TRY(sr_repair_after_stop(config, &repair_memory, ending->repair_cause, &stop_requested,
+                                    err));
+    } else {
+        return SR_REJECTED;
+    }
+    return sr_reload_from_scratch(&unidentified, err);
 }
 
 /* Warns about settings that are allowed, but should be temporary. */
@@ -266,21 +309,27 @@ static int run_node(struct sr_config *config)
 {
     struct sr_err err = {0};
     sr_memory_configure(config->memory_limit_bytes);
-    sr_systemd_notify("STATUS=joining the cluster");
-    if (sr_join(config, &err) != SR_OK) {
-        sr_sealed_respond(&err);
-        return exit_code("failed to join", &err);
-    }
-    to_bootstrap = config;
+    unidentified = config;
     log_config_warnings(config);
     handle_signals();
     sr_descriptors_raise(config->client.max_connections);
     for (;;) {
-        bool restart = false;
-        int code = run_once(sr_reload_config(), &restart);
-        if (!restart || stop_requested) {
-            return code;
+        struct ending ending = run_once(sr_reload_config());
+        int status = repair(&ending, &err);
+        if (status != SR_OK && status != SR_REJECTED && status != SR_CLOSED) {
+            return exit_code("failed to repair this node", &err);
         }
+        if (status == SR_REJECTED && ending.failure.status != SR_OK) {
+            sr_repair_note_exit(sr_reload_config(), &ending.failure);
+            /* Other lines have followed the failure, and operators read the last one. */
+            return exit_code(ending.has_started ? "stopped serving; exiting" : "failed to start",
+                             &ending.failure);
+        }
+        if (stop_requested || (status != SR_OK && !ending.restarts)) {
+            sr_log(SR_LOG_INFO, "node", "stopped", "");
+            return EXIT_STOPPED;
+        }
+        sr_log(SR_LOG_INFO, "node", "stopped; restarting", "");
     }
 }
 

@@ -117,6 +117,8 @@ static bool change_allows_standby(const Strongroom__ClusterChange *change, uint6
     switch (change->change_case) {
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH:
         return change->publish->id == member;
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_REPAIR_KEY:
+        return change->repair_key->id == member;
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
         return is_own_disk(change->raise, member);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:

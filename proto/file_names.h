@@ -24,13 +24,17 @@
 /* Written by an operator, before the first start. */
 #define SR_FILE_BOOTSTRAP_PERMISSION "bootstrap-permission"
 
+#define SR_FILE_REPAIR_PEERS         "repair-peers"
+#define SR_FILE_REPAIR_REQUEST       "repair-request"
+#define SR_FILE_REPAIR_REPLY         "repair-reply"
+
 #define SR_DIR_LOG                   "log"
 #define SR_DIR_STATE                 "state"
 #define SR_DIR_INCOMING              "incoming"
 #define SR_DIR_REPLACED              "replaced"
+#define SR_DIR_PREVIOUS              "previous"
 #define SR_DIR_REENCRYPT             "reencrypt"
 #define SR_DIR_RESTORE_TEST          "restore-test"
-#define SR_DIR_PREVIOUS              "previous"
 
 /* In SR_DIR_LOG. */
 #define SR_FILE_VOTE     "vote"

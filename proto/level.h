@@ -17,6 +17,8 @@
 #define SR_LEVEL_IDENTITY_TOKENS 2
 /* It also added the targets azure:// and gs://, and warnings about the settings of a bucket. */
 #define SR_LEVEL_CLOUD_TARGETS 2
+/* It also added repairs, and lets writes continue while a minority has a CORRUPT alarm. */
+#define SR_LEVEL_REPAIRS 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

@@ -92,7 +92,8 @@ bool sr_is_member(const Strongroom__MemberInfo *member, bool vacant)
         !is_name_or_vacant(member->zone, vacant) || !sr_is_address(member->peer_address) ||
         member->n_client_urls > SR_CLIENT_URLS_MAX ||
         !is_name_or_vacant(member->region, !member->standby) ||
-        (member->standby && member->voter) ||
+        (member->standby && member->voter) || member->n_repairs > SR_REPAIRS_MAX ||
+        (member->repair_key.len != 0 && member->repair_key.len != SR_REPAIR_KEY_BYTES) ||
         (member->token_hash.len != 0 && member->token_hash.len != SR_TOKEN_HASH_BYTES)) {
         return false;
     }
@@ -113,6 +114,59 @@ const Strongroom__MemberInfo *sr_cluster_member(const Strongroom__Membership *me
         }
     }
     return NULL;
+}
+
+const Strongroom__MemberInfo *sr_cluster_member_named(const Strongroom__Membership *membership,
+                                                      const char *name)
+{
+    for (size_t i = 0; name[0] != 0 && i < membership->n_members; i++) {
+        if (strcmp(membership->members[i]->name, name) == 0) {
+            return membership->members[i];
+        }
+    }
+    return NULL;
+}
+
+const Strongroom__Repair *sr_member_last_repair(const Strongroom__MemberInfo *member)
+{
+    return member->n_repairs > 0 ? member->repairs[member->n_repairs - 1] : NULL;
+}
+
+const Strongroom__Repair *sr_member_find_repair(const Strongroom__MemberInfo *member,
+                                                uint64_t removed)
+{
+    for (size_t i = 0; i < member->n_repairs; i++) {
+        if (member->repairs[i]->removed == removed) {
+            return member->repairs[i];
+        }
+    }
+    return NULL;
+}
+
+bool sr_member_is_under_repair(const Strongroom__MemberInfo *member)
+{
+    const Strongroom__Repair *last = sr_member_last_repair(member);
+    return last != NULL && !last->is_verified;
+}
+
+void sr_membership_hide_repair_keys(Strongroom__Membership *membership, uint64_t kept)
+{
+    /* Their memory is still freed with the copy. */
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (membership->members[i]->id != kept) {
+            membership->members[i]->repair_key.len = 0;
+        }
+    }
+    for (size_t i = 0; i < membership->n_leaving; i++) {
+        membership->leaving[i]->repair_key.len = 0;
+    }
+}
+
+const char *sr_repair_cause_name(Strongroom__Repair__Cause cause)
+{
+    static const char *const names[] = {"unknown",  "empty",    "corrupt",
+                                        "diverged", "outdated", "requested"};
+    return names[(size_t)cause < sizeof(names) / sizeof(names[0]) ? cause : 0];
 }
 
 const char *sr_alarm_name(int alarm)

@@ -43,4 +43,26 @@ const char *sr_alarm_name(int alarm);
 /* Whether the member has an alarm of that etcdserverpb.AlarmType. */
 bool sr_cluster_has_alarm(const Strongroom__Membership *membership, uint64_t member, uint32_t type);
 
+/* Returns the member with the non-empty @name, which belongs to @membership, or NULL. */
+const Strongroom__MemberInfo *sr_cluster_member_named(const Strongroom__Membership *membership,
+                                                      const char *name);
+
+/* The limits of MemberInfo.repairs, and the size of MemberInfo.repair_key. */
+#define SR_REPAIRS_MAX      16
+#define SR_REPAIR_KEY_BYTES 32
+
+/* Returns the repair that gave @member its ID, or NULL. */
+const Strongroom__Repair *sr_member_last_repair(const Strongroom__MemberInfo *member);
+/* Returns the listed repair of @member that replaced the ID @removed, or NULL. */
+const Strongroom__Repair *sr_member_find_repair(const Strongroom__MemberInfo *member,
+                                                uint64_t removed);
+/* Whether @member has a new copy of the data that is not verified yet. */
+bool sr_member_is_under_repair(const Strongroom__MemberInfo *member);
+/* Empties the repair keys in a private copy of a @membership, except that of the member @kept (0:
+ * none). A node recognizes its cluster by its key (node/cluster/join.c), so no outsider may learn
+ * it. */
+void sr_membership_hide_repair_keys(Strongroom__Membership *membership, uint64_t kept);
+/* Returns a static name, such as "empty". */
+const char *sr_repair_cause_name(Strongroom__Repair__Cause cause);
+
 #endif

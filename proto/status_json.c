@@ -47,6 +47,7 @@ static json_t *member_json(const Strongroom__V1__Member *member, bool has_progre
     sr_json_set_text(json, "role", sr_role_name(member->role));
     sr_json_set_text(json, "desired_role", sr_role_name(member->desired_role));
     sr_json_set_bool(json, "started", member->started);
+    sr_json_set_bool(json, "has_repair_key", member->has_repair_key);
     sr_json_set_bool(json, "up", member->up);
     sr_json_set_bool(json, "caught_up", member->caught_up);
     sr_json_set_bool(json, "rolled_back", member->rolled_back);

@@ -4,6 +4,11 @@
  * member with the same name, zone, and addresses. The old ID is never reused, so votes and
  * acknowledgments that the disk has lost cannot affect safety.
  *
+ * Normally it only leaves a request, with which the node requests a repair at its next start
+ * (node/cluster/repair/files.h). That is not possible for a node that is no member, has lost its
+ * master key, or is otherwise rejected. With an administrator's certificate, the command therefore
+ * changes the membership itself:
+ *
  *   check that the node is stopped ──► remove the old member ──► add a new one
  *     ──► move the old directory aside ──► write the join token for the next start
  *
@@ -29,9 +34,11 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/dir.h"
 #include "base/file.h"
 #include "cli/core/command.h"
 #include "cli/rpc/members.h"
+#include "cli/rpc/node_settings.h"
 #include "cli/util/newfile.h"
 #include "cli/util/progress.h"
 #include "node/config/config.h"
@@ -77,7 +84,7 @@ static int check_stopped(struct rebuild *rebuild)
 static int check_not_last_copy(struct rebuild *rebuild)
 {
     const char *path = SR_PATH(rebuild->config->data_dir, SR_FILE_DIVERGED);
-    if (rebuild->force || access(path, F_OK) != 0) {
+    if (rebuild->force || !sr_dir_may_have(rebuild->config->data_dir, SR_FILE_DIVERGED)) {
         return SR_OK;
     }
     return sr_err_set(&rebuild->err, SR_REJECTED,
@@ -343,14 +350,30 @@ static bool is_same_cluster(const struct sr_config_join *join, const Members *me
     return false;
 }
 
-static int rebuild_node(struct rebuild *rebuild)
+static int check_node(struct rebuild *rebuild)
 {
     const struct sr_config *config = rebuild->config;
     SR_TRY(check_stopped(rebuild));
     SR_TRY(check_not_last_copy(rebuild));
     SR_TRY(sr_destination_resolve(config->data_dir, config->master_key_file, "rebuilding",
                                   &rebuild->destination, &rebuild->err));
-    SR_TRY(check_space(rebuild));
+    return check_space(rebuild);
+}
+
+static int request_repair(struct rebuild *rebuild)
+{
+    if (!sr_file_exists(rebuild->destination.path, SR_FILE_REPAIR_REQUEST)) {
+        SR_TRY(write_file(rebuild, SR_FILE_REPAIR_REQUEST, "", 0));
+    }
+    output_result(json_pack("{ss ss}", "done", "requested", "name", rebuild->self->name),
+                  "requested a repair of %s; its data is kept until the new copy is verified\n",
+                  rebuild->self->name);
+    return SR_OK;
+}
+
+static int rebuild_as_administrator(struct rebuild *rebuild)
+{
+    const struct sr_config *config = rebuild->config;
     const Members *members = members_fetch(rebuild->remote, &rebuild->err);
     /* Without --endpoints, the client addresses may be guessed from the configured peers. Another
      * cluster may listen there, and would lose its member of the same name. */
@@ -392,8 +415,11 @@ static int run_rebuild(struct command_context *ctx)
      * members. */
     ctx->remote.node_config = option_text(ctx, "--node-config", option_text(ctx, "--config", NULL));
     ctx->remote.is_node_lost = true;
+    bool is_repair = !rebuild.force && node_settings_supply_identity(&ctx->remote) &&
+                     sr_file_exists(rebuild.config->data_dir, SR_FILE_REPAIR_PEERS);
     rebuild.remote = command_remote(ctx);
-    if (rebuild_node(&rebuild) != SR_OK) {
+    if (check_node(&rebuild) != SR_OK ||
+        (is_repair ? request_repair(&rebuild) : rebuild_as_administrator(&rebuild)) != SR_OK) {
         return sr_remote_fail(rebuild.remote, &rebuild.err);
     }
     output_result(NULL, "start strongroomd now: it copies all data from the other members, and "
@@ -405,7 +431,10 @@ const struct command rebuild_commands[] = {
     COMMAND(
         "node rebuild", "", run_rebuild,
         "rebuild a node with a lost or corrupt disk from the other members",
-        "Rebuilds this machine's stopped node from the other members. Removes the old member, adds "
+        "Rebuilds this machine's stopped node from the other members. Without a certificate, it "
+        "makes the node request a repair at its next start, as a node with an empty or corrupt "
+        "disk does by itself. With an administrator's certificate, or if the member may not repair "
+        "itself, it removes the old member, adds "
         "a new one with the same name, zone, and addresses, moves the old data directory aside, "
         "and leaves a token with which strongroomd joins at its next start. After a failover, a "
         "machine of the old region becomes a standby. The configuration also "

@@ -80,6 +80,12 @@ static bool is_unset(const struct sr_remote *remote, enum setting setting)
     return remote->settings[setting] == NULL && getenv(setting_names[setting].variable) == NULL;
 }
 
+bool node_settings_supply_identity(const struct sr_remote *remote)
+{
+    return (remote->profile == NULL || *remote->profile == 0) &&
+           is_unset(remote, SETTING_CERTIFICATE) && is_unset(remote, SETTING_KEY);
+}
+
 int node_settings_load(struct sr_remote *remote, struct sr_err *err)
 {
     if (remote->node_config == NULL || (remote->profile != NULL && *remote->profile != 0)) {
@@ -90,7 +96,7 @@ int node_settings_load(struct sr_remote *remote, struct sr_err *err)
     if (is_unset(remote, SETTING_CA)) {
         remote->settings[SETTING_CA] = config->client.tls.ca;
     }
-    if (is_unset(remote, SETTING_CERTIFICATE) && is_unset(remote, SETTING_KEY)) {
+    if (node_settings_supply_identity(remote)) {
         remote->settings[SETTING_CERTIFICATE] = config->client.tls.certificate;
         remote->settings[SETTING_KEY] = config->client.tls.private_key;
     }

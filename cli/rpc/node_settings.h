@@ -11,5 +11,8 @@
  * NULL or a profile is named. Call it once: the strings last until exit. Errors as
  * sr_config_load. */
 int node_settings_load(struct sr_remote *remote, struct sr_err *err);
+/* Whether no option, variable, or named profile gives @remote a certificate, so that it would use
+ * the node's own. Call it before node_settings_load. */
+bool node_settings_supply_identity(const struct sr_remote *remote);
 
 #endif

@@ -88,6 +88,7 @@ nav:
       - Incident runbooks:
           - Troubleshooting: docs/operations/troubleshooting.md
           - Alerts: docs/operations/alerts.md
+          - Automatic repairs: docs/operations/repair.md
           - Rebuild a node: docs/operations/rebuild.md
           - Replace a dead node: docs/operations/replace-a-dead-node.md
           - Takeovers: docs/operations/takeovers.md
@@ -137,6 +138,7 @@ nav:
       - SECURITY.md
       - docs/testing.md
       - docs/simulation.md
+      - docs/lifetime-test.md
       - Protocol models: docs/models/README.md
       - Findings in other projects: findings/README.md
       - Decisions: docs/decisions/README.md

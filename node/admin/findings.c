@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "node/admin/members_view.h"
 #include "node/cluster/member_health.h"
+#include "node/cluster/repair/rules.h"
 #include "node/net/tls_revoked.h"
 #include "proto/member.h"
 #include "proto/pending_action.h"
@@ -43,10 +44,16 @@ SR_FINDING_KIND(
     "run `strongroom cluster promote` to finish the promotion, or add --cancel to end it");
 SR_FINDING_KIND(takeover_unverified, SR_CRITICAL,
                 "see its log; if another cluster has taken over, stop all nodes of this one");
-SR_FINDING_KIND(
-    member_down, SR_WARNING,
-    "start or unseal it, and check its log and its peer port; if its machine is lost, see "
-    "docs/operations/replace-a-dead-node.md");
+SR_FINDING_KIND(member_down, SR_WARNING,
+                "start or unseal it, and check its /readyz, its log, and its peer port; if its "
+                "machine is lost, see "
+                "docs/operations/replace-a-dead-node.md");
+SR_FINDING_KIND(member_repairing, SR_WARNING,
+                "wait until its new copy is verified; see docs/operations/repair.md");
+SR_FINDING_KIND(member_repaired, SR_NOTICE,
+                "find the cause, and deal with its old data; see docs/operations/repair.md");
+SR_FINDING_KIND(repair_blocked, SR_NOTICE,
+                "if its data is lost or unusable, see docs/operations/rebuild.md");
 SR_FINDING_KIND(member_unclaimed, SR_WARNING,
                 "install and start its node, or run `strongroom member remove`");
 SR_FINDING_KIND(member_reserved, SR_WARNING,
@@ -79,7 +86,8 @@ SR_FINDING_KIND(usable_size_exceeded, SR_NOTICE,
                 "enlarge the disk, or compact and defragment; see docs/operations/space.md");
 SR_FINDING_KIND(disk_stalled, SR_CRITICAL, "repair the disk; the node resumes when it responds");
 SR_FINDING_KIND(diverged, SR_CRITICAL,
-                "keep its data directory, and see Alarms in docs/operations/troubleshooting.md");
+                "if it does not repair itself, keep its data directory, and see Alarms in "
+                "docs/operations/troubleshooting.md");
 SR_FINDING_KIND(store_failed, SR_CRITICAL,
                 "see its log, and the exit codes in docs/operations/README.md");
 SR_FINDING_KIND(certificate_expiring, SR_WARNING, "renew it; see docs/operations/certificates.md");
@@ -211,6 +219,32 @@ static void check_member(const struct sr_admin_options *node, const struct sr_ad
         sr_findings_add(findings, &standby_lag, name,
                         "%s lacks the writes of the last %" PRIu64 " seconds", name,
                         progress->lag_ms / 1000);
+    }
+}
+
+static void check_repairs(const struct sr_admin_options *node,
+                          const Strongroom__Membership *membership, struct sr_findings *findings)
+{
+    SR_AUTO(sr_policy_cache_close) struct sr_policy_cache cache = {0};
+    uint64_t now_ms = sr_clock_wall_ms();
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        const Strongroom__Repair *last = sr_member_last_repair(member);
+        struct sr_err err = {0};
+        if (last == NULL || (last->is_verified && sr_repair_count_recent(member, now_ms) == 0)) {
+            continue;
+        }
+        sr_findings_add(findings, last->is_verified ? &member_repaired : &member_repairing,
+                        member->name, "%s %s; cause: %s", member->name,
+                        last->is_verified ? "was repaired in the last 24 hours"
+                                          : "is being repaired",
+                        sr_repair_cause_name(last->cause));
+        sr_policy_cache_refresh(&cache, node->store);
+        if (sr_repair_check_allowed(membership, member, sr_policy_repairs_per_day(&cache.policy),
+                                    now_ms, &err) != SR_OK) {
+            sr_findings_add(findings, &repair_blocked, member->name,
+                            "%s cannot repair itself again: %.300s", member->name, err.text);
+        }
     }
 }
 
@@ -436,6 +470,7 @@ void sr_findings_collect(const struct sr_admin_options *node, struct sr_findings
         sr_arena_alloc(findings->arena, FINDINGS_MAX * sizeof(Strongroom__V1__Finding *));
     check_quorum(node, &view, findings);
     check_members(node, &view, findings);
+    check_repairs(node, view.membership, findings);
     check_pending(node, findings);
     check_emergencies(node, findings);
     check_indexes(node, findings);

@@ -83,6 +83,9 @@ unsigned sr_health_readyz(const struct sr_health *health, bool verbose, struct s
     list_ready_checks(health, checks);
     if (health->is_lagging) {
         checks[count++] = (struct check){"voter", "not a voter, or not caught up"};
+    } else if (health->is_joining) {
+        checks[count++] =
+            (struct check){"member", "a learner, which serves no clients until it is promoted"};
     }
     return put_checks(checks, count, verbose, page);
 }

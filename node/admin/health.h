@@ -17,11 +17,12 @@ struct sr_health {
     bool has_leader;
     bool is_learner;
     bool is_lagging; /* not a caught-up voter; set only for ?voter=true */
+    bool is_joining; /* it rejects clients until it is a voter or a standby; set only for /readyz */
     bool has_space;
     bool log_full;
     uint64_t disk_stall_ms; /* age of the pending write; 0 if none */
     bool quarantined;       /* its state has diverged from the other members */
-    bool alarm_corrupt;     /* raised for any member; blocks all writes */
+    bool alarm_corrupt;     /* the alarms block all writes */
     bool alarm_no_space;
     bool stopping;
 };

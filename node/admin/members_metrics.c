@@ -9,6 +9,7 @@
 #include "node/admin/metrics_page.h"
 #include "node/backup/witnesses.h"
 #include "node/cluster/member_health.h"
+#include "node/cluster/repair/rules.h"
 #include "proto/member.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/policy/policy_state.h"
@@ -90,6 +91,22 @@ static void put_standby_lags(const struct sr_admin_members *view, struct sr_buf 
     }
 }
 
+static void put_repairs(const Strongroom__Membership *membership, struct sr_buf *page)
+{
+    static const char name[] = "member_recent_repairs";
+    sr_exposition_header(page, name, "Repairs of this member in the last 24 hours.",
+                         SR_FAMILY_GAUGE);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        if (member->name[0] != 0) {
+            SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
+            sr_labels_add(&labels, "member", member->name);
+            sr_exposition_integer(page, name, (const char *)labels.data,
+                                  sr_repair_count_recent(member, sr_clock_wall_ms()));
+        }
+    }
+}
+
 /* The alert compares a witness with an earlier value of the first series. A flag would be set all
  * the time while changes keep arriving. */
 static void put_witnesses(const struct sr_admin_options *node, const struct sr_admin_members *view,
@@ -134,6 +151,7 @@ void sr_members_metrics(const struct sr_admin_options *node, struct sr_buf *page
     put_column(&view, "member_lag_entries", "Log entries by which this member lags the leader.",
                LAG, page);
     put_standby_lags(&view, page);
+    put_repairs(view.membership, page);
     put_witnesses(node, &view, page);
     put_one(page, sender_families, COUNT(sender_families), node->snapshot_sender);
     put_one(page, receiver_families, COUNT(receiver_families), node->snapshot_receiver);

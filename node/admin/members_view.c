@@ -53,6 +53,16 @@ bool sr_admin_is_current_voter(const struct sr_admin_options *node)
     return is_current;
 }
 
+bool sr_admin_is_joining(const struct sr_admin_options *node)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(node->consensus, &info);
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    const Strongroom__MemberInfo *self = sr_cluster_member(membership, node->member_id);
+    return info.leader != 0 && info.role != SR_ROLE_VOTER &&
+           (self == NULL || !self->standby || self->feature_level == 0);
+}
+
 struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_err *err)
 {
     struct sr_consensus_info info;
@@ -69,7 +79,7 @@ struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_
         .log_full = info.log_full,
         .disk_stall_ms = info.disk_stall_ms,
         .quarantined = overview.quarantined,
-        .alarm_corrupt = overview.alarms_corrupt > overview.standby_alarms_corrupt,
+        .alarm_corrupt = (sr_store_alarms(node->store) & SR_ALARM_CORRUPT) != 0,
         .alarm_no_space = overview.alarms_no_space > overview.standby_alarms_no_space,
         .stopping = atomic_load(node->stopping)};
 }

@@ -38,4 +38,8 @@ struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_
 /* Appends a line to @page for each certificate that expires soon. */
 void sr_admin_certificate_warnings(const struct sr_admin_options *node, struct sr_buf *page);
 
+/* Whether the node has a leader, but rejects clients because it is neither a voter nor a standby.
+ */
+bool sr_admin_is_joining(const struct sr_admin_options *node);
+
 #endif

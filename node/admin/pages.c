@@ -130,6 +130,7 @@ static void make_readyz(const struct sr_admin_options *node, struct sr_rpc_page 
     bool is_verbose = has_parameter(page->query, "verbose");
     health.is_lagging =
         has_parameter(page->query, "voter=true") && !sr_admin_is_current_voter(node);
+    health.is_joining = sr_admin_is_joining(node);
     page->status = sr_health_readyz(&health, is_verbose, &page->body);
     if (is_verbose) {
         sr_admin_certificate_warnings(node, &page->body);

@@ -56,7 +56,7 @@ static enum sr_backup_rank rank(void *arg)
     const struct sr_backup_manager *manager = arg;
     struct sr_consensus_info info;
     sr_consensus_info(manager->consensus, &info);
-    if (info.role != SR_ROLE_VOTER || info.leader == 0 ||
+    if (info.role != SR_ROLE_VOTER || info.leader == 0 || sr_store_is_quarantined(manager->store) ||
         !sr_backup_is_current(manager->store, manager->dir->current_cluster_id) ||
         is_rehearsal(manager->store)) {
         return SR_RANK_NONE;

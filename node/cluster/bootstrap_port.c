@@ -6,6 +6,8 @@
 #include "node/cluster/bootstrap_port.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "base/alloc.h"
 #include "base/check.h"
@@ -22,12 +24,42 @@ struct sr_bootstrap_port {
     struct sr_wake stop;
     struct sr_peers *peers;
     pthread_t thread;
+    pthread_mutex_t mutex; /* protects the callers */
+    struct sr_bootstrap_caller callers[SR_MEMBERS_MAX];
+    size_t caller_count;
 };
+
+static void note_caller(struct sr_bootstrap_port *port, const Strongroom__PeerAddress *sender)
+{
+    pthread_mutex_lock(&port->mutex);
+    size_t at = 0;
+    while (at < port->caller_count && strcmp(port->callers[at].address, sender->address) != 0) {
+        at++;
+    }
+    if (at < SR_MEMBERS_MAX) {
+        struct sr_bootstrap_caller *caller = &port->callers[at];
+        (void)snprintf(caller->name, sizeof(caller->name), "%s", sender->name);
+        (void)snprintf(caller->address, sizeof(caller->address), "%s", sender->address);
+        port->caller_count += at == port->caller_count;
+    }
+    pthread_mutex_unlock(&port->mutex);
+}
+
+size_t sr_bootstrap_port_take_callers(struct sr_bootstrap_port *port,
+                                      struct sr_bootstrap_caller ret[SR_MEMBERS_MAX])
+{
+    pthread_mutex_lock(&port->mutex);
+    size_t count = port->caller_count;
+    memcpy(ret, port->callers, count * sizeof(ret[0]));
+    port->caller_count = 0;
+    pthread_mutex_unlock(&port->mutex);
+    return count;
+}
 
 static void respond(void *arg, const char *address, const Strongroom__Hello *request,
                     Strongroom__Hello *response)
 {
-    static char rejection[] = "its data directory is empty; unless it is completing the bootstrap, "
+    static char rejection[] = "its data directory is empty or unusable; if it does not join soon, "
                               "see its log for instructions";
     struct sr_bootstrap_port *port = arg;
     uint64_t none = 0;
@@ -36,9 +68,13 @@ static void respond(void *arg, const char *address, const Strongroom__Hello *req
         sr_log(SR_LOG_INFO, "bootstrap", "existing cluster detected: one of its members connected",
                "cluster=%016" PRIx64 " address=%s", request->cluster_id, address);
     }
+    if (request->sender != NULL) {
+        note_caller(port, request->sender);
+    }
     if (request->purpose == STRONGROOM__HELLO__PURPOSE__PROBE && request->member_id == 0) {
         response->cluster_id = port->shared->cluster_id;
         response->incarnation = port->shared->incarnation;
+        response->join_nonce = port->shared->join_nonce;
         response->config_id = port->config->cluster.id;
         response->policy_id = sr_policy_id(&port->config->policy);
     } else {
@@ -105,6 +141,7 @@ int sr_bootstrap_port_open(const struct sr_config *config, const struct sr_tls_f
     struct sr_bootstrap_port *port = sr_zalloc(sizeof(*port));
     port->config = config;
     port->shared = shared;
+    port->mutex = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     int failed = uv_loop_init(&port->loop);
     int status = failed != 0 ? sr_err_errno(err, SR_LIMIT, -failed, "create an event loop")
                              : listen_and_run(port, tls, err);

@@ -5,8 +5,10 @@
  */
 #include "node/cluster/consistency_compare.h"
 
-#include "base/check.h"
 #include <string.h>
+
+#include "base/check.h"
+#include "proto/member.h"
 
 const struct sr_hash_report *sr_consistency_report_of(const struct sr_hash_report *reports,
                                                       size_t count, uint64_t index, uint64_t member)
@@ -31,13 +33,29 @@ struct reported {
     size_t expected; /* the members that have ever started */
 };
 
+/* Whether the state of @member counts toward the majority. An unverified copy is no independent
+ * evidence: with it, a diverged leader could outvote the correct member. It counts only if no voter
+ * has anything else. */
+static bool counts_toward_majority(const Strongroom__Membership *membership,
+                                   const Strongroom__MemberInfo *member)
+{
+    for (size_t i = 0; sr_member_is_under_repair(member) && i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *other = membership->members[i];
+        if (other->voter && other->feature_level > 0 && !sr_member_is_under_repair(other)) {
+            return false;
+        }
+    }
+    return member->voter;
+}
+
 static struct reported collect(const struct sr_hash_report *reports, size_t count, uint64_t index,
                                const Strongroom__Membership *membership, bool only_voters)
 {
     struct reported reported = {0};
     for (size_t i = 0; i < membership->n_members; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
-        if (member->feature_level == 0 || (only_voters && !member->voter)) {
+        if (member->feature_level == 0 ||
+            (only_voters && !counts_toward_majority(membership, member))) {
             continue;
         }
         const struct sr_hash_report *one =

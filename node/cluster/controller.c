@@ -277,12 +277,12 @@ static void apply_zone_preference(struct sr_controller *controller, uint64_t now
 
 static void update_quarantine(struct sr_controller *controller)
 {
-    bool quarantined = (sr_store_alarms(controller->options.store) & SR_ALARM_CORRUPT_HERE) != 0;
+    bool quarantined = sr_store_is_quarantined(controller->options.store);
     if (quarantined && !controller->quarantined) {
         sr_log(
             SR_LOG_ERROR, "controller",
             "node quarantined: its state has diverged from the other members; rejecting requests",
-            "%s", "hint=\"run strongroom node rebuild, then clear the alarm\"");
+            "hint=\"if it does not repair itself, see docs/operations/repair.md\"");
     } else if (!quarantined && controller->quarantined) {
         sr_log(SR_LOG_WARN, "controller",
                "quarantine lifted: the CORRUPT alarm was cleared; serving requests again", "");
@@ -318,7 +318,8 @@ void sr_controller_tick(struct sr_controller *controller)
         sr_consistency_check_tick(&controller->consistency_check, &controller->options, now_ms,
                                   is_leader, membership);
     }
-    sr_history_tick(&controller->compactor, &controller->options, now_ms, is_leader);
+    sr_history_tick(&controller->compactor, &controller->options, now_ms,
+                    is_leader && !controller->quarantined);
     apply_zone_preference(controller, now_ms, is_leader, membership);
 }
 

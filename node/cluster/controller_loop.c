@@ -252,7 +252,9 @@ static bool react(struct sr_controller_loop *loop)
     sr_store_set_audit_budget(loop->options.store, loop->options.config->policy.audit.budget_bytes);
     bool is_set_up =
         sr_controller_react(loop->controller) && loop->options.config->policy_version > 0;
-    bool awaits_disk = sr_erasure_task_react(&loop->erasure, &loop->options);
+    loop->options.register_repair_key(loop->options.arg);
+    bool awaits_disk = !sr_store_is_quarantined(loop->options.store) &&
+                       sr_erasure_task_react(&loop->erasure, &loop->options);
     return !is_set_up || awaits_disk;
 }
 
@@ -266,8 +268,18 @@ static void run_round(struct sr_controller_loop *loop)
                          loop->options.proposer);
     trim_log(&loop->options);
     sr_audit_update_metrics(loop->options.store);
-    sr_erasure_task_tick(&loop->erasure, &loop->options);
-    sr_blob_task_tick(&loop->blobs, &loop->options);
+    /* The other members would delete what only a diverged state shows as unused. */
+    if (!sr_store_is_quarantined(loop->options.store)) {
+        sr_erasure_task_tick(&loop->erasure, &loop->options);
+        sr_blob_task_tick(&loop->blobs, &loop->options);
+    }
+}
+
+/* The state of a node that replays the cluster's past has policies and revocations that no longer
+ * apply, and work that is long done. */
+static bool is_replaying(const struct sr_controller_loop *loop)
+{
+    return loop->options.config->cluster.joined && !sr_store_has_applied_join(loop->options.store);
 }
 
 static void *run(void *arg)
@@ -277,6 +289,11 @@ static void *run(void *arg)
     uint64_t next_reaction_ns = next_round_ns;
     while (sr_worker_sleep_until(&loop->worker, next_reaction_ns)) {
         uint64_t started_ms = sr_clock_monotonic_ms();
+        if (is_replaying(loop)) {
+            trim_log(&loop->options);
+            (void)sr_clock_sleep(POLL_MS, &loop->worker.is_stopping);
+            continue;
+        }
         bool must_poll = react(loop);
         if (sr_clock_monotonic_ns() >= next_round_ns) {
             run_round(loop);
@@ -284,7 +301,9 @@ static void *run(void *arg)
         }
         uint64_t poll_ns = sr_clock_monotonic_ns() + POLL_MS * NS_PER_MS;
         next_reaction_ns = must_poll && poll_ns < next_round_ns ? poll_ns : next_round_ns;
-        sr_index_task_run(&loop->index_pacer, &loop->options, &loop->worker, next_reaction_ns);
+        if (!sr_store_is_quarantined(loop->options.store)) {
+            sr_index_task_run(&loop->index_pacer, &loop->options, &loop->worker, next_reaction_ns);
+        }
         /* This is not the worker's sleep, so a wakeup neither ends it nor gets lost in it. */
         uint64_t spent_ms = sr_clock_monotonic_ms() - started_ms;
         if (spent_ms < REACTION_MS_MIN) {

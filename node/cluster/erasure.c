@@ -83,7 +83,7 @@ static void inherit(const struct sr_controller_loop_options *node)
 static const char *find_remaining_copy(const struct sr_erasure_task *task,
                                        const struct sr_controller_loop_options *node)
 {
-    static const char *const states[] = {SR_DIR_INCOMING, SR_DIR_REPLACED};
+    static const char *const states[] = {SR_DIR_INCOMING, SR_DIR_REPLACED, SR_DIR_PREVIOUS};
     bool are_destroyed = sr_subjects_are_destroyed(sr_store_subjects(node->store), task->key_epoch);
     /* A re-encrypted copy of the state holds the log until it has applied the erasure. */
     uint64_t index =

@@ -1,15 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Joins a node to an existing cluster. An operator creates a member slot with `member add`. The
- * node claims that slot through any member, and receives its identity:
+ * Joins a node to an existing cluster. It gets its identity in one of two ways:
  *
- *   certificate from the CA, with the node's name   authenticates the node
- *   one-time token, or the slot's address           shows that the slot is meant for this node
- *   ClusterChange.claim, through the log            ensures that no other node gets the slot
+ *   - In a member slot, which an operator has created with `member add`. The node has a
+ *     certificate for its name, and the slot's one-time token or its address.
+ *   - By a repair, if it is a member whose data is lost or unusable. It has that member's
+ *     certificate, master key, and address (repair/admission.h).
  *
- * The reply is stored in DIR/joined, before anything else is written to the directory. From then on
- * the node is that member, with or without cluster.join. Its log starts with what the leader sends,
- * and it does not campaign until it learns that it is a voter.
+ * Either is a command in the log, so no other node gets the same identity. The reply is stored in
+ * DIR/joined. From then on the node is that member, with or without cluster.join. Its log starts
+ * with what the leader sends, and it does not campaign until it learns that it is a voter.
+ *
+ * All functions block, and a joiner belongs to one thread.
  */
 #ifndef SR_NODE_CLUSTER_JOIN_H
 #define SR_NODE_CLUSTER_JOIN_H
@@ -17,20 +19,51 @@
 #include "node/config/config.h"
 #include "node/peer/bulk.h"
 
-/* Replaces the IDs and members of @config with those from the cluster if DIR/joined exists, or if
- * the directory has no data and either cluster.join is set or `strongroom node rebuild` has left
- * its files (node/cluster/rejoin.h). Otherwise leaves @config unchanged.
- *
- * Blocks until a member accepts this node, and logs why it is waiting. SR_REJECTED: every reachable
- * member rejected it; @err has the last reason. SR_KEY: other users can read the token file.
- * SR_CORRUPT, SR_IO, SR_INVALID. */
-int sr_join(struct sr_config *config, struct sr_err *err);
-/* Makes one attempt to claim a slot without a token, such as one that a restore has reserved
- * (decision 0121), through the @member to connect to. Writes DIR/joined, which sr_join then
- * applies. SR_REJECTED: there is no such slot. SR_AGAIN: the request failed. SR_IO, SR_NO_SPACE. */
-int sr_join_reserved(const struct sr_config *config, struct sr_bulk_options member,
-                     struct sr_err *err);
+/* Replaces the IDs and members of @config with those from the cluster if DIR/joined exists. If the
+ * directory has no data, and either cluster.join is set or `strongroom node rebuild` has left a
+ * token (rejoin.h), returns SR_AGAIN without @err: the node must join first. Otherwise leaves
+ * @config unchanged. SR_REJECTED, SR_CORRUPT, SR_IO. */
+int sr_join_load(struct sr_config *config, struct sr_err *err);
 /* Checks that the token file of @join, if any, is usable. SR_NOT_FOUND, SR_KEY, SR_IO. */
 int sr_join_check_token(const struct sr_config_join *join, struct sr_err *err);
+
+/* All pointers must outlive the joiner. */
+struct sr_joiner_options {
+    const struct sr_config *config;
+    struct sr_tls_files tls; /* of the peer port */
+    const atomic_bool *stop;
+    int lock_fd;    /* the lock of the data directory, which the caller holds */
+    uint64_t nonce; /* which the node's peer port reports to probes */
+    /* Why a member needs a repair. UNKNOWN: the directory is new, and a member slot will do too. */
+    Strongroom__Repair__Cause cause;
+};
+
+struct sr_joiner;
+
+/* Prepares the requests to the members that the configuration and DIR/repair-peers list. SR_KEY,
+ * SR_IO: the token file exists, but is unusable. */
+int sr_joiner_new(const struct sr_joiner_options *options, struct sr_joiner **ret,
+                  struct sr_err *err);
+void sr_joiner_free(struct sr_joiner *joiner); /* wipes its secrets; accepts NULL */
+SR_DEFINE_AUTO_PTR(sr_joiner_free, struct sr_joiner *);
+
+/* Adds a node that has connected to this one, and claims to be a member. The claim is unverified,
+ * so that node gets no token, and only its admission of a repair is accepted. Copies the strings.
+ */
+void sr_joiner_add_caller(struct sr_joiner *joiner, const char *name, const char *address);
+
+enum sr_join_outcome {
+    SR_JOIN_UNREACHABLE, /* no member has responded */
+    SR_JOIN_REJECTED,    /* by every member that has responded */
+    SR_JOIN_DEFERRED,    /* a later attempt may succeed */
+    SR_JOIN_ADMITTED     /* DIR/joined is written, and any old data is set aside */
+};
+
+/* Queries each member once, until one admits this node. Otherwise @ret_reason has the most
+ * informative response, or what the node itself is waiting for: disk space, or its master key.
+ * SR_INVALID: the data directory was replaced. SR_REJECTED: its data may not be set aside. SR_IO.
+ */
+int sr_joiner_attempt(struct sr_joiner *joiner, enum sr_join_outcome *ret,
+                      struct sr_err *ret_reason, struct sr_err *err);
 
 #endif

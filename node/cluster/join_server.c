@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Serves a join request: finds the member slot, claims it through the log, and replies. If the
- * membership changes in the meantime, the steps are retried.
+ * Serves a join request: finds the member slot, claims it through the log, and replies. A node
+ * without a slot may get a repair instead. If the membership changes in the meantime, the steps are
+ * retried.
  */
 #include "node/cluster/join_server.h"
 
@@ -14,10 +15,13 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/cluster/join_match.h"
+#include "node/cluster/repair/admission.h"
 #include "node/peer/frame.h"
 #include "proto/command.h"
 #include "proto/limits.h"
 #include "proto/member.h"
+#include "proto/message.h"
+#include "storage/encryption/aead.h"
 #include "storage/state/cluster/cluster.h"
 
 #define TRIES_MAX        5
@@ -37,6 +41,7 @@ struct sr_join_server {
     struct sr_store *store;
     _Atomic(struct sr_consensus *) consensus;
     uint64_t cluster_id;
+    struct sr_tls_files tls;
     pthread_mutex_t mutex;
     struct sr_log_rate rejections; /* any client with a certificate can cause rejections */
     struct claimer claimers[SR_PEER_BULK_MAX];
@@ -48,6 +53,7 @@ struct request {
     struct sr_bulk *bulk;
     const Strongroom__JoinRequest *message;
     struct sr_join_client client;
+    uint8_t key[SR_TOKEN_KEY_BYTES]; /* of its certificate */
     uint64_t deadline_ms;
 };
 
@@ -76,16 +82,13 @@ static void release_claimer(struct sr_join_server *server, struct claimer *claim
 /* ---- Claiming ---- */
 
 /* Returns NULL if the command is too large. */
-static struct sr_proposal *make_claim(struct claimer *claimer, uint64_t epoch,
-                                      const Strongroom__MemberInfo *own)
+static struct sr_proposal *make_proposal(struct claimer *claimer, char *actor,
+                                         Strongroom__ClusterChange change)
 {
-    Strongroom__MemberInfo claim = *own;
-    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(CLAIM, claim, &claim);
-    change.expected_epoch = epoch;
     Strongroom__Command command = SR_COMMAND(CLUSTER, cluster, &change);
     command.origin = claimer->origin;
     command.sequence = ++claimer->sequence;
-    command.actor = claim.name;
+    command.actor = actor;
     command.wall_ms = sr_clock_wall_ms();
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
     proposal->origin = command.origin;
@@ -114,12 +117,13 @@ static bool take_result(struct claimer *claimer, enum sr_api_error *ret)
     return found;
 }
 
-static enum sr_api_error claim(const struct request *request, uint64_t epoch,
-                               const Strongroom__MemberInfo *own)
+static enum sr_api_error propose(const struct request *request, uint64_t epoch,
+                                 Strongroom__ClusterChange change)
 {
     enum sr_api_error error = SR_API_TIMED_OUT;
     struct claimer *claimer = request->claimer;
-    struct sr_proposal *proposal = make_claim(claimer, epoch, own);
+    change.expected_epoch = epoch;
+    struct sr_proposal *proposal = make_proposal(claimer, request->message->name, change);
     if (proposal == NULL) {
         return SR_API_MEMBER_INVALID;
     }
@@ -170,6 +174,7 @@ static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, 
         membership->members[i]->token_hash.len = 0; /* the memory is still freed with the copy */
     }
     Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
+    sr_membership_hide_repair_keys(membership, member);
     reply.cluster_id = server->cluster_id;
     reply.member_id = member;
     reply.membership = membership;
@@ -196,7 +201,7 @@ static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
     own.n_client_urls = message->n_client_urls;
     own.feature_level = message->feature_level;
     own.token_hash = (ProtobufCBinaryData){SR_TOKEN_HASH_BYTES, request->client.claim};
-    enum sr_api_error error = claim(request, epoch, &own);
+    enum sr_api_error error = propose(request, epoch, SR_CLUSTER_CHANGE(CLAIM, claim, &own));
     if (error != SR_API_NONE && error != SR_API_MEMBERSHIP_CHANGED) {
         bool is_final = error == SR_API_MEMBER_CLAIMED || error == SR_API_MEMBER_INVALID ||
                         error == SR_API_MEMBER_NAME_EXISTS || error == SR_API_MEMBER_NOT_FOUND;
@@ -205,6 +210,87 @@ static enum sr_api_error claim_slot(struct request *request, uint64_t epoch,
     }
     return error;
 }
+
+/* ---- Repairs ---- */
+
+static void reject_repair(const struct request *request, struct sr_err *reason)
+{
+    if (reason->status == SR_KEY) { /* a normal step, which is not worth a line in the log */
+        Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
+        reply.rejection = reason->text;
+        reply.needs_proof = true;
+        (void)send_reply(request->bulk, &reply, NULL);
+        return;
+    }
+    bool is_final = reason->status == SR_REJECTED;
+    if (is_final) {
+        (void)sr_err_prefix(
+            reason, "a node has already joined as this member, and a repair is not possible");
+    }
+    reject_request(request->server, request->bulk, request->message->name, !is_final, reason->text);
+}
+
+/* Replaces @member. The results are those of try_once. */
+static enum sr_api_error repair_member(const struct request *request,
+                                       const Strongroom__Membership *membership,
+                                       const Strongroom__MemberInfo *member, uint64_t *ret_member)
+{
+    struct sr_join_server *server = request->server;
+    struct sr_err err = {0};
+    uint8_t nonce[sizeof(uint64_t)];
+    uint8_t hash[SR_TOKEN_HASH_BYTES];
+    sr_put_u64(nonce, request->message->repair->nonce);
+    sr_token_claim(request->key, (const char *)nonce, sizeof(nonce), hash);
+    bool is_repeated =
+        sr_bytes_equal(sr_bytes_from(member->token_hash), (struct sr_bytes){hash, sizeof(hash)});
+    Strongroom__Repair repair = STRONGROOM__REPAIR__INIT;
+    struct sr_repair_admission admission = {.store = server->store,
+                                            .consensus = atomic_load(&server->consensus),
+                                            .tls = &server->tls,
+                                            .cluster_id = server->cluster_id,
+                                            .membership = membership,
+                                            .member = member,
+                                            .request = request->message,
+                                            .bulk = request->bulk};
+    if ((is_repeated ? sr_repair_check_proofs(&admission, &err)
+                     : sr_repair_admit(&admission, &repair, &err)) != SR_OK) {
+        reject_repair(request, &err);
+        return SR_API_MEMBER_CLAIMED;
+    }
+    if (is_repeated) { /* the reply to an earlier attempt was lost */
+        *ret_member = member->id;
+        return SR_API_NONE;
+    }
+    Strongroom__MemberRepair command = STRONGROOM__MEMBER_REPAIR__INIT;
+    command.id = *ret_member = sr_random_id();
+    command.name = member->name;
+    command.token_hash = (ProtobufCBinaryData){sizeof(hash), hash};
+    command.repair = &repair;
+    enum sr_api_error error =
+        propose(request, membership->epoch, SR_CLUSTER_CHANGE(REPAIR, repair, &command));
+    if (error == SR_API_NONE) {
+        sr_log(SR_LOG_WARN, "repair", "admitted a member for a repair",
+               "name=%s cause=%s removed=%016" PRIx64 " member=%016" PRIx64, member->name,
+               sr_repair_cause_name(repair.cause), member->id, command.id);
+    } else if (error != SR_API_MEMBERSHIP_CHANGED) {
+        reject_request(server, request->bulk, member->name, true, sr_api_error_text(error));
+    }
+    return error;
+}
+
+/* Returns the member whose repair the node requests with a fitting certificate and version, or
+ * NULL. */
+static const Strongroom__MemberInfo *member_to_repair(const struct request *request,
+                                                      const Strongroom__Membership *membership)
+{
+    const Strongroom__JoinRequest *message = request->message;
+    const Strongroom__MemberInfo *member = sr_cluster_member_named(membership, message->name);
+    bool fits = message->repair != NULL && request->client.has_name &&
+                message->feature_level >= sr_cluster_feature_level(membership);
+    return fits && member != NULL && member->feature_level > 0 ? member : NULL;
+}
+
+/* ---- Serving ---- */
 
 /* SR_API_NONE: the node is now @ret_member. MEMBERSHIP_CHANGED: retry. Otherwise: rejected. */
 static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
@@ -217,9 +303,19 @@ static enum sr_api_error try_once(struct request *request, uint64_t *ret_member)
     Strongroom__MemberInfo *slots[2 * SR_MEMBERS_MAX];
     Strongroom__Membership all = sr_join_slots(membership, sr_clock_wall_ms(), slots);
     size_t at = sr_join_match(&all, request->message, &request->client, &err);
-    if (membership->epoch == 0) {
+    const Strongroom__MemberInfo *member = member_to_repair(request, membership);
+    /* A repaired member is no slot. Its nonce is not secret, and must not pass for a token. */
+    if ((request->message->repair != NULL && request->message->repair->excludes_slots) ||
+        (at < all.n_members && slots[at]->n_repairs > 0)) {
+        at = all.n_members;
+        sr_err_set(&err, SR_REJECTED, "the node's name, certificate, and version match no member");
+    }
+    /* A member that replays the past would find slots and members that are long gone. */
+    if (!sr_store_has_applied_join(request->server->store)) {
         reject_request(request->server, request->bulk, name, true,
                        "the cluster membership is not initialized yet");
+    } else if (at == all.n_members && member != NULL) {
+        error = repair_member(request, membership, member, ret_member);
     } else if (at == all.n_members) {
         reject_request(request->server, request->bulk, name, false, err.text);
     } else {
@@ -295,6 +391,7 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
                               .deadline_ms = sr_clock_monotonic_ms() + TIMEOUT_MS};
     sr_token_claim(key, (const char *)message->token.data, message->token.len,
                    request.client.claim);
+    memcpy(request.key, key, sizeof(key));
     serve(&request);
     release_claimer(server, request.claimer);
 }
@@ -302,11 +399,12 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
 /* ---- Public interface ---- */
 
 struct sr_join_server *sr_join_server_new(struct sr_origins *origins, struct sr_store *store,
-                                          uint64_t cluster_id)
+                                          uint64_t cluster_id, struct sr_tls_files tls)
 {
     struct sr_join_server *server = sr_zalloc(sizeof(*server));
     server->store = store;
     server->cluster_id = cluster_id;
+    server->tls = tls;
     sr_check(pthread_mutex_init(&server->mutex, NULL) == 0);
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {
         struct claimer *claimer = &server->claimers[i];

@@ -35,14 +35,13 @@ void sr_cluster_overview(struct sr_store *store, const struct sr_controller *con
     *ret = (struct sr_cluster_overview){.zones_survivable = -1,
                                         .feature_level = sr_controller_feature_level(controller)};
     sr_controller_counts(controller, &ret->controller);
-    ret->quarantined = (sr_store_alarms(store) & SR_ALARM_CORRUPT_HERE) != 0;
+    ret->quarantined = sr_store_is_quarantined(store);
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
     for (size_t i = 0; i < membership->n_alarms; i++) {
         bool corrupt = membership->alarms[i]->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT;
         ret->alarms_corrupt += corrupt;
         ret->alarms_no_space += !corrupt;
         bool is_standby = sr_cluster_is_standby(membership, membership->alarms[i]->member_id);
-        ret->standby_alarms_corrupt += corrupt && is_standby;
         ret->standby_alarms_no_space += !corrupt && is_standby;
     }
     if (membership->epoch > 0 && age_ms <= SR_PROGRESS_AGE_MS_MAX) {

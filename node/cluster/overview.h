@@ -13,8 +13,7 @@ struct sr_cluster_overview {
     size_t alarms_no_space;
     size_t alarms_corrupt;
     size_t standby_alarms_no_space; /* those of standbys, which affect no other member */
-    size_t standby_alarms_corrupt;
-    bool quarantined; /* this node, because its state has diverged */
+    bool quarantined;               /* this node, because its state has diverged */
     struct sr_controller_counts controller;
 };
 

@@ -93,13 +93,17 @@ static struct sr_consensus_link *add_member_link(struct sr_consensus_membership 
     return link;
 }
 
-/* Whether a current member has the address of @member, which then cannot be reached there. */
+/* Whether a current member has the address of @member, which then cannot be reached there. Its
+ * successor by a repair counts only once it is verified. Until then, the machine may return with
+ * the old disk, whose report the rollback check then needs. */
 static bool is_address_reused(const Strongroom__Membership *membership,
                               const Strongroom__MemberInfo *member)
 {
     for (size_t i = 0; i < membership->n_members; i++) {
-        if (strcmp(membership->members[i]->peer_address, member->peer_address) == 0) {
-            return true;
+        const Strongroom__MemberInfo *current = membership->members[i];
+        if (strcmp(current->peer_address, member->peer_address) == 0) {
+            return !sr_member_is_under_repair(current) ||
+                   sr_member_find_repair(current, member->id) == NULL;
         }
     }
     return false;
@@ -330,7 +334,8 @@ static void learn_from_change(struct sr_consensus *consensus,
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM:
         learn_member(consensus, change->claim);
         break;
-    case STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH:
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH: /* it precedes the first vote after a repair
+                                                        too */
         learn_member(consensus, change->publish);
         break;
     default:
@@ -541,6 +546,12 @@ void sr_consensus_membership_denied(struct sr_consensus *consensus, uint64_t mem
 
 void sr_consensus_membership_sync(struct sr_consensus *consensus)
 {
+    /* A node that has joined keeps the members of the cluster's reply while it replays earlier
+     * memberships. All members of those may be gone, and none could then lead it to the leader. */
+    if (consensus->options.joins && consensus->membership.epoch == 0 &&
+        !sr_store_has_applied_join(consensus->options.store)) {
+        return;
+    }
     if (sr_store_membership_epoch(consensus->options.store) != consensus->membership.epoch) {
         SR_SHARED const Strongroom__Membership *membership =
             sr_store_membership(consensus->options.store);

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Probes the other initial members in rounds, gives their responses to the bootstrap rules, and
- * persists each change of the state before it reports or acts on it. If one of them runs in a
- * cluster that was not bootstrapped, this node requests the slot that a restore may have reserved
- * for it.
+ * persists each change of the state before it reports or acts on it. If a cluster exists without
+ * this data directory, the node requests to join it: by a repair, or in a slot that a restore has
+ * reserved.
  */
 #include "node/daemon/bootstrap.h"
 
@@ -16,18 +16,15 @@
 #include "base/dir.h"
 #include "base/file.h"
 #include "base/log.h"
-#include "node/admin/port_tls.h"
 #include "node/backup/takeover/heartbeat_lookup.h"
-#include "node/cluster/bootstrap_port.h"
 #include "node/cluster/bootstrap_rules.h"
 #include "node/cluster/initial_members.h"
 #include "node/cluster/join.h"
-#include "node/daemon/systemd.h"
+#include "node/daemon/waiting.h"
 #include "node/datadir/bootstrap_permission.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/destination.h"
 #include "node/peer/bulk.h"
-#include "node/seal/sealed.h"
 #include "proto/file_names.h"
 #include "storage/policy/diff.h"
 
@@ -35,11 +32,11 @@
 #define PAUSE_MS_MIN 10
 #define PAUSE_MS_MAX 1000
 #define GRACE_MS     5000
+#define JOIN_MS      250   /* between join requests */
 #define REJOIN_MS    10000 /* after a rejected join request */
-#define REMIND_MS    60000
-#define LOOKUP_MS    3000 /* how long the backup targets can delay a round */
+#define LOOKUP_MS    3000  /* how long the backup targets can delay a round */
 #define RECHECK_MS   10000
-#define TEXT_BYTES   2048
+#define TEXT_BYTES   SR_WAITING_STATUS_BYTES
 
 struct bootstrap {
     const struct sr_config *config;
@@ -47,20 +44,17 @@ struct bootstrap {
     const struct sr_config_member *members[SR_MEMBERS_MAX];
     struct sr_bootstrap_rules rules;
     struct sr_bootstrap_state durable;
-    struct sr_bootstrap_shared shared;
-    struct sr_certificates *certificates;
-    struct sr_bootstrap_port *port;
-    struct sr_admin *admin;
-    uint64_t reported_ms;
-    bool has_joined;                  /* DIR/joined exists */
-    uint64_t join_ms[SR_MEMBERS_MAX]; /* the earliest time of the next join request to each */
+    int lock_fd; /* borrowed */
+    struct sr_waiting waiting;
+    bool is_excluded;           /* a running member has not listed this data directory */
+    bool has_joined;            /* DIR/joined exists */
+    uint64_t join_ms;           /* the earliest time of the next join request */
+    struct sr_err join_failure; /* of the last one */
     uint64_t excluded_ms; /* from then on, the cluster that it has seen is reported as an error */
     uint64_t lookup_ms;   /* when to read the heartbeats at the backup targets again */
     char target_use[TEXT_BYTES / 4]; /* which cluster has used one of them; "": none is known */
     struct sr_err target_error;      /* why one of them was not read; status SR_OK: all were */
     struct sr_err denial;            /* why check_permission has failed; status SR_OK: it has not */
-    pthread_mutex_t mutex;           /* the admin port's thread reads status */
-    char status[TEXT_BYTES];         /* why the node waits */
 };
 
 static bool is_complete(const struct sr_bootstrap_state *state)
@@ -68,89 +62,19 @@ static bool is_complete(const struct sr_bootstrap_state *state)
     return state->initial.count > 0;
 }
 
-/* ---- Ports ---- */
-
-static void explain(void *arg, struct sr_buf *page)
-{
-    struct bootstrap *bootstrap = arg;
-    pthread_mutex_lock(&bootstrap->mutex);
-    sr_buf_append(page, bootstrap->status, strlen(bootstrap->status));
-    pthread_mutex_unlock(&bootstrap->mutex);
-    sr_buf_append(page, "\n", 1);
-}
-
-static struct sr_tls_files tls_of(const struct bootstrap *bootstrap, enum sr_port port)
-{
-    return (struct sr_tls_files){.port = sr_certificates_port(bootstrap->certificates, port)};
-}
-
-static int open_ports(struct bootstrap *bootstrap, struct sr_err *err)
-{
-    const struct sr_config *config = bootstrap->config;
-    struct sr_tls_bundle *bundles[SR_PORT_COUNT];
-    SR_TRY(sr_port_tls_load(config, bundles, err));
-    bootstrap->certificates = sr_certificates_new(bundles);
-    struct sr_tls_files tls = tls_of(bootstrap, SR_PORT_PEER);
-    SR_TRY(sr_bootstrap_port_open(config, &tls, &bootstrap->shared, &bootstrap->port, err));
-    tls = tls_of(bootstrap, SR_PORT_ADMIN);
-    struct sr_admin_options options = {.listen = config->admin.listen,
-                                       .loopback_listen = config->admin.loopback_listen,
-                                       .tls = tls.port == NULL ? NULL : &tls,
-                                       .unauthenticated_probes =
-                                           config->admin.unauthenticated_probes,
-                                       .node_name = config->name,
-                                       .zone = sr_config_self(config)->zone,
-                                       .cluster_name = config->cluster.name,
-                                       .explain_bootstrap = explain,
-                                       .arg = bootstrap};
-    sr_sealed_close_port();
-    if (sr_admin_start(&options, &bootstrap->admin, err) != SR_OK) {
-        return sr_err_prefix(err, "admin port");
-    }
-    sr_certificates_start(bootstrap->certificates, &(struct sr_certificates_owner){0});
-    return SR_OK;
-}
-
-static void close_ports(struct bootstrap *bootstrap)
-{
-    sr_certificates_stop(bootstrap->certificates);
-    sr_bootstrap_port_close(bootstrap->port);
-    sr_admin_stop(bootstrap->admin);
-    sr_certificates_free(bootstrap->certificates);
-}
-
 /* ---- Reporting ---- */
-
-/* Shows @text on the admin port and to systemd. Returns whether it is time to log it. */
-static bool set_status(struct bootstrap *bootstrap, const char *text)
-{
-    char message[TEXT_BYTES + 8];
-    if (strcmp(bootstrap->status, text) == 0 &&
-        sr_clock_monotonic_ms() - bootstrap->reported_ms < REMIND_MS) {
-        return false;
-    }
-    pthread_mutex_lock(&bootstrap->mutex);
-    (void)snprintf(bootstrap->status, sizeof(bootstrap->status), "%s", text);
-    pthread_mutex_unlock(&bootstrap->mutex);
-    bootstrap->reported_ms = sr_clock_monotonic_ms();
-    (void)snprintf(message, sizeof(message), "STATUS=%s", text);
-    sr_systemd_notify(message);
-    /* The operator may start the next member only after this start or unseal has returned. */
-    sr_sealed_respond(NULL);
-    sr_systemd_ready();
-    return true;
-}
 
 static void report_existing_cluster(struct bootstrap *bootstrap)
 {
     char text[TEXT_BYTES];
     (void)snprintf(text, sizeof(text),
-                   "data_dir is empty, but cluster %016" PRIx64 " exists: " SR_BOOTSTRAP_HINT,
-                   bootstrap->durable.cluster_id);
-    if (set_status(bootstrap, text)) {
+                   "data_dir is empty, but cluster %016" PRIx64 " exists: %s: " SR_BOOTSTRAP_HINT,
+                   bootstrap->durable.cluster_id, bootstrap->join_failure.text);
+    if (sr_waiting_set_status(&bootstrap->waiting, text)) {
         sr_log(SR_LOG_ERROR, "bootstrap", "data_dir is empty, but a cluster exists",
-               "cluster=%016" PRIx64 " data_dir=%s hint=\"" SR_BOOTSTRAP_HINT "\"",
-               bootstrap->durable.cluster_id, bootstrap->config->data_dir);
+               "cluster=%016" PRIx64 " data_dir=%s reason=\"%s\" hint=\"" SR_BOOTSTRAP_HINT "\"",
+               bootstrap->durable.cluster_id, bootstrap->config->data_dir,
+               bootstrap->join_failure.text);
     }
 }
 
@@ -160,7 +84,7 @@ static void report_target_use(struct bootstrap *bootstrap)
     (void)snprintf(text, sizeof(text),
                    "data_dir is empty, but %s: see docs/operations/bootstrap.md",
                    bootstrap->target_use);
-    if (set_status(bootstrap, text)) {
+    if (sr_waiting_set_status(&bootstrap->waiting, text)) {
         sr_log(SR_LOG_ERROR, "bootstrap", "data_dir is empty, but a backup target is in use",
                "reason=\"%s\" hint=\"see docs/operations/bootstrap.md\"", bootstrap->target_use);
     }
@@ -173,7 +97,7 @@ static void report_denial(struct bootstrap *bootstrap)
         "use strongroom node permit-bootstrap; see docs/operations/bootstrap.md";
     char text[TEXT_BYTES];
     (void)snprintf(text, sizeof(text), "data_dir is empty: %s: %s", bootstrap->denial.text, hint);
-    if (set_status(bootstrap, text)) {
+    if (sr_waiting_set_status(&bootstrap->waiting, text)) {
         sr_log(SR_LOG_WARN, "bootstrap", "data_dir is empty, and this node may not bootstrap",
                "reason=\"%s\" hint=\"%s\"", bootstrap->denial.text, hint);
     }
@@ -184,7 +108,7 @@ static void report_missing(struct bootstrap *bootstrap, const char *missing)
     char text[TEXT_BYTES];
     (void)snprintf(text, sizeof(text), "waiting for all initial members; missing: %.1900s",
                    missing);
-    if (set_status(bootstrap, text)) {
+    if (sr_waiting_set_status(&bootstrap->waiting, text)) {
         sr_log(SR_LOG_WARN, "bootstrap", "waiting for all initial members",
                "hint=\"start them, or see docs/operations/bootstrap.md\" missing=\"%s\"", missing);
     }
@@ -254,46 +178,38 @@ static int check_still_empty(const char *data_dir, struct sr_err *err)
                     : SR_OK;
 }
 
-/* Requests a reserved slot from @member. Fails only if the disk does. */
-static int join(struct bootstrap *bootstrap, size_t position, const struct sr_bulk_options *member,
-                struct sr_err *err)
+/* Requests an identity from the existing cluster. Fails only for a local cause. */
+static int join(struct bootstrap *bootstrap, struct sr_err *err)
 {
-    struct sr_err cause = {0};
-    if (sr_clock_monotonic_ms() < bootstrap->join_ms[position]) {
+    enum sr_join_outcome outcome = SR_JOIN_UNREACHABLE;
+    if (sr_clock_monotonic_ms() < bootstrap->join_ms) {
         return SR_OK;
     }
-    int status = sr_join_reserved(bootstrap->config, *member, &cause);
-    bootstrap->has_joined = status == SR_OK;
-    if (status == SR_AGAIN) {
-        bootstrap->excluded_ms =
-            sr_clock_monotonic_ms() + GRACE_MS; /* the member may still be starting */
-    } else if (status == SR_REJECTED) {
-        bootstrap->join_ms[position] = sr_clock_monotonic_ms() + REJOIN_MS;
-    } else if (status != SR_OK) {
-        *err = cause;
-        return status;
+    SR_TRY(sr_waiting_join(&bootstrap->waiting, &outcome, &bootstrap->join_failure, err));
+    bootstrap->has_joined = outcome == SR_JOIN_ADMITTED;
+    bootstrap->join_ms =
+        sr_clock_monotonic_ms() + (outcome == SR_JOIN_REJECTED ? REJOIN_MS : JOIN_MS);
+    if (outcome == SR_JOIN_REJECTED && bootstrap->is_excluded) {
+        bootstrap->excluded_ms = 0;
     }
     return SR_OK;
 }
 
 /* Probes the member at @position, and adds it to @missing unless it can bootstrap. */
-static int probe(struct bootstrap *bootstrap, size_t position, char missing[TEXT_BYTES],
-                 struct sr_err *ret_err)
+static void probe(struct bootstrap *bootstrap, size_t position, char missing[TEXT_BYTES])
 {
     const struct sr_config_member *member = bootstrap->members[position];
-    struct sr_tls_files tls = tls_of(bootstrap, SR_PORT_PEER);
     struct sr_bulk_options options = {.target_name = member->name,
                                       .address = member->peer_address,
                                       .purpose = STRONGROOM__HELLO__PURPOSE__PROBE,
                                       .feature_level = bootstrap->config->cluster.max_feature_level,
                                       .connect_ms = CONNECT_MS,
-                                      .tls = &tls,
+                                      .tls = &bootstrap->waiting.peer_tls,
                                       .stop = bootstrap->stop};
     options.address = sr_config_peer_address(bootstrap->config, member->name, options.address);
     struct sr_bulk *bulk = NULL;
     struct sr_err err = {0};
     const char *reason = err.text;
-    bool may_be_restored = false;
     if (sr_bulk_connect(&options, &bulk, &err) == SR_OK) {
         const Strongroom__Hello *response = sr_bulk_hello(bulk);
         bool is_other =
@@ -301,22 +217,20 @@ static int probe(struct bootstrap *bootstrap, size_t position, char missing[TEXT
         reason = is_other ? "another initial member listens at its address"
                           : sr_bootstrap_saw_member(&bootstrap->rules, position, response);
         if (response->cluster_id != 0 && response->config_id == 0) {
-            bootstrap->excluded_ms = 0; /* a running member would have listed this node */
-            may_be_restored = response->n_initial_incarnations == 0;
+            bootstrap->is_excluded = !is_complete(&bootstrap->rules.state);
         }
     }
     if (reason != NULL) {
         add_missing(missing, member->name, reason);
     }
     sr_bulk_close(bulk);
-    return may_be_restored ? join(bootstrap, position, &options, ret_err) : SR_OK;
 }
 
 static int persist(struct bootstrap *bootstrap, struct sr_err *err)
 {
     const struct sr_bootstrap_state *state = &bootstrap->rules.state;
-    sr_bootstrap_saw_cluster(&bootstrap->rules, bootstrap->shared.dialed_by);
-    bootstrap->shared.cluster_id = state->cluster_id;
+    sr_bootstrap_saw_cluster(&bootstrap->rules, bootstrap->waiting.shared.dialed_by);
+    bootstrap->waiting.shared.cluster_id = state->cluster_id;
     if (state->cluster_id == bootstrap->durable.cluster_id &&
         is_complete(state) == is_complete(&bootstrap->durable)) {
         return SR_OK;
@@ -338,10 +252,13 @@ static int run_round(struct bootstrap *bootstrap, bool may_create, struct sr_err
     }
     SR_TRY(persist(bootstrap, err));
     for (size_t i = 0; i < rules->member_count; i++) {
-        if (i != rules->self && !is_complete(&rules->state) && !bootstrap->has_joined) {
-            SR_TRY(probe(bootstrap, i, missing, err));
+        if (i != rules->self && !is_complete(&rules->state)) {
+            probe(bootstrap, i, missing);
             SR_TRY(persist(bootstrap, err));
         }
+    }
+    if (rules->state.cluster_id != 0 && !is_complete(&rules->state)) {
+        SR_TRY(join(bootstrap, err));
     }
     if (may_create && !*bootstrap->stop) {
         sr_bootstrap_end_round(rules);
@@ -374,7 +291,7 @@ static int run_rounds(struct bootstrap *bootstrap, struct sr_err *err)
         bool may_create = check_permission(bootstrap, &bootstrap->denial) == SR_OK &&
                           waited_ms >= bootstrap->config->cluster.bootstrap_delay_ms &&
                           bootstrap->target_use[0] == '\0';
-        bootstrap->shared.incarnation = may_create ? bootstrap->durable.incarnation : 0;
+        bootstrap->waiting.shared.incarnation = may_create ? bootstrap->durable.incarnation : 0;
         SR_TRY(run_round(bootstrap, may_create, err));
         if (is_complete(&bootstrap->durable) || bootstrap->has_joined) {
             return SR_OK;
@@ -389,7 +306,8 @@ static int run_rounds(struct bootstrap *bootstrap, struct sr_err *err)
 
 static int serve_rounds(struct bootstrap *bootstrap, struct sr_err *err)
 {
-    SR_TRY(open_ports(bootstrap, err));
+    SR_TRY(sr_waiting_open(&bootstrap->waiting, bootstrap->config, bootstrap->lock_fd,
+                           STRONGROOM__REPAIR__CAUSE__UNKNOWN, bootstrap->stop, err));
     return run_rounds(bootstrap, err);
 }
 
@@ -404,12 +322,12 @@ static int run(struct bootstrap *bootstrap, struct sr_err *err)
         rules->self++;
     }
     rules->state = bootstrap->durable;
-    bootstrap->shared.cluster_id = rules->state.cluster_id;
+    bootstrap->waiting.shared.cluster_id = rules->state.cluster_id;
     sr_log(SR_LOG_INFO, "bootstrap", "data_dir is empty; looking for an existing cluster",
            "initial_members=%zu delay_ms=%u", rules->member_count,
            config->cluster.bootstrap_delay_ms);
     int status = serve_rounds(bootstrap, err);
-    close_ports(bootstrap);
+    sr_waiting_close(&bootstrap->waiting);
     SR_TRY(status);
     if (!bootstrap->has_joined) {
         sr_log(SR_LOG_INFO, "bootstrap", "bootstrapped a new cluster", "cluster=%016" PRIx64,
@@ -424,10 +342,11 @@ static int lock_and_run(struct sr_config *config, struct bootstrap *bootstrap, s
     SR_TRY(sr_destination_check_not_restoring(config->data_dir, err));
     SR_TRY(sr_datadir_begin_bootstrap(config, &lock_fd, &bootstrap->durable, err));
     if (!is_complete(&bootstrap->durable)) {
+        bootstrap->lock_fd = lock_fd;
         SR_TRY(run(bootstrap, err));
     }
     if (bootstrap->has_joined) {
-        SR_TRY(sr_join(config, err));
+        SR_TRY(sr_join_load(config, err));
     }
     return SR_OK;
 }
@@ -436,8 +355,7 @@ int sr_bootstrap(struct sr_config *config, const atomic_bool *stop, struct sr_er
 {
     struct bootstrap bootstrap = {.config = config,
                                   .stop = stop,
-                                  .mutex = PTHREAD_MUTEX_INITIALIZER,
-                                  .status = "looking for an existing cluster"};
+                                  .waiting = SR_WAITING_INIT("looking for an existing cluster")};
     int status = lock_and_run(config, &bootstrap, err);
     return status == SR_EXISTS ? SR_OK : status;
 }

@@ -60,6 +60,7 @@ static void wait_one_second(sem_t *wake)
 void sr_node_main_loop(struct sr_node *node)
 {
     while (!node->stop_requested && !node->restarting && !node->reencrypted &&
+           node->repair_cause == STRONGROOM__REPAIR__CAUSE__UNKNOWN &&
            node->failure != FAILURE_KNOWN) {
         if (atomic_exchange(&node->reload_requested, false)) {
             struct sr_config_changes changes = {0};
@@ -69,6 +70,10 @@ void sr_node_main_loop(struct sr_node *node)
         const char *seal = sr_seal_pending_audit();
         if (is_drained && seal != NULL && propose_audit(node, "node.seal", seal)) {
             sr_seal_set_audited();
+        }
+        /* The marker of a seal is lost with the disk, so the cluster must know of the seal too. */
+        if (atomic_load(sr_seal_flag())) {
+            sr_repair_register_key(&node->repair_options, true);
         }
         if (is_drained) {
             (void)sem_wait(&node->wake);

@@ -35,6 +35,7 @@
 #include "node/datadir/datadir.h"
 #include "node/datadir/needs_check.h"
 #include "node/net/descriptors.h"
+#include "node/seal/seal.h"
 #include "node/seal/sealed.h"
 #include "node/snapshot/snapshots.h"
 #include "proto/lineage.h"
@@ -86,6 +87,13 @@ static void on_reencrypted(void *arg)
 {
     struct sr_node *node = arg;
     atomic_store(&node->reencrypted, true);
+    sem_post(&node->wake);
+}
+
+static void on_repair_needed(void *arg, Strongroom__Repair__Cause cause)
+{
+    struct sr_node *node = arg;
+    atomic_store(&node->repair_cause, cause);
     sem_post(&node->wake);
 }
 
@@ -233,6 +241,27 @@ static bool is_witnessed(void *arg, uint64_t index)
     return sr_witnesses_lacking(&witnesses, index) == NULL;
 }
 
+static void register_repair_key(void *arg)
+{
+    struct sr_node *node = arg;
+    sr_repair_register_key(&node->repair_options, atomic_load(sr_seal_flag()));
+}
+
+static void start_repair_task(struct sr_node *node, struct sr_repair_memory *memory)
+{
+    node->repair_options = (struct sr_repair_task_options){
+        .name = node->config->name,
+        .dir = &node->dir,
+        .store = node->store,
+        .consensus = node->consensus,
+        .proposer = node->proposer,
+        .memory = memory,
+        .on_needed = on_repair_needed,
+        .arg = node,
+    };
+    node->repair_task = sr_repair_task_start(&node->repair_options);
+}
+
 static void start_controller(struct sr_node *node)
 {
     struct sr_controller_loop_options options = {
@@ -246,9 +275,9 @@ static void start_controller(struct sr_node *node)
         .progress = sr_node_progress,
         .is_witnessed = is_witnessed,
         .follow_policy = sr_node_follow_policy,
+        .register_repair_key = register_repair_key,
         .arg = node,
     };
-    sr_proposer_start(node->proposer, node->consensus);
     node->controller = sr_controller_loop_start(&options);
 }
 
@@ -307,7 +336,8 @@ static int start_admin(struct sr_node *node, struct sr_err *err)
     return SR_OK;
 }
 
-static int start_components(struct sr_node *node, struct sr_err *err)
+static int start_components(struct sr_node *node, struct sr_repair_memory *repair_memory,
+                            struct sr_err *err)
 {
     SR_TRY(sr_datadir_open(node->config, &node->dir, err));
     SR_TRY(open_storage(node, err));
@@ -319,13 +349,17 @@ static int start_components(struct sr_node *node, struct sr_err *err)
     for (unsigned i = 0; i < node->loop_count; i++) {
         loop_origins[i] = sr_origins_add(&node->origins, sr_rpc_mailbox(node->rpc, i));
     }
-    node->join_server = sr_join_server_new(&node->origins, node->store, node->dir.cluster_id);
+    struct sr_tls_files peer_tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)};
+    node->join_server =
+        sr_join_server_new(&node->origins, node->store, node->dir.cluster_id, peer_tls);
     node->proposer = sr_proposer_new(&node->origins);
     start_snapshots(node);
     node->backups = sr_backup_manager_new(node->config, &node->dir, node->store, &node->origins,
                                           sr_node_successor_checks(node));
     SR_TRY(start_consensus(node, err));
     SR_TRY(sr_first_member_check(node->config, &node->dir, node->store, err));
+    sr_proposer_start(node->proposer, node->consensus);
+    start_repair_task(node, repair_memory);
     start_controller(node);
     start_scrubber(node);
     start_restart_check(node);
@@ -338,7 +372,8 @@ static int start_components(struct sr_node *node, struct sr_err *err)
     return SR_OK;
 }
 
-int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct sr_err *err)
+int sr_node_start(const struct sr_config *config, struct sr_repair_memory *repair_memory,
+                  struct sr_node **ret, struct sr_err *err)
 {
     struct sr_node *node = sr_zalloc(sizeof(*node));
     node->config = config;
@@ -351,7 +386,7 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
     sr_check(pthread_mutex_init(&node->lineage_mutex, NULL) == 0);
     sr_check(pthread_mutex_init(&node->defragment.mutex, NULL) == 0);
     pthread_mutex_lock(&node->reload_mutex);
-    int status = start_components(node, err);
+    int status = start_components(node, repair_memory, err);
     atomic_store(&node->stopping, status != SR_OK);
     pthread_mutex_unlock(&node->reload_mutex);
     if (status != SR_OK) {
@@ -372,7 +407,9 @@ int sr_node_start(const struct sr_config *config, struct sr_node **ret, struct s
 
 int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
 {
+    sr_seal_set_observer(&node->wake);
     sr_node_main_loop(node);
+    sr_seal_set_observer(NULL);
     if (atomic_load(&node->failure) == FAILURE_KNOWN && node->failed.status == SR_SUPERSEDED) {
         sr_log(SR_LOG_WARN, "failover", "the cluster has a successor; stopped serving",
                "reason=\"%s\"", node->failed.text);
@@ -400,8 +437,13 @@ int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err)
         sr_shutdown_record_failure(&node->dir, node->store, err);
         return err->status;
     }
-    *ret_restart = (node->restarting || node->reencrypted) && !node->stop_requested;
+    *ret_restart = !node->stop_requested;
     return SR_OK;
+}
+
+Strongroom__Repair__Cause sr_node_repair_cause(const struct sr_node *node)
+{
+    return atomic_load(&node->repair_cause);
 }
 
 /* ---- Shutdown ---- */
@@ -417,6 +459,17 @@ static void leave_cluster(struct sr_node *node)
         sr_shutdown(node->config, node->dir.member_id, node->store, node->consensus, node->rpc,
                     !node->drain_requested && !node->reencrypted);
     }
+}
+
+static void stop_repair_task(struct sr_node *node)
+{
+    if (node->repair_task == NULL) {
+        return;
+    }
+    sr_repair_task_stop(node->repair_task);
+    node->repair_options.memory->has_lost_database =
+        atomic_load(&node->failure) == FAILURE_KNOWN &&
+        sr_store_verify_file(node->store, &(struct sr_err){0}) != SR_OK;
 }
 
 void sr_node_stop(struct sr_node *node)
@@ -436,6 +489,7 @@ void sr_node_stop(struct sr_node *node)
         sr_proposer_stop(node->proposer);
     }
     sr_rotation_stop(node->rotation);
+    stop_repair_task(node);
     sr_controller_loop_stop(node->controller);
     sr_backup_manager_stop(node->backups);
     sr_snapshots_stop_fetching(node->snapshots);

@@ -53,6 +53,9 @@ struct sr_node {
     uint64_t revocations_epoch; /* of the policy state whose revocations the ports have */
     struct sr_clock_guard *clock_guard;
     struct sr_scrubber *scrubber;
+    struct sr_repair_task_options repair_options;
+    struct sr_repair_task *repair_task;
+    _Atomic Strongroom__Repair__Cause repair_cause; /* not UNKNOWN: stop, and request a repair */
     struct sr_restart_check *restart_check;
     atomic_bool is_restart_check_failing;
     struct sr_rotation *rotation;

@@ -16,6 +16,7 @@
 #include "node/daemon/systemd.h"
 #include "node/net/descriptors.h"
 #include "storage/policy/diff.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/policy/policy_state.h"
 
 #define LIST_BYTES 900
@@ -39,14 +40,14 @@ struct prepared {
 };
 
 static const char *config_path;
-static const struct sr_config *first;
+static const struct sr_config *current;
 static struct generation *newest;
 static struct sr_admin_reloads results;
 
 void sr_reload_open(const char *path, const struct sr_config *config)
 {
     config_path = path;
-    first = config;
+    current = config;
 }
 
 const char *sr_reload_path(void)
@@ -56,7 +57,24 @@ const char *sr_reload_path(void)
 
 const struct sr_config *sr_reload_config(void)
 {
-    return newest != NULL ? &newest->merged.config : first;
+    return current;
+}
+
+int sr_reload_from_scratch(struct sr_config **ret, struct sr_err *err)
+{
+    struct sr_config *file = NULL;
+    SR_TRY(sr_config_load(config_path, &file, err));
+    struct generation *generation = sr_zalloc(sizeof(*generation));
+    generation->file = file;
+    generation->older = newest;
+    newest = generation;
+    if (strcmp(file->data_dir, current->data_dir) != 0) {
+        return sr_err_set(err, SR_INVALID, "data_dir: cannot be changed while the node is running");
+    }
+    current = *ret = file;
+    results.zone = sr_config_self(file)->zone;
+    results.need_restart = 0;
+    return SR_OK;
 }
 
 static void free_generations(struct generation *generation)
@@ -121,6 +139,7 @@ static const struct sr_config *install(struct sr_node *node, struct generation *
     atomic_store(&node->shared_config, config);
     generation->older = newest;
     newest = generation;
+    current = config;
     return config;
 }
 
@@ -260,7 +279,9 @@ static void log_policy(const struct sr_config *config)
 
 void sr_node_load_policy(struct sr_node *node)
 {
-    struct generation *generation = with_policy(node);
+    /* A restart may have interrupted the replay of the cluster's past. */
+    bool is_replaying = node->config->cluster.joined && !sr_store_has_applied_join(node->store);
+    struct generation *generation = is_replaying ? NULL : with_policy(node);
     if (generation != NULL) {
         log_policy(install(node, generation));
     }

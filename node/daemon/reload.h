@@ -31,4 +31,9 @@ void sr_node_start_backups(struct sr_node *node);
  * Blocks, so not on an event loop. @arg: the node. */
 void sr_node_follow_policy(void *arg);
 
+/* Reads the file again, without the identity and the policy that the node has had, for the start
+ * after a repair. Only while no node runs. @ret lives until sr_reload_close. Errors as for
+ * sr_config_load. */
+int sr_reload_from_scratch(struct sr_config **ret, struct sr_err *err);
+
 #endif

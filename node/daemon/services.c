@@ -134,9 +134,8 @@ static size_t get_findings(void *arg, struct sr_arena *arena, Strongroom__V1__Fi
 
 static void seal(void *arg, const char *actor, const char *reason)
 {
-    struct sr_node *node = arg;
+    (void)arg;
     sr_seal_begin(actor, reason);
-    sem_post(&node->wake); /* for the audit */
 }
 
 static int reload(void *arg, struct sr_config_changes *changes, struct sr_err *err)

@@ -11,6 +11,7 @@
 #include "node/daemon/node_internal.h"
 #include "node/net/tls_identity.h"
 #include "node/net/tls_revoked.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/policy/identities.h"
 #include "storage/state/policy/policy_state.h"
 
@@ -123,7 +124,11 @@ int sr_node_open_tls(struct sr_node *node, struct sr_err *err)
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
     (void)sr_tls_port_set_identities(sr_certificates_port(node->certificates, SR_PORT_CLIENT),
                                      sr_identities_rules(&node->config->policy, state));
-    (void)load_revocations(node);
+    /* A past revocation may have been withdrawn, and could keep the node from reaching the leader.
+     */
+    if (!node->config->cluster.joined || sr_store_has_applied_join(node->store)) {
+        (void)load_revocations(node);
+    }
     sr_node_configure_tls(node);
     return SR_OK;
 }

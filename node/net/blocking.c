@@ -294,6 +294,16 @@ bool sr_blocking_peer_key(const struct sr_blocking *blocking, uint8_t ret_key[32
     return sr_tls_peer_key(blocking->ssl, ret_key);
 }
 
+int sr_blocking_channel_binding(const struct sr_blocking *blocking,
+                                uint8_t ret[SR_CHANNEL_BINDING_BYTES], struct sr_err *err)
+{
+    static const char label[] = "EXPORTER-Channel-Binding";
+    return SSL_export_keying_material(blocking->ssl, ret, SR_CHANNEL_BINDING_BYTES, label,
+                                      sizeof(label) - 1, NULL, 0, 0) == 1
+               ? SR_OK
+               : sr_err_set(err, SR_CRYPTO, "failed to export the channel binding");
+}
+
 const char *sr_blocking_address(const struct sr_blocking *blocking)
 {
     return blocking->address;

@@ -54,4 +54,9 @@ const char *sr_blocking_address(const struct sr_blocking *blocking);
  * regardless of the certificate's names. False: it presented no certificate. */
 bool sr_blocking_peer_key(const struct sr_blocking *blocking, uint8_t ret_key[32]);
 
+#define SR_CHANNEL_BINDING_BYTES 32
+/* Gets a value that only the two ends of this connection share (RFC 9266). SR_CRYPTO. */
+int sr_blocking_channel_binding(const struct sr_blocking *blocking,
+                                uint8_t ret[SR_CHANNEL_BINDING_BYTES], struct sr_err *err);
+
 #endif

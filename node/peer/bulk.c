@@ -125,6 +125,12 @@ bool sr_bulk_peer_key(const struct sr_bulk *bulk, uint8_t ret_key[32])
     return sr_blocking_peer_key(bulk->blocking, ret_key);
 }
 
+int sr_bulk_channel_binding(const struct sr_bulk *bulk, uint8_t ret[SR_CHANNEL_BINDING_BYTES],
+                            struct sr_err *err)
+{
+    return sr_blocking_channel_binding(bulk->blocking, ret, err);
+}
+
 const char *sr_bulk_address(const struct sr_bulk *bulk)
 {
     return sr_blocking_address(bulk->blocking);

@@ -63,6 +63,9 @@ bool sr_bulk_has_dns_name(const struct sr_bulk *bulk, const char *name);
 const char *sr_bulk_address(const struct sr_bulk *bulk);
 /* As sr_blocking_peer_key. */
 bool sr_bulk_peer_key(const struct sr_bulk *bulk, uint8_t ret_key[32]);
+/* As sr_blocking_channel_binding. */
+int sr_bulk_channel_binding(const struct sr_bulk *bulk, uint8_t ret[SR_CHANNEL_BINDING_BYTES],
+                            struct sr_err *err);
 /* Whether the node is stopping, in which case the thread must exit. */
 bool sr_bulk_is_stopped(const struct sr_bulk *bulk);
 

@@ -184,6 +184,9 @@ static void handle_hello(struct incoming *incoming, const Strongroom__Hello *hel
     struct rejection rejection;
     struct member *member = link_check_hello(peers, hello, incoming->stream, &rejection);
     if (member == NULL) {
+        if (rejection.code == STRONGROOM__HELLO__REJECTION__WRONG_MEMBER) {
+            peers->mismatch_ms = sr_clock_monotonic_ms();
+        }
         link_report_lineage(peers, hello, incoming->stream);
         reject_hello(incoming, hello, &rejection);
         return;

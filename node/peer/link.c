@@ -13,6 +13,7 @@
 #include "node/peer/frame.h"
 #include "node/peer/peers_internal.h"
 #include "proto/lineage.h"
+#include "proto/message.h"
 
 #define LENGTH_BYTES ((size_t)4)
 /* The buffer is kept after a large frame, but an idle link frees it if it exceeds this size. */
@@ -160,7 +161,11 @@ void link_send_hello(const struct sr_peers *peers, struct sr_stream *stream, uin
                      uint64_t session)
 {
     Strongroom__Hello hello;
+    Strongroom__PeerAddress sender = STRONGROOM__PEER_ADDRESS__INIT;
     fill_hello(peers, &hello, target, session);
+    sender.name = sr_unconst(peers->own_name);
+    sender.address = sr_unconst(peers->own_address);
+    hello.sender = &sender;
     send_hello(peers, stream, &hello);
 }
 

@@ -173,7 +173,12 @@ static bool is_wanted(const struct member *member, const struct sr_peer_member *
 
 static void keep_or_add(struct sr_peers *peers, const struct sr_peer_member *wanted)
 {
-    if (wanted->id == peers->self || !can_be_linked(wanted)) {
+    if (wanted->id == peers->self) {
+        (void)snprintf(peers->own_name, sizeof(peers->own_name), "%s", wanted->name);
+        (void)snprintf(peers->own_address, sizeof(peers->own_address), "%s", wanted->address);
+        return;
+    }
+    if (!can_be_linked(wanted)) {
         return;
     }
     struct member *member = members_find(peers, wanted->id);

@@ -179,6 +179,9 @@ static void on_hello_response(struct outgoing *outgoing, const Strongroom__Hello
         return;
     }
     bool is_removed = reports_removal(outgoing, hello);
+    if (hello->rejection_code == STRONGROOM__HELLO__REJECTION__REUSED_ID) {
+        peers->mismatch_ms = sr_clock_monotonic_ms();
+    }
     link_report_lineage(peers, hello, outgoing->stream);
     drop_link(outgoing, &err);
     if (is_removed && peers->events.on_removed != NULL) {

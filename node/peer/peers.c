@@ -246,6 +246,12 @@ bool sr_peers_is_up(const struct sr_peers *peers, uint64_t member)
     return to != NULL && to->outgoing.state == OUTGOING_UP;
 }
 
+uint64_t sr_peers_mismatch_age_ms(const struct sr_peers *peers)
+{
+    uint64_t mismatch_ms = atomic_load(&peers->mismatch_ms);
+    return mismatch_ms == 0 ? UINT64_MAX : sr_clock_monotonic_ms() - mismatch_ms;
+}
+
 uint64_t sr_peers_incarnation(const struct sr_peers *peers, uint64_t member)
 {
     pthread_mutex_lock(peers->metrics_mutex);

@@ -127,6 +127,9 @@ unsigned sr_peers_flush_due(struct sr_peers *peers, uint64_t now_ms);
 bool sr_peers_is_up(const struct sr_peers *peers, uint64_t member);
 /* Returns the incarnation of @member's data directory, or 0 if unknown. Any thread. */
 uint64_t sr_peers_incarnation(const struct sr_peers *peers, uint64_t member);
+/* Returns the milliseconds since a link within this cluster last failed because the two ends
+ * disagree on a member ID or on this node's incarnation; UINT64_MAX: never. Any thread. */
+uint64_t sr_peers_mismatch_age_ms(const struct sr_peers *peers);
 
 /* Maximum sizes of a member's name and address, including the NUL. */
 #define SR_PEER_NAME_MAX    256

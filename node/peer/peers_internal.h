@@ -169,6 +169,9 @@ struct sr_peers {
     const Strongroom__Lineage *lineage;
     Strongroom__SignedGeneration *restored; /* owned; may be NULL */
     uint64_t self;
+    char own_name[SR_PEER_NAME_MAX]; /* these two are sent in each request for a link */
+    char own_address[SR_PEER_ADDRESS_MAX];
+    _Atomic uint64_t mismatch_ms; /* see sr_peers_mismatch_age_ms; monotonic; 0: never */
     uint32_t feature_level;
     uint64_t incarnation;
     uint64_t *initial_incarnations;

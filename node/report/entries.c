@@ -73,7 +73,7 @@ static const struct {
                        "auth.enable,auth.disable,auth.user_grant,auth.user_revoke,"
                        "auth.user_delete,auth.user_password,auth.role_grant,auth.role_revoke,"
                        "auth.role_rule,auth.role_delete,cluster.add,cluster.remove,"
-                       "maintenance.snapshot"}},
+                       "cluster.repair,maintenance.snapshot"}},
     [REPORT_TOPIC_WIDENINGS] =
         {.title = "Widened grants",
          .query = {.operation = "auth.disable,auth.user_add,auth.user_password,auth.user_grant,"

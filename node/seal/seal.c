@@ -32,6 +32,7 @@ static atomic_bool is_audited;
 static atomic_bool is_urgent;
 static sem_t seal_sem;
 static sem_t marker_sem;
+static sem_t *seal_observer; /* under start_mutex */
 
 static void start_seal(const char *text)
 {
@@ -41,7 +42,17 @@ static void start_seal(const char *text)
         is_sealing = true;
         sem_post(&marker_sem);
         sem_post(&seal_sem);
+        if (seal_observer != NULL) {
+            sem_post(seal_observer);
+        }
     }
+    pthread_mutex_unlock(&start_mutex);
+}
+
+void sr_seal_set_observer(sem_t *observer)
+{
+    pthread_mutex_lock(&start_mutex);
+    seal_observer = observer;
     pthread_mutex_unlock(&start_mutex);
 }
 

@@ -6,6 +6,7 @@
 #ifndef SR_NODE_SEAL_SEAL_H
 #define SR_NODE_SEAL_SEAL_H
 
+#include <semaphore.h>
 #include <stdatomic.h>
 
 #include "node/datadir/seal_marker.h"
@@ -26,6 +27,8 @@ void sr_seal_discard_signals(void);
 void sr_seal_arm(const char *data_dir);
 /* Starts sealing, unless it has already started. Does not block. Thread-safe. */
 void sr_seal_begin(const char *actor, const char *reason);
+/* Posts @observer when sealing starts. It replaces any earlier one; NULL: none. Thread-safe. */
+void sr_seal_set_observer(sem_t *observer);
 /* True once sealing has started. */
 const atomic_bool *sr_seal_flag(void);
 /* The actor, time, and reason of the seal. NULL: not sealing, or already audited. Thread-safe. */

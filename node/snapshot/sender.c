@@ -17,6 +17,7 @@
 #include "node/net/loop_heartbeat.h"
 #include "node/peer/frame.h"
 #include "node/snapshot/sender_slots.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/history/time_search.h"
 
 #define KEEP_MS         60000
@@ -235,6 +236,11 @@ static int run_transfer(struct transfer *transfer, struct sr_err *err)
     uint64_t after = 0;
     bool resumed = false;
     SR_TRY(receive_request(transfer, &position, &after, err));
+    /* The receiver would diverge too, and the two could then outvote the correct state. */
+    if (sr_store_is_quarantined(transfer->sender->options.store)) {
+        sr_err_set(err, SR_REJECTED, "this member is quarantined");
+        return reject_transfer(transfer, SR_REJECTED, err);
+    }
     transfer->slot = sr_sender_slot_acquire(&transfer->sender->slots, transfer->member, &position);
     if (transfer->slot == NULL) {
         sr_err_set(err, SR_LIMIT, "too many concurrent snapshot transfers; try again later");

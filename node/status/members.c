@@ -24,6 +24,7 @@ void sr_member_describe(const Strongroom__MemberInfo *from, Strongroom__V1__Memb
                        : from->standby ? STRONGROOM__V1__ROLE__STANDBY
                                        : STRONGROOM__V1__ROLE__LEARNER;
     to->started = from->feature_level != 0;
+    to->has_repair_key = from->repair_key.len > 0;
     to->feature_level = from->feature_level;
 }
 

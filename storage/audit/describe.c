@@ -87,9 +87,9 @@ static void add_number(struct sr_audit_description *description, const char *nam
 static bool is_id(const ProtobufCFieldDescriptor *field)
 {
     static const char *const names[] = {
-        "id",     "ID",      "member_id",  "memberID",        "targetID",
-        "remove", "removed", "promote",    "from_cluster_id", "cluster_id",
-        "voters", "others",  "restarting", "store_id",        "prefix_id"};
+        "id",         "ID",       "member_id",       "memberID",       "targetID", "remove",
+        "removed",    "promote",  "from_cluster_id", "cluster_id",     "voters",   "others",
+        "restarting", "store_id", "prefix_id",       "repair_verified"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (strcmp(field->name, names[i]) == 0) {
             return field != protobuf_c_message_descriptor_get_field_by_name(

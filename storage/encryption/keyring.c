@@ -33,6 +33,7 @@
 #include "base/secret.h"
 #include "storage/encryption/aead.h"
 #include "storage/encryption/hkdf.h"
+#include "storage/encryption/repair_key.h"
 
 enum data_key_state { DATA_KEY_ACTIVE = 1, DATA_KEY_DECRYPT_ONLY = 2 };
 
@@ -51,6 +52,7 @@ struct sr_keyring {
     _Atomic uint32_t file_crc; /* CRC-32 of the file, as it was read or written last; 0: unknown */
     _Atomic uint32_t changes;  /* odd while the file is being replaced */
     struct sr_key_metadata master_key;
+    uint8_t repair_key[SR_KEY_BYTES]; /* of that key, which itself is not kept */
     uint32_t count;
     struct data_key data_keys[SR_DATA_KEYS_MAX];
 };
@@ -321,6 +323,7 @@ int sr_keyring_open(const char *path, const uint8_t master_key[SR_KEY_BYTES], ui
     uint64_t since_s = sr_get_u32(file + SINCE_AT);
     keyring->master_key = metadata_of(
         master_key, 0, since_s == 0 ? keyring->data_keys[0].created_ms : since_s * 1000);
+    SR_TRY(sr_repair_key_derive(master_key, keyring->repair_key, err));
     *ret = SR_TAKE(keyring);
     return SR_OK;
 }
@@ -381,6 +384,13 @@ void sr_keyring_metadata(const struct sr_keyring *keyring, struct sr_keyring_met
     pthread_rwlock_unlock(&lock);
 }
 
+void sr_keyring_repair_key(const struct sr_keyring *keyring, uint8_t ret[SR_KEY_BYTES])
+{
+    pthread_rwlock_rdlock(&lock);
+    memcpy(ret, keyring->repair_key, SR_KEY_BYTES);
+    pthread_rwlock_unlock(&lock);
+}
+
 int sr_keyring_find_master_key(const struct sr_keyring *keyring,
                                const struct sr_master_keys *master_keys, size_t *ret_position,
                                struct sr_err *err)
@@ -402,6 +412,7 @@ int sr_keyring_find_master_key(const struct sr_keyring *keyring,
 static void copy_keys(struct sr_keyring *to, const struct sr_keyring *from, uint32_t skipped)
 {
     to->master_key = from->master_key;
+    memcpy(to->repair_key, from->repair_key, sizeof(to->repair_key));
     to->count = from->count - skipped;
     sr_secret_wipe(to->data_keys, sizeof(to->data_keys));
     memcpy(to->data_keys, from->data_keys + skipped, to->count * sizeof(to->data_keys[0]));
@@ -421,7 +432,7 @@ int sr_keyring_change(struct sr_keyring *keyring, const char *path,
         return sr_err_set(err, SR_LIMIT,
                           "the keyring is full: wait until its retired data keys are destroyed");
     }
-    struct sr_keyring *next = sr_secret_alloc(sizeof(*next));
+    SR_AUTO_PTR(sr_keyring_close) struct sr_keyring *next = sr_secret_alloc(sizeof(*next));
     next->cluster_id = keyring->cluster_id;
     next->member_id = keyring->member_id;
     copy_keys(next, keyring, change == SR_KEYRING_DESTROY ? keyring->count - 1 : 0);
@@ -429,6 +440,7 @@ int sr_keyring_change(struct sr_keyring *keyring, const char *path,
         generate_key(next);
     } else if (change == SR_KEYRING_REWRAP) {
         next->master_key = metadata_of(master_keys->keys[0], 0, sr_clock_wall_ms());
+        SR_TRY(sr_repair_key_derive(master_keys->keys[0], next->repair_key, err));
     }
     keyring->changes++;
     int status = write_file(next, path, master_keys->keys[position], err);
@@ -444,7 +456,6 @@ int sr_keyring_change(struct sr_keyring *keyring, const char *path,
         copy_keys(keyring, next, 0);
         pthread_rwlock_unlock(&lock);
     }
-    sr_keyring_close(next);
     return status;
 }
 

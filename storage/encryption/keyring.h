@@ -69,6 +69,8 @@ struct sr_keyring_metadata {
 };
 /* Copies the keyring's metadata. Any thread. */
 void sr_keyring_metadata(const struct sr_keyring *keyring, struct sr_keyring_metadata *ret);
+/* Copies the repair key (repair_key.h) of the master key that wraps @keyring. Any thread. */
+void sr_keyring_repair_key(const struct sr_keyring *keyring, uint8_t ret[SR_KEY_BYTES]);
 /* Finds which of @master_keys wraps @keyring, or returns SR_KEY. Only for the thread that changes
  * the keyring. */
 int sr_keyring_find_master_key(const struct sr_keyring *keyring,

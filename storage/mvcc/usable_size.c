@@ -39,9 +39,10 @@ uint64_t sr_usable_bytes(uint64_t capacity_bytes, uint64_t file_bytes)
 uint64_t sr_measure_copies(const char *data_dir)
 {
     /* The node deletes each of these by itself. Data that stays until a person deletes it does not
-     * belong here, because the next copy could not have its space. */
+     * belong here, because the next copy could not have its space. That includes DIR/previous,
+     * where a repair may keep a diverged copy. */
     static const char *const names[] = {SR_DIR_RESTORE_TEST, SR_DIR_REENCRYPT, SR_DIR_INCOMING,
-                                        SR_DIR_REPLACED, SR_DIR_PREVIOUS};
+                                        SR_DIR_REPLACED};
     uint64_t bytes = sr_run_files_bytes();
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         bytes += sr_tree_bytes(SR_PATH(data_dir, names[i]));

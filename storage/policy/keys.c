@@ -8,6 +8,7 @@
 
 #include "base/duration.h"
 #include "proto/identity.h"
+#include "proto/member.h"
 #include "proto/subject.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/policy/policy.h"
@@ -233,6 +234,12 @@ static const struct sr_config_key issuer_keys[] = {
     {0}};
 #undef OWNER
 
+#define OWNER struct sr_policy_repair
+static const struct sr_config_key repair_keys[] = {
+    NUMBER("max_per_day", max_per_day, 0, SR_REPAIRS_MAX, SR_REPAIRS_PER_DAY_DEFAULT),
+    {0}};
+#undef OWNER
+
 #define OWNER struct sr_policy
 static const struct sr_config_key policy_keys[] = {
     LIST("cluster.administrators", cluster.administrators, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
@@ -242,6 +249,7 @@ static const struct sr_config_key policy_keys[] = {
     LIST("cluster.preferred_zones", cluster.preferred_zones, OF(sr_schema_check_name), 1, SR_MEMBERS_MAX, NEUTRAL),
     NUMBER("cluster.zone_failure_tolerance", cluster.zone_failure_tolerance, 0, 4, 1, LOWER),
     DURATION("cluster.consistency_check_interval", cluster.consistency_check_interval_ms, SECOND, DAY, MINUTE),
+    OPTIONAL("repair", repair, OF_STRUCT(sr_policy_repair, repair_keys)),
 
     DURATION("encryption.master_key.max_age", encryption.master_key_max_age_ms, 0, 36500 * DAY, 365 * DAY, HIGHER, ZERO_UNLIMITED),
     DURATION("encryption.data_key.max_age", encryption.data_key_max_age_ms, 0, 36500 * DAY, 365 * DAY),

@@ -236,6 +236,11 @@ struct sr_policy sr_policy_without_declarations(const struct sr_policy *policy)
     return stored;
 }
 
+unsigned sr_policy_repairs_per_day(const struct sr_policy *policy)
+{
+    return policy->repair != NULL ? policy->repair->max_per_day : SR_REPAIRS_PER_DAY_DEFAULT;
+}
+
 static unsigned max_level(unsigned a, unsigned b)
 {
     return a > b ? a : b;
@@ -248,6 +253,7 @@ unsigned sr_policy_feature_level(const struct sr_policy *policy)
         uses_tokens |= policy->access->roles[i].require_verified_end_user_count > 0;
     }
     unsigned level = uses_tokens ? SR_LEVEL_IDENTITY_TOKENS : 1;
+    level = max_level(level, policy->repair != NULL ? SR_LEVEL_REPAIRS : 1);
     for (unsigned i = 0; policy->backup != NULL && i < policy->backup->targets_count; i++) {
         const struct sr_target_config *settings = &policy->backup->targets[i].settings;
         level = max_level(level, sr_target_feature_level(settings->url));

@@ -96,6 +96,14 @@ struct sr_login_rules {
     unsigned issuers_count;
 };
 
+#define SR_REPAIRS_PER_DAY_DEFAULT 3
+
+/* The section is optional, because a policy is stored with its defaults, and 0.9.0 rejects this
+ * one. */
+struct sr_policy_repair {
+    unsigned max_per_day; /* for each member; 0: members are not repaired */
+};
+
 struct sr_policy {
     struct {
         char **administrators; /* identities that may change the cluster; empty: all */
@@ -111,7 +119,8 @@ struct sr_policy {
         unsigned zone_failure_tolerance;
         unsigned consistency_check_interval_ms;
     } cluster;
-    struct { /* limits for automatic key rotation; 0: never */
+    struct sr_policy_repair *repair; /* NULL: the defaults */
+    struct {                         /* limits for automatic key rotation; 0: never */
         uint64_t master_key_max_age_ms;
         uint64_t data_key_max_age_ms;
         uint64_t data_key_max_uses;
@@ -178,6 +187,8 @@ unsigned sr_policy_feature_level(const struct sr_policy *policy);
  * subject_keys_url. Apply must not check that, because a member of 0.9.0 accepts any text there,
  * and the members would diverge. */
 unsigned sr_policy_level_to_propose(const struct sr_policy *policy);
+/* Returns repair.max_per_day, or its default. */
+unsigned sr_policy_repairs_per_day(const struct sr_policy *policy);
 
 /* Whether @name is one of the @count @names. */
 bool sr_policy_lists(char *const *names, size_t count, const char *name);

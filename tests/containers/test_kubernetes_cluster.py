@@ -131,7 +131,14 @@ def test_a_new_certificate_needs_no_restart(kube):
     assert pods(kube)["n1"]["status"]["containerStatuses"][0]["restartCount"] == 0
 
 
+def test_a_lost_volume_is_repaired(kube):
+    kube.run("kubectl delete pvc/data-records-n2-0 pod/records-n2-0")
+    kube.wait(f"kubectl logs {MEMBERS} --tail 1000 | grep 'a repaired member has passed'")
+    assert_serve(kube, "n2")
+
+
 def test_a_lost_volume_holds_up_drains_until_it_is_rebuilt(kube):
+    kube.run(f"{COMMAND} member remove n2 --force")  # so that it cannot repair itself
     kube.run("kubectl delete pvc/data-records-n2-0 pod/records-n2-0")
     kube.wait(f"kubectl logs {MEMBERS} --tail 100 | grep 'but a cluster exists'")
     kube.wait("kubectl wait --for jsonpath='{.status.containerStatuses[0].started}'=true pod/records-n2-0")

@@ -14,7 +14,7 @@
 #include "node/cluster/join_match.h"
 #include "node/cluster/join_token.h"
 #include "node/datadir/joined.h"
-#include "proto/command.pb-c.h"
+#include "proto/command.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/state/cluster/cluster_command.h"
@@ -232,6 +232,29 @@ static size_t apply_op(struct run *run, const uint8_t *op, size_t size)
     return used;
 }
 
+/* Applies one of the three commands of a repair. */
+static void repair_op(struct run *run, const uint8_t *op)
+{
+    struct picked picked;
+    pick_member(op, &picked);
+    Strongroom__Repair repair = STRONGROOM__REPAIR__INIT;
+    repair.removed = picked.member.id;
+    repair.is_verified = picked.member.voter;
+    Strongroom__MemberRepair replacement = STRONGROOM__MEMBER_REPAIR__INIT;
+    replacement.id = pick_id(op[5]);
+    replacement.name = picked.member.name;
+    replacement.token_hash = picked.member.token_hash;
+    replacement.repair = picked.member.standby ? NULL : &repair;
+    Strongroom__MemberRepairKey key = STRONGROOM__MEMBER_REPAIR_KEY__INIT;
+    key.id = picked.member.id;
+    key.repair_key = picked.member.token_hash; /* which has the same size */
+    Strongroom__ClusterChange changes[] = {
+        SR_CLUSTER_CHANGE(REPAIR_KEY, repair_key, &key),
+        SR_CLUSTER_CHANGE(REPAIR, repair, &replacement),
+        SR_CLUSTER_CHANGE(REPAIR_VERIFIED, repair_verified, picked.member.id)};
+    apply(run, &changes[(op[0] & 0x0fu) % COUNT(changes)]);
+}
+
 /* ---- Joining ---- */
 
 static void welcome(const Strongroom__Membership *record, uint64_t member)
@@ -318,6 +341,8 @@ static void run_ops(const uint8_t *data, size_t size)
         size_t used = OP_BYTES;
         if ((data[0] & 0xc0) == 0xc0) {
             join_op(&run, data);
+        } else if ((data[0] & 0xc0) == 0x80) {
+            repair_op(&run, data);
         } else {
             used += apply_op(&run, data, size);
         }

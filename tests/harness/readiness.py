@@ -49,6 +49,9 @@ def find_missing(channel, config, timeout):
     status = call(channel, "/strongroom.v1.Cluster/MemberStatus", "MemberStatus", timeout)
     if status.epoch == 0:
         return "the membership"
+    own = [member for member in status.members if member.id == status.header.member_id]
+    if status.feature_level >= 2 and not all(member.has_repair_key for member in own):
+        return "its repair key registered"
     if config.get("backup") and not call(channel, "/strongroom.v1.Backup/Status", "BackupStatus", timeout).fingerprint:
         return "the backup catalog"
     if any(member.id == status.header.member_id and member.role == STANDBY for member in status.members):

@@ -17,6 +17,7 @@ from harness.cluster import wait_for
 from harness.consistency import lose_entries
 from harness.encryption.authority import in_days
 from harness.faults import disk, inject as faults
+from harness.faults.repair import turn_off_repairs
 from harness.runner.soak import soak_only
 from monitoring.watching import Prometheus, light_load, repeating
 
@@ -111,6 +112,7 @@ def target_gone(there):
 
 def diverged(there):
     there.cluster.wait_ready()
+    turn_off_repairs(there.cluster)
     odd = there.cluster.followers()[0]
     lose_entries(there.cluster, odd)
     odd.start()

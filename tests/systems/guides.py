@@ -36,6 +36,7 @@ BLOCKS = {
     "rebuild": ("CONFIG NAME", ["systemctl stop", "node rebuild", "systemctl start"]),
     "reload": ("", ["cluster reload"]),
     "remove-a-node": ("NAME", ["status", "member remove", "systemctl stop", "status", "backup status"]),
+    "repair": ("CONFIG", ["node rebuild"]),
     "replace-a-dead-node": ("DEAD NAME HOST DIR", ["member replace"]),
     "revoke": ("PKI LOST CRL", ["cert revoke", "cp ", "reload"]),
     "rolling-restart": ("NAME", ["status", "systemctl stop", "systemctl start", "member wait"]),

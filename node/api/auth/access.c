@@ -67,9 +67,7 @@ void api_access_refresh(struct sr_api *api)
 bool api_is_joining(struct sr_api *api)
 {
     if (api->env->has_joined && !api->has_own_entry) {
-        SR_SHARED const Strongroom__Membership *membership = sr_store_membership(api->env->store);
-        const Strongroom__MemberInfo *self = sr_cluster_member(membership, api->env->member_id);
-        api->has_own_entry = self != NULL && self->feature_level > 0;
+        api->has_own_entry = sr_store_has_applied_join(api->env->store);
         api_access_refresh(api); /* the rules must be at least as new */
     }
     return api->env->has_joined && !api->has_own_entry;

@@ -78,6 +78,11 @@ static void handle_backup_create(struct sr_api *api, struct sr_call *call,
         sr_call_fail_api(call, SR_API_BACKUP_NO_CATALOG);
         return;
     }
+    /* A standby makes no backups, so the caller would wait forever. */
+    if (api->is_standby) {
+        sr_call_fail_api(call, SR_API_NOT_FROM_STANDBY);
+        return;
+    }
     Strongroom__V1__BackupCreateResponse response = STRONGROOM__V1__BACKUP_CREATE_RESPONSE__INIT;
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(api->env->store);
     response.catalog = sr_unconst(catalog);

@@ -31,7 +31,7 @@ bool api_store_failed(struct sr_api *api)
  * the alarm for this node counts, so that the members with a correct state keep serving. */
 bool api_is_quarantined(const struct sr_api *api)
 {
-    return (sr_store_alarms(api->env->store) & SR_ALARM_CORRUPT_HERE) != 0;
+    return sr_store_is_quarantined(api->env->store);
 }
 
 /* A put is written to both the Raft log and the database, so either can be what is full. */

@@ -89,6 +89,7 @@ static void begin_status(struct sr_api *api, Etcdserverpb__ResponseHeader *heade
             memset(hash->data, 0, hash->len);
         }
     }
+    sr_membership_hide_repair_keys(status->membership, 0);
 }
 
 static void sign_status(const struct sr_api_env *env, sr_failover_status *status,

@@ -92,16 +92,14 @@ static size_t list_alarms(const struct sr_api *api, Etcdserverpb__AlarmType type
     const struct sr_api_env *env = api->env;
     bool own = matches_type(type, ETCDSERVERPB__ALARM_TYPE__NOSPACE) && !api_has_space(env);
     size_t count = 0;
-    if (sr_store_alarms(env->store) != 0) {
-        SR_SHARED const Strongroom__Membership *membership = api_membership(api);
-        sr_check(membership->n_alarms <= SR_ALARMS_MAX);
-        for (size_t i = 0; i < membership->n_alarms; i++) {
-            const Strongroom__AlarmInfo *alarm = membership->alarms[i];
-            if (matches_type(type, alarm->alarm)) {
-                fill_alarm(&out[count++], alarm->member_id, (Etcdserverpb__AlarmType)alarm->alarm);
-                own = own && (alarm->member_id != env->member_id ||
-                              alarm->alarm != ETCDSERVERPB__ALARM_TYPE__NOSPACE);
-            }
+    SR_SHARED const Strongroom__Membership *membership = api_membership(api);
+    sr_check(membership->n_alarms <= SR_ALARMS_MAX);
+    for (size_t i = 0; i < membership->n_alarms; i++) {
+        const Strongroom__AlarmInfo *alarm = membership->alarms[i];
+        if (matches_type(type, alarm->alarm)) {
+            fill_alarm(&out[count++], alarm->member_id, (Etcdserverpb__AlarmType)alarm->alarm);
+            own = own && (alarm->member_id != env->member_id ||
+                          alarm->alarm != ETCDSERVERPB__ALARM_TYPE__NOSPACE);
         }
     }
     if (own) {

@@ -74,7 +74,7 @@ static bool can_commit(const struct sr_controller_loop_options *node,
                        const struct sr_consensus_info *info)
 {
     return info->is_leader && !info->log_full && info->disk_stall_ms < ROUND_MS_MAX &&
-           (sr_store_alarms(node->store) & SR_ALARM_CORRUPT) == 0;
+           (sr_store_alarms(node->store) & (SR_ALARM_CORRUPT | SR_ALARM_CORRUPT_HERE)) == 0;
 }
 
 /* Advances the grace periods. Time counts only between two of these commands that succeed in one

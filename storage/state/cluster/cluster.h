@@ -47,8 +47,8 @@ bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t i
 /* The bits of sr_store_alarms. NO_SPACE shows that any NOSPACE alarm is active, and blocks nothing.
  * Only NO_PUTS makes the entire cluster reject puts, so that one full disk causes no outage. A
  * NOSPACE alarm with the member ID 0, which is the entire cluster, sets it too. CORRUPT blocks
- * writes, which could have different results on diverged members. It is not set by the alarm of a
- * standby, a member in another region that has no vote. */
+ * all writes. Likewise, it needs an alarm for the entire cluster or for at least half of the
+ * voters. At feature level 1, the alarm of any member but a standby sets it. */
 enum {
     SR_ALARM_NO_SPACE = 1,
     SR_ALARM_CORRUPT = 2,
@@ -60,6 +60,14 @@ enum {
  * published log entry. Apply must use its own membership instead, which includes the earlier
  * commands of the current entry. */
 unsigned sr_store_alarms(const struct sr_store *store);
+/* Any thread: whether this member has a CORRUPT alarm. Its state may be wrong, so it must not serve
+ * it, copy it anywhere, or propose what follows from it. */
+bool sr_store_is_quarantined(const struct sr_store *store);
+
+/* Any thread: whether the state has reached the log entry with which this node became a member.
+ * Until then, a node that has joined is replaying the cluster's past, and must not act on the
+ * membership, the policy, or the revocations of that time (decision 0368). */
+bool sr_store_has_applied_join(struct sr_store *store);
 
 /* Any thread: copies this member's state hash at the last consistency check, with the index of its
  * log entry. Members whose hashes differ at one index have diverged. The result is kept only in

@@ -24,6 +24,7 @@
 #include "base/check.h"
 #include "proto/api_error.h"
 #include "proto/cluster.pb-c.h"
+#include "proto/level.h"
 #include "proto/limits.h"
 #include "proto/lineage.h"
 #include "proto/member.h"
@@ -43,6 +44,8 @@ struct membership_builder {
     Strongroom__MemberInfo member; /* the new version of the member that changes */
     Strongroom__MemberInfo switched[SR_MEMBERS_MAX]; /* those of a switchover */
     Strongroom__MemberInfo switched_slots[SR_MEMBERS_MAX];
+    Strongroom__Repair *repairs[SR_REPAIRS_MAX]; /* of `member` */
+    Strongroom__Repair repair;                   /* the last of those */
     Strongroom__AlarmInfo alarm;
     Strongroom__Rehearsal rehearsal;
     uint64_t index;
@@ -316,9 +319,10 @@ static enum sr_api_error apply_add(struct membership_builder *builder,
                                    const Strongroom__MemberInfo *member)
 {
     const Strongroom__Membership *membership = &builder->membership;
-    /* Only the node itself reports these two fields. With a feature level, the slot would count as
+    /* Only the node itself reports these fields. With a feature level, the slot would count as
      * claimed. */
-    if (!sr_is_member(member, true) || member->feature_level != 0 || member->incarnation != 0) {
+    if (!sr_is_member(member, true) || member->feature_level != 0 || member->incarnation != 0 ||
+        member->repair_key.len > 0 || member->n_repairs > 0) {
         return SR_API_MEMBER_INVALID;
     }
     /* The last SR_REMOVED_MAX removed IDs cannot be reused, because the removed node may still run,
@@ -627,6 +631,89 @@ static enum sr_api_error apply_rehearsal_serving(struct membership_builder *buil
     return SR_API_NONE;
 }
 
+/* ---- Repairs ---- */
+
+/* Gives builder->member the @count repairs of @earlier that still fit, followed by @last. */
+static void set_repairs(struct membership_builder *builder, Strongroom__Repair *const *earlier,
+                        size_t count, const Strongroom__Repair *last)
+{
+    size_t kept = 0;
+    for (size_t i = count < SR_REPAIRS_MAX ? 0 : 1; i < count; i++) {
+        builder->repairs[kept++] = earlier[i];
+    }
+    builder->repair = *last;
+    builder->repairs[kept++] = &builder->repair;
+    builder->member.repairs = builder->repairs;
+    builder->member.n_repairs = kept;
+}
+
+/* Removes a member, and adds and claims its successor. As separate commands, an interruption could
+ * leave the node without a member, and so without the right to return. */
+static enum sr_api_error apply_repair(struct membership_builder *builder,
+                                      const Strongroom__MemberRepair *command)
+{
+    const Strongroom__Membership *membership = &builder->membership;
+    if (command->repair == NULL || command->repair->is_verified || command->id == 0 ||
+        command->token_hash.len != SR_TOKEN_HASH_BYTES) {
+        return SR_API_MEMBER_INVALID;
+    }
+    const Strongroom__MemberInfo *old = sr_cluster_member(membership, command->repair->removed);
+    if (old == NULL) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    if (old->repair_key.len == 0 || strcmp(old->name, command->name) != 0) {
+        return SR_API_MEMBER_INVALID;
+    }
+    if (is_removed(membership, command->id) || sr_cluster_member(membership, command->id) != NULL) {
+        return SR_API_MEMBER_EXISTS;
+    }
+    enum sr_api_error error = apply_remove(builder, old->id);
+    if (error != SR_API_NONE) {
+        return error;
+    }
+    Strongroom__MemberInfo successor = *old;
+    successor.id = command->id;
+    successor.incarnation = 0;
+    successor.token_hash = command->token_hash; /* keeps it from voting until it has published */
+    /* The node may run an older version than the member did. It publishes its own level. */
+    unsigned level = sr_cluster_feature_level(membership);
+    successor.feature_level = level > 0 && level < old->feature_level ? level : old->feature_level;
+    insert_member(builder, &successor);
+    set_repairs(builder, old->repairs, old->n_repairs, command->repair);
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_repair_key(struct membership_builder *builder,
+                                          const Strongroom__MemberRepairKey *command)
+{
+    size_t size = command->repair_key.len;
+    if (sr_cluster_feature_level(&builder->membership) < SR_LEVEL_REPAIRS ||
+        (size != 0 && size != SR_REPAIR_KEY_BYTES)) {
+        return SR_API_MEMBER_INVALID;
+    }
+    if (!edit_member(builder, command->id) || builder->member.feature_level == 0) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    builder->changed = !sr_bytes_equal(sr_bytes_from(builder->member.repair_key),
+                                       sr_bytes_from(command->repair_key));
+    builder->member.repair_key = command->repair_key;
+    return SR_API_NONE;
+}
+
+static enum sr_api_error apply_repair_verified(struct membership_builder *builder, uint64_t id)
+{
+    const Strongroom__MemberInfo *member = &builder->member;
+    if (!edit_member(builder, id)) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    if (sr_member_is_under_repair(member)) {
+        set_repairs(builder, member->repairs, member->n_repairs - 1, sr_member_last_repair(member));
+        builder->repair.is_verified = true;
+        builder->changed = true;
+    }
+    return SR_API_NONE;
+}
+
 /* ---- Dispatch ---- */
 
 static enum sr_api_error apply_to_builder(struct membership_builder *builder,
@@ -649,6 +736,12 @@ static enum sr_api_error apply_to_builder(struct membership_builder *builder,
         return apply_publish(builder, command->publish);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLAIM:
         return apply_claim(builder, command->claim);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_REPAIR:
+        return apply_repair(builder, command->repair);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_REPAIR_KEY:
+        return apply_repair_key(builder, command->repair_key);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_REPAIR_VERIFIED:
+        return apply_repair_verified(builder, command->repair_verified);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
         return raise_alarm(builder, command->raise);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:

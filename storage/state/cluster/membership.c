@@ -14,48 +14,50 @@
 
 #include "base/check.h"
 #include "proto/command.h"
+#include "proto/level.h"
 #include "proto/rejection.h"
 #include "storage/state/cluster/cluster_command.h"
 
 /* ---- Validation ---- */
 
-/* Whether more than half of the voters have free disk space. Other members do not count, because no
- * commit waits for them. Alarms are unique, so no voter is counted twice. The case without voters
- * is only defensive, because validation has excluded it. */
-static bool quorum_has_space(const Strongroom__Membership *membership)
+/* Whether the alarms of @type concern the entire cluster: one has the member ID 0, or they leave no
+ * majority of the voters. Other members do not count, because no commit waits for them. */
+static bool affects_quorum(const Strongroom__Membership *membership, uint32_t type)
 {
     size_t voters = 0;
-    size_t full = 0;
+    size_t affected = 0;
     for (size_t i = 0; i < membership->n_members; i++) {
-        voters += membership->members[i]->voter;
-        for (size_t k = 0; membership->members[i]->voter && k < membership->n_alarms; k++) {
-            full += membership->alarms[k]->member_id == membership->members[i]->id &&
-                    membership->alarms[k]->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE;
-        }
+        const Strongroom__MemberInfo *member = membership->members[i];
+        voters += member->voter;
+        affected += member->voter && sr_cluster_has_alarm(membership, member->id, type);
     }
-    return voters == 0 || voters - full > voters / 2;
+    return sr_cluster_has_alarm(membership, 0, type) || voters - affected <= voters / 2;
 }
 
 /* Returns the SR_ALARM_* bits for the member @own_id.
  *
- * Unlike in etcd, one full disk does not stop all puts, because that would turn a local problem
- * into an outage (decision 0015). They stop only if no quorum has space, or if the alarm has ID 0,
- * which is the entire cluster. Likewise, a corrupt standby, which has no vote, stops only itself.
+ * Unlike in etcd, one full disk or one diverged member does not stop the writes of the others,
+ * because that would turn a local problem into an outage (decisions 0015 and 0367).
  * SR_ALARM_CORRUPT_HERE differs between members, so apply must not depend on it. */
 static unsigned alarms_of(const Strongroom__Membership *membership, uint64_t own_id)
 {
+    /* 0.9.0 rejects writes unless the diverged member is a standby. While it may run, all members
+     * must do the same, or their states would diverge too. */
+    bool is_strict = sr_cluster_feature_level(membership) < SR_LEVEL_REPAIRS;
     unsigned alarms = 0;
     for (size_t i = 0; i < membership->n_alarms; i++) {
         const Strongroom__AlarmInfo *alarm = membership->alarms[i];
-        bool is_standby = sr_cluster_is_standby(membership, alarm->member_id);
         if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__NOSPACE) {
-            alarms |= SR_ALARM_NO_SPACE | (alarm->member_id == 0 ? SR_ALARM_NO_PUTS : 0u);
-        } else if (alarm->alarm == ETCDSERVERPB__ALARM_TYPE__CORRUPT) {
-            alarms |= (is_standby ? 0u : SR_ALARM_CORRUPT) |
+            alarms |= SR_ALARM_NO_SPACE;
+        } else {
+            bool blocks = is_strict && !sr_cluster_is_standby(membership, alarm->member_id);
+            alarms |= (blocks ? SR_ALARM_CORRUPT : 0u) |
                       (alarm->member_id == own_id ? SR_ALARM_CORRUPT_HERE : 0u);
         }
     }
-    return quorum_has_space(membership) ? alarms : alarms | SR_ALARM_NO_PUTS;
+    alarms |= affects_quorum(membership, ETCDSERVERPB__ALARM_TYPE__NOSPACE) ? SR_ALARM_NO_PUTS : 0u;
+    alarms |= affects_quorum(membership, ETCDSERVERPB__ALARM_TYPE__CORRUPT) ? SR_ALARM_CORRUPT : 0u;
+    return alarms;
 }
 
 /* This runs for a membership from a disk or a snapshot as well as for a new one, so each version
@@ -251,6 +253,19 @@ bool sr_cluster_has_removed(const Strongroom__Membership *membership, uint64_t i
         }
     }
     return false;
+}
+
+bool sr_store_has_applied_join(struct sr_store *store)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
+    uint64_t id = store->options.member_id;
+    const Strongroom__MemberInfo *self = sr_cluster_member(membership, id);
+    return self != NULL ? self->feature_level > 0 : sr_cluster_has_removed(membership, id);
+}
+
+bool sr_store_is_quarantined(const struct sr_store *store)
+{
+    return (sr_store_alarms(store) & SR_ALARM_CORRUPT_HERE) != 0;
 }
 
 unsigned sr_store_alarms(const struct sr_store *store)

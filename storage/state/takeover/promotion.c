@@ -45,7 +45,7 @@ struct builder {
 
 /* The new cluster keeps the members of the promoted region, and the standbys of all others. Voters
  * elsewhere are lost, or may still be running as the old cluster. A member that has failed a
- * consistency check is removed, because a voter's CORRUPT alarm would stop all writes. The
+ * consistency check is removed, because it would count toward the quorum, but not serve. The
  * promotion's own voters are kept despite an alarm, because they form the new cluster's first Raft
  * configuration. */
 static bool is_kept(const Strongroom__Membership *before, const Strongroom__MemberInfo *member,

@@ -28,6 +28,7 @@ from harness.backup.restore import BackedUpCluster
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, free_port, wait_for
 from harness.command import cli_json
 from harness.erasure import cluster as erasing
+from harness.install import bootstrap
 from harness.settings import configure, reload
 
 
@@ -316,6 +317,7 @@ def start_with_another_log(node):
     usual = node.cluster_config()
     node.cluster_config = lambda: {**usual, "members": [one for one in usual["members"] if one["name"] == node.name]}
     node.write_config()
+    bootstrap.permit(node.data_dir)
     node.start()
     wait_for(lambda: node.cluster.can_read(node), "the node to serve")
     wait_for(lambda: audited.status(node.cluster, nodes=[node])["log"], "its audit log to start")

@@ -14,7 +14,7 @@ import grpc
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
-from harness.admin import wait_blocked, wait_unready
+from harness.admin import wait_unready
 from harness.audit import cluster as audited
 from harness.audit.cluster import now
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes, write
@@ -25,6 +25,7 @@ from harness.command import findings
 from harness.consistency import everything, wait_equal
 from harness.erasure import cluster as erasing
 from harness.erasure.cluster import restore_new_cluster
+from harness.faults.repair import stored_id, wait_repaired, wipe
 from harness.settings import configure
 
 
@@ -148,14 +149,11 @@ def test_each_restore_makes_a_cluster_that_empty_initial_members_do_not_duplicat
         assert node.stored_cluster_id() == first.stored_cluster_id()
     wait_equal(cluster.nodes)
 
-    # A slot is claimed once: a voter that loses its data stays out.
-    wiped = others[0]
-    wiped.kill()
-    shutil.rmtree(wiped.data_dir)
-    wiped.start()
-    wait_blocked(wiped, int(first.stored_cluster_id(), 16))
-    wait_for(lambda: "another node has already joined" in first.log(), "the join request to be rejected")
-    assert not (wiped.data_dir / "joined").exists()
+    # A slot is claimed once: a voter that loses its data returns only under a new ID.
+    cluster.wait_ready()
+    old_id = stored_id(others[0])
+    wipe(others[0])
+    wait_repaired(others[0], old_id)
 
 
 def test_a_restore_stops_at_the_requested_revision_or_time(backed_up):

@@ -165,7 +165,10 @@ def test_rebuild_follows_a_link_to_a_mount_point(backed_up, mounts, path):
             lambda other=other: reports_down(cluster.members(nodes=[other])), f"{other.name} to report the node as down"
         )
     output = subprocess.run(
-        [STRONGROOM, "node", "rebuild", "--config", node.config_path], check=True, capture_output=True, text=True
+        [STRONGROOM, "node", "rebuild", "--force", "--config", node.config_path],
+        check=True,
+        capture_output=True,
+        text=True,
     ).stdout
     aside = [entry for entry in disk.iterdir() if entry.name.startswith("before.")]
     assert len(aside) == 1 and (aside[0] / "format").exists()

@@ -15,6 +15,7 @@ from harness.cluster import ROOT, WAIT_TIMEOUT_S, Pki, free_port, wait_for
 from harness.command import Command
 from harness.errors import abort
 from harness.faults import disk
+from harness.faults.repair import turn_off_repairs
 
 
 def test_status(shared):
@@ -273,6 +274,7 @@ def test_rebuild_changes_nothing_without_disk_space(cluster):
 
 
 def test_a_rebuilt_node_reports_the_loss_of_its_identity(cluster):
+    turn_off_repairs(cluster)
     node = cluster.followers()[0]
     others = [other for other in cluster.nodes if other is not node]
     assert node.stop() == 0

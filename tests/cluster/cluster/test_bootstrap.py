@@ -14,6 +14,7 @@ from harness.admin import wait_blocked, wait_unready
 from harness.backup.restore import BackedUpCluster
 from harness.backup.takeover import wait_announced
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, Node, wait_for
+from harness.faults.repair import turn_off_repairs
 from harness.install.bootstrap import PERMISSION
 
 
@@ -246,6 +247,7 @@ def test_every_member_needs_a_current_permission_and_consumes_it(new):
     assert not any((node.data_dir / PERMISSION).exists() for node in new.nodes)
 
     # A node without the permission still finds its cluster.
+    turn_off_repairs(new)
     wipe(last)
     last.start()
     wait_blocked(last, cluster_id(first))

@@ -10,6 +10,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness.admin import metric
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import checks, lose_entries
+from harness.faults.repair import turn_off_repairs
 
 
 @pytest.fixture
@@ -45,6 +46,7 @@ def test_consistent_members_raise_no_alarm(checked):
 
 
 def test_a_diverged_member_is_identified_and_quarantined(checked):
+    turn_off_repairs(checked)
     diverged = checked.followers()[0]
     diverged_id = diverged.status().header.member_id
     others = [node for node in checked.nodes if node is not diverged]
@@ -66,17 +68,17 @@ def test_a_diverged_member_is_identified_and_quarantined(checked):
     ).stdout
     assert "replica failed" in probe
 
-    # As in etcd, writes fail until an operator intervenes. The other members still serve reads.
+    # The members that agree keep serving, also without the third.
     assert read(others[0]).kvs[0].value == b"9"
-    result = checked.etcdctl("put", "k", "x", nodes=others, check=False)
-    assert "etcdserver: corrupt cluster" in result.stderr
+    checked.put("k", "x", nodes=others)
+    diverged.kill()
+    checked.put("k", "y", nodes=others)
 
     # Removing the member clears the alarm.
-    diverged.kill()
     removed = wait_for(
         lambda: checked.etcdctl("member", "remove", f"{diverged_id:x}", nodes=others, check=False).returncode == 0,
         "the member to be removed",
     )
-    assert removed
+    assert removed and alarms() == ""
     checked.put("k", "after", nodes=others)
     assert checked.get("k", nodes=others) == "after"

@@ -10,9 +10,11 @@ from harness.admin import wait_durable
 from harness.cluster import wait_for
 from harness.command import cli_json
 from harness.faults.inject import pause
+from harness.faults.repair import stored_id, turn_off_repairs, wait_repaired
 
 
 def test_a_member_without_its_data_is_rejected(cluster):
+    turn_off_repairs(cluster)
     cluster.put("k", "v")
     node = cluster.followers()[0]
     others = [other for other in cluster.nodes if other is not node]
@@ -26,7 +28,14 @@ def test_a_member_without_its_data_is_rejected(cluster):
     assert cluster.get("k", nodes=others) == "v"
     cluster.put("k", "w", nodes=others)
     assert not cluster.can_read(node)
-    node.kill()
+
+    # A rebuild returns the member to the cluster.
+    assert node.stop() == 0
+    steps = cli_json(cluster, "node", "rebuild", "--config", node.config_path, nodes=others)
+    assert [step["done"] for step in steps] == ["removed", "added", "moved"]
+    node.start()
+    cluster.strongroom("member", "wait", node.name, nodes=others)
+    assert cluster.get("k", nodes=[node]) == "w"
 
 
 @pytest.mark.parametrize("holder_restarts", [False, True])
@@ -39,6 +48,7 @@ def test_a_member_without_its_data_cannot_help_elect_a_leader(cluster, holder_re
         wait_durable(node)
     holder = cluster.wait_leader()
     lost, away = cluster.followers()
+    lost_id = stored_id(lost)
     away.kill()
     for i in range(20):
         cluster.put(f"acknowledged/{i}", str(i), nodes=[holder, lost])
@@ -63,10 +73,5 @@ def test_a_member_without_its_data_cannot_help_elect_a_leader(cluster, holder_re
     for i in range(20):
         assert cluster.get(f"acknowledged/{i}", nodes=rest) == str(i)
 
-    # A rebuild returns the member to the cluster.
-    assert lost.stop() == 0
-    steps = cli_json(cluster, "node", "rebuild", "--config", lost.config_path, nodes=rest)
-    assert [step["done"] for step in steps] == ["removed", "added", "moved"]
-    lost.start()
-    cluster.strongroom("member", "wait", lost.name, nodes=rest)
+    wait_repaired(lost, lost_id)
     assert cluster.get("acknowledged/19", nodes=[lost]) == "19"

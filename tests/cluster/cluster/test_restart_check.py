@@ -180,7 +180,8 @@ def test_check_rejects_two_listeners_on_one_port(one_node, setting):
     node = one_node.nodes[0]
     configure(node, {setting: f"127.0.0.1:{node.client_port}"})
     assert "client.listen uses the same port" in node.run_once("--check").stderr
-    assert node.run_once().returncode != 0
+    node.start()
+    assert node.wait_exit() != 0
     for host, code in ("0.0.0.0", 2), ("127.0.0.2", 0):
         configure(node, {setting: f"127.0.0.1:{node.client_port}", "client.listen": f"{host}:{node.client_port}"})
         assert node.run_once("--check").returncode == code

@@ -15,6 +15,7 @@ from harness.consistency import checks, lose_entries, wait_equal
 from harness.encryption.rotation import keys
 from harness.encryption.seal import wait_sealed
 from harness.erasure import cluster as erasure
+from harness.faults.repair import turn_off_repairs
 from harness.members import add
 
 
@@ -126,6 +127,7 @@ def test_a_diverged_standby_does_not_stop_writes(tmp_path, request):
         configure(node, {"cluster.consistency_check_interval": "1s"})
     cluster.start()
     wait_for(lambda: all(map(cluster.can_read, cluster.nodes)), "the standbys to forward calls")
+    turn_off_repairs(cluster)
     lose_entries(cluster, diverged)
     diverged.start()
     wait_for(lambda: "node quarantined" in diverged.log(), "the standby to be quarantined")
@@ -138,6 +140,7 @@ def test_a_switchover_compares_the_state_hashes(regions):
     voter, standby = regions.nodes
     regions.start()
     wait_for(lambda: regions.can_read(standby), "the standby to forward calls")
+    turn_off_repairs(regions)
     lose_entries(regions, standby)
     standby.start()
     wait_for(lambda: regions.can_read(standby), "the standby to catch up")

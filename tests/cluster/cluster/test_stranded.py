@@ -3,6 +3,7 @@
 logs that, and can be rebuilt."""
 
 from harness.cluster import ATTEMPT_TIMEOUT_S, wait_for
+from harness.faults.repair import turn_off_repairs
 from harness.members import add
 
 
@@ -21,6 +22,7 @@ def replace_all_but(cluster, away):
 
 
 def test_a_stranded_node_is_rebuilt(cluster):
+    turn_off_repairs(cluster)
     away = cluster.followers()[0]
     cluster.put("key", "before")
     away.kill()

@@ -17,6 +17,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import everything, wait_equal
+from harness.faults.repair import turn_off_repairs
 from harness.runner.soak import seed_of_run
 
 pytestmark = pytest.mark.on_disk
@@ -48,6 +49,7 @@ def filled(tmp_path_factory):
     )
     try:
         cluster.start()
+        turn_off_repairs(cluster)
         fill(cluster)
         wait_equal(cluster.nodes)
         yield cluster
@@ -170,6 +172,7 @@ def flip_in_leaves(path, chooser, count):
 
 def test_the_database_is_corrupted_while_it_is_open(cluster):
     """Reads return correct data or an error, the node exits with a reason, and the others keep serving."""
+    turn_off_repairs(cluster)
     for i in range(200):
         cluster.put(f"k/{i}", f"value {i}") if i % 50 == 0 else None
     with cluster.wait_leader().channel() as channel:
@@ -209,6 +212,7 @@ def test_the_database_is_corrupted_while_it_is_open(cluster):
 
 
 def test_the_database_is_truncated_while_it_is_open(cluster):
+    turn_off_repairs(cluster)
     node = cluster.followers()[0]
     for i in range(100):
         cluster.put(f"k/{i}", "v") if i % 20 == 0 else None
@@ -240,6 +244,7 @@ def steady(tmp_path):
 def test_the_log_is_corrupted_while_it_is_open(steady):
     """A follower that was down needs old entries. The leader exits because its log is corrupt, and the next leader
     sends them."""
+    turn_off_repairs(steady)
     leader = steady.wait_leader()
     away = steady.followers()[0]
     assert away.stop() == 0

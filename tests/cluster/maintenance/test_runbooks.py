@@ -13,6 +13,7 @@ from harness import members
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import ROOT, free_port, wait_for
 from harness.consistency import wait_equal
+from harness.faults.repair import turn_off_repairs
 from harness.runbook import Runbook, blocks
 from harness.stock import Load
 
@@ -152,6 +153,7 @@ def corrupt_log(node):
 
 @pytest.mark.parametrize("what", ["corrupt", "lost"])
 def test_rebuild(cluster, what):
+    turn_off_repairs(cluster)
     zones_survivable(cluster, 1)
     node = cluster.wait_leader() if what == "lost" else cluster.followers()[0]
     cluster.put("before", "1")

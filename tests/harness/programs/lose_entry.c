@@ -11,6 +11,8 @@
 
 #include "node/config/config.h"
 #include "node/datadir/datadir.h"
+#include "node/datadir/joined.h"
+#include "proto/message.h"
 #include "storage/state/state.h"
 
 static void must(int status, const struct sr_err *err)
@@ -31,6 +33,10 @@ int main(int argc, char **argv)
         return 2;
     }
     must(sr_config_load(argv[1], &config, &err), &err);
+    SR_AUTO_PTR(sr_message_free) Strongroom__JoinReply *joined = NULL;
+    if (sr_joined_read(config->data_dir, &joined, &err) == SR_OK) {
+        must(sr_joined_apply(config, joined, &err), &err);
+    }
     must(sr_datadir_open(config, &dir, &err), &err);
     struct sr_store_options options = {.dir = dir.state_path,
                                        .keyring = dir.keyring,

@@ -1,5 +1,6 @@
 strongroom_test(bootstrap_rules test_bootstrap_rules.c sr_cluster LABELS single-threaded)
 strongroom_test(compactor test_compactor.c sr_cluster LABELS single-threaded)
+strongroom_test(repair_rules test_repair_rules.c sr_cluster LABELS single-threaded)
 strongroom_test(zones test_zones.c sr_cluster LABELS single-threaded)
 strongroom_test(join_token test_join_token.c sr_cluster LABELS single-threaded)
 strongroom_test(join test_join.c sr_cluster LABELS single-threaded)

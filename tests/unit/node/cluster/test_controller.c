@@ -480,7 +480,7 @@ static void the_diverged_member_is_quarantined(void **state)
              "epoch 2: 5 n5/b V2, 6 n6/c V2, 161 n161/a V2; alarms 5:2@%u",
              (unsigned)world.reported.index);
     assert_membership(*state, expected);
-    assert_int_equal(sr_store_alarms(world.fixture->store), SR_ALARM_CORRUPT);
+    assert_int_equal(sr_store_alarms(world.fixture->store), 0); /* the majority keeps serving */
 }
 
 static void without_a_majority_no_member_is_quarantined(void **state)

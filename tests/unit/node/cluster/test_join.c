@@ -216,7 +216,7 @@ static void a_node_that_has_joined_is_that_member(void **state)
     struct sr_err err = {0};
     assert_int_equal(sr_joined_write(fixture->data_dir, &fixture->joined, &err), SR_OK);
     struct sr_config *config = make_config(fixture, "n3");
-    assert_int_equal(sr_join(config, &err), SR_OK);
+    assert_int_equal(sr_join_load(config, &err), SR_OK);
     assert_true(config->cluster.joined);
     assert_int_equal(config->cluster.id, 99);
     assert_int_equal(config->cluster.members_count, 3); /* the fourth slot is vacant */
@@ -230,7 +230,7 @@ static void a_node_that_has_joined_is_that_member(void **state)
     sr_config_free(config);
 
     config = make_config(fixture, "n5");
-    assert_int_equal(sr_join(config, &err), SR_REJECTED);
+    assert_int_equal(sr_join_load(config, &err), SR_REJECTED);
     assert_non_null(strstr(err.text, "has joined its cluster as member \"n3\""));
     sr_config_free(config);
 }
@@ -239,7 +239,7 @@ static void an_initial_member_is_left_as_it_is(void **state)
 {
     struct fixture *fixture = *state;
     struct sr_config *config = make_config(fixture, "n3");
-    assert_int_equal(sr_join(config, NULL), SR_OK);
+    assert_int_equal(sr_join_load(config, NULL), SR_OK);
     assert_false(config->cluster.joined);
     assert_int_equal(config->cluster.members_count, 1);
     sr_config_free(config);
@@ -273,7 +273,9 @@ static void an_empty_token_is_rejected(void **state)
     close(fd);
     config->cluster.join = sr_zalloc(sizeof(*config->cluster.join));
     config->cluster.join->token_file = sr_strdup(path);
-    assert_int_equal(sr_join(config, &err), SR_KEY);
+    assert_int_equal(sr_joiner_new(&(struct sr_joiner_options){.config = config},
+                                   &(struct sr_joiner *){NULL}, &err),
+                     SR_KEY);
     assert_non_null(strstr(err.text, "is empty"));
     unlink(path);
     sr_config_free(config);

@@ -489,12 +489,13 @@ static void an_index_in_an_alarm_is_kept(void **state)
     assert_membership(fixture, "epoch 2: 1 n1/a V2; alarms 1:2@77");
 }
 
-static void corruption_stops_all_changes(void **state)
+static void corruption_of_a_majority_stops_all_changes(void **state)
 {
     struct fixture *fixture = *state;
     applied(fixture, init_voters(3));
     applied(fixture, put_text("k", "v"));
     applied(fixture, raise_alarm(2, CORRUPT));
+    applied(fixture, raise_alarm(3, CORRUPT));
     assert_int_equal(sr_store_alarms(fixture->store), SR_ALARM_CORRUPT);
     apply_fails(fixture, put_text("k", "w"), SR_API_CORRUPT);
     apply_fails(fixture, del(delete_request("k", "")), SR_API_CORRUPT);
@@ -502,6 +503,7 @@ static void corruption_stops_all_changes(void **state)
     apply_fails(fixture, compact(1), SR_API_CORRUPT);
     assert_string_equal(pair_of(fixture, "k"), "k=v 2/2/1");
     applied(fixture, remove_member(2)); /* removing the corrupt member clears the alarm */
+    applied(fixture, remove_member(3));
     assert_int_equal(sr_store_alarms(fixture->store), 0);
     applied(fixture, put_text("k", "w"));
 }
@@ -744,7 +746,7 @@ int main(void)
         commands_test(the_oldest_removed_ids_are_evicted),
         commands_test(alarms_are_raised_and_cleared),
         commands_test(an_index_in_an_alarm_is_kept),
-        commands_test(corruption_stops_all_changes),
+        commands_test(corruption_of_a_majority_stops_all_changes),
         commands_test(no_space_of_a_majority_stops_puts),
         commands_test(an_alarm_error_is_not_deduplicated),
         commands_test(a_member_detects_its_own_corrupt_alarm),

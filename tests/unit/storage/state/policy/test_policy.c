@@ -60,6 +60,7 @@ static void each_setting_has_a_weaker_direction(void **state)
                                           "erasure.grace_period=365d",
                                           "erasure.subjects[0]=*/",
                                           "client.share_percent=1",
+                                          "repair.max_per_day=0",
                                           "auth.token_max_age=1s",
                                           "auth.max_login_attempts=1",
                                           "auth.max_staleness=1s"};

@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests which nodes may not return through a repair (decision 0366)."""
+
+import contextlib
+import copy
+import os
+import shutil
+import signal
+
+from harness.cluster import Cluster, free_port, wait_for
+from harness.encryption.seal import unseal, wait_sealed
+from harness.faults.repair import (
+    allow_repairs,
+    corrupt,
+    is_repairable,
+    others,
+    set_alarm,
+    stored_id,
+    turn_off_repairs,
+    wait_reason,
+    wait_repaired,
+    wipe,
+)
+
+EXIT_FAILED = 1
+EXIT_CORRUPT = 4
+
+
+def test_a_certificate_without_the_master_key(cluster):
+    node = cluster.followers()[0]
+    wait_for(lambda: is_repairable(node), "the node to be repairable")
+    node.kill()
+    node.master_key_path.chmod(0o600)
+    node.master_key_path.write_text(os.urandom(32).hex() + "\n")
+    done = node.run_once()
+    assert done.returncode == EXIT_FAILED and "wrong master key" in done.stderr.splitlines()[-1]
+    shutil.rmtree(node.data_dir)
+    node.start()
+    wait_reason(node, "does not have the member's master key")
+
+
+def test_a_clone_displaces_neither_a_running_nor_a_stopped_member(cluster):
+    node = cluster.followers()[0]
+    old_id = stored_id(node)
+    clone = copy.copy(node)
+    clone.process, clone.peer_port, clone.admin_port = None, free_port(), free_port()
+    clone.data_dir, clone.config_path, clone.log_path = (node.dir / f"clone.{part}" for part in ("data", "yaml", "log"))
+    clone.write_config()
+    clone.start()
+    try:
+        wait_reason(clone, "the member is running")
+        assert node.stop() == 0
+        wait_reason(clone, "does not respond at the member's address")
+    finally:
+        clone.kill()
+    node.start()
+    cluster.wait_ready()
+    assert stored_id(node) == old_id
+
+
+def test_a_removed_member(cluster):
+    node = cluster.followers()[0]
+    node.kill()
+    cluster.strongroom("member", "remove", node.name, "--force", nodes=others(node))
+    shutil.rmtree(node.data_dir)
+    node.start()
+    wait_reason(node, "no member slot matches")
+
+
+def test_a_sealed_member_whose_disk_is_replaced(cluster):
+    node = cluster.followers()[0]
+
+    def is_sealed_for_the_cluster():
+        """A seal waits for no commit, so on a busy machine the node may not get to announce it."""
+        node.process.send_signal(signal.SIGUSR2)
+        wait_sealed(node)
+        if not cluster.members(others(node))["members"][node.name]["has_repair_key"]:
+            return True
+        unseal(node)
+        cluster.wait_ready()
+        return False
+
+    wait_for(is_sealed_for_the_cluster, "the seal to withdraw the repair key")
+    wipe(node)
+    wait_reason(node, "the member is sealed")
+
+
+def test_the_daily_limit_and_the_policy(cluster):
+    allow_repairs(cluster, 1)
+    node = cluster.followers()[0]
+    old_id = stored_id(node)
+    corrupt(node)
+    wait_repaired(node, old_id)
+    assert ("repair_blocked", node.name) in cluster.findings()
+    old_id = stored_id(node)
+    corrupt(node)
+    assert node.wait_exit() == EXIT_CORRUPT
+
+    turn_off_repairs(cluster)
+    shutil.rmtree(node.data_dir)
+    node.start()
+    wait_reason(node, "the policy turns repairs off")
+    assert node.stop() == 0
+    allow_repairs(cluster, 2)
+    node.start()
+    wait_repaired(node, old_id)
+
+
+def test_the_last_copy_of_some_writes_is_not_set_aside(cluster):
+    node = cluster.followers()[0]
+    wait_for(lambda: is_repairable(node), "the node to be repairable")
+    (node.data_dir / "diverged").write_text("the leader's log conflicts with a committed entry")
+    corrupt(node)
+    assert node.wait_exit() == EXIT_CORRUPT
+    assert "may hold the last copy" in node.log()
+
+
+def test_a_cluster_at_level_1_behaves_like_the_previous_release(tmp_path):
+    with contextlib.closing(Cluster(tmp_path, 3)) as cluster:
+        cluster.nodes[0].max_feature_level = 1
+        cluster.nodes[0].write_config()
+        cluster.start()
+        leader, node = cluster.wait_leader(), cluster.followers()[0]
+        set_alarm(leader, stored_id(node))
+        assert "corrupt cluster" in cluster.etcdctl("put", "k", "v", nodes=[leader], check=False).stderr
+        wipe(node)
+        wait_reason(node, "repairs need feature level 2")
