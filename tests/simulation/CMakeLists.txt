@@ -13,6 +13,7 @@ add_library(simulation STATIC
     member/member_log.c member/member_rollback.c member/member_snapshot.c member/member_state.c
     failover/acceptor.c failover/failover.c failover/forks.c failover/operator.c
     member/member_backups.c member/threads.c failover/cutover.c failover/disaster.c failover/rehearsal.c
+    repair/leader.c repair/repair.c repair/requester.c repair/volumes.c
     backup/backup.c backup/erasures.c backup/restores.c backup/target.c
     workload/blobs.c workload/clients.c workload/clients_read.c workload/indexes.c workload/leases.c workload/locks.c workload/request.c
     workload/users.c workload/users_admin.c workload/users_command.c workload/watchers.c)

@@ -44,7 +44,7 @@ enum step {
     STEP_ELECTED,
     STEP_TRANSFER, /* the leader has sent TimeoutNow to its successor */
     STEP_LEASE_EXPIRY,
-    STEP_CONFIGURED, /* a change of the voters is committed */
+    STEP_CONFIGURED, /* a change of the voters is committed, or a repair is proposed */
     STEP_SNAPSHOT_SENT,
     STEP_COUNT
 };

@@ -11,20 +11,38 @@
 #include "proto/command.pb-c.h"
 #include "proto/level.h"
 #include "proto/lineage.h"
+#include "proto/member.h"
+#include "proto/rpc.pb-c.h"
 #include "storage/state/cluster/cluster.h"
 #include "tests/simulation/world.h"
 
-static uint32_t bit(size_t at)
+static uint64_t bit(size_t at)
 {
-    return (uint32_t)1 << at;
+    return (uint64_t)1 << at;
+}
+
+/* Lists the IDs of @set in ascending order, and returns their number. */
+static size_t list_ids(uint64_t set, uint64_t ret[WORLD_MEMBERS_MAX])
+{
+    size_t count = 0;
+    for (; set != 0; set &= set - 1) {
+        sr_check(count < WORLD_MEMBERS_MAX);
+        ret[count++] = (uint64_t)__builtin_ctzll(set) + 1;
+    }
+    return count;
 }
 
 void membership_init(struct world *world)
 {
     struct membership *membership = &world->membership;
     *membership = (struct membership){.initial_members = world->count};
-    if (world->options.regions != WORLD_ONE_REGION ||
-        (world->count == 5 && !world_chance(world, 4))) {
+    if (world->options.repairs) {
+        membership->changes = true;
+        for (size_t id = 1; id <= world->count; id++) {
+            membership->joined[id] = bit(world->count) - 1;
+        }
+    } else if (world->options.regions != WORLD_ONE_REGION ||
+               (world->count == 5 && !world_chance(world, 4))) {
         membership->changes = true;
         membership->initial_members = 3;
         membership->every_ns = world_skewed(world, 1000 * WORLD_MS, 10000 * WORLD_MS);
@@ -35,8 +53,9 @@ void membership_init(struct world *world)
 bool membership_has(const struct world *world, size_t at)
 {
     const struct membership *membership = &world->membership;
-    return membership->latest.epoch == 0 ? at < membership->initial_members
-                                         : (membership->latest.members & bit(at)) != 0;
+    return membership->latest.epoch == 0 || world->options.repairs
+               ? at < membership->initial_members
+               : (membership->latest.members & bit(at)) != 0;
 }
 
 const char *membership_region(size_t at)
@@ -51,6 +70,9 @@ bool membership_is_published(const struct world *world)
 
 size_t membership_known(const struct world *world, size_t at, uint64_t *ids)
 {
+    if (world->options.repairs) {
+        return list_ids(world->membership.joined[world->members[at].id], ids);
+    }
     size_t count = 0;
     bool initial_member = at < world->membership.initial_members;
     for (size_t i = 0; i < world->count; i++) {
@@ -81,7 +103,7 @@ static void place_init(const struct world *world, struct place *place, size_t at
     snprintf(place->url, sizeof(place->url), "https://10.0.0.%u:2379", (unsigned)at + 1);
     place->urls[0] = place->url;
     strongroom__member_info__init(&place->record);
-    place->record.id = at + 1;
+    place->record.id = world->members[at].id;
     place->record.name = place->name;
     place->record.zone = zone;
     place->record.peer_address = place->address;
@@ -98,13 +120,14 @@ static void place_init(const struct world *world, struct place *place, size_t at
     }
 }
 
-static void propose(struct world *world, struct member *member, Strongroom__ClusterChange *change)
+uint64_t membership_propose(struct member *member, Strongroom__ClusterChange *change)
 {
     Strongroom__Command command = STRONGROOM__COMMAND__INIT;
     command.operation_case = STRONGROOM__COMMAND__OPERATION_CLUSTER;
     command.cluster = change;
-    world->membership.requested++;
+    member->world->membership.requested++;
     member_propose_own(member, &command);
+    return command.sequence;
 }
 
 static void propose_init(struct world *world, struct member *member)
@@ -121,7 +144,7 @@ static void propose_init(struct world *world, struct member *member)
     init.n_members = world->membership.initial_members;
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_INIT;
     change.init = &init;
-    propose(world, member, &change);
+    membership_propose(member, &change);
 }
 
 static void propose_add(struct world *world, struct member *member, size_t at)
@@ -132,7 +155,7 @@ static void propose_add(struct world *world, struct member *member, size_t at)
     world_trace(world, "operator adds member %zu, voter %d", at + 1, place.record.voter);
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_ADD;
     change.add = &place.record;
-    propose(world, member, &change);
+    membership_propose(member, &change);
 }
 
 static void propose_member_change(struct world *world, struct member *member, size_t at,
@@ -152,7 +175,7 @@ static void propose_member_change(struct world *world, struct member *member, si
     bool is_unconditional = (promote || !world->membership.has_raced) && world_chance(world, 2);
     world->membership.has_raced |= is_unconditional && !promote;
     change.expected_epoch = is_unconditional ? 0 : world->membership.latest.epoch;
-    propose(world, member, &change);
+    membership_propose(member, &change);
 }
 
 /* Proposes one change. It leaves at least three voters, as far as the operator can see. */
@@ -168,19 +191,19 @@ static void propose_change(struct world *world, struct member *member)
         propose_add(world, member, at);
     } else if ((record->voters & bit(at)) == 0) {
         propose_member_change(world, member, at, world_chance(world, 2));
-    } else if (__builtin_popcount(record->voters) > 3) {
+    } else if (__builtin_popcountll(record->voters) > 3) {
         propose_member_change(world, member, at, false);
     }
 }
 
-static void propose_publish(struct world *world, struct member *member, size_t at)
+void membership_publish(struct member *member, size_t at)
 {
     struct place place;
     Strongroom__ClusterChange change = STRONGROOM__CLUSTER_CHANGE__INIT;
-    place_init(world, &place, at, true, false);
+    place_init(member->world, &place, at, true, false);
     change.change_case = STRONGROOM__CLUSTER_CHANGE__CHANGE_PUBLISH;
     change.publish = &place.record;
-    propose(world, member, &change);
+    membership_propose(member, &change);
 }
 
 /* Adds the standbys. Then requests a switchover to either region, which may repeat or reverse one
@@ -197,7 +220,7 @@ static void propose_region_change(struct world *world, struct member *member)
             propose_add(world, member, at);
         }
         if ((membership->latest.published & bit(at)) == 0) {
-            propose_publish(world, member, at);
+            membership_publish(member, at);
         }
     }
     if (!membership_is_published(world)) {
@@ -209,7 +232,7 @@ static void propose_region_change(struct world *world, struct member *member)
             (char *)(uintptr_t)membership_region(world_random(world, 2) * MEMBERSHIP_FIRST_REGION);
         world_trace(world, "operator switches over to region %s", change.switchover);
         membership->switchovers++;
-        propose(world, member, &change);
+        membership_propose(member, &change);
     }
 }
 
@@ -229,6 +252,24 @@ static void propose_random_changes(struct world *world, struct member *member)
 
 /* ---- Membership and its propagation ---- */
 
+static void add_to_view(struct membership_view *view, const Strongroom__Membership *from,
+                        const Strongroom__MemberInfo *member)
+{
+    uint64_t own = membership_bit(member->id);
+    view->members |= own;
+    view->published |= member->feature_level > 0 ? own : 0;
+    view->voters |= member->voter && member->token_hash.len == 0 ? own : 0;
+    view->quarantined |=
+        sr_cluster_has_alarm(from, member->id, ETCDSERVERPB__ALARM_TYPE__CORRUPT) ? own : 0;
+    view->repairable |= member->repair_key.len > 0 ? own : 0;
+    view->under_repair |= sr_member_is_under_repair(member) ? own : 0;
+    size_t failed = 0;
+    for (size_t i = 0; i < member->n_repairs; i++) {
+        failed = member->repairs[i]->is_verified ? 0 : failed + 1;
+    }
+    view->failed_repairs = failed > view->failed_repairs ? failed : view->failed_repairs;
+}
+
 static struct membership_view record_of(struct member *member)
 {
     struct membership_view record = {0};
@@ -237,10 +278,7 @@ static struct membership_view record_of(struct member *member)
     record.index = sr_store_applied_index(member->store);
     record.epoch = from->epoch;
     for (size_t i = 0; i < from->n_members; i++) {
-        record.members |= bit((size_t)from->members[i]->id - 1);
-        record.published |=
-            from->members[i]->feature_level > 0 ? bit((size_t)from->members[i]->id - 1) : 0;
-        record.voters |= from->members[i]->voter ? bit((size_t)from->members[i]->id - 1) : 0;
+        add_to_view(&record, from, from->members[i]);
     }
     for (size_t i = 0; i < from->n_removed; i++) {
         record.removed |= bit((size_t)from->removed[i] - 1);
@@ -251,16 +289,11 @@ static struct membership_view record_of(struct member *member)
 static void receive_hint(const struct member *from, struct member *to)
 {
     uint64_t ids[WORLD_MEMBERS_MAX];
-    size_t count = 0;
     if (from->record.epoch <= to->record.epoch || from->record.epoch <= to->hint.epoch) {
         return;
     }
     to->hint = from->record;
-    for (size_t i = 0; i < to->world->count; i++) {
-        if ((to->hint.members & bit(i)) != 0) {
-            ids[count++] = i + 1;
-        }
-    }
+    size_t count = list_ids(to->hint.members, ids);
     sr_core_set_learned(to->core, ids, count);
 }
 
@@ -284,9 +317,13 @@ void membership_applied(struct member *member)
     if (sr_store_membership_epoch(member->store) == member->record.epoch) {
         return;
     }
+    /* A repaired member keeps the members of its reply while it replays older memberships. */
+    if (member->id > WORLD_MEMBERS_MAX && !sr_store_has_applied_join(member->store)) {
+        return;
+    }
     member->record = record_of(member);
     member->hint = (struct membership_view){0};
-    for (size_t i = 0; i < member->world->count; i++) {
+    for (size_t i = 0; i < MEMBERSHIP_ID_MAX; i++) {
         if ((member->record.members & bit(i)) != 0) {
             members[count++] = (struct sr_core_member){
                 .id = i + 1,
@@ -294,9 +331,10 @@ void membership_applied(struct member *member)
                 .standby = member->world->options.regions && (member->record.voters & bit(i)) == 0};
         }
     }
-    world_trace(member->world, "member %zu has membership %llu: %x, voters %x", member->at + 1,
-                (unsigned long long)member->record.epoch, member->record.members,
-                member->record.voters);
+    world_trace(member->world, "member %zu has membership %llu: %llx, voters %llx", member->at + 1,
+                (unsigned long long)member->record.epoch,
+                (unsigned long long)member->record.members,
+                (unsigned long long)member->record.voters);
     if (member->record.lineage_term > membership->latest.lineage_term ||
         (member->record.lineage_term == membership->latest.lineage_term &&
          member->record.epoch > membership->latest.epoch)) {
@@ -311,15 +349,24 @@ static bool is_configured(const struct member *member, size_t at)
     const struct raft *raft = sr_core_raft(member->core);
     bool found = raft->configuration_uncommitted_index != 0;
     for (unsigned i = 0; i < raft->configuration.n; i++) {
-        found = found || raft->configuration.servers[i].id == at + 1;
+        found = found || raft->configuration.servers[i].id == member->world->members[at].id;
     }
     return found;
 }
 
 bool membership_accepts(const struct member *member, size_t other)
 {
-    uint32_t members = member->record.members | member->hint.members;
-    return member->record.epoch == 0 || (members & bit(other)) != 0 || is_configured(member, other);
+    uint64_t members = member->record.members | member->hint.members;
+    const struct world *world = member->world;
+    uint64_t peer = membership_bit(world->members[other].id);
+    if (!world->options.repairs) {
+        return member->record.epoch == 0 || (members & peer) != 0 || is_configured(member, other);
+    }
+    if (member->record.epoch == 0) {
+        return ((members | world->membership.joined[member->id]) & peer) != 0 ||
+               is_configured(member, other);
+    }
+    return (members & peer) != 0 || is_configured(member, other);
 }
 
 bool membership_may_link(const struct world *world, size_t from, size_t to)
@@ -352,25 +399,26 @@ static bool is_rejected(const struct world *world, const struct member *member)
         const struct network_link *back = &world->network.links[i][member->at];
         if (i != member->at && other->alive && !other->paused &&
             other->place.current_cluster_id == member->place.current_cluster_id &&
-            (other->record.removed & bit(member->at)) != 0 &&
-            !membership_accepts(other, member->at) && !out->cut && !back->cut) {
+            (other->record.removed & membership_bit(member->id)) != 0 &&
+            !membership_accepts(other, member->at) && !is_configured(other, member->at) &&
+            !out->cut && !back->cut) {
             return true;
         }
     }
     return false;
 }
 
-static bool must_end(const struct world *world, const struct member *member)
+bool membership_must_end(const struct member *member)
 {
-    bool knows = (member->record.removed & bit(member->at)) != 0;
-    return (knows && !is_configured(member, member->at)) || is_rejected(world, member);
+    bool knows = (member->record.removed & membership_bit(member->id)) != 0;
+    return (knows && !is_configured(member, member->at)) || is_rejected(member->world, member);
 }
 
 static void walk_members(struct world *world)
 {
     for (size_t i = 0; i < world->count; i++) {
         struct member *member = &world->members[i];
-        if (member->alive && !member->paused && must_end(world, member)) {
+        if (member->alive && !member->paused && membership_must_end(member)) {
             world_trace(world, "member %zu was removed", i + 1);
             member_crash(member, false);
             member->start_at_ns = WORLD_NEVER;
@@ -381,11 +429,10 @@ static void walk_members(struct world *world)
     }
 }
 
-/* Whether all peers that the node knows were replaced while it was down. It then cannot
- * authenticate any current member, or learn the membership. */
-static bool is_stranded(const struct world *world, size_t at)
+bool membership_is_stranded(const struct member *member)
 {
-    const struct member *member = &world->members[at];
+    const struct world *world = member->world;
+    size_t at = member->at;
     bool stranded =
         member->alive && world->membership.latest.epoch > 0 && membership_has(world, at);
     for (size_t i = 0; i < world->count; i++) {
@@ -406,9 +453,25 @@ static void remove_stranded(struct world *world)
     }
     membership->at_ns = world->now_ns + 2000 * WORLD_MS;
     for (size_t i = 0; i < world->count; i++) {
-        if (is_stranded(world, i) || (membership_has(world, i) && !world_has_member(world, i))) {
+        if (membership_is_stranded(&world->members[i]) ||
+            (membership_has(world, i) && !world_has_member(world, i))) {
             propose_member_change(world, &world->members[leader], i, false);
             return;
+        }
+    }
+}
+
+/* Proposes the first membership until it exists. */
+static void initialize(struct world *world)
+{
+    struct membership *membership = &world->membership;
+    if (membership->latest.epoch > 0) {
+        membership->at_ns = WORLD_NEVER;
+    } else if (membership->at_ns <= world->now_ns) {
+        size_t leader = world_leader(world);
+        membership->at_ns = world->now_ns + 200 * WORLD_MS;
+        if (leader != WORLD_MEMBERS_MAX && member_serves(&world->members[leader])) {
+            propose_init(world, &world->members[leader]);
         }
     }
 }
@@ -423,6 +486,10 @@ void membership_step(struct world *world)
 {
     struct membership *membership = &world->membership;
     if (!membership->changes) {
+        return;
+    }
+    if (world->options.repairs) {
+        initialize(world);
         return;
     }
     walk_members(world);
@@ -443,8 +510,8 @@ bool membership_is_done(struct world *world)
 {
     size_t leader = world_leader(world);
     const struct membership_view *record = &world->membership.latest;
-    uint32_t members = 0;
-    uint32_t voters = 0;
+    uint64_t members = 0;
+    uint64_t voters = 0;
     if (record->epoch == 0 || leader == WORLD_MEMBERS_MAX) {
         return record->epoch == 0;
     }

@@ -59,9 +59,10 @@ bool network_send(void *arg, uint64_t member, const Strongroom__Envelope *envelo
     struct member *sender = arg;
     struct world *world = sender->world;
     struct network *network = &world->network;
-    sr_check(member >= 1 && member <= world->count && member != sender->id && sender->alive);
-    struct network_link *link = &network->links[sender->at][member - 1];
-    if (!link->up || link->bytes >= network->bytes_max) {
+    size_t to = world_machine_of(member);
+    sr_check(member >= 1 && to < world->count && member != sender->id && sender->alive);
+    struct network_link *link = &network->links[sender->at][to];
+    if (!link->up || world->members[to].id != member || link->bytes >= network->bytes_max) {
         return false;
     }
     struct sr_buf packed = {0};
@@ -82,7 +83,7 @@ bool network_send(void *arg, uint64_t member, const Strongroom__Envelope *envelo
     link->tail = frame;
     link->bytes += frame->size;
     if (envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_TIMEOUT_NOW) {
-        faults_aim(world_chance(world, 2) ? sender : &world->members[member - 1], STEP_TRANSFER);
+        faults_aim(world_chance(world, 2) ? sender : &world->members[to], STEP_TRANSFER);
     }
     world_trace(world, "send %zu>%zu message %d of %zu bytes", sender->at + 1, (size_t)member,
                 (int)envelope->message_case, frame->size);
@@ -92,7 +93,9 @@ bool network_send(void *arg, uint64_t member, const Strongroom__Envelope *envelo
 bool network_is_up(void *arg, uint64_t member)
 {
     const struct member *requests = arg;
-    return requests->world->network.links[requests->at][member - 1].reported;
+    const struct network_link *link =
+        &requests->world->network.links[requests->at][world_machine_of(member)];
+    return link->reported && link->reported_id == member;
 }
 
 void network_reset(struct world *world, size_t from, size_t to)
@@ -242,7 +245,7 @@ static void deliver(struct world *world, size_t from, size_t to)
     sr_check(used == frame->size);
     world_trace(world, "receive %zu>%zu message %d of %zu bytes", from + 1, to + 1,
                 (int)taken.envelope->message_case, frame->size);
-    member_receive(&world->members[to], from + 1, &taken);
+    member_receive(&world->members[to], world->members[from].id, &taken);
     sr_arena_close(&arena);
     sr_free(frame);
 }
@@ -259,12 +262,13 @@ static void report(struct world *world, size_t from, size_t to)
 {
     struct network_link *link = &world->network.links[from][to];
     if (link->broke && link->reported) {
-        member_link(&world->members[from], to + 1, false);
+        member_link(&world->members[from], link->reported_id, false);
     }
     link->broke = false;
     link->reported = link->up;
+    link->reported_id = world->members[to].id;
     if (link->up) {
-        member_link(&world->members[from], to + 1, true);
+        member_link(&world->members[from], link->reported_id, true);
     }
 }
 
@@ -294,7 +298,7 @@ static void link_step(struct world *world, size_t from, size_t to)
         link->attempt_at_ns <= world->now_ns) {
         link->attempt_at_ns = world->now_ns + 50 * RECONNECT_NS;
         world_trace(world, "member %zu finds the port of %zu closed", from + 1, to + 1);
-        member_port_closed(&world->members[from], to + 1);
+        member_port_closed(&world->members[from], world->members[to].id);
     }
     if (link->stalled_till == 0 && link->head != NULL && link->head->at_ns <= world->now_ns &&
         runs(&world->members[to])) {

@@ -21,6 +21,7 @@ struct network_link {
     bool cut;               /* stays down */
     bool up;                /* accepts frames */
     bool reported;          /* the state last reported to the sender */
+    uint64_t reported_id;   /* the receiver's member ID in that report */
     bool broke;             /* went down since the last report */
     uint64_t up_at_ns;      /* when it comes up again, if it is not cut */
     uint64_t stalled_till;  /* nothing arrives before; 0: it is not stalled */

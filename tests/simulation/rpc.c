@@ -120,7 +120,8 @@ bool rpc_is_transient(enum sr_api_error error)
     return rpc_is_outcome_unknown(error) || error == SR_API_NO_LEADER ||
            error == SR_API_NOT_FOR_LEARNER || error == SR_API_LEADER_CHANGED ||
            error == SR_API_TOO_MANY_REQUESTS || error == SR_API_THROTTLED ||
-           error == SR_API_STOPPED || error == SR_API_NO_SPACE || error == SR_API_USER_EMPTY;
+           error == SR_API_STOPPED || error == SR_API_NO_SPACE || error == SR_API_USER_EMPTY ||
+           error == SR_API_QUARANTINED;
 }
 
 /* ---- Scheduling ---- */

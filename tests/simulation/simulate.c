@@ -33,13 +33,14 @@ struct totals {
 static const char usage[] =
     "usage: simulate --seed N [--seeds COUNT | --seconds S] [--nodes 3|5] [--ms T] [--trace]\n"
     "                [--twice] [--guards-off MASK] [--bugs MASK] [--logs] [--regions "
-    "switchover|failover]\n"
+    "switchover|failover | --repairs]\n"
     "  --seed N        first seed (1); even seeds enable authentication\n"
     "  --seeds COUNT   number of consecutive seeds to run (1)\n"
     "  --seconds S     run seeds for this much real time\n"
     "  --nodes N       number of members (3 or 5, depending on the seed)\n"
     "  --regions WHAT  add standbys, up to 6 members in all; without --nodes, every fifth seed "
     "does\n"
+    "  --repairs       also make disks fail, so that members are repaired\n"
     "  --ms T          virtual milliseconds of fault injection (30000)\n"
     "  --trace         print every event\n"
     "  --twice         run each seed twice and compare the traces\n"
@@ -59,7 +60,8 @@ static void describe_replay(const struct run *run, const struct world_options *o
              "replay: %s --seed %llu --nodes %zu --ms %u%s%.0u%s%.0u%s --trace\n", run->program,
              (unsigned long long)options->seed, options->members, options->ms,
              options->guards_off != 0 ? " --guards-off " : "", options->guards_off,
-             options->bugs != 0 ? " --bugs " : "", options->bugs, region_options[options->regions]);
+             options->bugs != 0 ? " --bugs " : "", options->bugs,
+             options->repairs ? " --repairs" : region_options[options->regions]);
 }
 
 static void on_abort(int number)
@@ -103,6 +105,7 @@ static struct run run_of(int argc, char **argv)
         {"guards-off", required_argument, NULL, 'g'},
         {"bugs", required_argument, NULL, 'b'},
         {"regions", required_argument, NULL, 'r'},
+        {"repairs", no_argument, NULL, 'p'},
         {"help", no_argument, NULL, 'h'},
         {NULL, 0, NULL, 0},
     };
@@ -129,6 +132,9 @@ static struct run run_of(int argc, char **argv)
             run.options.regions =
                 strcmp(optarg, "failover") == 0 ? WORLD_FAILOVER : WORLD_SWITCHOVER;
             break;
+        case 'p':
+            run.options.repairs = true;
+            break;
         case 't':
             run.options.trace = true;
             break;
@@ -149,7 +155,8 @@ static struct run run_of(int argc, char **argv)
             exit(option == 'h' ? 0 : 2);
         }
     }
-    if (optind != argc || run.options.members > WORLD_MEMBERS_MAX) {
+    if (optind != argc || run.options.members > WORLD_MEMBERS_MAX ||
+        (run.options.repairs && run.options.regions != WORLD_ONE_REGION)) {
         fputs(usage, stderr);
         exit(2);
     }
@@ -186,6 +193,12 @@ static void add(struct totals *totals, const struct world_summary *summary)
     totals->sum.excused += summary->excused;
     totals->sum.changes += summary->changes;
     totals->sum.switchovers += summary->switchovers;
+    totals->sum.repairs.failures += summary->repairs.failures;
+    totals->sum.repairs.admitted += summary->repairs.admitted;
+    totals->sum.repairs.repeated += summary->repairs.repeated;
+    totals->sum.repairs.resumed += summary->repairs.resumed;
+    totals->sum.repairs.returned += summary->repairs.returned;
+    totals->sum.repairs.helped += summary->repairs.helped;
     totals->sum.failover.promotions += summary->failover.promotions;
     totals->sum.failover.interrupted += summary->failover.interrupted;
     totals->sum.failover.followed += summary->failover.followed;
@@ -221,7 +234,8 @@ static bool run_seed(const struct run *run, uint64_t seed, struct totals *totals
     options.has_early_first_election = true;
     options.skips_trace =
         !options.trace && !run->check_twice && (run->seeds > 1 || run->seconds > 0);
-    if (options.members == 0 && options.regions == WORLD_ONE_REGION && seed % 5 == 0) {
+    if (options.members == 0 && options.regions == WORLD_ONE_REGION && !options.repairs &&
+        seed % 5 == 0) {
         options.regions = seed % 20 < 10 ? WORLD_SWITCHOVER : WORLD_FAILOVER;
     }
     if (options.members == 0 && options.regions != WORLD_ONE_REGION) {
@@ -241,6 +255,10 @@ static bool run_seed(const struct run *run, uint64_t seed, struct totals *totals
         }
     }
     add(totals, &summary);
+    if (summary.excused != 0) {
+        printf("seed %llu: permitted loss after a rollback timeout\n", (unsigned long long)seed);
+        fflush(stdout);
+    }
     if (!good) {
         totals->failed++;
         printf("seed %llu: %s\n%s", (unsigned long long)seed, summary.violation, replay);
@@ -266,6 +284,11 @@ static void report(const struct totals *totals, double seconds)
            (unsigned long long)sum->snapshots, (unsigned long long)sum->rollbacks);
     printf("%llu rollback timeouts, %llu runs with a permitted loss, ",
            (unsigned long long)sum->rollback_timeouts, (unsigned long long)sum->excused);
+    printf("%llu disk failures (%llu old disks), %llu repairs (%llu requests repeated, %llu given "
+           "up), %llu runs that needed an operator, ",
+           (unsigned long long)sum->repairs.failures, (unsigned long long)sum->repairs.returned,
+           (unsigned long long)sum->repairs.admitted, (unsigned long long)sum->repairs.repeated,
+           (unsigned long long)sum->repairs.resumed, (unsigned long long)sum->repairs.helped);
     printf("%llu switchovers, %llu promotions (%llu interruptions, %llu members followed, %llu "
            "fenced), ",
            (unsigned long long)sum->switchovers, (unsigned long long)sum->failover.promotions,

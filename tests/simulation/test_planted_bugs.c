@@ -27,6 +27,7 @@ enum scenario {
     PLAIN,    /* three members */
     USERS,    /* with authentication, whose checks would catch some other bugs first */
     FAILOVER, /* six members in two regions, of which one is lost */
+    REPAIRS,  /* three members whose disks fail */
 };
 
 struct planted_bug {
@@ -85,6 +86,10 @@ static struct planted_bug planted_bugs[] = {
      .bugs = WORLD_BUG_FEED_NO_LISTING},
     {"a_feed_without_an_erasure_is_found", FAILOVER, 1,
      "the resumed feed of " ERASURES_PREFIX " differs", .bugs = WORLD_BUG_FEED_NO_ERASURES},
+    {"a_repair_under_the_old_id_is_found", REPAIRS, 5, "has another entry",
+     .bugs = WORLD_BUG_REPAIR_KEEPS_ID},
+    {"an_abandoned_repair_is_found", REPAIRS, 2, "is not repaired",
+     .bugs = WORLD_BUG_REPAIR_ABANDONED},
 };
 #define PLANTED_BUG_COUNT (sizeof(planted_bugs) / sizeof(planted_bugs[0]))
 
@@ -94,12 +99,14 @@ static bool is_found_with(const struct planted_bug *bug, uint64_t seed)
 {
     bool fails_over = bug->scenario == FAILOVER;
     /* The bugs of the clients show early. Those of the core need many faults. */
-    unsigned ms = bug->bugs != 0 && !fails_over ? WORLD_RUN_MS / 2 : WORLD_RUN_MS;
+    unsigned ms =
+        bug->bugs != 0 && !fails_over && bug->scenario != REPAIRS ? WORLD_RUN_MS / 2 : WORLD_RUN_MS;
     struct world_options options = {.seed = seed,
                                     .members = fails_over ? 6 : 3,
                                     .regions = fails_over ? WORLD_FAILOVER : WORLD_ONE_REGION,
                                     .ms = ms,
                                     .users = bug->scenario == USERS,
+                                    .repairs = bug->scenario == REPAIRS,
                                     .skips_trace = true,
                                     .guards_off = bug->guards_off,
                                     .bugs = bug->bugs,
@@ -138,7 +145,8 @@ static int tear_down(void **state)
     return rmdir(directory);
 }
 
-int main(void)
+/* An argument is a pattern that selects tests. */
+int main(int argc, char **argv)
 {
     struct CMUnitTest tests[PLANTED_BUG_COUNT];
     for (size_t i = 0; i < PLANTED_BUG_COUNT; i++) {
@@ -146,5 +154,8 @@ int main(void)
             .name = planted_bugs[i].name, .test_func = is_found, .initial_state = &planted_bugs[i]};
     }
     sr_log_init(SR_LOG_FATAL, SR_LOG_LOGFMT, NULL);
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

@@ -153,6 +153,37 @@ static void runs_include_membership_changes_and_snapshots(void **state)
     assert_true(sum.rollbacks >= 1); /* in a run in which members change */
 }
 
+static struct world_summary run_repairs(uint64_t seed)
+{
+    struct world_options options = {.seed = seed,
+                                    .members = 3,
+                                    .repairs = true,
+                                    .ms = WORLD_RUN_MS,
+                                    .skips_trace = seed > 1,
+                                    .dir = directory};
+    struct world_summary summary;
+    world_run(&options, &summary);
+    return summary;
+}
+
+static void members_are_repaired(void **state)
+{
+    (void)state;
+    struct repair_counts sum = {0};
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct world_summary one = run_repairs(seed);
+        assert_string_equal(one.violation, "");
+        assert_true(seed > 1 || one.trace_hash == run_repairs(seed).trace_hash);
+        sum.admitted += one.repairs.admitted;
+        sum.repeated += one.repairs.repeated;
+        sum.resumed += one.repairs.resumed;
+        sum.returned += one.repairs.returned;
+        sum.helped += one.repairs.helped;
+    }
+    assert_true(sum.admitted > 10 && sum.repeated > 0 && sum.resumed > 0 && sum.returned > 0);
+    assert_true(sum.helped < 7);
+}
+
 static struct world_summary run_regions(enum world_regions regions, uint64_t seed)
 {
     struct world_options options = {
@@ -235,6 +266,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(runs_are_not_idle),
         cmocka_unit_test(some_run_has_a_rollback_timeout),
         cmocka_unit_test(runs_include_membership_changes_and_snapshots),
+        cmocka_unit_test(members_are_repaired),
         cmocka_unit_test(regions_are_promoted_and_switched),
         cmocka_unit_test(keys_that_arrive_after_an_erasure_are_deleted),
     };

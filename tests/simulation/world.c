@@ -137,6 +137,7 @@ static void step(struct world *world, uint64_t end_ns)
     world_earlier(&next, workloads_next(world));
     world_earlier(&next, faults_next(world));
     world_earlier(&next, membership_next(world));
+    world_earlier(&next, repairs_next(world));
     if (next > end_ns) {
         world->now_ns = end_ns;
         return;
@@ -153,6 +154,7 @@ static void step(struct world *world, uint64_t end_ns)
     }
     faults_step(world);
     membership_step(world);
+    repairs_step(world);
 }
 
 bool world_run_until(struct world *world, unsigned ms, bool (*done)(struct world *world))
@@ -229,6 +231,7 @@ static void open_world(struct world *world, const struct world_options *options)
     clients_init(world);
     faults_init(world);
     membership_init(world);
+    repairs_init(world);
     world->snapshots_wanted = world_chance(world, 2);
     world->rollback_member = world_random(world, 2 * world->count);
     if (world_forks(world)) {
@@ -258,6 +261,7 @@ static void close_world(struct world *world)
     for (size_t i = 0; i < world->count; i++) {
         member_close(&world->members[i]);
     }
+    volumes_close(world);
     failover_close(world);
     backup_close(world);
     network_close(world);
@@ -299,17 +303,17 @@ static bool agreed(struct world *world)
         }
     }
     return world_leader(world) != WORLD_MEMBERS_MAX && last >= world->check.last &&
-           membership_is_done(world);
+           membership_is_done(world) && repairs_are_done(world);
 }
 
-/* Runs until @done. A starting member may wait for a removed voter that never returns. If rollback
- * detection has no timeout, the operator sets one and restarts the nodes, as in
+/* Runs until @done. A starting member may wait for a removed or failed voter that never returns. If
+ * rollback detection has no timeout, the operator sets one and restarts the nodes, as in
  * docs/operations/rollback.md. With a fixed membership, this is neither needed nor done. */
 static bool recovers(struct world *world, bool (*done)(struct world *world))
 {
     if (world->config.raft.rollback_timeout_ms == 0 && world->membership.changes &&
         !world_run_until(world, SETTLE_MS / 4, done) && !world_is_broken(world) &&
-        world->membership.latest.removed != 0) {
+        (world->membership.latest.removed != 0 || world->repairs.counts.failures > 0)) {
         world_trace(world, "operator sets a rollback timeout");
         world->config.raft.rollback_timeout_ms = SR_ROLLBACK_TIMEOUT_MS;
         faults_blackout(world);
@@ -327,6 +331,10 @@ static void settle(struct world *world)
     world->leases.leaving = true;
     world->watchers.leaving = true;
     world->users.active = false;
+    if (!recovers(world, repairs_are_done) && !world_is_broken(world)) {
+        world_violate(world, "a member of a healed cluster is not repaired");
+        world->is_excused = false;
+    }
     if (!recovers(world, at_rest) && !world_is_broken(world)) {
         world_violate(world,
                       "clients get no responses from a healed cluster, or leases do not expire");
@@ -388,6 +396,7 @@ static void summarize(const struct world *world, struct world_summary *ret)
         .excused = world->is_excused,
         .changes = world->membership.requested,
         .switchovers = world->membership.switchovers,
+        .repairs = world->repairs.counts,
         .failover = world->failover.counts,
         .backup = world->backup.counts,
         .renewals = world->leases.renewed,

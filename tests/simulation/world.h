@@ -14,6 +14,7 @@
  *   rpc.c         calls between clients and members
  *   faults.c      fault injection
  *   membership.c  membership changes
+ *   repair/       failed disks, and the automatic repairs of their members
  *   failover/     the loss of a region, and its promotion
  *   backup/       the backup target of such a run, erasures, and restores
  *   member/       one node: core, log, disk, store, and their threads
@@ -38,6 +39,7 @@
 #include "tests/simulation/member/member.h"
 #include "tests/simulation/membership.h"
 #include "tests/simulation/network.h"
+#include "tests/simulation/repair/repair.h"
 #include "tests/simulation/rpc.h"
 #include "tests/simulation/workload/blobs.h"
 #include "tests/simulation/workload/clients.h"
@@ -80,6 +82,8 @@ enum world_bug {
     WORLD_BUG_FEED_SKIPS = 1 << 19,       /* a page of a change feed starts one event too late */
     WORLD_BUG_FEED_NO_LISTING = 1 << 20,  /* a new feed omits the current records */
     WORLD_BUG_FEED_NO_ERASURES = 1 << 21, /* a feed does not report erasures */
+    WORLD_BUG_REPAIR_KEEPS_ID = 1 << 22,  /* a node with an empty disk returns under its old ID */
+    WORLD_BUG_REPAIR_ABANDONED = 1 << 23, /* a node whose ID was replaced requests no repair */
 };
 
 /* With regions, three members are voters at first, and the others standbys. */
@@ -91,6 +95,7 @@ struct world_options {
     enum world_regions regions;
     unsigned ms;         /* of virtual time with faults; then all is healed and checked */
     bool users;          /* authentication is turned on */
+    bool repairs;        /* disks fail, and members are repaired; only with one region */
     bool trace;          /* print it */
     bool skips_trace;    /* do not even hash it */
     uint32_t guards_off; /* enum sr_core_guard */
@@ -124,6 +129,7 @@ struct world {
     struct users users;
     struct faults faults;
     struct membership membership;
+    struct repairs repairs;
     struct failover failover;
     struct backup backup;
     uint64_t cluster_id;      /* of the cluster that the clients use; 0: there are no clients */
@@ -133,8 +139,9 @@ struct world {
     uint64_t snapshots;     /* installed */
     size_t rollback_member; /* the member whose directory is rolled back; out of range: none */
     uint64_t rollbacks;
-    uint64_t timeouts_before; /* of its rollback check, before its first rollback */
-    uint64_t preemptions;     /* of client loops, by the storage thread */
+    uint64_t written_before_rollback; /* the longest log that a rollback has replaced */
+    uint64_t timeouts_before;         /* of its rollback check, before its first rollback */
+    uint64_t preemptions;             /* of client loops, by the storage thread */
     /* The trace. */
     uint64_t trace_hash;
     uint64_t trace_lines;
@@ -162,6 +169,7 @@ struct world_summary {
     uint64_t excused;     /* 1: an invariant was violated after a rollback and its timeout */
     uint64_t changes;     /* requested membership changes */
     uint64_t switchovers; /* requested */
+    struct repair_counts repairs;
     struct failover_counts failover;
     struct backup_counts backup;
     uint64_t renewals;
@@ -201,6 +209,11 @@ static inline bool world_is_broken(const struct world *world)
 static inline bool world_has_bug(const struct world *world, enum world_bug bug)
 {
     return (world->options.bugs & (uint32_t)bug) != 0;
+}
+/* Returns the position of the machine that has, or had, the member ID @id. */
+static inline size_t world_machine_of(uint64_t id)
+{
+    return (size_t)((id - 1) % WORLD_MEMBERS_MAX);
 }
 /* Whether the history can fork. */
 static inline bool world_forks(const struct world *world)

@@ -135,7 +135,7 @@ void check_storage_opened(struct member *member, const struct sr_raftlog_state *
     kept->voted_for = state->voted_for;
     /* Writes whose completion was never reported are durable too. The first log entry of an initial
      * member becomes durable once its core has started. */
-    bool initial_member = member->at < member->world->membership.initial_members;
+    bool initial_member = member->id <= member->world->membership.initial_members;
     kept->written = initial_member && state->last_index == 0 ? 1 : state->last_index;
     if (world_forks(member->world)) {
         forks_check_state(member);

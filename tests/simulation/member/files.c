@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Copies and removes flat directories.
+ * Copies and removes directories.
  */
 #include "tests/simulation/member/files.h"
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <ftw.h>
+#include <stdio.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -29,6 +31,19 @@ void files_remove_dir(const char *path)
     }
     closedir(dir);
     sr_check(rmdir(path) == 0);
+}
+
+static int remove_entry(const char *path, const struct stat *stat, int type, struct FTW *walk)
+{
+    (void)stat;
+    (void)type;
+    (void)walk;
+    return remove(path);
+}
+
+void files_remove_tree(const char *path)
+{
+    sr_check(nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0);
 }
 
 static void copy_file(int from_dir, int to_dir, const char *name)

@@ -27,7 +27,8 @@
 #include "tests/simulation/member/threads.h"
 #include "tests/simulation/membership.h"
 
-#define MEMBER_MAP_BYTES ((size_t)256 * 1024 * 1024) /* of LMDB */
+#define MEMBER_MAP_BYTES  ((size_t)256 * 1024 * 1024) /* of LMDB */
+#define MEMBER_OWN_ORIGIN UINT64_C(0x0a11)            /* of commands that no client loop proposes */
 
 struct world;
 struct member_entry; /* committed, waiting to be applied */
@@ -44,7 +45,7 @@ struct member_pace {
 struct member {
     struct world *world;
     size_t at;
-    uint64_t id; /* at + 1 */
+    uint64_t id; /* at + 1; each repair adds WORLD_MEMBERS_MAX */
     char dir[64];
     struct sr_keyring *keyring; /* borrowed: created once per process */
     struct disk disk;

@@ -8,8 +8,7 @@
 #include "tests/simulation/world.h"
 #include "tests/wrap.h"
 
-#define OWN_ORIGIN UINT64_C(0x0a11) /* of commands that no client loop proposes */
-#define EPOCH_MS   UINT64_C(1800000000000)
+#define EPOCH_MS UINT64_C(1800000000000)
 
 /* ---- Core environment ---- */
 
@@ -91,7 +90,7 @@ bool member_core_start(struct member *member, const struct sr_raftlog_state *sta
         .self = member->id,
         .members = ids,
         .member_count = membership_known(world, member->at, ids),
-        .joins = member->at >= world->membership.initial_members,
+        .joins = member->id > world->membership.initial_members,
         .has_early_first_election = world->options.has_early_first_election,
         .rollback_timeout_ms = world->config.raft.rollback_timeout_ms,
         .election_timeout_ms = world->config.raft.election_timeout_ms,
@@ -154,7 +153,7 @@ void member_propose_own(struct member *member, Strongroom__Command *command)
     char actor[] = "operator";
     struct history *history = &member->world->history;
     struct sr_proposal *proposal = sr_zalloc(sizeof(*proposal));
-    proposal->origin = command->origin = OWN_ORIGIN;
+    proposal->origin = command->origin = MEMBER_OWN_ORIGIN;
     proposal->sequence = command->sequence = history_attempt(history, 0);
     command->actor = actor;
     command->wall_ms = member_wall_ms(member);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Rolls back the data directory of one member per run (struct world.rollback_member) to an older
- * copy. An empty directory is not simulated: it has a new incarnation, which the peer layer
- * rejects.
+ * copy. An empty directory has a new incarnation, which the peer layer rejects, so it needs a
+ * repair (repair/repair.h).
  */
 #include <limits.h>
 #include <stdio.h>
@@ -58,6 +58,10 @@ static void put_back(struct member *member)
     path_of(member, "old-state", path);
     files_copy(path, member->place.state_path);
     disk_replaced(&member->disk);
+    uint64_t written = member->world->check.members[member->at].written;
+    if (written > member->world->written_before_rollback) {
+        member->world->written_before_rollback = written;
+    }
     check_storage_rolled_back(member);
     if (member->world->rollbacks++ == 0) {
         member->world->timeouts_before = sr_counter_read(&member->metrics.rollback_timeouts);

@@ -19,7 +19,7 @@ static void env_snapshot_needed(void *arg, uint64_t leader)
 {
     struct member *member = arg;
     if (member->snapshot_at_ns == WORLD_NEVER) {
-        member->snapshot_from = (size_t)leader - 1;
+        member->snapshot_from = world_machine_of(leader);
         member->snapshot_at_ns =
             member->world->now_ns + world_random(member->world, 300 * WORLD_MS);
     }

@@ -94,6 +94,7 @@ static bool wanted(void *arg, uint64_t origin)
 {
     const struct member *member = arg;
     return member->builds_all_responses || origin == USERS_ORIGIN ||
+           (origin == MEMBER_OWN_ORIGIN && member->world->options.repairs) ||
            sr_origins_find(&member->api.origins, origin) != NULL;
 }
 
@@ -115,6 +116,8 @@ static void deliver(void *arg, struct sr_outcome *outcome)
         sr_mailbox_post(mailbox, &response->msg);
     } else if (outcome->origin == USERS_ORIGIN && member_has_clients(member)) {
         users_outcome(member, outcome);
+    } else if (outcome->origin == MEMBER_OWN_ORIGIN) {
+        repair_leader_outcome(member, outcome);
     }
 }
 
