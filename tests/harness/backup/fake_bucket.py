@@ -31,11 +31,12 @@ class Bucket:
 
 
 @contextlib.contextmanager
-def serving(respond, tls=None):
-    """Yields the URL of a server that calls respond. tls is an ssl.SSLContext."""
+def serving(respond, tls=None, port=0):
+    """Yields the URL of a server that calls respond. tls is an ssl.SSLContext. The port 0 selects a free one."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
+        disable_nagle_algorithm = True  # or each body would wait 40 ms for the acknowledgment of its header
 
         def handle_one(self):
             parts = urllib.parse.urlsplit(self.path)
@@ -56,10 +57,14 @@ def serving(respond, tls=None):
 
         do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = do_CONNECT = handle_one
 
+        def handle(self):
+            with contextlib.suppress(ConnectionError):  # a client may be killed at any time
+                super().handle()
+
         def log_message(self, *_):
             pass
 
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", port), Handler)
     server.daemon_threads = True
     if tls:
         server.socket = tls.wrap_socket(server.socket, server_side=True)
