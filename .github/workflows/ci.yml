@@ -39,6 +39,7 @@ jobs:
           - simulation
           - cluster
           - upgrade
+          - lifetime
           - conformance
           - differential
           - contract

@@ -42,8 +42,8 @@ jobs:
 
       - uses: actions/checkout@v5
         with:
-          # upgrade builds an earlier release, and tidy compares with an earlier commit.
-          fetch-depth: ${{ (inputs.part == 'upgrade' || inputs.part == 'tidy') && '0' || '1' }}
+          # upgrade and lifetime build an earlier release, and tidy compares with an earlier commit.
+          fetch-depth: ${{ (inputs.part == 'upgrade' || inputs.part == 'lifetime' || inputs.part == 'tidy') && '0' || '1' }}
           persist-credentials: false
 
       - name: Install Java

@@ -40,6 +40,23 @@ def nodes(plan, *targets, preset="release"):
     return [plan.build(preset, *PRODUCT, *HELPERS, *targets, is_urgent=True)]
 
 
+def previous_release(plan):
+    """Returns the job that builds the previous release. All parts share one."""
+    words = ["env", "-C", "tests", *PYTHON, "-m", "upgrade.previous_release"]
+    existing = next((job for job in plan.jobs if job.suite == "build-previous"), None)
+    return existing or plan.tool("build-previous", "", *words, is_step=True, priority=Priority.BACKGROUND)
+
+
+def life(plan, seed, years):
+    """The test isolates itself, after it has found the previous release in the user's cache."""
+
+    def command(attempt):
+        variables = [f"STRONGROOM_BUILD={ROOT}/build/release", f"TMPDIR={attempt.temporary}"]
+        return ["env", *variables, "tests/lifetime/run", "--seed", seed, "--years", years]
+
+    plan.add(plan.part, "", command, needs=[*nodes(plan), previous_release(plan)])
+
+
 def minutes(variable, default):
     return int(os.environ.get(variable, default))
 
@@ -149,6 +166,8 @@ def simulation(plan):
         plan.program("simulation", case, f"{SIMULATORS}/{path}", *arguments, needs=needs, priority=Priority.BACKGROUND)
 
     simulate(plan, "release", 120)
+    first, count = (plan.seed * 10000, 2000) if plan.is_soak else (1, SEEDS_PER_JOB)
+    add("repairs", "simulate", "--repairs", "--seed", first, "--seeds", count)
     add("planted-bugs", "test_planted_bugs")
     add("takeovers", "takeovers/test_takeovers")
     if plan.is_soak:
@@ -168,9 +187,12 @@ def cluster(plan):
 
 def upgrade(plan):
     """a rolling upgrade from the previous release, which is built from the repository's history"""
-    words = ["env", "-C", "tests", *PYTHON, "-m", "upgrade.previous_release"]
-    previous = plan.tool("build-previous", "", *words, is_step=True, priority=Priority.BACKGROUND)
-    plan.pytest_by_file("upgrade", files_in("upgrade"), needs=[*nodes(plan), previous])
+    plan.pytest_by_file("upgrade", files_in("upgrade"), needs=[*nodes(plan), previous_release(plan)])
+
+
+def lifetime(plan):
+    """one cluster through a compressed year that has every kind of event, in a fixed order"""
+    life(plan, seed=1, years=1)
 
 
 def conformance(plan):
@@ -244,6 +266,11 @@ def tsan_bulky(plan):
     plan.ctest("unit-tsan-bulky", "tsan", ["unit-threaded"], "--label-regex", "bulky")
 
 
+def lifetime_long(plan):
+    """one cluster through eight compressed years, in an order that the seed of the run selects"""
+    life(plan, plan.seed, years=8)
+
+
 def peers(plan):
     """like differential, but also with the newest etcd, and the storage tests of Kubernetes"""
     plan.pytest_by_file("peers", files_in("differential", "peers"), env=["STRONGROOM_PEERS=yes"], needs=nodes(plan))
@@ -301,9 +328,9 @@ def by_name(*parts):
 
 
 IN_CI = by_name(
-    lint, docs, tidy, unit, asan, tsan, models, simulation, cluster, upgrade, conformance, differential, contract,
-    console, attack, backup, fuzz, power_cut,
+    lint, docs, tidy, unit, asan, tsan, models, simulation, cluster, upgrade, lifetime, conformance, differential,
+    contract, console, attack, backup, fuzz, power_cut,
 )  # fmt: skip
-EXTENDED = by_name(tidy_all, tsan_bulky, peers, providers, monitoring, containers, systems, speed)
+EXTENDED = by_name(tidy_all, tsan_bulky, lifetime_long, peers, providers, monitoring, containers, systems, speed)
 OTHERS = by_name(quick, coverage)
 PARTS = IN_CI | EXTENDED | OTHERS
