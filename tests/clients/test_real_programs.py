@@ -30,6 +30,7 @@ class Store(Initialized):
         super().__init__(exit_stack, *["--standby=n4,z4,127.0.0.4"] * has_standby)
         if has_standby:
             self.page_ports[4] = free_port()
+            self.permit_bootstrap(4)
             self.start(4)
         self.start_all()
         self.endpoints = ",".join(

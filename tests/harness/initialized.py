@@ -51,12 +51,15 @@ class Initialized:
         self.stack.callback(process.kill)
         self.processes[f"n{i}"] = process
 
+    def permit_bootstrap(self, i):
+        run("node", "permit-bootstrap", "--config", self.configure(i), check=True)
+
     def start_all(self):
         """Returns as soon as one client port is open, before the cluster has a leader. Only a node that has never been
         started gets the permission to bootstrap."""
         for i in (1, 2, 3):
             if f"n{i}" not in self.processes:
-                run("node", "permit-bootstrap", "--config", self.configure(i), check=True)
+                self.permit_bootstrap(i)
             self.start(i)
 
         def is_open():

@@ -111,6 +111,12 @@ void sr_witnesses_collect(struct sr_store *store, const struct sr_config_backup 
     *ret = (struct sr_witnesses){.list = {{.name = "far", .index = 700}}, .count = 1};
 }
 
+unsigned sr_store_alarms(const struct sr_store *store)
+{
+    (void)store;
+    return fake.alarms;
+}
+
 const Strongroom__Membership *sr_store_membership(struct sr_store *store)
 {
     static const char *const names[] = {"n1", "n2", "n\"3"};

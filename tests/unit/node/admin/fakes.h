@@ -14,6 +14,7 @@ struct fake_node {
     struct sr_raftlog_metrics log;
     struct sr_store_metrics store;
     struct sr_cluster_overview overview;
+    unsigned alarms; /* the SR_ALARM_ bits that are in effect */
     struct sr_peer_metrics peers[3];
     struct sr_rpc_metrics rpc;
     struct sr_watch_metrics watches;

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "cli/encryption/certificate.h"
+#include "storage/state/cluster/cluster.h"
 #include "tests/unit/clock.h"
 #include "tests/unit/cmocka.h"
 #include "tests/unit/environment.h"
@@ -166,6 +167,7 @@ static void test_quarantined(void **state)
 {
     (void)state;
     fake.overview.quarantined = true;
+    fake.alarms = SR_ALARM_CORRUPT;
     fake.overview.alarms_corrupt = 1;
     assert_int_equal(request("GET", "/livez"), 200);
     assert_int_equal(request("GET", "/readyz"), 503);
@@ -176,6 +178,8 @@ static void test_quarantined(void **state)
     fake.overview.quarantined = false; /* the alarm is now another member's */
     assert_int_equal(request("GET", "/readyz"), 200);
     assert_int_equal(request("GET", "/health"), 503);
+    fake.alarms = 0; /* only a minority has it, so writes continue */
+    assert_int_equal(request("GET", "/health"), 200);
     fake.overview.alarms_corrupt = 0;
     fake.overview.alarms_no_space = 1;
     assert_int_equal(request("GET", "/readyz"), 200);
