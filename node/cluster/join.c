@@ -359,7 +359,7 @@ int sr_joiner_attempt(struct sr_joiner *joiner, enum sr_join_outcome *ret,
     /* The first pass queries those that have called. Each of the others may be long gone, and take
      * a timeout. */
     for (size_t i = 0; i < 2 * count && *ret != SR_JOIN_ADMITTED && !*joiner->options.stop; i++) {
-        const struct contact *contact = &joiner->contacts[i % count];
+        const struct contact *contact = &joiner->contacts[i < count ? i : i - count];
         enum sr_join_outcome outcome = SR_JOIN_UNREACHABLE;
         struct sr_err reason = {0};
         if (contact->has_called != (i < count)) {

@@ -40,6 +40,7 @@ struct sr_node {
     struct sr_raftlog_state log_state;
     struct sr_rpc *rpc;
     unsigned loop_count;
+    bool rpc_running;
     struct sr_origins origins;
     struct sr_consensus *consensus;
     struct sr_join_server *join_server;
@@ -57,7 +58,6 @@ struct sr_node {
     struct sr_repair_task *repair_task;
     _Atomic Strongroom__Repair__Cause repair_cause; /* not UNKNOWN: stop, and request a repair */
     struct sr_restart_check *restart_check;
-    atomic_bool is_restart_check_failing;
     struct sr_rotation *rotation;
     struct sr_initial_members initial_members;
     struct sr_probes *probes;
@@ -70,8 +70,8 @@ struct sr_node {
     struct sr_admin_options pages;
     struct sr_admin *admin;
     struct sr_certificates *certificates;
-    bool rpc_running;
     atomic_bool are_services_started; /* the peer port opens earlier */
+    atomic_bool is_restart_check_failing;
 
     sem_t wake; /* posted when the main thread has something to do */
     atomic_bool stop_requested;
