@@ -146,16 +146,25 @@ static void cleaning_fails_if_the_directory_cannot_be_read(void **state)
 
 #define LARGE ((off_t)100 * 1024 * 1024)
 
+/* Allocates a part of the file, because one that has only holes is removed at once. */
+static void enlarge(const char *name)
+{
+    int fd = open(in_dir(name), O_WRONLY | O_CLOEXEC);
+    assert_int_equal(posix_fallocate(fd, 0, LARGE / 25), 0);
+    assert_int_equal(ftruncate(fd, LARGE), 0);
+    close(fd);
+}
+
 /* Creates a tree with a large file and a symbolic link to a file outside the tree. The hard link
  * "shown" lets the test observe the large file after its removal. */
 static void make_tree(void)
 {
     char link_path[256];
     write_file("outside");
-    assert_int_equal(truncate(in_dir("outside"), LARGE), 0);
+    enlarge("outside");
     snprintf(link_path, sizeof(link_path), "%s", in_dir("outside"));
     assert_int_equal(symlink(link_path, in_dir("from/log/link")), 0);
-    assert_int_equal(truncate(in_dir("from/state/data.mdb"), LARGE), 0);
+    enlarge("from/state/data.mdb");
     snprintf(link_path, sizeof(link_path), "%s", in_dir("from/state/data.mdb"));
     assert_int_equal(link(link_path, in_dir("shown")), 0);
 }

@@ -21,6 +21,7 @@ void fake_reset(void)
     memset(&fake, 0, sizeof(fake));
     fake.info = (struct sr_consensus_info){
         .term = 7, .leader = 2, .last_index = 1003, .commit_index = 1002, .applied_index = 1001};
+    fake.info.role = SR_ROLE_VOTER;
     fake.has_space = true;
     static const char *const names[] = {"n1", "n2", "n3"};
     for (uint64_t i = 0; i < 3; i++) {

@@ -163,6 +163,15 @@ static void test_full_disk(void **state)
     assert_int_equal(request("GET", "/health?exclude=NOSPACE"), 200);
 }
 
+static void test_learner(void **state)
+{
+    (void)state;
+    fake.info.role = SR_ROLE_LEARNER;
+    assert_int_equal(request("GET", "/livez"), 200);
+    assert_int_equal(request("GET", "/readyz"), 503);
+    assert_non_null(strstr(body(), "[-]member failed: a learner"));
+}
+
 static void test_quarantined(void **state)
 {
     (void)state;
@@ -518,6 +527,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_stopping, start, stop),
         cmocka_unit_test_setup_teardown(test_failed_store, start, stop),
         cmocka_unit_test_setup_teardown(test_full_disk, start, stop),
+        cmocka_unit_test_setup_teardown(test_learner, start, stop),
         cmocka_unit_test_setup_teardown(test_quarantined, start, stop),
         cmocka_unit_test_setup_teardown(test_routes, start, stop),
         cmocka_unit_test_setup_teardown(test_metrics_type, start, stop),

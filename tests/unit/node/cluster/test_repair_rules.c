@@ -230,6 +230,10 @@ static void another_repair_blocks_only_while_it_can_succeed(void **state)
     add_repair(1, NOW_MS, true);
     assert_int_equal(check_others(), SR_OK);
     add_repair(1, NOW_MS - DAY_MS, false);
+    assert_int_equal(check_others(), SR_OK); /* it only awaits its check */
+    progress[1].role = SR_ROLE_LEARNER;
+    assert_int_equal(check_others(), SR_OK); /* it is stuck */
+    progress[1].snapshot_total = 1;
     assert_int_equal(check_others(), SR_AGAIN);
     progress[1].up = false;
     assert_int_equal(check_others(), SR_OK);
