@@ -293,7 +293,7 @@ def test_a_running_node_tests_its_command(one_node):
     assert "hunter2" not in node.log() and "timed out after" not in node.log()
 
 
-def test_a_failed_check_persists_until_the_command_runs_again(one_node):
+def test_a_failed_check_persists_while_the_command_fails(one_node):
     runs = one_node.dir / "runs"
     one_node.storage["scrub_interval"] = "100ms"
     node = start_with(one_node)
@@ -308,7 +308,7 @@ def test_a_failed_check_persists_until_the_command_runs_again(one_node):
     wait_for(lambda: node.log().count("the next restart may fail") == 2, "another check to fail")
     missing.rename(node.config_path)
     wait_for(lambda: "passes again" in node.log(), "the other check to pass")
-    assert metric(node, "restart_check_failed") == 1 and runs.read_text() == "\n\n"
+    assert metric(node, "restart_check_failed") == 1 and node.log().count("passes again") == 1
 
 
 def test_a_rewrap_waits_for_a_slow_command(one_node):
