@@ -172,6 +172,15 @@ bool sr_blocking_peer_key(const struct sr_blocking *blocking, uint8_t ret_key[32
     return true;
 }
 
+int sr_blocking_channel_binding(const struct sr_blocking *blocking,
+                                uint8_t ret[SR_CHANNEL_BINDING_BYTES], struct sr_err *err)
+{
+    (void)blocking;
+    (void)err;
+    memset(ret, 2, SR_CHANNEL_BINDING_BYTES);
+    return SR_OK;
+}
+
 const char *sr_blocking_address(const struct sr_blocking *blocking)
 {
     (void)blocking;
