@@ -63,7 +63,7 @@ def test_unauthenticated_clients_get_status_codes_and_a_learner_is_no_voter(tmp_
         )
         learner.start()
         cluster.strongroom("member", "wait", "n2")
-        assert get(learner, "/readyz", scheme="http") == "ok\n200"
+        assert get(learner, "/readyz", scheme="http").endswith("serves no clients until it is promoted\n503")
         assert get(learner, "/readyz?voter=true", scheme="http").endswith("not caught up\n503")
 
 
