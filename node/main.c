@@ -218,7 +218,7 @@ static int start_node(const struct sr_config *config, struct sr_node **ret, stru
     return SR_OK;
 }
 
-/* How one run of the node has ended. */
+/* The result of one run of the node. */
 struct ending {
     struct sr_err failure; /* status SR_OK: none */
     bool has_started;

@@ -21,7 +21,7 @@ int sr_node_start(const struct sr_config *config, struct sr_repair_memory *repai
  * example to install a received snapshot. Returns the failure, or SR_OK with @ret_restart set if
  * the caller should stop the node and start it again. */
 int sr_node_wait(struct sr_node *node, bool *ret_restart, struct sr_err *err);
-/* After a wait that has ended with a restart: why the node should first request a repair, or
+/* After a wait that has resulted in a restart: why the node should first request a repair, or
  * UNKNOWN. */
 Strongroom__Repair__Cause sr_node_repair_cause(const struct sr_node *node);
 /* Async-signal-safe. */
