@@ -6,6 +6,13 @@
  *
  * The master key is loaded only when a member requests its proof, because a key service may bill
  * and audit each call.
+ *
+ * A node that has lost its data has also lost the cluster's revocations, and any server with a
+ * certificate of the CA can call it. It therefore accepts a repair only if
+ *
+ *   - the reply has its repair key, which no other cluster knows, and
+ *   - a second member, with another certificate, sends the same reply. A former member knows the
+ *     repair key too, and could otherwise draw the node and its clients into a cluster of its own.
  */
 #include "node/cluster/join.h"
 
@@ -45,6 +52,13 @@ struct contact {
     char address[SR_PEER_ADDRESS_MAX];
     bool is_caller;  /* it is known only from its own claim */
     bool has_called; /* so it is probably running */
+};
+
+/* A reply, which may be a rejection, and who has sent it. */
+struct response {
+    Strongroom__JoinReply *reply; /* NULL: there is none */
+    /* Bit i is set if the sender's certificate is valid for the name of the reply's member i. */
+    uint32_t sender_names;
 };
 
 struct sr_joiner {
@@ -100,6 +114,12 @@ int sr_join_check_token(const struct sr_config_join *join, struct sr_err *err)
 
 /* ---- The members to query ---- */
 
+static void set_contact(struct contact *contact, const char *name, const char *address)
+{
+    (void)snprintf(contact->name, sizeof(contact->name), "%s", name);
+    (void)snprintf(contact->address, sizeof(contact->address), "%s", address);
+}
+
 /* Returns the new or existing contact, or NULL if it is invalid or this node, or if none is free.
  */
 static struct contact *add_contact(struct sr_joiner *joiner, const char *name, const char *address,
@@ -119,8 +139,7 @@ static struct contact *add_contact(struct sr_joiner *joiner, const char *name, c
     }
     struct contact *contact = &joiner->contacts[joiner->contact_count++];
     *contact = (struct contact){.is_caller = is_caller};
-    (void)snprintf(contact->name, sizeof(contact->name), "%s", name);
-    (void)snprintf(contact->address, sizeof(contact->address), "%s", address);
+    set_contact(contact, name, address);
     return contact;
 }
 
@@ -208,9 +227,24 @@ static int send_request(const struct sr_joiner *joiner, const struct contact *co
     return sr_bulk_send(bulk, &envelope, (struct sr_bytes){NULL, 0}, err);
 }
 
-/* Gets the reply of @contact, which may be a rejection. The caller frees it. */
+static void response_close(struct response *response)
+{
+    sr_message_free(SR_TAKE(response->reply));
+}
+
+static uint32_t names_of_sender(const struct sr_bulk *bulk, const Strongroom__JoinReply *reply)
+{
+    const Strongroom__Membership *membership = reply->membership;
+    uint32_t names = 0;
+    for (size_t i = 0; membership != NULL && i < membership->n_members && i < SR_MEMBERS_MAX; i++) {
+        names |= sr_bulk_has_dns_name(bulk, membership->members[i]->name) ? UINT32_C(1) << i : 0;
+    }
+    return names;
+}
+
+/* Gets the response of @contact. The caller closes it. */
 static int exchange(const struct sr_joiner *joiner, const struct contact *contact,
-                    Strongroom__JoinReply **ret, struct sr_err *err)
+                    struct response *ret, struct sr_err *err)
 {
     struct sr_bulk_options options = {.target_name = contact->name[0] != 0 ? contact->name : NULL,
                                       .address = contact->address,
@@ -229,18 +263,19 @@ static int exchange(const struct sr_joiner *joiner, const struct contact *contac
         return sr_err_set(err, SR_INVALID, "expected a join reply, but received message type %d",
                           (int)frame.envelope->message_case);
     }
-    *ret = sr_message_copy(&frame.envelope->join_reply->base);
+    ret->reply = sr_message_copy(&frame.envelope->join_reply->base);
+    ret->sender_names = names_of_sender(bulk, ret->reply);
     return SR_OK;
 }
+
+/* ---- Checking a reply ---- */
 
 static bool is_repair(const Strongroom__JoinReply *reply)
 {
     return sr_cluster_member(reply->membership, reply->member_id)->n_repairs > 0;
 }
 
-/* Only this node's own cluster knows its repair key, which no client can read, and no proof
- * reveals. Without this check, any server with a certificate of the CA could draw an empty node,
- * and so its clients, into another cluster. */
+/* No client can read the repair key, and no proof reveals it. */
 static bool has_own_repair_key(const struct sr_joiner *joiner, const Strongroom__JoinReply *reply)
 {
     const Strongroom__MemberInfo *self = sr_cluster_member(reply->membership, reply->member_id);
@@ -254,10 +289,45 @@ static bool has_own_repair_key(const struct sr_joiner *joiner, const Strongroom_
     return false;
 }
 
+static bool are_equal(const Strongroom__JoinReply *first, const Strongroom__JoinReply *second)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf first_packed = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf second_packed = {0};
+    sr_message_append(&first_packed, &first->base);
+    sr_message_append(&second_packed, &second->base);
+    return sr_bytes_equal(sr_buf_bytes(&first_packed), sr_buf_bytes(&second_packed));
+}
+
+/* Whether another of the members that @first lists sends the same reply. A member that has applied
+ * the repair takes the request for a repeated one, and so changes nothing. */
+static bool is_confirmed(const struct sr_joiner *joiner, const struct response *first)
+{
+    const Strongroom__Membership *membership = first->reply->membership;
+    for (size_t i = 0; first->sender_names != 0 && i < membership->n_members; i++) {
+        const Strongroom__MemberInfo *member = membership->members[i];
+        if (member->id == first->reply->member_id || member->feature_level == 0 ||
+            (first->sender_names & UINT32_C(1) << i) != 0) {
+            continue;
+        }
+        SR_AUTO(response_close) struct response second = {0};
+        struct contact contact = {.is_caller = true};
+        set_contact(
+            &contact, member->name,
+            sr_config_peer_address(joiner->options.config, member->name, member->peer_address));
+        if (exchange(joiner, &contact, &second, &(struct sr_err){0}) == SR_OK &&
+            are_equal(first->reply, second.reply) &&
+            (first->sender_names & second.sender_names) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum sr_join_outcome outcome_of(const struct sr_joiner *joiner,
                                        const struct contact *contact,
-                                       const Strongroom__JoinReply *reply, struct sr_err *reason)
+                                       const struct response *response, struct sr_err *reason)
 {
+    const Strongroom__JoinReply *reply = response->reply;
     if (reply->rejection[0] != '\0') {
         sr_err_set(reason, SR_REJECTED, "%s by the member: %.250s",
                    reply->retryable ? "deferred" : "rejected", reply->rejection);
@@ -275,8 +345,14 @@ static enum sr_join_outcome outcome_of(const struct sr_joiner *joiner,
         sr_err_set(reason, SR_INVALID, "the reply is not from this node's cluster");
         return SR_JOIN_UNREACHABLE;
     }
+    if (is_repair(reply) && !is_confirmed(joiner, response)) {
+        sr_err_set(reason, SR_AGAIN, "no second member has confirmed the repair");
+        return SR_JOIN_DEFERRED;
+    }
     return SR_JOIN_ADMITTED;
 }
+
+/* ---- Acting on a reply ---- */
 
 /* A volume that is mounted during the wait may have intact data, or a seal. */
 static int check_directory(const struct sr_joiner *joiner, struct sr_err *err)
@@ -306,24 +382,24 @@ static int query_member(struct sr_joiner *joiner, const struct contact *contact,
                         enum sr_join_outcome *ret, struct sr_err *reason, struct sr_err *err)
 {
     const struct sr_config *config = joiner->options.config;
-    SR_AUTO_PTR(sr_message_free) Strongroom__JoinReply *reply = NULL;
-    int status = exchange(joiner, contact, &reply, reason);
-    if (reply != NULL && reply->needs_proof && joiner->master_keys == NULL) {
+    SR_AUTO(response_close) struct response response = {0};
+    int status = exchange(joiner, contact, &response, reason);
+    if (response.reply != NULL && response.reply->needs_proof && joiner->master_keys == NULL) {
         struct sr_master_key_source source = sr_config_master_key(config);
         if (sr_master_keys_load(&source, joiner->options.stop, &joiner->master_keys, reason) !=
             SR_OK) {
             *ret = SR_JOIN_DEFERRED; /* a key service may be down for a moment */
             return SR_OK;
         }
-        sr_message_free(SR_TAKE(reply));
-        status = exchange(joiner, contact, &reply, reason);
+        response_close(&response);
+        status = exchange(joiner, contact, &response, reason);
     }
-    if (reply == NULL) {
+    if (response.reply == NULL) {
         *ret = status == SR_REJECTED ? SR_JOIN_REJECTED : SR_JOIN_UNREACHABLE;
         return SR_OK;
     }
-    *ret = outcome_of(joiner, contact, reply, reason);
-    status = *ret == SR_JOIN_ADMITTED ? store_identity(joiner, reply, err) : SR_OK;
+    *ret = outcome_of(joiner, contact, &response, reason);
+    status = *ret == SR_JOIN_ADMITTED ? store_identity(joiner, response.reply, err) : SR_OK;
     if (status == SR_NO_SPACE) { /* the same request gets the same identity again */
         *ret = SR_JOIN_DEFERRED;
         *reason = *err;

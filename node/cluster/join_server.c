@@ -38,6 +38,7 @@ struct claimer {
 };
 
 struct sr_join_server {
+    const char *data_dir;
     struct sr_store *store;
     _Atomic(struct sr_consensus *) consensus;
     uint64_t cluster_id;
@@ -244,7 +245,8 @@ static enum sr_api_error repair_member(const struct request *request,
     bool is_repeated =
         sr_bytes_equal(sr_bytes_from(member->token_hash), (struct sr_bytes){hash, sizeof(hash)});
     Strongroom__Repair repair = STRONGROOM__REPAIR__INIT;
-    struct sr_repair_admission admission = {.store = server->store,
+    struct sr_repair_admission admission = {.data_dir = server->data_dir,
+                                            .store = server->store,
                                             .consensus = atomic_load(&server->consensus),
                                             .tls = &server->tls,
                                             .cluster_id = server->cluster_id,
@@ -399,11 +401,12 @@ void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
 /* ---- Public interface ---- */
 
 struct sr_join_server *sr_join_server_new(struct sr_origins *origins, struct sr_store *store,
-                                          uint64_t cluster_id, struct sr_tls_files tls)
+                                          const struct sr_datadir *dir, struct sr_tls_files tls)
 {
     struct sr_join_server *server = sr_zalloc(sizeof(*server));
     server->store = store;
-    server->cluster_id = cluster_id;
+    server->data_dir = dir->path;
+    server->cluster_id = dir->cluster_id;
     server->tls = tls;
     sr_check(pthread_mutex_init(&server->mutex, NULL) == 0);
     for (size_t i = 0; i < SR_PEER_BULK_MAX; i++) {

@@ -12,15 +12,16 @@
 
 #include "node/consensus/consensus.h"
 #include "node/consensus/result.h"
+#include "node/datadir/datadir.h"
 #include "node/peer/bulk.h"
 
 struct sr_join_server;
 
 /* Creates the server for join requests. Call before consensus starts. Adds SR_PEER_BULK_MAX origins
- * to @origins, one for each possible concurrent claim. @tls is that of the peer port, and is
- * borrowed. */
+ * to @origins, one for each possible concurrent claim. @tls is that of the peer port. It and
+ * @dir are borrowed. */
 struct sr_join_server *sr_join_server_new(struct sr_origins *origins, struct sr_store *store,
-                                          uint64_t cluster_id, struct sr_tls_files tls);
+                                          const struct sr_datadir *dir, struct sr_tls_files tls);
 /* Until this is called, requests are rejected as retryable. */
 void sr_join_server_set_consensus(struct sr_join_server *server, struct sr_consensus *consensus);
 /* Frees @server. Call after consensus has stopped. Accepts NULL. */

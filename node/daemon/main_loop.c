@@ -4,6 +4,7 @@
  * reloads in the audit log.
  */
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 #include "node/daemon/node_internal.h"
@@ -44,8 +45,15 @@ static bool propose_audit(void *arg, const char *operation, const char *detail)
     struct sr_node *node = arg;
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
-    return info.leader != 0 && !node->stop_requested && !node->is_detached &&
-           sr_proposer_audit(node->proposer, operation, detail, node->pages.node_name,
+    if (info.leader == 0 || node->stop_requested || node->is_detached) {
+        return false;
+    }
+    /* The event stays in the spool until both steps are done, also across a restart. */
+    if (strcmp(operation, SR_AUDIT_SPOOL_UNSEAL) == 0 &&
+        !sr_repair_withdraw_keys(&node->repair_options)) {
+        return false;
+    }
+    return sr_proposer_audit(node->proposer, operation, detail, node->pages.node_name,
                              RECORD_TIMEOUT_MS) == SR_API_NONE;
 }
 

@@ -350,8 +350,7 @@ static int start_components(struct sr_node *node, struct sr_repair_memory *repai
         loop_origins[i] = sr_origins_add(&node->origins, sr_rpc_mailbox(node->rpc, i));
     }
     struct sr_tls_files peer_tls = {.port = sr_certificates_port(node->certificates, SR_PORT_PEER)};
-    node->join_server =
-        sr_join_server_new(&node->origins, node->store, node->dir.cluster_id, peer_tls);
+    node->join_server = sr_join_server_new(&node->origins, node->store, &node->dir, peer_tls);
     node->proposer = sr_proposer_new(&node->origins);
     start_snapshots(node);
     node->backups = sr_backup_manager_new(node->config, &node->dir, node->store, &node->origins,

@@ -103,6 +103,26 @@ bool sr_audit_spool_drain(const char *data_dir,
     return status == SR_NOT_FOUND;
 }
 
+bool sr_audit_spool_may_have(const char *data_dir, const char *operation)
+{
+    SR_AUTO(sr_fd_close)
+    int fd = open(SR_PATH(data_dir, SR_FILE_AUDIT_SPOOL), O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return errno != ENOENT;
+    }
+    /* This needs no lock, because the file only grows, and a torn event is not complete. */
+    struct event event;
+    int64_t got = 0;
+    for (size_t i = 0;
+         (got = sr_file_pread(fd, &event, sizeof(event), i * sizeof(event))) == sizeof(event);
+         i++) {
+        if (strncmp(event.operation, operation, sizeof(event.operation)) == 0) {
+            return true;
+        }
+    }
+    return got < 0;
+}
+
 const char *sr_audit_spool_now(char out[SR_AUDIT_SPOOL_TIME_BYTES])
 {
     char now[SR_RFC3339_CHARS];

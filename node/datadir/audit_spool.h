@@ -28,6 +28,12 @@ bool sr_audit_spool_drain(const char *data_dir,
                           bool (*record)(void *arg, const char *operation, const char *detail),
                           void *arg);
 
+/* The operation of a successful unseal. */
+#define SR_AUDIT_SPOOL_UNSEAL "node.unseal"
+/* Whether the spool has an event with @operation, or is unreadable. An event stays until all have
+ * been recorded. */
+bool sr_audit_spool_may_have(const char *data_dir, const char *operation);
+
 #define SR_AUDIT_SPOOL_TIME_BYTES 32
 /* Formats "at 2027-01-31T12:00:00Z" for an event's detail, since its audit entry may be written
  * much later. Returns @out. */

@@ -225,7 +225,8 @@ static int audit_attempt(const struct sr_err *failure, struct sr_err *err)
     (void)snprintf(text, sizeof(text), "%s by uid %u%s%s", sr_audit_spool_now(now), sealed.peer.uid,
                    failure != NULL ? ": " : "", failure != NULL ? failure->text : "");
     return sr_audit_spool_add(sealed.dir, failure == NULL,
-                              failure == NULL ? "node.unseal" : "node.unseal_failed", text, err);
+                              failure == NULL ? SR_AUDIT_SPOOL_UNSEAL : "node.unseal_failed", text,
+                              err);
 }
 
 void sr_sealed_respond(const struct sr_err *failure)

@@ -2,7 +2,7 @@
  *
  * Checks a request for a repair, in this order:
  *
- *   1. The member may be repaired, and the node's data is that member's (rules.h).
+ *   1. The member may be repaired, and the node's data (rules.h) and certificate are its own.
  *   2. The node has the member's master key.
  *   3. The member is down, and the others can spare it.
  *   4. The node is the one that listens at the member's address.
@@ -12,14 +12,28 @@
  */
 #include "node/cluster/repair/admission.h"
 
+#include "base/dir.h"
 #include "node/cluster/member_health.h"
 #include "node/cluster/repair/rules.h"
+#include "node/datadir/audit_spool.h"
+#include "proto/file_names.h"
 #include "proto/message.h"
 #include "storage/encryption/repair_key.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/policy/policy_state.h"
 
 #define CONNECT_MS 3000
+
+/* The node may have been sealed with this member, which has not yet withdrawn the repair keys
+ * (sr_repair_withdraw_keys). An unseal spools its event before it removes the marker, so this order
+ * misses neither. */
+static int check_not_unsealing(const char *data_dir, struct sr_err *err)
+{
+    return sr_dir_may_have(data_dir, SR_FILE_SEALED) ||
+                   sr_audit_spool_may_have(data_dir, SR_AUDIT_SPOOL_UNSEAL)
+               ? sr_err_set(err, SR_AGAIN, "this member is recording a seal or an unseal")
+               : SR_OK;
+}
 
 int sr_repair_check_proofs(const struct sr_repair_admission *admission, struct sr_err *err)
 {
@@ -28,6 +42,7 @@ int sr_repair_check_proofs(const struct sr_repair_admission *admission, struct s
     if (request->n_proofs == 0) {
         return sr_err_set(err, SR_KEY, "a repair needs proof of the master key");
     }
+    SR_TRY(check_not_unsealing(admission->data_dir, err));
     SR_TRY(sr_bulk_channel_binding(admission->bulk, binding, err));
     for (size_t i = 0; i < request->n_proofs && i < SR_MASTER_KEYS_MAX; i++) {
         if (sr_repair_key_verify(sr_bytes_from(admission->member->repair_key),
@@ -37,6 +52,20 @@ int sr_repair_check_proofs(const struct sr_repair_admission *admission, struct s
         }
     }
     return sr_err_set(err, SR_REJECTED, "the node does not have the member's master key");
+}
+
+/* If the members share a certificate, none can confirm the reply of another (node/cluster/join.c).
+ * The member would lose its ID, and the node would never take the new one. */
+static int check_certificate(const struct sr_repair_admission *admission, struct sr_err *err)
+{
+    for (size_t i = 0; i < admission->membership->n_members; i++) {
+        const Strongroom__MemberInfo *other = admission->membership->members[i];
+        if (other != admission->member && sr_bulk_has_dns_name(admission->bulk, other->name)) {
+            return sr_err_set(err, SR_REJECTED, "the node's certificate is also valid for %s",
+                              other->name);
+        }
+    }
+    return SR_OK;
 }
 
 static int check_cluster(const struct sr_repair_admission *admission, uint64_t now_ms,
@@ -110,6 +139,7 @@ int sr_repair_admit(const struct sr_repair_admission *admission, Strongroom__Rep
                                    sr_policy_repairs_per_day(&cache.policy), ret->time_ms, err));
     SR_TRY(sr_repair_check_request(admission->membership, admission->member, admission->cluster_id,
                                    admission->request->repair, &ret->cause, err));
+    SR_TRY(check_certificate(admission, err));
     SR_TRY(sr_repair_check_proofs(admission, err));
     SR_TRY(check_cluster(admission, ret->time_ms, err));
     SR_TRY(check_address(admission, err));

@@ -10,6 +10,7 @@
 
 /* All pointers are borrowed. */
 struct sr_repair_admission {
+    const char *data_dir; /* of the receiver */
     struct sr_store *store;
     const struct sr_consensus *consensus;
     const struct sr_tls_files *tls; /* of the peer port */
@@ -27,7 +28,7 @@ int sr_repair_admit(const struct sr_repair_admission *admission, Strongroom__Rep
                     struct sr_err *err);
 
 /* Checks only the proof of the master key, for a request that was admitted before. SR_KEY,
- * SR_REJECTED. */
+ * SR_REJECTED, SR_AGAIN. */
 int sr_repair_check_proofs(const struct sr_repair_admission *admission, struct sr_err *err);
 
 #endif

@@ -60,6 +60,15 @@ static bool is_in_every_quorum(const Strongroom__Membership *membership,
     return member->voter && voters < 3;
 }
 
+static unsigned count_started(const Strongroom__Membership *membership)
+{
+    unsigned count = 0;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        count += membership->members[i]->feature_level > 0;
+    }
+    return count;
+}
+
 int sr_repair_check_allowed(const Strongroom__Membership *membership,
                             const Strongroom__MemberInfo *member, unsigned per_day, uint64_t now_ms,
                             struct sr_err *err)
@@ -73,8 +82,13 @@ int sr_repair_check_allowed(const Strongroom__Membership *membership,
     if (is_in_every_quorum(membership, member)) {
         return sr_err_set(err, SR_REJECTED, "the other voters are too few for a quorum");
     }
+    /* The node trusts no single member (node/cluster/join.c), so it would never take its new ID. */
+    if (count_started(membership) < 3) {
+        return sr_err_set(err, SR_REJECTED, "two other members must confirm a repair");
+    }
     if (member->repair_key.len == 0) {
-        return sr_err_set(err, SR_REJECTED, "the member is sealed, or has never caught up");
+        return sr_err_set(err, SR_REJECTED,
+                          "the member is sealed, was down at an unseal, or has never caught up");
     }
     if (count_failures(member) >= SR_REPAIR_FAILURES_MAX) {
         return sr_err_set(err, SR_REJECTED, "the member's last %d repairs have failed",

@@ -18,6 +18,7 @@
 #include "proto/level.h"
 #include "proto/message.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/cluster/cluster_command.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/subject/erasure.h"
 
@@ -58,6 +59,21 @@ void sr_repair_register_key(const struct sr_repair_task_options *node, bool is_s
         (void)sr_proposer_propose(node->proposer, SR_COMMAND(CLUSTER, cluster, &change), node->name,
                                   CHANGE_TIMEOUT_MS);
     }
+}
+
+bool sr_repair_withdraw_keys(const struct sr_repair_task_options *node)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    /* A standby may not change other members, and the voters can serve without its unseal. */
+    if (sr_cluster_feature_level(membership) < SR_LEVEL_REPAIRS ||
+        sr_cluster_is_standby(membership, node->dir->member_id)) {
+        return true;
+    }
+    Strongroom__RepairKeyWithdrawal withdrawal = STRONGROOM__REPAIR_KEY_WITHDRAWAL__INIT;
+    Strongroom__ClusterChange change =
+        SR_CLUSTER_CHANGE(WITHDRAW_REPAIR_KEYS, withdraw_repair_keys, &withdrawal);
+    return sr_proposer_propose(node->proposer, SR_COMMAND(CLUSTER, cluster, &change), node->name,
+                               CHANGE_TIMEOUT_MS) == SR_API_NONE;
 }
 
 /* ---- Before a repair ---- */

@@ -45,5 +45,11 @@ void sr_repair_task_stop(struct sr_repair_task *task);
  * Blocks for a commit if that is a change. The next call retries a failure. Any thread but an event
  * loop; it uses neither the callback nor the memory of @node. */
 void sr_repair_register_key(const struct sr_repair_task_options *node, bool is_sealing);
+/* Withdraws the repair keys of all members, after this node has been unsealed. A member that was
+ * stopped or cut off could not announce its seal, and neither could the last ones of a sealed
+ * cluster. So each member counts as sealed until it runs, and registers its key again.
+ *
+ * Returns false if the call must be repeated. Blocks and uses @node like the function above. */
+bool sr_repair_withdraw_keys(const struct sr_repair_task_options *node);
 
 #endif

@@ -144,9 +144,12 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
 {
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
-        /* A repair key changes with a join, a rewrap, or a seal, which have their own entries. */
+        /* A repair key changes with a join, a rewrap, a seal, or an unseal, which have their own
+         * entries. */
         return command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK ||
                command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_REPAIR_KEY ||
+               command->cluster->change_case ==
+                   STRONGROOM__CLUSTER_CHANGE__CHANGE_WITHDRAW_REPAIR_KEYS ||
                command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
         return is_routine_backup(command->backup);

@@ -44,8 +44,9 @@ struct membership_builder {
     Strongroom__MemberInfo member; /* the new version of the member that changes */
     Strongroom__MemberInfo switched[SR_MEMBERS_MAX]; /* those of a switchover */
     Strongroom__MemberInfo switched_slots[SR_MEMBERS_MAX];
-    Strongroom__Repair *repairs[SR_REPAIRS_MAX]; /* of `member` */
-    Strongroom__Repair repair;                   /* the last of those */
+    Strongroom__MemberInfo keyless[SR_MEMBERS_MAX]; /* those that lose their repair keys */
+    Strongroom__Repair *repairs[SR_REPAIRS_MAX];    /* of `member` */
+    Strongroom__Repair repair;                      /* the last of those */
     Strongroom__AlarmInfo alarm;
     Strongroom__Rehearsal rehearsal;
     uint64_t index;
@@ -700,6 +701,19 @@ static enum sr_api_error apply_repair_key(struct membership_builder *builder,
     return SR_API_NONE;
 }
 
+static enum sr_api_error apply_withdraw_repair_keys(struct membership_builder *builder)
+{
+    for (size_t i = 0; i < builder->membership.n_members; i++) {
+        if (builder->members[i]->repair_key.len > 0) {
+            builder->keyless[i] = *builder->members[i];
+            builder->keyless[i].repair_key = (ProtobufCBinaryData){0};
+            builder->members[i] = &builder->keyless[i];
+            builder->changed = true;
+        }
+    }
+    return SR_API_NONE;
+}
+
 static enum sr_api_error apply_repair_verified(struct membership_builder *builder, uint64_t id)
 {
     const Strongroom__MemberInfo *member = &builder->member;
@@ -742,6 +756,8 @@ static enum sr_api_error apply_to_builder(struct membership_builder *builder,
         return apply_repair_key(builder, command->repair_key);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_REPAIR_VERIFIED:
         return apply_repair_verified(builder, command->repair_verified);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_WITHDRAW_REPAIR_KEYS:
+        return apply_withdraw_repair_keys(builder);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
         return raise_alarm(builder, command->raise);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:

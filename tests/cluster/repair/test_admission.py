@@ -85,6 +85,41 @@ def test_a_sealed_member_whose_disk_is_replaced(cluster):
     wait_reason(node, "the member is sealed")
 
 
+def test_a_member_that_was_stopped_when_the_cluster_was_sealed(cluster):
+    """The operator creates its marker by hand, so it never announces its seal."""
+    wait_for(lambda: all(map(is_repairable, cluster.nodes)), "the nodes to be repairable")
+    stopped, *running = cluster.nodes
+    assert stopped.stop() == 0
+    (stopped.data_dir / "sealed").touch()
+    for node in running:
+        node.process.send_signal(signal.SIGUSR2)
+        wait_sealed(node)
+    wipe(stopped)  # so it requests a repair from the first moment at which the others serve
+    cluster.raft["rollback_timeout"] = "1s"
+    for node in running:
+        node.write_config()
+        unseal(node)
+    wait_reason(stopped, "the member is sealed, was down at an unseal")
+    assert stored_id(stopped) is None
+
+    def holders():
+        return {name for name, member in cluster.members(running)["members"].items() if member["has_repair_key"]}
+
+    wait_for(lambda: holders() == {node.name for node in running}, "the others to register their keys again")
+
+
+def test_a_certificate_that_is_shared_with_another_member(cluster):
+    """No member could confirm the repair, so the member must keep its ID."""
+    node, other = cluster.followers()
+    wait_for(lambda: is_repairable(node), "the node to be repairable")
+    node.kill()
+    for suffix in "crt", "key":
+        os.remove(cluster.pki.path(f"{node.name}.{suffix}"))
+    cluster.pki.make("create-node", node.name, "--ip", node.address, "--dns", other.name)
+    wipe(node)
+    wait_reason(node, f"certificate is also valid for {other.name}")
+
+
 def test_the_daily_limit_and_the_policy(cluster):
     allow_repairs(cluster, 1)
     node = cluster.followers()[0]

@@ -162,9 +162,10 @@ def test_two_of_five_are_repaired_one_at_a_time(tmp_path):
 
 
 def test_a_standby_stays_a_standby(tmp_path):
-    with contextlib.closing(Cluster(tmp_path, 1, standbys=1)) as cluster:
+    with contextlib.closing(Cluster(tmp_path, 1, standbys=2)) as cluster:
         cluster.start()
-        [node] = cluster.secondary
+        node = cluster.secondary[0]
+        wait_for(lambda: is_repairable(node), "the standby to be repairable")
         old_id = stored_id(node)
         wipe(node)
         wait_repaired(node, old_id)

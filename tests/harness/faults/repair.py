@@ -39,7 +39,8 @@ def others(node):
 
 
 def wipe(node):
-    node.kill()
+    if node.is_running():
+        node.kill()
     shutil.rmtree(node.data_dir)
     node.start()
 

@@ -102,6 +102,16 @@ static void one_of_two_voters_is_never_repaired(void **state)
     assert_int_equal(check_allowed(1), SR_OK);
 }
 
+static void a_standby_needs_two_other_members(void **state)
+{
+    (void)state;
+    members[0].voter = false;
+    membership.n_members = 3;
+    assert_int_equal(check_allowed(1), SR_OK);
+    members[2].feature_level = 0; /* a slot, whose node has never started */
+    assert_true(is_rejected(check_allowed(1), "two other members"));
+}
+
 static void only_the_repairs_of_the_last_day_count(void **state)
 {
     (void)state;
@@ -266,6 +276,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(a_repair_needs_the_policy_a_key_and_level_2, set_up),
         cmocka_unit_test_setup(one_of_two_voters_is_never_repaired, set_up),
+        cmocka_unit_test_setup(a_standby_needs_two_other_members, set_up),
         cmocka_unit_test_setup(only_the_repairs_of_the_last_day_count, set_up),
         cmocka_unit_test_setup(consecutive_failures_stop_repairs_however_old_they_are, set_up),
         cmocka_unit_test_setup(an_invalid_request_is_rejected, set_up),

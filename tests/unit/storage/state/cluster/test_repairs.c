@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests the three commands of a repair, and which CORRUPT alarms stop the writes of the cluster.
+ * Tests the four commands of a repair, and which CORRUPT alarms stop the writes of the cluster.
  */
 #include "tests/unit/storage/cluster_commands.h"
 
@@ -20,6 +20,15 @@ static Strongroom__Command *set_key(uint64_t id, size_t size)
     change->id = id;
     change->repair_key = (ProtobufCBinaryData){size, key};
     command->cluster->repair_key = change;
+    return command;
+}
+
+static Strongroom__Command *withdraw_keys(void)
+{
+    static Strongroom__RepairKeyWithdrawal withdrawal = STRONGROOM__REPAIR_KEY_WITHDRAWAL__INIT;
+    Strongroom__Command *command =
+        cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_WITHDRAW_REPAIR_KEYS);
+    command->cluster->withdraw_repair_keys = &withdrawal;
     return command;
 }
 
@@ -86,6 +95,19 @@ static void a_repair_key_is_registered_and_withdrawn(void **state)
     apply_fails(fixture, repair(1, 7), SR_API_MEMBER_INVALID);
 }
 
+static void all_repair_keys_are_withdrawn_in_one_step(void **state)
+{
+    struct fixture *fixture = repairable_cluster(state);
+    applied(fixture, set_key(3, sizeof(key)));
+    applied(fixture, withdraw_keys());
+    applied(fixture, withdraw_keys()); /* changes nothing */
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(fixture->store);
+    assert_int_equal(membership->epoch, 4);
+    for (size_t i = 0; i < membership->n_members; i++) {
+        assert_int_equal(membership->members[i]->repair_key.len, 0);
+    }
+}
+
 static void a_vacant_slot_gets_no_repair_key(void **state)
 {
     struct fixture *fixture = repairable_cluster(state);
@@ -116,6 +138,7 @@ static void a_standby_may_only_set_its_own_key(void **state)
     (void)state;
     assert_true(allows_standby(set_key(1, sizeof(key)), 1));
     assert_false(allows_standby(set_key(2, sizeof(key)), 1));
+    assert_false(allows_standby(withdraw_keys(), 1));
     assert_false(allows_standby(repair(1, 7), 1));
     assert_false(allows_standby(verify(1), 1));
 }
@@ -277,6 +300,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         commands_test(a_repair_key_is_registered_and_withdrawn),
+        commands_test(all_repair_keys_are_withdrawn_in_one_step),
         commands_test(a_vacant_slot_gets_no_repair_key),
         commands_test(level_1_has_no_repairs),
         commands_test(a_standby_may_only_set_its_own_key),
