@@ -31,7 +31,7 @@ add_executable(strongroom
     offline/takeover_hidden.c offline/unseal.c offline/work_dir.c
     policy/access_changes.c policy/default_policy.c policy/dictionary.c policy/pending.c policy/policy.c policy/purge_wait.c
     proxy/listener.c proxy/peer_user.c proxy/proxy.c proxy/server.c
-    rpc/broadcast.c rpc/members.c rpc/node_settings.c rpc/remote.c rpc/report_source.c
+    rpc/broadcast.c rpc/join_file.c rpc/members.c rpc/node_settings.c rpc/remote.c rpc/report_source.c
     util/consent.c util/input.c util/newfile.c util/outfile.c util/output.c util/progress.c util/settings.c util/text.c
     watch/watch.c)
 target_link_libraries(strongroom PRIVATE

@@ -10,6 +10,7 @@
 #include "base/secret.h"
 #include "cli/cluster/member_files.h"
 #include "cli/core/command.h"
+#include "cli/rpc/join_file.h"
 #include "cli/rpc/members.h"
 #include "cli/util/newfile.h"
 #include "node/cluster/zones.h"
@@ -18,6 +19,8 @@
 
 #define TOKEN_BYTES_MAX 2048
 #define CLIENT_URLS_MAX 16
+#define ADDED_HINT      "the member was added: fix the cause, and run `strongroom member replace` on it"
+#define REMOVED_HINT    "the old member is removed: continue with `strongroom member add`"
 
 /* Warns if the cluster tolerates fewer zone failures once @voter votes. That is allowed, because it
  * is an intermediate step in growing from three voters to five, and in replacing a voter. */
@@ -63,28 +66,25 @@ static int list_members(struct command_context *ctx)
 
 /* Creates an empty token file before the call. The token is returned only once, so the file must be
  * known to be writable. */
-static int check_token_file(const struct command_context *ctx, struct sr_err *err)
+static int check_token_file(const char *path, struct sr_err *err)
 {
     static const char nothing[] = "";
-    if (ctx->file == NULL) {
-        return SR_OK;
-    }
-    return sr_newfile_write(ctx->file, 0600, nothing, 0, err);
+    return path == NULL ? SR_OK : sr_newfile_write(path, 0600, nothing, 0, err);
 }
 
-static int save_token(const struct command_context *ctx, const char *token, struct sr_err *err)
+static int save_token(const char *path, const char *token, struct sr_err *err)
 {
-    if (ctx->file == NULL) {
+    if (path == NULL) {
         output_result(NULL, "token  %s\n", token);
         return SR_OK;
     }
     char line[TOKEN_BYTES_MAX];
     int size = snprintf(line, sizeof(line), "%.*s\n", TOKEN_BYTES_MAX - 2, token);
-    remove(ctx->file);
-    int status = sr_newfile_write(ctx->file, 0600, line, (size_t)size, err);
+    remove(path);
+    int status = sr_newfile_write(path, 0600, line, (size_t)size, err);
     sr_secret_wipe(line, sizeof(line));
     SR_TRY(status);
-    output_result(NULL, "token  in %s\n", ctx->file);
+    output_result(NULL, "token  in %s\n", path);
     return SR_OK;
 }
 
@@ -122,7 +122,60 @@ static void print_added(const Member *member, const char *field, json_t *value)
                   member->zone, member->peer_address);
 }
 
-static int add_with_token(struct command_context *ctx, AddRequest request)
+static int add_with_token(struct command_context *ctx, const AddRequest *request)
+{
+    if (check_token_file(ctx->file, &ctx->err) != SR_OK) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    const AddResponse *response = call_add(ctx, request);
+    if (response == NULL) {
+        if (ctx->file != NULL) {
+            remove(ctx->file);
+        }
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    print_added(response->member, "token", ctx->file == NULL ? json_string(response->token) : NULL);
+    if (save_token(ctx->file, response->token, &ctx->err) != SR_OK) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    if (!request->learner && !request->standby) {
+        warn_of_zones(&ctx->remote, response->member);
+    }
+    return EXIT_DONE;
+}
+
+/* Removes @replaced of @members, unless it is NULL, and adds the member of @request. */
+static int add_with_join_file(struct command_context *ctx, const AddRequest *request,
+                              const Members *members, const Member *replaced)
+{
+    struct sr_remote *remote = &ctx->remote;
+    const char *path = option_at(ctx, "--join-file", 0);
+    SR_AUTO(join_file_close) struct join_file file = {0};
+    if (members == NULL || check_token_file(path, &ctx->err) != SR_OK) {
+        return sr_remote_fail(remote, &ctx->err);
+    }
+    remove(path);
+    if (replaced != NULL) {
+        members_exclude_endpoint(remote, members, replaced);
+        if (members_remove(remote, replaced, request->force, &ctx->err) != SR_OK) {
+            return sr_remote_fail(remote, &ctx->err);
+        }
+    }
+    const AddResponse *response = call_add(ctx, request);
+    if (response == NULL) {
+        remote->hint = replaced != NULL ? REMOVED_HINT : remote->hint;
+        return sr_remote_fail(remote, &ctx->err);
+    }
+    if (join_file_make(members, response, &file, &ctx->err) != SR_OK ||
+        join_file_write(&file, path, &ctx->err) != SR_OK) {
+        return output_failure(ctx->command, EXIT_FAILED, ADDED_HINT, "%s", ctx->err.text);
+    }
+    print_added(response->member, "join_file", json_string(path));
+    output_result(NULL, "copy %s to the node, for `strongroom node rebuild --join-file`\n", path);
+    return EXIT_DONE;
+}
+
+static int add_at_address(struct command_context *ctx, AddRequest request)
 {
     char *client_urls[CLIENT_URLS_MAX + 1];
     request.peer_address = option_at(ctx, "--peer-address", 0);
@@ -131,25 +184,10 @@ static int add_with_token(struct command_context *ctx, AddRequest request)
                 option_at(ctx, "--client-url", request.n_client_urls)) != NULL) {
         request.n_client_urls++;
     }
-    command_remote(ctx);
-    if (check_token_file(ctx, &ctx->err) != SR_OK) {
-        return sr_remote_fail(&ctx->remote, &ctx->err);
-    }
-    const AddResponse *response = call_add(ctx, &request);
-    if (response == NULL) {
-        if (ctx->file != NULL) {
-            remove(ctx->file);
-        }
-        return sr_remote_fail(&ctx->remote, &ctx->err);
-    }
-    print_added(response->member, "token", ctx->file == NULL ? json_string(response->token) : NULL);
-    if (save_token(ctx, response->token, &ctx->err) != SR_OK) {
-        return sr_remote_fail(&ctx->remote, &ctx->err);
-    }
-    if (!request.learner && !request.standby) {
-        warn_of_zones(&ctx->remote, response->member);
-    }
-    return EXIT_DONE;
+    struct sr_remote *remote = command_remote(ctx);
+    return option_is_set(ctx, "--join-file")
+               ? add_with_join_file(ctx, &request, members_fetch(remote, &ctx->err), NULL)
+               : add_with_token(ctx, &request);
 }
 
 /* Writes the directory first, so that a missing key or a full disk leaves the cluster unchanged. */
@@ -173,16 +211,11 @@ static int add_with_files(struct command_context *ctx, struct member_files *file
             ? call_add(ctx, request)
             : NULL;
     if (response == NULL) {
-        remote->hint = replaced != NULL
-                           ? "the old member is removed: continue with `strongroom member add`"
-                           : remote->hint;
+        remote->hint = replaced != NULL ? REMOVED_HINT : remote->hint;
         return sr_remote_fail(remote, &ctx->err);
     }
     if (member_files_commit(files, response->token, &ctx->err) != SR_OK) {
-        return output_failure(
-            ctx->command, EXIT_FAILED,
-            "the member was added: fix the cause, and run `strongroom member replace` on it", "%s",
-            ctx->err.text);
+        return output_failure(ctx->command, EXIT_FAILED, ADDED_HINT, "%s", ctx->err.text);
     }
     json_t *lines = member_files_commands(files);
     print_added(response->member, "commands", json_incref(lines));
@@ -231,17 +264,66 @@ static int add_member(struct command_context *ctx)
     bool has_files = option_is_set(ctx, "--out") || option_is_set(ctx, "--host") ||
                      option_is_set(ctx, "--ca-key");
     bool has_address = option_is_set(ctx, "--peer-address");
+    if (option_is_set(ctx, "--join-file") && (!has_address || ctx->file != NULL)) {
+        return command_usage(ctx, "--join-file needs --peer-address, and excludes --token-file");
+    }
     if (has_files ? has_address || option_is_set(ctx, "--client-url") || ctx->file != NULL
                   : !has_address) {
         return command_usage(ctx, "either --host and --out, or --peer-address is required");
     }
-    return has_files ? add_machine(ctx, request) : add_with_token(ctx, request);
+    return has_files ? add_machine(ctx, request) : add_at_address(ctx, request);
 }
 
 /* ---- replace ---- */
 
+/* Gives @request the place of @old in the cluster. Returns an exit code. */
+static int inherit(struct command_context *ctx, const Member *old, AddRequest *request)
+{
+    if (old->up && !request->force) {
+        return output_failure(
+            ctx->command, EXIT_FAILED,
+            "add the new node with `strongroom member add`, and then remove this one",
+            "%s is running", member_name(old));
+    }
+    request->zone = request->zone[0] != 0 ? request->zone : old->zone;
+    request->region = old->region;
+    request->learner = old->desired_role == STRONGROOM__V1__ROLE__LEARNER;
+    request->standby = old->desired_role == STRONGROOM__V1__ROLE__STANDBY;
+    return EXIT_DONE;
+}
+
+/* The machine keeps its certificate and its configuration, and `node rebuild` takes the join file.
+ */
+static int replace_in_place(struct command_context *ctx)
+{
+    if (ctx->arg_count > 1 || option_is_set(ctx, "--host") || option_is_set(ctx, "--out") ||
+        option_is_set(ctx, "--ca-key") || option_is_set(ctx, "--zone")) {
+        return command_usage(ctx, "--join-file excludes NAME, --host, --out, --ca-key, and --zone");
+    }
+    AddRequest request = add_request_of(ctx, ctx->args[0]);
+    const Members *members = members_fetch(command_remote(ctx), &ctx->err);
+    if (!request.force) {
+        members = members_await_down(&ctx->remote, members, ctx->args[0], &ctx->err);
+    }
+    const Member *old = members == NULL ? NULL : members_require(members, ctx->args[0], &ctx->err);
+    if (old == NULL) {
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
+    if (inherit(ctx, old, &request) != EXIT_DONE) {
+        return EXIT_FAILED;
+    }
+    request.name = old->name;
+    request.peer_address = old->peer_address;
+    request.client_urls = old->client_urls;
+    request.n_client_urls = old->n_client_urls;
+    return add_with_join_file(ctx, &request, members, old);
+}
+
 static int replace_member(struct command_context *ctx)
 {
+    if (option_is_set(ctx, "--join-file")) {
+        return replace_in_place(ctx);
+    }
     AddRequest request = add_request_of(ctx, ctx->args[ctx->arg_count - 1]);
     struct member_files files;
     if (member_files_open(&files, ctx, &request) != EXIT_DONE) {
@@ -255,16 +337,9 @@ static int replace_member(struct command_context *ctx)
     if (ctx->arg_count == 1 && strcmp(old->name, request.name) != 0) {
         return command_usage(ctx, "OLD is an ID: also specify NAME");
     }
-    if (old->up && !request.force) {
-        return output_failure(
-            ctx->command, EXIT_FAILED,
-            "add the new node with `strongroom member add`, and then remove this one",
-            "%s is running", member_name(old));
+    if (inherit(ctx, old, &request) != EXIT_DONE) {
+        return EXIT_FAILED;
     }
-    request.zone = request.zone[0] != 0 ? request.zone : old->zone;
-    request.region = old->region;
-    request.learner = old->desired_role == STRONGROOM__V1__ROLE__LEARNER;
-    request.standby = old->desired_role == STRONGROOM__V1__ROLE__STANDBY;
     int code = add_with_files(ctx, &files, &request, members, old);
     member_files_close(&files);
     return code;
@@ -379,6 +454,8 @@ const struct command member_commands[] = {
             OPTION("--token-file FILE",
                    "write the token to this new file with mode 0600, instead of printing it",
                    .key = "--file"),
+            OPTION("--join-file FILE", "write this new file for `strongroom node rebuild` instead",
+                   .max_count = 1),
             OPTION("--identity-token-file FILE",
                    "authenticate with this identity token (STRONGROOM_TOKEN_FILE)",
                    .key = "--token-file")),
@@ -386,9 +463,12 @@ const struct command member_commands[] = {
     COMMAND(
         "member replace", "OLD [NAME]", replace_member, "replace a dead member with a new node",
         "Removes the member OLD, and adds one with its zone, region, and role, as `member add` "
-        "does with --host and --out. Without NAME, the new member has the same name.",
+        "does with --host and --out. Without NAME, the new member has the same name. With "
+        "--join-file, it also has the same addresses, for `strongroom node rebuild`.",
         member_files_options,
         OPTIONS(
+            OPTION("--join-file FILE", "keep the machine, and write this new file for it",
+                   .max_count = 1),
             OPTION("--zone ZONE", "another zone for the new member", .max_count = 1),
             OPTION("--force",
                    "also if OLD is running, and without the zone failure check; this is logged")),

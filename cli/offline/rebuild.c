@@ -6,13 +6,14 @@
  *
  * Normally it only leaves a request, with which the node requests a repair at its next start
  * (node/cluster/repair/files.h). That is not possible for a node that is no member, has lost its
- * master key, or is otherwise rejected. With an administrator's certificate, the command therefore
- * changes the membership itself:
+ * master key, or is otherwise rejected. Such a node needs a member slot from an administrator:
  *
  *   check that the node is stopped ──► remove the old member ──► add a new one
  *     ──► move the old directory aside ──► write the join token for the next start
  *
- * It can be rerun after an interruption: it then removes whichever member has the name, and adds
+ * With --join-file, the administrator has changed the membership from a workstation, so that their
+ * key never reaches the node. With an administrator's certificate, the command does that itself. It
+ * can then be rerun after an interruption: it removes whichever member has the name, and adds
  * another.
  *
  * All local checks precede the removal, which cannot be undone. The directory is moved only after
@@ -33,21 +34,18 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "base/clock.h"
 #include "base/dir.h"
 #include "base/file.h"
 #include "cli/core/command.h"
+#include "cli/rpc/join_file.h"
 #include "cli/rpc/members.h"
 #include "cli/rpc/node_settings.h"
 #include "cli/util/newfile.h"
-#include "cli/util/progress.h"
 #include "node/config/config.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/destination.h"
 #include "node/datadir/message_file.h"
 #include "node/datadir/seal_marker.h"
-
-#define PAUSE_MS 200
 
 struct rebuild {
     struct sr_remote *remote;
@@ -110,36 +108,33 @@ static uint64_t cluster_of(const char *path)
 /* Warns if the old directory is of a cluster that has since been replaced. Nothing is merged here,
  * because that needs a recovery key and a person's review: an attacker may have controlled the old
  * cluster (decision 0211). */
-static void warn_of_lost_changes(const char *path, const Members *members)
+static void warn_of_lost_changes(const char *path, const struct join_file *slot)
 {
     uint64_t cluster_id = cluster_of(path);
-    /* The predecessors are the clusters that this one continues through promotions of standbys.
-     * Only a promotion records where the histories diverge, which `export-lost` needs. Changes of
+    /* Only a promotion records where the histories diverge, which `export-lost` needs. Changes of
      * access can be merged after a restore or a recovery too, so the second warning has a wider
      * condition. */
-    for (size_t i = 0; i < members->n_predecessors; i++) {
-        if (members->predecessors[i] == cluster_id) {
-            output_warning(
-                "it is from before a failover, and may have writes that the cluster lacks: run "
-                "`strongroom node export-lost --data-dir %s` before you delete it",
-                path);
-        }
+    if (join_file_has_predecessor(slot, cluster_id)) {
+        output_warning(
+            "it is from before a failover, and may have writes that the cluster lacks: run "
+            "`strongroom node export-lost --data-dir %s` before you delete it",
+            path);
     }
-    if (cluster_id != 0 && members->header != NULL && cluster_id != members->header->cluster_id) {
+    if (cluster_id != 0 && slot->cluster_id != 0 && cluster_id != slot->cluster_id) {
         output_warning("it may have changes of access that were never witnessed: run `strongroom "
                        "access merge` with `--data-dir %s` before you delete it",
                        path);
     }
 }
 
-static int move_aside(struct rebuild *rebuild, const Members *members)
+static int move_aside(struct rebuild *rebuild, const struct join_file *slot)
 {
     char aside[PATH_MAX];
     SR_TRY(sr_destination_move_aside(&rebuild->destination, aside, &rebuild->err));
     if (aside[0] != 0) {
         output_result(json_pack("{ss ss}", "done", "moved", "to", aside), "moved    %s to %s\n",
                       rebuild->destination.path, aside);
-        warn_of_lost_changes(aside, members);
+        warn_of_lost_changes(aside, slot);
     }
     return SR_OK;
 }
@@ -173,11 +168,11 @@ static int write_file(struct rebuild *rebuild, const char *name, const void *dat
 /* Moves the old data aside, and creates the directory if necessary. A seal applies to the machine,
  * and not to its data, so its marker stays in place. Otherwise a machine that is under suspicion
  * would receive all records at its next start, and the audit log would show no unseal. */
-static int replace_directory(struct rebuild *rebuild, const Members *members)
+static int replace_directory(struct rebuild *rebuild, const struct join_file *slot)
 {
     char note[SR_SEAL_NOTE_BYTES];
     bool is_sealed = sr_seal_marker_read(rebuild->destination.path, note);
-    SR_TRY(move_aside(rebuild, members));
+    SR_TRY(move_aside(rebuild, slot));
     SR_TRY(sr_destination_create(&rebuild->destination, &rebuild->err));
     if (!is_sealed) {
         return SR_OK;
@@ -194,54 +189,19 @@ static int replace_directory(struct rebuild *rebuild, const Members *members)
 /* Writes the token and the peers that the next start needs to join (node/cluster/rejoin.h). The
  * peers come from the cluster, because the members may have changed since the configuration was
  * written. */
-static int write_token(struct rebuild *rebuild, const Members *members, uint64_t old_id,
-                       const char *token)
+static int write_token(struct rebuild *rebuild, const struct join_file *slot)
 {
-    char *peers[SR_MEMBERS_MAX];
     Strongroom__JoinPeersFile file = STRONGROOM__JOIN_PEERS_FILE__INIT;
-    file.peers = peers;
-    /* The count comes from the network, and must not overflow the array. */
-    if (members->n_members > SR_MEMBERS_MAX) {
-        return sr_err_set(&rebuild->err, SR_LIMIT, "too many members");
-    }
-    for (size_t i = 0; i < members->n_members; i++) {
-        const Member *member = members->members[i];
-        /* The list is from before the removal. A member that has never started cannot serve a
-         * join. */
-        if (member->id != old_id && member->started) {
-            peers[file.n_peers++] = member->peer_address;
-        }
-    }
+    file.peers = sr_unconst(slot->peers);
+    file.n_peers = slot->peer_count;
     SR_AUTO(sr_buf_close) struct sr_buf content = {0};
     sr_message_file_pack(&file.base, &content);
     /* The file of peers is what makes the next start use the token, so it is written last. */
-    SR_TRY(write_file(rebuild, SR_FILE_JOIN_TOKEN, token, strlen(token)));
+    SR_TRY(write_file(rebuild, SR_FILE_JOIN_TOKEN, slot->token, strlen(slot->token)));
     return write_file(rebuild, SR_FILE_JOIN_PEERS, content.data, content.size);
 }
 
 /* ---- The cluster ---- */
-
-static bool is_up(const Member *member)
-{
-    return member != NULL && member->up;
-}
-
-/* Waits until the member is reported as down, which takes a moment, or an election if it was the
- * leader. Returns the members at that point or at the timeout, or NULL if no node responds. Without
- * the wait, check_is_down would reject a node that was stopped just now. */
-static const Members *await_down(struct rebuild *rebuild, const Members *members)
-{
-    uint64_t deadline_ns =
-        sr_clock_monotonic_ns() + rebuild->remote->timeout_ms * UINT64_C(1000000);
-    while (members != NULL && is_up(members_find(members, rebuild->self->name)) &&
-           sr_clock_monotonic_ns() < deadline_ns) {
-        progress_show("waiting until the leader reports %s as down", rebuild->self->name);
-        (void)sr_clock_sleep(PAUSE_MS, NULL);
-        sr_arena_reset(&rebuild->remote->arena);
-        members = members_fetch(rebuild->remote, &rebuild->err);
-    }
-    return members;
-}
 
 /* Fails if the leader is still in contact with the member, which may run on another machine. */
 static int check_is_down(struct rebuild *rebuild, const Members *members, const Member *old)
@@ -333,8 +293,10 @@ static int replace_member(struct rebuild *rebuild, const Members *members, const
     if (response == NULL) {
         return SR_REJECTED;
     }
-    SR_TRY(replace_directory(rebuild, members));
-    return write_token(rebuild, members, old == NULL ? 0 : old->id, response->token);
+    SR_AUTO(join_file_close) struct join_file slot = {0};
+    SR_TRY(join_file_make(members, response, &slot, &rebuild->err));
+    SR_TRY(replace_directory(rebuild, &slot));
+    return write_token(rebuild, &slot);
 }
 
 /* Returns whether one of cluster.join.peers is among @members. */
@@ -371,7 +333,8 @@ static int request_repair(struct rebuild *rebuild)
     return SR_OK;
 }
 
-static int rebuild_as_administrator(struct rebuild *rebuild)
+/* Returns the members of the node's cluster, or NULL with rebuild->err set. */
+static const Members *fetch_members(struct rebuild *rebuild)
 {
     const struct sr_config *config = rebuild->config;
     const Members *members = members_fetch(rebuild->remote, &rebuild->err);
@@ -388,14 +351,45 @@ static int rebuild_as_administrator(struct rebuild *rebuild)
             rebuild->remote->hint = "specify a running member with --endpoints, and an "
                                     "administrator with --cert and --key";
         }
-        return SR_REJECTED;
+        return NULL;
     }
     if (rebuild->remote->endpoints_guessed) { /* the other guesses may belong to another cluster */
         SR_AUTO_PTR(sr_free) char *confirmed = sr_strdup(rebuild->remote->last_endpoint);
         sr_remote_redirect(rebuild->remote, &confirmed, 1);
     }
+    return members;
+}
+
+static bool is_member(const char *data_dir, uint64_t id)
+{
+    uint64_t cluster_id = 0;
+    uint64_t member_id = 0;
+    return sr_datadir_identity(data_dir, &cluster_id, &member_id, NULL) == SR_OK && member_id == id;
+}
+
+static int rebuild_from_file(struct rebuild *rebuild, const char *path)
+{
+    SR_AUTO(join_file_close) struct join_file slot = {0};
+    SR_TRY(join_file_read(path, &slot, &rebuild->err));
+    if (strcmp(slot.name, rebuild->self->name) != 0) {
+        return sr_err_set(&rebuild->err, SR_REJECTED, "%s is for %s, but this node is %s", path,
+                          slot.name, rebuild->self->name);
+    }
+    /* The token is for one join. With a used one, a healthy node would give up its data. */
+    if (is_member(rebuild->config->data_dir, slot.member_id)) {
+        return sr_err_set(&rebuild->err, SR_REJECTED, "the node has already joined with %s", path);
+    }
+    SR_TRY(replace_directory(rebuild, &slot));
+    return write_token(rebuild, &slot);
+}
+
+static int rebuild_as_administrator(struct rebuild *rebuild)
+{
+    const Members *members = fetch_members(rebuild);
     /* With --force, check_is_down accepts a member that is up, so there is nothing to wait for. */
-    members = rebuild->force ? members : await_down(rebuild, members);
+    if (!rebuild->force) {
+        members = members_await_down(rebuild->remote, members, rebuild->self->name, &rebuild->err);
+    }
     if (members == NULL) {
         return SR_REJECTED;
     }
@@ -404,22 +398,37 @@ static int rebuild_as_administrator(struct rebuild *rebuild)
 
 /* ---- The command ---- */
 
+static int rebuild_node(struct rebuild *rebuild, const char *join_path, bool is_repair)
+{
+    SR_TRY(check_node(rebuild));
+    if (join_path != NULL) {
+        return rebuild_from_file(rebuild, join_path);
+    }
+    return is_repair ? request_repair(rebuild) : rebuild_as_administrator(rebuild);
+}
+
 static int run_rebuild(struct command_context *ctx)
 {
-    /* Static storage zeroes the fields that are not set below. */
-    static struct rebuild rebuild;
-    rebuild.config = command_config(ctx);
+    struct rebuild rebuild = {.config = command_config(ctx)};
     rebuild.self = sr_config_self(rebuild.config);
     rebuild.force = option_is_set(ctx, "--force");
     /* The node's configuration supplies the connection settings, but the calls must go to the other
      * members. */
     ctx->remote.node_config = option_text(ctx, "--node-config", option_text(ctx, "--config", NULL));
     ctx->remote.is_node_lost = true;
-    bool is_repair = !rebuild.force && node_settings_supply_identity(&ctx->remote) &&
+    const char *join_path = option_text(ctx, "--join-file", NULL);
+    bool is_node = node_settings_supply_identity(&ctx->remote);
+    bool is_repair = join_path == NULL && !rebuild.force && is_node &&
                      sr_file_exists(rebuild.config->data_dir, SR_FILE_REPAIR_PEERS);
-    rebuild.remote = command_remote(ctx);
-    if (check_node(&rebuild) != SR_OK ||
-        (is_repair ? request_repair(&rebuild) : rebuild_as_administrator(&rebuild)) != SR_OK) {
+    /* With a join file, no call is made, so the connection settings need not be valid. */
+    struct sr_remote unopened = {.command = ctx->command};
+    rebuild.remote = join_path != NULL ? &unopened : command_remote(ctx);
+    if (rebuild_node(&rebuild, join_path, is_repair) != SR_OK) {
+        /* The usual hint for a failed call would advise bringing an administrator's key here. */
+        if (is_node && rebuild.remote->failure != NULL) {
+            rebuild.remote->hint = "a node that may not repair itself needs --join-file: see "
+                                   "docs/operations/rebuild.md";
+        }
         return sr_remote_fail(rebuild.remote, &rebuild.err);
     }
     output_result(NULL, "start strongroomd now: it copies all data from the other members, and "
@@ -433,15 +442,18 @@ const struct command rebuild_commands[] = {
         "rebuild a node with a lost or corrupt disk from the other members",
         "Rebuilds this machine's stopped node from the other members. Without a certificate, it "
         "makes the node request a repair at its next start, as a node with an empty or corrupt "
-        "disk does by itself. With an administrator's certificate, or if the member may not repair "
-        "itself, it removes the old member, adds "
-        "a new one with the same name, zone, and addresses, moves the old data directory aside, "
-        "and leaves a token with which strongroomd joins at its next start. After a failover, a "
-        "machine of the old region becomes a standby. The configuration also "
+        "disk does by itself. A member that may not repair itself needs the file from `member "
+        "replace --join-file`. The command then moves the old data directory aside, and leaves "
+        "the token, with which strongroomd joins at its next start.\n"
+        "With an administrator's certificate instead of that file, it first removes the old "
+        "member, and adds a new one with the same name, zone, and addresses. After a failover, a "
+        "machine of the old region then becomes a standby. The configuration also "
         "supplies the connection settings, unless options or the environment do.",
         config_options,
-        OPTIONS(OPTION("--force",
-                       "rebuild even if that lowers the zone failure tolerance (this is logged), "
-                       "or if the old data, which is kept, may be the last copy of some writes")),
+        OPTIONS(
+            OPTION("--join-file FILE", "join with this file from `member replace` or `member add`"),
+            OPTION("--force",
+                   "rebuild even if that lowers the zone failure tolerance (this is logged), "
+                   "or if the old data, which is kept, may be the last copy of some writes")),
         REMOTE_OPTIONS),
     {0}};

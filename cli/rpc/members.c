@@ -10,8 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/rfc3339.h"
 #include "cli/util/output.h"
+#include "cli/util/progress.h"
+
+#define PAUSE_MS 200
 
 static const Members *fetch(struct sr_remote *remote, bool with_findings, bool with_busiest,
                             struct sr_err *err)
@@ -69,6 +73,25 @@ const Member *members_require(const Members *members, const char *name_or_id, st
                  i == 0 ? "" : ",", member_name(members->members[i]), members->members[i]->id);
     }
     return NULL;
+}
+
+static bool is_up(const Member *member)
+{
+    return member != NULL && member->up;
+}
+
+const Members *members_await_down(struct sr_remote *remote, const Members *members,
+                                  const char *name_or_id, struct sr_err *err)
+{
+    uint64_t deadline_ns = sr_clock_monotonic_ns() + remote->timeout_ms * UINT64_C(1000000);
+    while (members != NULL && is_up(members_find(members, name_or_id)) &&
+           sr_clock_monotonic_ns() < deadline_ns) {
+        progress_show("waiting until the leader reports %s as down", name_or_id);
+        (void)sr_clock_sleep(PAUSE_MS, NULL);
+        sr_arena_reset(&remote->arena);
+        members = members_fetch(remote, err);
+    }
+    return members;
 }
 
 static bool has_client_url(const Member *member, const char *url)

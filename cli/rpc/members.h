@@ -20,6 +20,11 @@ const Member *members_find(const Members *members, const char *name_or_id);
 /* The same. If there is none, @err lists the existing members. */
 const Member *members_require(const Members *members, const char *name_or_id, struct sr_err *err);
 const Member *members_by_id(const Members *members, uint64_t id);
+/* Fetches the members again until the leader reports @name_or_id as down, which takes a moment
+ * after a stop, or an election. Resets the remote's arena. Returns the members at that point or at
+ * the remote's timeout. NULL: no node responds, or @members is NULL. */
+const Members *members_await_down(struct sr_remote *remote, const Members *members,
+                                  const char *name_or_id, struct sr_err *err);
 /* Stops calling @member, which is about to stop. Uses the other endpoints or, if there are none,
  * the client URLs of the other members. */
 void members_exclude_endpoint(struct sr_remote *remote, const Members *members,

@@ -33,7 +33,7 @@ BLOCKS = {
         "CONFIG DATA_DIR MASTER_KEY TAKEOVER_KEY",
         ["recover --report", "recover --config", "systemctl start"],
     ),
-    "rebuild": ("CONFIG NAME", ["systemctl stop", "node rebuild", "systemctl start"]),
+    "rebuild": ("CONFIG NAME FILE", ["systemctl stop", "member replace", "node rebuild", "systemctl start"]),
     "reload": ("", ["cluster reload"]),
     "remove-a-node": ("NAME", ["status", "member remove", "systemctl stop", "status", "backup status"]),
     "repair": ("CONFIG", ["node rebuild"]),

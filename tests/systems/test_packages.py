@@ -36,7 +36,7 @@ from systems.operating import (
 ROUTINES = {
     "rolling-restart": {},
     "drain": {"before": {1: "while systemctl is-active strongroom; do sleep 0.1; done"}},
-    "rebuild": {},
+    "rebuild": {"before": {2: "chmod a+r /tmp/n2.join"}, "FILE": "/tmp/n2.join"},
     "reload": {},
     "change-address": {
         "before": {2: f"sed -i s/0.0.0.0:2380/0.0.0.0:2390/ {CONFIG}"},

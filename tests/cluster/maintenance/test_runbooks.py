@@ -164,7 +164,7 @@ def test_rebuild(cluster, what):
         corrupt_log(node)
         assert node.run_once().returncode == 4
     old_id = cluster.members([n for n in cluster.nodes if n is not node])["members"][node.name]["id"]
-    output = Runbook(cluster, "rebuild", node, NAME=node.name, CONFIG=node.config_path).run()
+    output = Runbook(cluster, "rebuild", node, NAME=node.name, CONFIG=node.config_path, FILE=node.dir / "join").run()
     assert f"removed  {node.name} ({old_id})" in output
     assert cluster.members([node])["members"][node.name]["id"] != old_id
     assert cluster.get("before", nodes=[node]) == "1"

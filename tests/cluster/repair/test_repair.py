@@ -3,13 +3,16 @@
 
 import contextlib
 import itertools
+import os
 import shutil
+import subprocess
 
 import pytest
 
 from harness.admin import page, wait_durable
 from harness.audit import cluster as audited
-from harness.cluster import Cluster, wait_for
+from harness.auth.users import setup_users
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, Cluster, wait_for
 from harness.consistency import lose_entries, wait_equal
 from harness.encryption.rotation import change_master_key
 from harness.erasure import cluster as erasure
@@ -20,6 +23,7 @@ from harness.faults.repair import (
     others,
     set_alarm,
     stored_id,
+    turn_off_repairs,
     wait_reason,
     wait_repaired,
     wipe,
@@ -196,6 +200,42 @@ def test_a_rebuild_needs_no_administrator(cluster):
     Runbook(cluster, "repair", node, CONFIG=node.config_path).run_block(block)
     assert wait_repaired(node, old_id) == "requested"
     wait_for(lambda: not kept_copies(node), "the old data to be destroyed")
+
+
+def test_a_node_that_may_not_repair_itself_needs_no_administrator_either(tmp_path):
+    """The node has lost its master key, and its certificate is that of neither an administrator nor a user."""
+    with contextlib.closing(Cluster(tmp_path, 3)) as cluster:
+        cluster.start()
+        cluster.apply_policy({"cluster.administrators": ["app"]})
+        turn_off_repairs(cluster)
+        cluster.put("k", "v")
+        setup_users(cluster)
+        node, path = cluster.followers()[0], tmp_path / "join"
+        old_id = stored_id(node)
+        assert node.stop() == 0
+        node.master_key_path.chmod(0o600)
+        node.master_key_path.write_text(os.urandom(32).hex() + "\n")
+
+        def rebuild(*options):
+            words = [STRONGROOM, "node", "rebuild", "--config", node.config_path, *options]
+            return subprocess.run(words, capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
+
+        assert "needs --join-file" in rebuild().stderr
+        (bare := tmp_path / "token").write_text("secret\n")
+        assert f"node rebuild: {bare} is not a join file\n" in rebuild("--join-file", bare).stderr
+        assert stored_id(node) == old_id
+
+        cluster.strongroom("member", "replace", node.name, "--join-file", path, nodes=others(node))
+        assert path.stat().st_mode & 0o777 == 0o600
+        done = rebuild("--join-file", path)
+        assert done.returncode == 0, done.stderr
+        node.start()
+        cluster.strongroom("member", "wait", node.name)
+        assert stored_id(node) != old_id
+        assert cluster.etcdctl("get", "k", "--user", "root:open sesame", nodes=[node]).stdout == "k\nv\n"
+
+        assert node.stop() == 0
+        assert "has already joined" in rebuild("--join-file", path).stderr
 
 
 @pytest.mark.parametrize("unmoved", [["format", "keyring", "log", "state"], ["state"]])
