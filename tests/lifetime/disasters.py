@@ -17,8 +17,10 @@ def move_target(life):
         return {"name": name, "url": f"s3://{name}", "endpoint": storage.ENDPOINT, "region": storage.REGION}
 
     operator, old, new = life.operator, life.target, f"backup-{life.next_number('target')}"
-    operator.apply_policy({"backup.targets": [settings(old), settings(new)]})
     operator.by_hand("copy audit/ to the new target")
+    life.storage.copy(old, new, "audit/")
+    operator.apply_policy({"backup.targets": [settings(old), settings(new)]})
+    operator.by_hand("copy what audit/ has gained")
     life.storage.copy(old, new, "audit/")
     operator.by_hand("strongroom backup create")
     life.create_backup()
@@ -34,7 +36,13 @@ def move_target(life):
 def rebuild_as_standby(life, machine):
     machine.start()
     machine.wait_exit(EXIT_FENCED)
-    life.operator.run(f"node rebuild --config '{machine.config_path}'")
+    path = f"{machine.name}-{life.next_number('join file')}.join"
+    life.operator.run(
+        f"member add {machine.name} --zone {machine.zone} --standby --region primary"
+        f" --peer-address {machine.host}:2380 --join-file {path}"
+    )
+    life.operator.by_hand(f"copy the join file to {machine.name}")
+    life.operator.run(f"node rebuild --config '{machine.config_path}' --join-file {path}")
     life.operator.by_hand(f"delete the old data of {machine.name}, and start the node", 2)
     for old in machine.disk.glob("data.*"):
         shutil.rmtree(old)

@@ -19,7 +19,7 @@ IDLE_S = 9  # backup.claim_timeout, in which every task that is not hourly runs
 ALLOWANCES = {"memory": 48, "descriptors": 12, "threads": 4, "objects": 10, "requests": 20, "listed": 60}
 GROWTH_FACTOR = 1.25
 # These follow the retention rules, or the number of calls. check_pruned bounds the backups instead.
-RETAINED = {"objects: audit", "objects: full", "objects: incremental"}
+RETAINED = {"objects: audit", "objects: full", "objects: incremental", "objects: restore-tests"}
 
 
 def measure_process(machine):
@@ -69,7 +69,15 @@ def overdue_backups(life):
     return overdue
 
 
+def surplus_reports(life):
+    """Returns by how many the reports of restore tests outnumber the full backups, with which they must be deleted."""
+    keys = life.storage.objects(life.target)
+    backups = sum(folder_of(key) == "full" and key.endswith(".srm") for key in keys)
+    return sum(folder_of(key) == "restore-tests" for key in keys) - backups
+
+
 def check_pruned(life):
+    life.wait(lambda: surplus_reports(life) <= 0, "the pruning of the reports of restore tests")
     life.wait(lambda: not overdue_backups(life), lambda: f"the pruning of {overdue_backups(life)}")
 
 
