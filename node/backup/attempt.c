@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "storage/state/backup/interruption.h"
 
 /* A full backup contains everything up to its request, if the flush is done within this time. */
 #define FLUSH_WAIT_MS 15000
@@ -204,7 +205,7 @@ static void handle_upload_failure(const struct attempt *attempt, int status,
         return;
     }
     if (atomic_load(&job->context->stopping)) {
-        attempt_release_claim(attempt, "the member running the backup shut down");
+        attempt_release_claim(attempt, SR_BACKUP_HOLDER_STOPPED);
     } else if (atomic_load(&job->claim_lost)) {
         fail(attempt, SR_BACKUP_CLAIM, err);
     } else if (attempt_is_compacted(attempt, status)) {

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/interruption.h"
 #include "storage/state/cluster/cluster.h"
 
 static struct sr_witness *add_witness(struct sr_witnesses *witnesses, const char *name)
@@ -34,7 +35,9 @@ bool sr_witness_target_is_failing(const Strongroom__BackupCatalog *catalog, cons
     bool has_full = sr_backup_newest(catalog, name, false) != NULL;
     const Strongroom__BackupChain *chain =
         sr_backup_chain(catalog, name, has_full ? SR_ARCHIVE_INCREMENTAL : SR_ARCHIVE_FULL);
-    return chain != NULL && chain->failure[0] != 0;
+    /* After an interruption, a command must wait for the next attempt, however long that takes. */
+    return chain != NULL && chain->failure[0] != 0 &&
+           !sr_backup_failure_is_interruption(chain->failure);
 }
 
 static void add_targets(struct sr_store *store, const struct sr_config_backup *backup,

@@ -34,6 +34,7 @@
 #include "storage/encryption/archive_key.h"
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/interruption.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/backup/used_targets.h"
 
@@ -502,7 +503,7 @@ static void fill_claim(struct catalog_builder *builder,
 static enum sr_api_error take_over(struct catalog_builder *builder, size_t at,
                                    const Strongroom__BackupClaimChange *request)
 {
-    static const char reason[] = "the member running the backup stopped renewing its claim";
+    static const char reason[] = SR_BACKUP_HOLDER_SILENT;
     const Strongroom__BackupClaim *before = builder->claims[at];
     /* Each backup job has a random token. By the member ID alone, a restarted member would take
      * the claim of its previous process for its own, and reuse its sequence. */

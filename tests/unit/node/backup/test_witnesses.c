@@ -108,6 +108,21 @@ static void a_target_is_a_witness_except_in_a_rehearsal(void **state)
     assert_int_equal(witnesses.count, 0);
 }
 
+static void an_interrupted_backup_is_no_failure_of_the_target(void **state)
+{
+    (void)state;
+    Strongroom__BackupChain chain = STRONGROOM__BACKUP_CHAIN__INIT;
+    chain.target = text_of("s3");
+    chain.kind = SR_ARCHIVE_FULL;
+    catalog.chain = list_add(NULL, &catalog.n_chain, &chain);
+    chain.failure = text_of("connection refused");
+    assert_true(sr_witness_target_is_failing(&catalog, "s3"));
+    chain.failure = text_of("the member running the backup stopped renewing its claim");
+    assert_false(sr_witness_target_is_failing(&catalog, "s3"));
+    chain.failure = text_of("the member running the backup shut down");
+    assert_false(sr_witness_target_is_failing(&catalog, "s3"));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -115,6 +130,7 @@ int main(void)
         TEST(a_region_has_what_a_majority_of_its_standbys_has),
         TEST(a_standby_that_has_never_started_is_ignored),
         TEST(a_target_is_a_witness_except_in_a_rehearsal),
+        TEST(an_interrupted_backup_is_no_failure_of_the_target),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
