@@ -330,6 +330,7 @@ static int run_node(struct sr_config *config)
             return EXIT_STOPPED;
         }
         sr_log(SR_LOG_INFO, "node", "stopped; restarting", "");
+        sr_memory_release();
     }
 }
 

@@ -37,3 +37,8 @@ void sr_memory_configure(uint64_t setting_bytes)
         sr_log(SR_LOG_INFO, "node", "memory budgets set", "memory_bytes=%" PRIu64, bytes);
     }
 }
+
+void sr_memory_release(void)
+{
+    (void)malloc_trim(0);
+}

@@ -10,5 +10,8 @@
 /* Uses the smallest of the machine's memory, the limit of the process's cgroup, and @setting_bytes
  * (0: not set). Call it on the main thread before the node starts. */
 void sr_memory_configure(uint64_t setting_bytes);
+/* Returns freed memory to the system. Call it between two runs of the node in one process. The new
+ * threads get other arenas of malloc than the old ones, so each run would otherwise add to them. */
+void sr_memory_release(void);
 
 #endif
