@@ -199,6 +199,7 @@ static void add(struct totals *totals, const struct world_summary *summary)
     totals->sum.repairs.resumed += summary->repairs.resumed;
     totals->sum.repairs.returned += summary->repairs.returned;
     totals->sum.repairs.helped += summary->repairs.helped;
+    totals->sum.repairs.recoveries += summary->repairs.recoveries;
     totals->sum.failover.promotions += summary->failover.promotions;
     totals->sum.failover.interrupted += summary->failover.interrupted;
     totals->sum.failover.followed += summary->failover.followed;
@@ -285,10 +286,11 @@ static void report(const struct totals *totals, double seconds)
     printf("%llu rollback timeouts, %llu runs with a permitted loss, ",
            (unsigned long long)sum->rollback_timeouts, (unsigned long long)sum->excused);
     printf("%llu disk failures (%llu old disks), %llu repairs (%llu requests repeated, %llu given "
-           "up), %llu runs that needed an operator, ",
+           "up), %llu runs that needed an operator (%llu a recovery), ",
            (unsigned long long)sum->repairs.failures, (unsigned long long)sum->repairs.returned,
            (unsigned long long)sum->repairs.admitted, (unsigned long long)sum->repairs.repeated,
-           (unsigned long long)sum->repairs.resumed, (unsigned long long)sum->repairs.helped);
+           (unsigned long long)sum->repairs.resumed, (unsigned long long)sum->repairs.helped,
+           (unsigned long long)sum->repairs.recoveries);
     printf("%llu switchovers, %llu promotions (%llu interruptions, %llu members followed, %llu "
            "fenced), ",
            (unsigned long long)sum->switchovers, (unsigned long long)sum->failover.promotions,

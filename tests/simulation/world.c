@@ -331,9 +331,12 @@ static void settle(struct world *world)
     world->leases.leaving = true;
     world->watchers.leaving = true;
     world->users.active = false;
-    if (!recovers(world, repairs_are_done) && !world_is_broken(world)) {
+    if (!recovers(world, repairs_have_ended) && !world_is_broken(world)) {
         world_violate(world, "a member of a healed cluster is not repaired");
         world->is_excused = false;
+    }
+    if (world->repairs.counts.recoveries > 0) {
+        return;
     }
     if (!recovers(world, at_rest) && !world_is_broken(world)) {
         world_violate(world,
@@ -428,7 +431,7 @@ bool world_run(const struct world_options *options, struct world_summary *ret)
     if (!world_is_broken(world)) {
         settle(world);
     }
-    if (!world_is_broken(world)) {
+    if (!world_is_broken(world) && world->repairs.counts.recoveries == 0) {
         check_all(world);
     }
     world_trace(world, "ends: %s", world_is_broken(world) ? "an invariant was violated" : "well");

@@ -138,6 +138,50 @@ static bool needs_operator(const struct world *world)
            world->membership.latest.failed_repairs >= SR_REPAIR_FAILURES_MAX;
 }
 
+/* A copy of a disk can predate all other members, and its node then needs a repair too. If another
+ * repair has already removed an ID, no disk that the operator could bring back restores the quorum.
+ */
+static bool has_lost_quorum(struct world *world)
+{
+    size_t usable = 0;
+    bool has_stranded = false;
+    for (size_t i = 0; i < world->count; i++) {
+        const struct member *member = &world->members[i];
+        bool is_stranded = membership_is_stranded(member);
+        has_stranded = has_stranded || is_stranded;
+        usable += !is_stranded &&
+                  (world->membership.latest.under_repair & membership_bit(member->id)) == 0;
+    }
+    return world->rollbacks > 0 && has_stranded && usable <= world->count / 2 &&
+           world_leader(world) == WORLD_MEMBERS_MAX;
+}
+
+/* `strongroom cluster recover` continues the longest log, which must have every committed entry. */
+static void check_recoverable(struct world *world)
+{
+    uint64_t longest = 0;
+    for (size_t i = 0; i < world->count; i++) {
+        struct sr_consensus_info info;
+        if (member_info(&world->members[i], &info) && info.last_index > longest) {
+            longest = info.last_index;
+        }
+    }
+    world_trace(world, "operator must recover the cluster");
+    world->repairs.counts.recoveries = 1;
+    if (longest < world->check.last) {
+        world_violate(world, "no disk has all committed entries");
+    }
+}
+
+bool repairs_have_ended(struct world *world)
+{
+    if (world->repairs.counts.helped > 0 && world->repairs.counts.recoveries == 0 &&
+        has_lost_quorum(world)) {
+        check_recoverable(world);
+    }
+    return world->repairs.counts.recoveries > 0 || repairs_are_done(world);
+}
+
 static void help(struct world *world)
 {
     world_trace(world, "operator brings back the disks, and clears the alarms");

@@ -47,10 +47,11 @@ struct repair_volume {
 struct repair_counts {
     uint64_t failures;
     uint64_t admitted;
-    uint64_t repeated; /* requests for a repair that was already committed */
-    uint64_t resumed;  /* under the old ID, without a reply */
-    uint64_t returned; /* disks of a replaced ID */
-    uint64_t helped;   /* 1: the run needed an operator */
+    uint64_t repeated;   /* requests for a repair that was already committed */
+    uint64_t resumed;    /* under the old ID, without a reply */
+    uint64_t returned;   /* disks of a replaced ID */
+    uint64_t helped;     /* 1: the run needed an operator */
+    uint64_t recoveries; /* 1: a majority of the disks is unusable for good, which ends the run */
 };
 
 struct repairs {
@@ -69,6 +70,9 @@ uint64_t repairs_next(const struct world *world);
 void repairs_step(struct world *world);
 /* Whether every machine runs as a current, verified member without an alarm. */
 bool repairs_are_done(struct world *world);
+/* Whether they are done, or only a recovery can help. The latter sets counts.recoveries, and checks
+ * that the recovery would lose nothing. */
+bool repairs_have_ended(struct world *world);
 
 /* requester.c */
 /* Stops @member, if it runs, and makes it request a repair. */
