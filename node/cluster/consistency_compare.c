@@ -33,29 +33,22 @@ struct reported {
     size_t expected; /* the members that have ever started */
 };
 
-/* Whether the state of @member counts toward the majority. An unverified copy is no independent
- * evidence: with it, a diverged leader could outvote the correct member. It counts only if no voter
- * has anything else. */
-static bool counts_toward_majority(const Strongroom__Membership *membership,
-                                   const Strongroom__MemberInfo *member)
-{
-    for (size_t i = 0; sr_member_is_under_repair(member) && i < membership->n_members; i++) {
-        const Strongroom__MemberInfo *other = membership->members[i];
-        if (other->voter && other->feature_level > 0 && !sr_member_is_under_repair(other)) {
-            return false;
-        }
-    }
-    return member->voter;
-}
+enum selection {
+    ALL_MEMBERS,
+    VOTERS,
+    /* An unverified copy is no independent evidence: with it, a diverged leader could outvote the
+     * correct member. */
+    VERIFIED_VOTERS
+};
 
 static struct reported collect(const struct sr_hash_report *reports, size_t count, uint64_t index,
-                               const Strongroom__Membership *membership, bool only_voters)
+                               const Strongroom__Membership *membership, enum selection selection)
 {
     struct reported reported = {0};
     for (size_t i = 0; i < membership->n_members; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
-        if (member->feature_level == 0 ||
-            (only_voters && !counts_toward_majority(membership, member))) {
+        if (member->feature_level == 0 || (selection != ALL_MEMBERS && !member->voter) ||
+            (selection == VERIFIED_VOTERS && sr_member_is_under_repair(member))) {
             continue;
         }
         const struct sr_hash_report *one =
@@ -83,13 +76,17 @@ sr_consistency_compare(const struct sr_hash_report *reports, size_t count, uint6
                        uint64_t ret_diverged[SR_MEMBERS_MAX], size_t *ret_diverged_count)
 {
     sr_check(membership->n_members <= SR_MEMBERS_MAX);
-    struct reported voters = collect(reports, count, index, membership, true);
-    struct reported reported = collect(reports, count, index, membership, false);
+    struct reported voters = collect(reports, count, index, membership, VOTERS);
+    struct reported verified = collect(reports, count, index, membership, VERIFIED_VOTERS);
+    struct reported reported = collect(reports, count, index, membership, ALL_MEMBERS);
     const struct sr_hash_report *majority = NULL;
     size_t diverged = 0;
     complete = complete || reported.count == reported.expected;
     for (size_t i = 0; i < reported.count; i++) {
-        if (count_matching(&voters, reported.list[i]) > voters.expected / 2) {
+        /* A promotion or a removal can leave too few verified voters for a majority. Unanimity then
+         * ends their repairs. */
+        if (count_matching(&verified, reported.list[i]) > voters.expected / 2 ||
+            (voters.expected > 0 && count_matching(&voters, reported.list[i]) == voters.expected)) {
             majority = reported.list[i];
         }
     }

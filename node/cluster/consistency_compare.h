@@ -26,8 +26,9 @@ const struct sr_hash_report *sr_consistency_report_of(const struct sr_hash_repor
                                                       size_t count, uint64_t index,
                                                       uint64_t member);
 
-/* Compares the reports of the members for @index. Only voters that are not under repair form a
- * majority. With SR_CONSISTENCY_DIVERGED, @ret_diverged holds the IDs of the diverged members.
+/* Compares the reports of the members for @index. A majority is one of all voters, in which
+ * those under repair count only if every voter agrees. With SR_CONSISTENCY_DIVERGED, @ret_diverged
+ * holds the IDs of the diverged members.
  * @complete: no more reports will arrive. */
 enum sr_consistency_result
 sr_consistency_compare(const struct sr_hash_report *reports, size_t count, uint64_t index,

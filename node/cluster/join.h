@@ -60,7 +60,7 @@ enum sr_join_outcome {
 };
 
 /* Queries each member once, until one admits this node. Otherwise @ret_reason has the most
- * informative response, or what the node itself is waiting for: disk space, or its master key.
+ * informative response, or what the node itself is waiting for, such as its master key.
  * SR_INVALID: the data directory was replaced. SR_REJECTED: its data may not be set aside. SR_IO.
  */
 int sr_joiner_attempt(struct sr_joiner *joiner, enum sr_join_outcome *ret,

@@ -4,8 +4,9 @@
  * could do:
  *
  *   empty or corrupt            nothing, so it waits until the members reject it
- *   removed, or a wrong key     exit. It is probably not to be repaired, so it waits only while a
- *                               member confirms that it is
+ *   removed                     exit for good, so it waits until the first rejection
+ *   a wrong key                 exit. The key is more likely to be wrong than the keyring, so it
+ *                               waits only while a member holds out a repair
  *   anything else               run on under its old ID, so it waits only briefly
  */
 #include "node/daemon/joining.h"
@@ -30,7 +31,7 @@
 #define BRIEF_WAIT_MS  10000
 #define NEXT_STOP_MS   60000 /* after a brief wait without success */
 
-enum wait_limit { UNTIL_REJECTED, WHILE_DEFERRED, BRIEFLY };
+enum wait_limit { UNTIL_REJECTED, UNTIL_FIRST_REJECTION, WHILE_DEFERRED, BRIEFLY };
 
 struct request {
     const struct sr_config *config;
@@ -71,7 +72,7 @@ static int repeat_attempts(const struct request *request, struct sr_waiting *wai
             return SR_OK;
         }
         rejections = outcome == SR_JOIN_REJECTED ? rejections + 1 : 0;
-        if (rejections == REJECTIONS_MAX ||
+        if (rejections == (request->limit == UNTIL_FIRST_REJECTION ? 1 : REJECTIONS_MAX) ||
             (request->limit == WHILE_DEFERRED && outcome != SR_JOIN_DEFERRED) ||
             (request->limit == BRIEFLY && sr_clock_monotonic_ms() - started_ms >= BRIEF_WAIT_MS)) {
             return sr_err_set(err, SR_REJECTED, "%s", reason.text);
@@ -177,14 +178,17 @@ int sr_repair_after_failure(const struct sr_config *config, const struct sr_repa
     /* A database that has replaced the open one is a copy, so destroying it does not wipe the
      * member's. */
     bool is_copy = is_removed || memory->has_lost_database;
-    struct request request = {
-        .config = config,
-        .stop = stop,
-        .cause = is_copy ? STRONGROOM__REPAIR__CAUSE__OUTDATED : STRONGROOM__REPAIR__CAUSE__CORRUPT,
-        .limit = is_removed || failure->status == SR_KEY ? WHILE_DEFERRED : UNTIL_REJECTED};
+    struct request request = {.config = config,
+                              .stop = stop,
+                              .cause = is_copy ? STRONGROOM__REPAIR__CAUSE__OUTDATED
+                                               : STRONGROOM__REPAIR__CAUSE__CORRUPT,
+                              .limit = is_removed                  ? UNTIL_FIRST_REJECTION
+                                       : failure->status == SR_KEY ? WHILE_DEFERRED
+                                                                   : UNTIL_REJECTED};
     int status = request_repair(&request, failure->text, err);
     /* If a repair was unlikely anyway, the original failure is the one to report. */
-    return status != SR_OK && request.limit == WHILE_DEFERRED ? SR_REJECTED : status;
+    return status != SR_OK && status != SR_CLOSED && request.limit != UNTIL_REJECTED ? SR_REJECTED
+                                                                                     : status;
 }
 
 int sr_repair_after_stop(const struct sr_config *config, struct sr_repair_memory *memory,

@@ -106,6 +106,10 @@ static int parse(struct sr_datadir *dir, const char *text, struct sr_err *err)
     uint64_t incompatible = 0;
     uint64_t started = 0;
     uint64_t removed = 0;
+    /* A power failure can leave a file empty, or full of zeros. No other program wrote that. */
+    if (text[0] == '\0') {
+        return sr_err_set(err, SR_CORRUPT, "%s/format is empty", dir->path);
+    }
     if (strncmp(text, title, strlen(title)) != 0 || !read_field(text, "format", 10, &format)) {
         return sr_err_set(err, SR_FORMAT, "%s/format is not a Strongroom format file", dir->path);
     }

@@ -4,7 +4,7 @@
  *
  *   1. The member may be repaired, and the node's data (rules.h) and certificate are its own.
  *   2. The node has the member's master key.
- *   3. The member is down, and the others can spare it.
+ *   3. The member is down, and the others can spare it, and a new copy fits on its disk.
  *   4. The node is the one that listens at the member's address.
  *   5. The receiver is the leader, whose view of the members is the current one.
  *
@@ -19,6 +19,7 @@
 #include "proto/file_names.h"
 #include "proto/message.h"
 #include "storage/encryption/repair_key.h"
+#include "storage/mvcc/usable_size.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/policy/policy_state.h"
 
@@ -124,6 +125,11 @@ static int check_address(const struct sr_repair_admission *admission, struct sr_
     return SR_OK;
 }
 
+uint64_t sr_repair_copy_bytes(struct sr_store *store)
+{
+    return sr_copy_bytes((uint64_t)sr_gauge_read(&sr_store_metrics(store)->in_use_bytes));
+}
+
 int sr_repair_admit(const struct sr_repair_admission *admission, Strongroom__Repair *ret,
                     struct sr_err *err)
 {
@@ -142,6 +148,8 @@ int sr_repair_admit(const struct sr_repair_admission *admission, Strongroom__Rep
     SR_TRY(check_certificate(admission, err));
     SR_TRY(sr_repair_check_proofs(admission, err));
     SR_TRY(check_cluster(admission, ret->time_ms, err));
+    SR_TRY(sr_repair_check_space(admission->request->repair->free_bytes,
+                                 sr_repair_copy_bytes(admission->store), err));
     SR_TRY(check_address(admission, err));
     return check_leader(admission, err);
 }

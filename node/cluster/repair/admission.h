@@ -27,6 +27,9 @@ struct sr_repair_admission {
 int sr_repair_admit(const struct sr_repair_admission *admission, Strongroom__Repair *ret,
                     struct sr_err *err);
 
+/* Returns the disk space that a node needs for a copy of @store. Any thread. */
+uint64_t sr_repair_copy_bytes(struct sr_store *store);
+
 /* Checks only the proof of the master key, for a request that was admitted before. SR_KEY,
  * SR_REJECTED, SR_AGAIN. */
 int sr_repair_check_proofs(const struct sr_repair_admission *admission, struct sr_err *err);

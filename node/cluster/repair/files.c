@@ -33,6 +33,10 @@ static const char *const member_entries[] = {
     SR_FILE_CLOCK,   SR_FILE_LINEAGE, SR_FILE_REPAIR_REQUEST, SR_DIR_LOG,          SR_DIR_STATE,
     SR_DIR_INCOMING, SR_DIR_REPLACED, SR_DIR_REENCRYPT,       SR_DIR_RESTORE_TEST, NULL};
 
+/* Those of them that are unfinished copies, which a node would delete at its next start. */
+static const char *const temporary_entries[] = {SR_DIR_INCOMING, SR_DIR_REENCRYPT,
+                                                SR_DIR_RESTORE_TEST, NULL};
+
 int sr_repair_peers_write(const char *dir, const Strongroom__Membership *membership, uint64_t self,
                           struct sr_err *err)
 {
@@ -105,20 +109,17 @@ int sr_repair_check_directory(const char *dir, struct sr_err *err)
     return SR_OK;
 }
 
-int sr_repair_check_space(const char *dir, struct sr_err *err)
+uint64_t sr_repair_free_bytes(const char *dir)
 {
-    struct stat database;
     struct statvfs disk;
-    if (stat(SR_PATH(dir, SR_DIR_STATE "/" SR_FILE_DATABASE), &database) != 0 ||
-        statvfs(dir, &disk) != 0 || disk.f_blocks == 0) {
-        return SR_OK;
+    if (!sr_repair_has_database(dir) || statvfs(dir, &disk) != 0 || disk.f_blocks == 0) {
+        return 0;
     }
-    uint64_t needed_bytes = (uint64_t)database.st_blocks * S_BLKSIZE;
-    return (uint64_t)disk.f_bavail * disk.f_frsize > needed_bytes
-               ? SR_OK
-               : sr_err_set(err, SR_NO_SPACE,
-                            "data_dir needs %" PRIu64 " MiB of free space for a second copy",
-                            (needed_bytes >> 20) + 1);
+    uint64_t bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+    for (const char *const *name = temporary_entries; *name != NULL; name++) {
+        bytes += sr_tree_bytes(SR_PATH(dir, *name));
+    }
+    return bytes > 0 ? bytes : 1; /* a full disk is not an unknown one */
 }
 
 void sr_repair_previous_path(const char *dir, uint64_t removed, char ret[PATH_MAX])
@@ -151,8 +152,16 @@ static int finish_switch(const char *dir, const Strongroom__JoinReply *reply, st
 {
     char previous[PATH_MAX];
     sr_repair_previous_path(dir, repair_of(reply)->removed, previous);
+    for (const char *const *name = temporary_entries; *name != NULL; name++) {
+        if (needs_move(dir, *name)) {
+            SR_TRY(sr_tree_remove(SR_PATH(dir, *name), err));
+        }
+    }
     SR_TRY(make_dir(SR_PATH(dir, SR_DIR_PREVIOUS), err));
     SR_TRY(make_dir(previous, err));
+    if (reply->may_have_last_copy) {
+        SR_TRY(sr_file_write(SR_PATH(previous, SR_FILE_LAST_COPY), "", 0, err));
+    }
     for (const char *const *name = member_entries; *name != NULL; name++) {
         if (needs_move(dir, *name)) {
             SR_TRY(move_entry(SR_PATH(dir, *name), SR_PATH(previous, *name), err));

@@ -5,7 +5,8 @@
  *   DIR/repair-peers     the other members. It exists while this member may be repaired
  *   DIR/repair-request   empty; `strongroom node rebuild` has requested a repair
  *   DIR/repair-reply     the node's new identity, while the old data is being set aside
- *   DIR/previous/ID/     the data that the node had when the member ID was replaced
+ *   DIR/previous/ID/     the data that the node had when the member ID was replaced. With the
+ *                        empty file may-be-last-copy, only an operator deletes it
  *
  * The old data is not touched before the cluster has admitted the node, because a recovery needs it
  * if the others have no quorum. All functions block on the disk, and @dir is the data directory.
@@ -31,9 +32,9 @@ bool sr_repair_has_database(const char *dir);
 /* Checks that a repair may set the data of @dir aside. SR_REJECTED: it may be the last copy of some
  * writes, or a part of it is on another file system. */
 int sr_repair_check_directory(const char *dir, struct sr_err *err);
-/* Checks that a new copy of the database fits beside the old one. Otherwise the member would give
- * up its vote, and never catch up. SR_NO_SPACE. */
-int sr_repair_check_space(const char *dir, struct sr_err *err);
+/* Returns RepairRequest.free_bytes for @dir. That includes the space of unfinished copies, which
+ * the switch deletes. */
+uint64_t sr_repair_free_bytes(const char *dir);
 /* Sets the old data aside, and makes @reply, which admits this node by a repair, its DIR/joined.
  * The caller holds the directory's lock. SR_IO, SR_NO_SPACE. */
 int sr_repair_switch(const char *dir, const Strongroom__JoinReply *reply, struct sr_err *err);

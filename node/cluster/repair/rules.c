@@ -5,6 +5,8 @@
  */
 #include "node/cluster/repair/rules.h"
 
+#include <inttypes.h>
+
 #include "node/cluster/restart_lock.h"
 #include "proto/level.h"
 #include "proto/limits.h"
@@ -95,10 +97,19 @@ int sr_repair_check_allowed(const Strongroom__Membership *membership,
                           SR_REPAIR_FAILURES_MAX);
     }
     if (sr_repair_count_recent(member, now_ms) >= per_day) {
-        return sr_err_set(err, SR_REJECTED, "the member has reached repair.max_per_day (%u)",
-                          per_day);
+        return sr_err_set(err, SR_AGAIN, "the member has reached repair.max_per_day (%u)", per_day);
     }
     return SR_OK;
+}
+
+int sr_repair_check_space(uint64_t free_bytes, uint64_t copy_bytes, struct sr_err *err)
+{
+    return free_bytes == 0 || free_bytes > copy_bytes
+               ? SR_OK
+               : sr_err_set(err, SR_AGAIN,
+                            "the node's data_dir needs %" PRIu64
+                            " MiB of free space for a second copy",
+                            (copy_bytes >> 20) + 1);
 }
 
 uint64_t sr_repair_cluster_id(const Strongroom__Membership *membership, uint64_t original_id)
@@ -121,7 +132,9 @@ int sr_repair_check_request(const Strongroom__Membership *membership,
      * that has not followed a promotion. */
     if (request->cluster_id != 0 &&
         request->cluster_id != sr_repair_cluster_id(membership, cluster_id)) {
-        return sr_err_set(err, SR_REJECTED, "the node's data belongs to another cluster");
+        return sr_err_set(
+            err, SR_REJECTED,
+            "the node's data belongs to another cluster, or its file lineage is corrupt");
     }
     /* An ID that a repair has replaced returns with a volume that is mounted late. Any other was
      * removed by an administrator or a promotion. */
@@ -164,6 +177,36 @@ static bool has_active_repair(const Strongroom__Membership *membership,
     return progress->snapshot_total > 0 || is_within(repair, CATCH_UP_MS, now_ms);
 }
 
+/* The copy of a member under repair may come from a diverged leader. If a second member gave up its
+ * data for such a copy, the only correct state could be gone, and all would agree. */
+static int check_verified_quorum(const Strongroom__Membership *membership,
+                                 struct sr_zone_member health[SR_MEMBERS_MAX], struct sr_err *err)
+{
+    const char *unverified = NULL;
+    for (size_t i = 0; i < membership->n_members; i++) {
+        if (health[i].healthy && health[i].voter &&
+            sr_member_is_under_repair(membership->members[i])) {
+            health[i].healthy = false;
+            unverified = membership->members[i]->name;
+        }
+    }
+    return unverified == NULL || sr_zones_survivable(health, membership->n_members) >= 0
+               ? SR_OK
+               : sr_err_set(err, SR_AGAIN, "the new copy of %s is not verified", unverified);
+}
+
+/* The old ID is removed before the node seeks its confirmation (node/cluster/join.c), so it must be
+ * able to get one. */
+static int check_confirmers(const struct sr_zone_member *health, size_t count, struct sr_err *err)
+{
+    size_t healthy = 0;
+    for (size_t i = 0; i < count; i++) {
+        healthy += health[i].healthy;
+    }
+    return healthy >= 2 ? SR_OK
+                        : sr_err_set(err, SR_AGAIN, "no second member is up to confirm the repair");
+}
+
 int sr_repair_check_others(const Strongroom__Membership *membership,
                            const Strongroom__MemberInfo *member,
                            const struct sr_member_progress *progress, size_t count, uint64_t now_ms,
@@ -190,7 +233,9 @@ int sr_repair_check_others(const Strongroom__Membership *membership,
     if (sr_zones_survivable(health, membership->n_members) < 0) {
         return sr_err_set(err, SR_AGAIN, "the other voters are not a healthy quorum");
     }
-    return SR_OK;
+    SR_TRY(check_confirmers(health, membership->n_members, err));
+    /* A standby's data has no say in a consistency check, so nothing is lost with it. */
+    return member->voter ? check_verified_quorum(membership, health, err) : SR_OK;
 }
 
 bool sr_repair_awaits_check(const Strongroom__MemberInfo *member,

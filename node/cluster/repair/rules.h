@@ -23,10 +23,14 @@
 unsigned sr_repair_count_recent(const Strongroom__MemberInfo *member, uint64_t now_ms);
 
 /* Checks that @member may be repaired at all. @per_day is the policy's repair.max_per_day.
- * SR_REJECTED, with the reason in @err. */
+ * SR_REJECTED, or SR_AGAIN until the daily limit has passed, with the reason in @err. */
 int sr_repair_check_allowed(const Strongroom__Membership *membership,
                             const Strongroom__MemberInfo *member, unsigned per_day, uint64_t now_ms,
                             struct sr_err *err);
+
+/* Checks that a new copy of @copy_bytes fits into a node's RepairRequest.free_bytes. Otherwise the
+ * member would give up its vote, and never catch up. SR_AGAIN. */
+int sr_repair_check_space(uint64_t free_bytes, uint64_t copy_bytes, struct sr_err *err);
 
 /* Returns the current ID of the cluster with @membership and the @original_id. */
 uint64_t sr_repair_cluster_id(const Strongroom__Membership *membership, uint64_t original_id);
@@ -39,7 +43,8 @@ int sr_repair_check_request(const Strongroom__Membership *membership,
                             Strongroom__Repair__Cause *ret_cause, struct sr_err *err);
 
 /* Checks that the other members can spare @member now, according to the leader's @count entries of
- * @progress: they are a healthy quorum, and none of them is being repaired. SR_AGAIN. */
+ * @progress: they are a healthy quorum with verified data, and none of them is being repaired.
+ * SR_AGAIN. */
 int sr_repair_check_others(const Strongroom__Membership *membership,
                            const Strongroom__MemberInfo *member,
                            const struct sr_member_progress *progress, size_t count, uint64_t now_ms,

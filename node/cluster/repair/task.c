@@ -8,10 +8,12 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/dir.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/tree.h"
 #include "base/worker.h"
+#include "node/cluster/repair/admission.h"
 #include "node/cluster/repair/files.h"
 #include "node/cluster/repair/rules.h"
 #include "proto/file_names.h"
@@ -28,15 +30,17 @@
 #define OUTDATED_ROUNDS 10
 /* Longer than the pause between a member's attempts to connect. */
 #define MISMATCH_MS 5000
+#define REMIND_MS   60000
 
 struct sr_repair_task {
     struct sr_repair_task_options node;
     struct sr_worker worker;
     struct sr_policy_cache policy;
-    uint64_t peers_epoch;     /* of the membership in DIR/repair-peers; 0: unknown */
-    unsigned outdated_rounds; /* consecutive */
-    bool has_reported_copy;   /* that is kept in DIR/previous */
-    bool has_failed;          /* the last round has logged an error */
+    uint64_t peers_epoch;      /* of the membership in DIR/repair-peers; 0: unknown */
+    unsigned outdated_rounds;  /* consecutive */
+    uint64_t next_reminder_ms; /* of why a needed repair cannot start; monotonic */
+    bool has_reported_copy;    /* that is kept in DIR/previous */
+    bool has_failed;           /* the last round has logged an error */
 };
 
 void sr_repair_register_key(const struct sr_repair_task_options *node, bool is_sealing)
@@ -128,14 +132,28 @@ static bool seems_outdated(const struct sr_repair_task_options *node)
            sr_peers_mismatch_age_ms(peers) < MISMATCH_MS;
 }
 
-static void request_repair(const struct sr_repair_task_options *node,
-                           Strongroom__Repair__Cause cause)
+static int check_disk(const struct sr_repair_task_options *node, struct sr_err *err)
 {
-    if (cause != STRONGROOM__REPAIR__CAUSE__UNKNOWN &&
-        sr_clock_monotonic_ms() >= node->memory->next_attempt_ms &&
-        sr_repair_check_space(node->dir->path, &(struct sr_err){0}) == SR_OK &&
-        sr_repair_check_directory(node->dir->path, &(struct sr_err){0}) == SR_OK) {
+    SR_TRY(sr_repair_check_directory(node->dir->path, err));
+    return sr_repair_check_space(sr_repair_free_bytes(node->dir->path),
+                                 sr_repair_copy_bytes(node->store), err);
+}
+
+static void request_repair(struct sr_repair_task *task, Strongroom__Repair__Cause cause)
+{
+    const struct sr_repair_task_options *node = &task->node;
+    struct sr_err err = {0};
+    uint64_t now_ms = sr_clock_monotonic_ms();
+    if (cause == STRONGROOM__REPAIR__CAUSE__UNKNOWN || now_ms < node->memory->next_attempt_ms) {
+        return;
+    }
+    if (check_disk(node, &err) == SR_OK) {
         node->on_needed(node->arg, cause);
+    } else if (now_ms >= task->next_reminder_ms) {
+        task->next_reminder_ms = now_ms + REMIND_MS;
+        sr_log(SR_LOG_WARN, "repair", "waiting for a repair",
+               "cause=%s reason=\"%s\" hint=\"see docs/operations/repair.md\"",
+               sr_repair_cause_name(cause), err.text);
     }
 }
 
@@ -188,8 +206,10 @@ static int destroy_previous(struct sr_repair_task *task, const Strongroom__Membe
     if (sr_repair_has_database(path)) {
         /* This is an earlier repair if the node crashed before it had stored the reply. */
         const Strongroom__Repair *origin = sr_member_find_repair(self, data_id);
-        /* A database that the leader has not identified may have the last copy of some writes. */
-        if (origin == NULL || repair->cause == STRONGROOM__REPAIR__CAUSE__EMPTY) {
+        /* A database that the leader has not identified, or that a rollback check has skipped, may
+         * have the last copy of some writes. */
+        if (origin == NULL || repair->cause == STRONGROOM__REPAIR__CAUSE__EMPTY ||
+            sr_dir_may_have(path, SR_FILE_LAST_COPY)) {
             return SR_OK;
         }
         if (origin->cause == STRONGROOM__REPAIR__CAUSE__DIVERGED && !*has_kept_one) {
@@ -234,10 +254,6 @@ static Strongroom__Repair__Cause find_cause(struct sr_repair_task *task,
                                             const Strongroom__MemberInfo *self)
 {
     const struct sr_repair_task_options *node = &task->node;
-    task->outdated_rounds = seems_outdated(node) ? task->outdated_rounds + 1 : 0;
-    if (self != NULL && !node->memory->is_repairable) {
-        return STRONGROOM__REPAIR__CAUSE__UNKNOWN;
-    }
     if (task->outdated_rounds >= OUTDATED_ROUNDS) {
         return STRONGROOM__REPAIR__CAUSE__OUTDATED;
     }
@@ -258,16 +274,21 @@ static int run_round(struct sr_repair_task *task, struct sr_err *err)
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
     const Strongroom__MemberInfo *self = sr_cluster_member(membership, node->dir->member_id);
     sr_policy_cache_refresh(&task->policy, node->store);
+    task->outdated_rounds = seems_outdated(node) ? task->outdated_rounds + 1 : 0;
     if (self == NULL || self->feature_level == 0 || task->policy.version == 0) {
-        request_repair(node, find_cause(task, membership, NULL));
+        request_repair(task, find_cause(task, membership, NULL));
         return SR_OK;
     }
-    node->memory->is_repairable =
+    int permission =
         sr_repair_check_allowed(membership, self, sr_policy_repairs_per_day(&task->policy.policy),
-                                sr_clock_wall_ms(), &(struct sr_err){0}) == SR_OK;
+                                sr_clock_wall_ms(), &(struct sr_err){0});
+    /* At the daily limit, a node that fails must wait, and one that still runs must not stop. */
+    node->memory->is_repairable = permission != SR_REJECTED;
     /* The rest runs even if this fails, because the cleanup is what frees a full disk. */
     int status = update_peers(task, membership, err);
-    request_repair(node, find_cause(task, membership, self));
+    if (permission == SR_OK) {
+        request_repair(task, find_cause(task, membership, self));
+    }
     SR_TRY(clean_up(task, self, err));
     return status;
 }

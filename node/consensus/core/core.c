@@ -485,4 +485,6 @@ void sr_core_info(const struct sr_core *core, struct sr_consensus_info *ret_info
         .is_unverified = !sr_core_rollback_can_campaign(core),
         .rolled_back = core->rollback.finding.member != 0,
     };
+    _Static_assert(sizeof(ret_info->skipped_voters) == sizeof(core->rollback.skipped), "same list");
+    memcpy(ret_info->skipped_voters, core->rollback.skipped, sizeof(ret_info->skipped_voters));
 }

@@ -16,6 +16,7 @@
 
 #include "base/metrics.h"
 #include "node/consensus/core/progress.h"
+#include "proto/limits.h"
 
 struct sr_consensus_info {
     uint64_t term;
@@ -53,6 +54,10 @@ struct sr_consensus_info {
      * copy, or because it lacks entries that a leader must have (rollback.c). This explains to the
      * operator why no leader is elected. */
     bool is_unverified;
+    /* The voters on which that check has timed out, and which have not reported since; 0: an unused
+     * element. If this node was rolled back, they may have the last copy of some writes. A
+     * configuration that is changing has two sets of voters. */
+    uint64_t skipped_voters[2 * SR_MEMBERS_MAX];
     /* A member that has recently acted as the leader, even if this node ignores it; 0: none. A
      * promotion, which turns the standbys of a region into a new cluster, uses this to notice that
      * the old cluster is still running. */

@@ -149,14 +149,18 @@ void sr_core_rollback_start(struct sr_core *core, const struct sr_raftlog_state 
     }
 }
 
+static bool is_missing(struct sr_core *core, uint64_t voter)
+{
+    const struct sr_core_peer *peer = sr_core_peer(core, voter);
+    return voter != core->options.self && (peer == NULL || !peer->rollback.has_reported);
+}
+
 /* Returns a voter that has not reported in this round, or 0. */
 static uint64_t find_missing_voter(struct sr_core *core)
 {
     for (size_t i = 0; i < core->rollback.voter_count; i++) {
-        uint64_t id = core->rollback.voters[i];
-        const struct sr_core_peer *peer = sr_core_peer(core, id);
-        if (id != core->options.self && (peer == NULL || !peer->rollback.has_reported)) {
-            return id;
+        if (is_missing(core, core->rollback.voters[i])) {
+            return core->rollback.voters[i];
         }
     }
     return 0;
@@ -258,6 +262,9 @@ static void handle_report(struct sr_core *core, struct sr_core_peer *peer,
     struct sr_log_position last = electable_log(report);
     bool is_detected = detect_rollback(core, peer, report);
     detect_discarded_entries(core, peer, last);
+    for (size_t i = 0; i < SR_CORE_VOTERS_MAX; i++) {
+        check->skipped[i] = check->skipped[i] == peer->id ? 0 : check->skipped[i];
+    }
     /* The member of a finding can lower it: it may have lost entries that it had not synced.
      * Otherwise this node could wait forever for a log that no longer exists. */
     if (check->finding.member == peer->id ||
@@ -392,6 +399,9 @@ static void time_out(struct sr_core *core)
            "missing_voter=%016" PRIx64 " hint=\"if this node's disk was rolled back, "
            "acknowledged writes can be lost: see docs/operations/rollback.md\"",
            find_missing_voter(core));
+    for (size_t i = 0; check->is_waiting && i < check->voter_count; i++) {
+        check->skipped[i] = is_missing(core, check->voters[i]) ? check->voters[i] : 0;
+    }
     /* A timeout during the wait for reports ends only rule 1, and keeps what the reports so far
      * have shown. A timeout after that wait gives up the floor. Neither affects a finding. */
     check->floor = check->is_waiting ? check->floor : (struct sr_log_position){0};

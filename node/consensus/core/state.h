@@ -296,6 +296,9 @@ struct sr_core_rollback {
     /* The term at the last timeout. If a skipped voter returns with entries up to this term that
      * the cluster has replaced, the operator is alerted. */
     uint64_t timeout_term;
+    /* The voters without whose reports a timeout has continued. An entry becomes 0 when that voter
+     * reports after all. */
+    uint64_t skipped[SR_CORE_VOTERS_MAX];
     uint64_t since_ms; /* the timeout counts from here */
     uint64_t warned_ms;
     /* The best log of a voter in this round. It may hold entries that this node has acknowledged

@@ -16,7 +16,6 @@ from harness.faults.repair import (
     others,
     set_alarm,
     stored_id,
-    turn_off_repairs,
     wait_reason,
     wait_repaired,
     wipe,
@@ -129,9 +128,10 @@ def test_the_daily_limit_and_the_policy(cluster):
     assert ("repair_blocked", node.name) in cluster.findings()
     old_id = stored_id(node)
     corrupt(node)
-    assert node.wait_exit() == EXIT_CORRUPT
+    wait_reason(node, "has reached repair.max_per_day")
 
-    turn_off_repairs(cluster)
+    cluster.apply_policy({"repair.max_per_day": 0}, nodes=others(node))
+    assert node.wait_exit() == EXIT_CORRUPT
     shutil.rmtree(node.data_dir)
     node.start()
     wait_reason(node, "the policy turns repairs off")

@@ -2,6 +2,7 @@
 """Tests that a repair costs neither a correct copy of the data nor a vote that is needed (decision 0366)."""
 
 import contextlib
+import os
 import shutil
 import subprocess
 
@@ -14,7 +15,17 @@ from harness.consistency import lose_entries
 from harness.erasure import cluster as erasure
 from harness.faults import disk
 from harness.faults.inject import pause
-from harness.faults.repair import corrupt, is_repairable, set_alarm, stored_id, wait_reason, wait_repaired, wipe
+from harness.faults.repair import (
+    allow_repairs,
+    corrupt,
+    is_repairable,
+    others,
+    set_alarm,
+    stored_id,
+    wait_reason,
+    wait_repaired,
+    wipe,
+)
 
 MIB = 1 << 20
 EXIT_FAILED = 1
@@ -42,6 +53,63 @@ def test_a_copy_of_a_diverged_leader_does_not_outvote_the_correct_member(tmp_pat
         wait_for(lambda: any("check inconclusive" in node.log() for node in cluster.nodes), "the check")
         assert "node quarantined" not in correct.log()
         assert ("member_repairing", lost.name) in cluster.findings([correct])
+
+        # If the correct member gave up its data now, all would agree on the wrong state.
+        old_id = stored_id(correct)
+        assert correct.stop() == 0
+        (correct.data_dir / "log/manifest").write_text("\n")
+        correct.start()
+        wait_reason(correct, f"the new copy of {lost.name} is not verified")
+        assert stored_id(correct) == old_id
+
+
+def test_data_that_a_rollback_check_has_skipped_is_kept(cluster):
+    """Two disks have a write. One is rolled back, and the other becomes corrupt."""
+    rolled_back, behind, holder = leader_and_followers(cluster)
+    assert behind.stop() == 0
+    resume = pause(rolled_back)
+    copy = shutil.copytree(rolled_back.data_dir, rolled_back.dir / "copy")
+    resume()
+    cluster.put("k", "acknowledged", nodes=[holder])
+    old_id = stored_id(holder)
+    assert holder.stop() == 0
+    rolled_back.kill()
+    shutil.rmtree(rolled_back.data_dir)
+    copy.rename(rolled_back.data_dir)
+    (holder.data_dir / "log/manifest").write_text("\n")
+    cluster.raft["rollback_timeout"] = "1s"
+    for node in cluster.nodes:
+        node.write_config()
+        node.start()
+    wait_repaired(holder, old_id)
+    wait_for(lambda: "keeping previous data" in holder.log(), "the end of the repair")
+    assert {"may-be-last-copy", "keyring", "state"} <= set(os.listdir(holder.data_dir / "previous" / old_id))
+
+
+def test_a_replaced_id_that_reaches_nobody_is_not_taken_for_removed(cluster):
+    """A volume returns after a repair. Its node learns that its ID is gone, and then loses contact."""
+    _, node, _ = leader_and_followers(cluster)
+    allow_repairs(cluster, 1)
+    old_id = stored_id(node)
+    node.kill()
+    volume = node.data_dir.rename(node.dir / "volume")
+    node.start()
+    wait_repaired(node, old_id)
+    node.kill()
+    shutil.rmtree(node.data_dir)
+    volume.rename(node.data_dir)
+    node.start()
+    wait_reason(node, "has reached repair.max_per_day")
+    rest = others(node)
+    for other in rest:
+        other.kill()
+    wait_reason(node, "Connection refused")
+    cluster.raft["rollback_timeout"] = "1s"
+    for other in rest:
+        other.write_config()
+        other.start()
+    cluster.apply_policy({"repair.max_per_day": 2}, nodes=rest)
+    wait_for(lambda: node.log().count("rejoined the cluster") == 2, "the second repair")
 
 
 def test_a_standby_that_is_ahead_of_a_promotion_keeps_its_writes(tmp_path):
@@ -132,8 +200,29 @@ def test_a_node_waits_for_the_space_for_a_second_copy(tmp_path):
         small.fill(leave=8 * MIB)
         corrupt(node)
         wait_reason(node, "free space for a second copy")
-        small.empty()
+        # An abandoned copy does not count, because the repair deletes it.
+        (node.data_dir / "reencrypt").mkdir()
+        small.ballast.rename(node.data_dir / "reencrypt/data.mdb")
         wait_repaired(node, old_id)
+
+
+@pytest.mark.skipif(disk.missing() is not None, reason=str(disk.missing()))
+def test_a_member_that_waits_for_a_snapshot_is_not_ready(tmp_path):
+    """The snapshot does not fit on its disk, so the wait lasts until the test ends it."""
+    cluster = Cluster(tmp_path, 3, storage=SHORT_LOG)
+    node = cluster.nodes[2]
+    with contextlib.closing(disk.Disk(node.dir / "disk", 128 * MIB)) as small, contextlib.closing(cluster):
+        node.data_dir = small.mountpoint / "data"
+        node.write_config()
+        cluster.start()
+        assert node.stop() == 0
+        for number in range(24):
+            erasure.put(cluster.nodes[0], b"large/%d" % number, bytes(MIB))
+        small.fill(leave=12 * MIB)
+        node.start()
+        wait_reason(node, "catching up with the leader")
+        small.empty()
+        cluster.wait_ready()
 
 
 def test_a_crash_before_the_reply_is_stored_keeps_the_diverged_copy(cluster):

@@ -17,15 +17,20 @@ static size_t odd_count;
 static Strongroom__MemberInfo infos[SR_MEMBERS_MAX];
 static Strongroom__MemberInfo *members[SR_MEMBERS_MAX];
 static Strongroom__Membership membership = {.members = members};
-static size_t standbys; /* the last members */
+static size_t standbys;   /* the last members */
+static size_t unverified; /* the first members */
 
 static enum sr_consistency_result evaluate(const char *text, size_t member_count, bool complete)
 {
+    static Strongroom__Repair repair;
+    static Strongroom__Repair *repairs[] = {&repair};
     size_t count = 0;
     membership.n_members = member_count;
     for (size_t i = 0; i < member_count; i++) {
         infos[i] = (Strongroom__MemberInfo){
             .id = i + 1, .feature_level = 1, .voter = i < member_count - standbys};
+        infos[i].repairs = repairs;
+        infos[i].n_repairs = i < unverified;
         members[i] = &infos[i];
     }
     for (const char *at = text; *at != 0; at += at[2] == 0 ? 2 : 3) {
@@ -114,11 +119,25 @@ static void only_voters_form_the_majority(void **state)
     standbys = 0;
 }
 
+static void an_unverified_copy_counts_only_if_all_voters_agree(void **state)
+{
+    (void)state;
+    unverified = 1;
+    assert_int_equal(evaluate("1a 2a 3b", 3, false), SR_CONSISTENCY_INCONCLUSIVE);
+    assert_int_equal(evaluate("1b 2a 3a", 3, false), SR_CONSISTENCY_DIVERGED);
+    unverified = 2; /* the third member alone is no majority */
+    assert_int_equal(evaluate("1a 2a 3b", 3, false), SR_CONSISTENCY_INCONCLUSIVE);
+    assert_int_equal(evaluate("1a 3a", 3, true), SR_CONSISTENCY_PENDING);
+    assert_int_equal(evaluate("1a 2a 3a", 3, false), SR_CONSISTENCY_EQUAL);
+    unverified = 0;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_equal),
         cmocka_unit_test(only_voters_form_the_majority),
+        cmocka_unit_test(an_unverified_copy_counts_only_if_all_voters_agree),
         cmocka_unit_test(waits_for_more_reports),
         cmocka_unit_test(the_diverged_member_is_identified),
         cmocka_unit_test(a_minority_quarantines_no_member),

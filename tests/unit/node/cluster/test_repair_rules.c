@@ -120,7 +120,7 @@ static void only_the_repairs_of_the_last_day_count(void **state)
     assert_int_equal(check_allowed(1), SR_OK);
     add_repair(0, NOW_MS - DAY_MS + 1, true);
     add_repair(0, NOW_MS + 1000, true);
-    assert_true(is_rejected(check_allowed(2), "max_per_day"));
+    assert_int_equal(check_allowed(2), SR_AGAIN);
     assert_int_equal(check_allowed(3), SR_OK);
 }
 
@@ -224,6 +224,27 @@ static void only_the_votes_of_the_configuration_count(void **state)
     assert_int_equal(sr_repair_check_others(&membership, members, NULL, 0, NOW_MS, &err), SR_AGAIN);
 }
 
+static void that_quorum_must_have_verified_data(void **state)
+{
+    (void)state;
+    add_repair(1, NOW_MS - DAY_MS, false);
+    assert_int_equal(check_others(), SR_OK);
+    add_repair(2, NOW_MS - DAY_MS, false);
+    assert_int_equal(check_others(), SR_AGAIN);
+    assert_non_null(strstr(err.text, "is not verified"));
+}
+
+static void a_second_member_must_be_up_to_confirm(void **state)
+{
+    (void)state;
+    membership.n_members = 3; /* one voter, and two standbys */
+    members[0].voter = members[2].voter = false;
+    progress[0].role = progress[2].role = progress[3].role = progress[4].role = SR_ROLE_LEARNER;
+    assert_int_equal(check_others(), SR_OK);
+    progress[2].up = false;
+    assert_int_equal(check_others(), SR_AGAIN);
+}
+
 static void a_removed_voter_must_have_left_the_configuration(void **state)
 {
     (void)state;
@@ -285,6 +306,8 @@ int main(void)
         cmocka_unit_test_setup(diverged_data_of_a_replaced_id_stays_diverged, set_up),
         cmocka_unit_test_setup(the_others_must_be_a_healthy_quorum, set_up),
         cmocka_unit_test_setup(only_the_votes_of_the_configuration_count, set_up),
+        cmocka_unit_test_setup(that_quorum_must_have_verified_data, set_up),
+        cmocka_unit_test_setup(a_second_member_must_be_up_to_confirm, set_up),
         cmocka_unit_test_setup(a_removed_voter_must_have_left_the_configuration, set_up),
         cmocka_unit_test_setup(another_repair_blocks_only_while_it_can_succeed, set_up),
         cmocka_unit_test_setup(a_repair_is_checked_once_the_member_has_its_role, set_up),

@@ -224,6 +224,8 @@ static void a_newer_format_is_rejected(void **state)
     rejected(fixture, SR_FORMAT, "features 0x4");
     write_in(fixture, "format", "something else\n");
     rejected(fixture, SR_FORMAT, "is not a Strongroom format file");
+    write_in(fixture, "format", "");
+    rejected(fixture, SR_CORRUPT, "format is empty");
 }
 
 /* Compatible feature bits from a newer version are ignored, but preserved across a downgrade. */
