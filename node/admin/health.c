@@ -63,14 +63,21 @@ static const char *disk_failure(const struct sr_health *health)
     return health->disk_stall_ms >= SR_DISK_STALL_TIMEOUT_MS ? "disk write stalled" : NULL;
 }
 
+static const char *replica_failure(const struct sr_health *health)
+{
+    if (health->quarantined) {
+        return "quarantined: state has diverged from the other members";
+    }
+    return health->is_behind ? "catching up with the leader" : NULL;
+}
+
 static void list_ready_checks(const struct sr_health *health, struct check ret[READY_CHECKS])
 {
     const struct check checks[READY_CHECKS] = {
         store_check(health),
         {"leader", health->has_leader ? NULL : "no leader is known"},
         {"disk", disk_failure(health)},
-        {"replica",
-         health->quarantined ? "quarantined: state has diverged from the other members" : NULL},
+        {"replica", replica_failure(health)},
         {"serving", health->stopping ? "the node is stopping" : NULL},
     };
     memcpy(ret, checks, sizeof(checks));

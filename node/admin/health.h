@@ -18,6 +18,7 @@ struct sr_health {
     bool is_learner;
     bool is_lagging; /* not a caught-up voter; set only for ?voter=true */
     bool is_joining; /* it rejects clients until it is a voter or a standby; set only for /readyz */
+    bool is_behind;  /* it lacks entries for so long that a linearizable read would time out */
     bool has_space;
     bool log_full;
     uint64_t disk_stall_ms; /* age of the pending write; 0 if none */

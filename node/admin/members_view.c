@@ -63,6 +63,20 @@ bool sr_admin_is_joining(const struct sr_admin_options *node)
            (self == NULL || !self->standby || self->feature_level == 0);
 }
 
+/* A member is also not caught up during a burst of writes, or if its disk is nearly full. It still
+ * serves reads then, and must stay ready. */
+static bool is_behind(const struct sr_admin_options *node)
+{
+    const uint64_t lag_ms_max = 5000; /* a client's usual timeout */
+    struct sr_admin_members view;
+    sr_admin_members_get(node, &view);
+    const struct sr_member_progress *own = sr_admin_progress(&view, node->member_id);
+    bool is_far = own != NULL && view.progress_age_ms <= SR_PROGRESS_AGE_MS_MAX &&
+                  !own->caught_up && (own->snapshot_total > 0 || own->lag_ms > lag_ms_max);
+    sr_admin_members_free(&view);
+    return is_far;
+}
+
 struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_err *err)
 {
     struct sr_consensus_info info;
@@ -75,6 +89,7 @@ struct sr_health sr_admin_health(const struct sr_admin_options *node, struct sr_
         .store_text = status == SR_OK ? "" : err->text,
         .has_leader = info.leader != 0,
         .is_learner = info.role == SR_ROLE_LEARNER,
+        .is_behind = is_behind(node),
         .has_space = sr_store_has_space(node->store),
         .log_full = info.log_full,
         .disk_stall_ms = info.disk_stall_ms,

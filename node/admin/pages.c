@@ -132,7 +132,8 @@ static void make_readyz(const struct sr_admin_options *node, struct sr_rpc_page 
         has_parameter(page->query, "voter=true") && !sr_admin_is_current_voter(node);
     health.is_joining = sr_admin_is_joining(node);
     page->status = sr_health_readyz(&health, is_verbose, &page->body);
-    if (is_verbose) {
+    /* An expired certificate is a likely reason why a node has no leader. */
+    if (is_verbose || !health.has_leader) {
         sr_admin_certificate_warnings(node, &page->body);
     }
 }
