@@ -5,8 +5,8 @@
  *
  *   - The file is on the volume, so an empty mount point or a new volume does not have it.
  *   - It is removed before the node first serves, so it creates at most one cluster.
- *   - It expires, because nothing can remove a file that a later mount has hidden. It would
- *     reappear exactly when the volume is missing.
+ *   - It expires, after a day or when the machine boots. Nothing can remove a file that a later
+ *     mount has hidden, and it would reappear exactly when a boot lacks the volume.
  *
  * The file is empty or has one option, and its modification time determines the expiry. So a tool
  * that prepares a volume can create it without the node's configuration.
@@ -17,8 +17,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #include "base/buf.h"
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "node/datadir/destination.h"
@@ -45,6 +47,14 @@ int sr_bootstrap_permission_write(const char *data_dir, const char *master_key_f
     return sr_file_sync_dir(data_dir, err);
 }
 
+/* Returns for how many seconds a permission can have been valid now. */
+static int64_t age_max_s(void)
+{
+    struct timespec uptime;
+    sr_check(clock_gettime(CLOCK_BOOTTIME, &uptime) == 0);
+    return uptime.tv_sec < LIFETIME_S ? uptime.tv_sec + 1 : LIFETIME_S;
+}
+
 int sr_bootstrap_permission_read(const char *data_dir, struct sr_bootstrap_permission *ret,
                                  struct sr_err *err)
 {
@@ -56,7 +66,7 @@ int sr_bootstrap_permission_read(const char *data_dir, struct sr_bootstrap_permi
                    ? sr_err_set(err, SR_NOT_FOUND, "this node has no permission to bootstrap")
                    : sr_err_errno(err, SR_IO, errno, "look up %s", path);
     }
-    if (info.st_mtime < (int64_t)(sr_clock_wall_ms() / 1000) - LIFETIME_S) {
+    if (info.st_mtime < (int64_t)(sr_clock_wall_ms() / 1000) - age_max_s()) {
         return sr_err_set(err, SR_TIMEOUT, "this node's permission to bootstrap has expired");
     }
     SR_TRY(sr_file_read(path, FILE_BYTES_MAX, &text, err));

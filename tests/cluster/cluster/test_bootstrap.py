@@ -241,6 +241,11 @@ def test_every_member_needs_a_current_permission_and_consumes_it(new):
         node.start()
     wait_unready(last, "permission to bootstrap has expired")
     wait_unready(first, "missing: n3 (it may not bootstrap yet")
+    # A boot without the volume can uncover a permission that was given before the volume was mounted.
+    assert last.stop() == 0
+    os.utime(last.data_dir / PERMISSION, (time.time() - time.clock_gettime(time.CLOCK_BOOTTIME) - 5,) * 2)
+    last.start()
+    wait_unready(last, "permission to bootstrap has expired")
     permit(last)
     new.wait_ready()
     assert "already belongs to a cluster" in permit(first, check=False).stderr
