@@ -2,7 +2,8 @@
 """Measures each year what must not grow with age alone: memory, descriptors, objects at the target, and requests.
 
 Each periodic task has its own folder at the target, so requests are counted by folder: for a fixed time without any
-calls, and for one full backup with its restore test and its pruning.
+calls, and for one full backup with its restore test and its pruning. Every member polls the target, so the idle counts
+are for one member.
 """
 
 import collections
@@ -11,12 +12,13 @@ import pathlib
 import re
 import time
 
+from lifetime import expected
 from lifetime.scale import DAY_S, SEASON_DAYS, YEAR_DAYS
 from lifetime.storage import folder_of
 
 IDLE_S = 9  # backup.claim_timeout, in which every task that is not hourly runs
 # By the start of a measurement's name: how much events may add to it, such as two more members, or a takeover.
-ALLOWANCES = {"memory": 48, "descriptors": 12, "threads": 4, "objects": 10, "requests": 20, "listed": 60}
+ALLOWANCES = {"memory": 48, "descriptors": 12, "threads": 4, "objects": 10, "requests": 15, "listed": 40}
 GROWTH_FACTOR = 1.25
 # These follow the retention rules, or the number of calls. check_pruned bounds the backups instead.
 RETAINED = {"objects: audit", "objects: full", "objects: incremental", "objects: restore-tests"}
@@ -44,8 +46,9 @@ def measure(life):
     row["requests of a backup"] = requests["full"]
     time.sleep(IDLE_S)
     requests, listed = life.storage.take_counts()
-    row.update({f"requests while idle: {folder}": count for folder, count in requests.items()})
-    row["listed entries while idle"] = listed.total()
+    for kind, counts in ("requests", requests), ("listed", listed):
+        for folder, count in counts.items():
+            row[f"{kind} while idle: {folder}"] = round(count / len(life.machines))
     row.update(f"objects: {folder_of(key)}" for key in life.storage.objects(life.target))
     for machine in life.machines:
         row |= collections.Counter(measure_process(machine))  # keeps the maximum
@@ -81,14 +84,16 @@ def check_pruned(life):
     life.wait(lambda: not overdue_backups(life), lambda: f"the pruning of {overdue_backups(life)}")
 
 
-def check_trends(rows):
+def check_trends(life):
     """Compares the last two years with the first half of the life. One high year can be the effect of an event."""
+    rows = life.measurements
     if len(rows) < 4:
         return
     for name in rows[-1].keys() - RETAINED:
         values = [row[name] for row in rows]
         limit = GROWTH_FACTOR * max(values[: len(rows) // 2]) + ALLOWANCES[re.match(r"\w+", name)[0]]
-        assert min(values[-2:]) <= limit, f"this grows with age: {name}: {values}"
+        with expected.fault(life, "audit-segment-check"):
+            assert min(values[-2:]) <= limit, f"this grows with age: {name}: {values}"
 
 
 def print_table(life):

@@ -87,4 +87,4 @@ def review(life):
         check_accesses(life)
         check_people(life)
         growth.check_pruned(life)
-        growth.check_trends(life.measurements)
+        growth.check_trends(life)
