@@ -575,13 +575,14 @@ class Cluster:
             if self.strongroom("policy", "show", "--local", nodes=nodes, client=name, check=False).returncode == 0:
                 yield name
 
-    def apply_policy(self, settings=None):
+    def apply_policy(self, settings=None, nodes=None):
         """Applies settings, such as {"audit.retention": "1d"}, and the changes that Node.write_config has noted. If
-        that weakens the policy, a second administrator confirms it, if there is one. Returns when all running nodes follow it."""
+        that weakens the policy, a second administrator confirms it, if there is one. Returns when the
+        nodes follow it, by default all that run."""
         changes, self.policy_changes = {**self.policy_changes, **(settings or {})}, {}
         if not changes:
             return
-        nodes = [node for node in self.nodes if node.is_running()]
+        nodes = nodes or [node for node in self.nodes if node.is_running()]
         client = wait_for(lambda: next(self.administrators(), None), "an administrator")
         wanted = policy.parse(self.strongroom("policy", "show", nodes=nodes, client=client).stdout)
         if "storage.history_retention_revisions" in changes:

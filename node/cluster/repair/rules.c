@@ -234,7 +234,7 @@ int sr_repair_check_others(const Strongroom__Membership *membership,
         return sr_err_set(err, SR_AGAIN, "the other voters are not a healthy quorum");
     }
     SR_TRY(check_confirmers(health, membership->n_members, err));
-    /* A standby's data has no say in a consistency check, so nothing is lost with it. */
+    /* A standby's data does not count in a consistency check, so nothing is lost with it. */
     return member->voter ? check_verified_quorum(membership, health, err) : SR_OK;
 }
 

@@ -86,7 +86,7 @@ def test_data_that_a_rollback_check_has_skipped_is_kept(cluster):
     assert {"may-be-last-copy", "keyring", "state"} <= set(os.listdir(holder.data_dir / "previous" / old_id))
 
 
-def test_a_replaced_id_that_reaches_nobody_is_not_taken_for_removed(cluster):
+def test_a_replaced_id_that_reaches_no_member_is_not_taken_for_removed(cluster):
     """A volume returns after a repair. Its node learns that its ID is gone, and then loses contact."""
     _, node, _ = leader_and_followers(cluster)
     allow_repairs(cluster, 1)
