@@ -26,7 +26,6 @@
 
 #define SR_FILE_REPAIR_PEERS         "repair-peers"
 #define SR_FILE_REPAIR_REQUEST       "repair-request"
-#define SR_FILE_LAST_COPY            "may-be-last-copy"
 #define SR_FILE_REPAIR_REPLY         "repair-reply"
 
 #define SR_DIR_LOG                   "log"

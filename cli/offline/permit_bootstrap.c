@@ -75,8 +75,7 @@ const struct command permit_bootstrap_commands[] = {
             "Permits this machine's empty node to form a new, empty cluster. Run it once on each "
             "initial member, before or after its start, as root or as the node's user. The "
             "permission ends when the cluster forms, when the machine reboots, or after 24 hours. "
-            "Never run it to repair a "
-            "cluster that has lost its data.",
+            "Never run it to repair a cluster that has lost its data.",
             config_options,
             OPTIONS(OPTION("--ignore-unreadable-targets",
                            "do not wait for a backup target that cannot be read; you have made "

@@ -44,8 +44,10 @@
 #include "node/config/config.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/destination.h"
+#include "node/datadir/joined.h"
 #include "node/datadir/message_file.h"
 #include "node/datadir/seal_marker.h"
+#include "proto/message.h"
 
 struct rebuild {
     struct sr_remote *remote;
@@ -360,11 +362,13 @@ static const Members *fetch_members(struct rebuild *rebuild)
     return members;
 }
 
-static bool is_member(const char *data_dir, uint64_t id)
+/* Whether the node has got its ID after @slot was added: in that slot, or by a later repair. */
+static bool has_joined_since(const char *data_dir, const struct join_file *slot)
 {
-    uint64_t cluster_id = 0;
-    uint64_t member_id = 0;
-    return sr_datadir_identity(data_dir, &cluster_id, &member_id, NULL) == SR_OK && member_id == id;
+    SR_AUTO_PTR(sr_message_free) Strongroom__JoinReply *joined = NULL;
+    return cluster_of(data_dir) == slot->cluster_id &&
+           sr_joined_read(data_dir, &joined, &(struct sr_err){0}) == SR_OK &&
+           joined->membership->epoch > slot->epoch;
 }
 
 static int rebuild_from_file(struct rebuild *rebuild, const char *path)
@@ -376,8 +380,9 @@ static int rebuild_from_file(struct rebuild *rebuild, const char *path)
                           slot.name, rebuild->self->name);
     }
     /* The token is for one join. With a used one, a healthy node would give up its data. */
-    if (is_member(rebuild->config->data_dir, slot.member_id)) {
-        return sr_err_set(&rebuild->err, SR_REJECTED, "the node has already joined with %s", path);
+    if (has_joined_since(rebuild->config->data_dir, &slot)) {
+        return sr_err_set(&rebuild->err, SR_REJECTED,
+                          "the node has already joined since %s was written", path);
     }
     SR_TRY(replace_directory(rebuild, &slot));
     return write_token(rebuild, &slot);

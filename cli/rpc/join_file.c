@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/json/object.h"
-#include "base/secret.h"
 #include "cli/util/newfile.h"
 #include "cli/util/text.h"
 #include "proto/member.h"
@@ -28,7 +27,7 @@ static bool parse(struct join_file *file)
         file->token[0] == 0 || json_array_size(peers) > SR_MEMBERS_MAX) {
         return false;
     }
-    file->member_id = id_of(json_object_get(file->json, "member_id"));
+    file->epoch = (uint64_t)json_integer_value(json_object_get(file->json, "epoch"));
     file->cluster_id = id_of(json_object_get(file->json, "cluster_id"));
     file->peer_count = json_array_size(peers);
     for (size_t i = 0; i < file->peer_count; i++) {
@@ -55,11 +54,11 @@ int join_file_make(const Members *members, const Strongroom__V1__MemberAddRespon
     for (size_t i = 0; i < members->n_predecessors; i++) {
         json_array_append_new(predecessors, sr_json_id(members->predecessors[i]));
     }
-    ret->json = json_pack("{ss so ss so so so}", "name", added->member->name, "member_id",
-                          sr_json_id(added->member->id), "token", added->token, "peers", peers,
-                          "cluster_id",
-                          sr_json_id(members->header != NULL ? members->header->cluster_id : 0),
-                          "predecessors", predecessors);
+    ret->json =
+        json_pack("{ss sI ss so so so}", "name", added->member->name, "epoch",
+                  (json_int_t)members->epoch, "token", added->token, "peers", peers, "cluster_id",
+                  sr_json_id(members->header != NULL ? members->header->cluster_id : 0),
+                  "predecessors", predecessors);
     return parse(ret) ? SR_OK
                       : sr_err_set(err, SR_INVALID, "the responses have no token or no members");
 }

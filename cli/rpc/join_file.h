@@ -17,11 +17,11 @@
 struct join_file {
     json_t *json;
     const char *name; /* of the member */
-    uint64_t member_id;
     const char *token;
     const char *peers[SR_MEMBERS_MAX]; /* the peer addresses of the other members, as host:port */
     size_t peer_count;
     uint64_t cluster_id; /* 0: unknown */
+    uint64_t epoch;      /* of the membership, just before the slot was added */
 };
 
 /* Describes the slot that @added reports. @members is the membership from before, in which a member

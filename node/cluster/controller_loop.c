@@ -252,7 +252,7 @@ static bool react(struct sr_controller_loop *loop)
     sr_store_set_audit_budget(loop->options.store, loop->options.config->policy.audit.budget_bytes);
     bool is_set_up =
         sr_controller_react(loop->controller) && loop->options.config->policy_version > 0;
-    loop->options.register_repair_key(loop->options.arg);
+    loop->options.prepare_repairs(loop->options.arg);
     bool awaits_disk = !sr_store_is_quarantined(loop->options.store) &&
                        sr_erasure_task_react(&loop->erasure, &loop->options);
     return !is_set_up || awaits_disk;

@@ -289,58 +289,43 @@ static bool has_own_repair_key(const struct sr_joiner *joiner, const Strongroom_
     return false;
 }
 
-/* Compares two accepting replies, apart from what only the sender knows. */
 static bool are_equal(const Strongroom__JoinReply *first, const Strongroom__JoinReply *second)
 {
     SR_AUTO(sr_buf_close) struct sr_buf first_packed = {0};
     SR_AUTO(sr_buf_close) struct sr_buf second_packed = {0};
-    sr_message_append(&first_packed, &first->membership->base);
-    sr_message_append(&second_packed, &second->membership->base);
-    return first->cluster_id == second->cluster_id && first->member_id == second->member_id &&
-           sr_bytes_equal(sr_buf_bytes(&first_packed), sr_buf_bytes(&second_packed));
+    sr_message_append(&first_packed, &first->base);
+    sr_message_append(&second_packed, &second->base);
+    return sr_bytes_equal(sr_buf_bytes(&first_packed), sr_buf_bytes(&second_packed));
 }
 
-/* Repeats the request to the members that @first lists. One that has applied the repair takes it
- * for a repeated request, and so changes nothing. Returns whether a certificate with other names
- * has sent the same reply.
- *
- * A node with a database queries all members, because any of them may have skipped it in a rollback
- * check. Their may_have_last_copy is added to @first. */
-static bool confirm(const struct sr_joiner *joiner, struct response *first)
+/* Whether one of the members that @first lists sends the same reply, with a certificate that has
+ * other names. A member that has applied the repair takes the request for a repeated one, and so
+ * changes nothing. */
+static bool is_confirmed(const struct sr_joiner *joiner, const struct response *first)
 {
-    const struct sr_config *config = joiner->options.config;
     const Strongroom__Membership *membership = first->reply->membership;
-    bool queries_all = sr_repair_has_database(config->data_dir);
-    bool is_confirmed = false;
-    for (size_t i = 0; i < membership->n_members && (queries_all || !is_confirmed); i++) {
+    for (size_t i = 0; first->sender_names != 0 && i < membership->n_members; i++) {
         const Strongroom__MemberInfo *member = membership->members[i];
+        if (member->id == first->reply->member_id || member->feature_level == 0 ||
+            first->sender_names == UINT32_C(1) << i) {
+            continue;
+        }
         SR_AUTO(response_close) struct response second = {0};
         struct contact contact = {.is_caller = true};
-        set_contact(&contact, member->name,
-                    sr_config_peer_address(config, member->name, member->peer_address));
-        if (member->id == first->reply->member_id || member->feature_level == 0 ||
-            first->sender_names == UINT32_C(1) << i ||
-            exchange(joiner, &contact, &second, &(struct sr_err){0}) != SR_OK) {
-            continue;
+        set_contact(
+            &contact, member->name,
+            sr_config_peer_address(joiner->options.config, member->name, member->peer_address));
+        if (exchange(joiner, &contact, &second, &(struct sr_err){0}) == SR_OK &&
+            are_equal(first->reply, second.reply) && first->sender_names != second.sender_names) {
+            return true;
         }
-        if (second.reply->rejection[0] != 0 || second.reply->membership == NULL) {
-            /* It may not have applied the repair yet, and its report is then still missing. */
-            if (queries_all && member->voter && second.reply->retryable) {
-                return false;
-            }
-            continue;
-        }
-        first->reply->may_have_last_copy |= second.reply->may_have_last_copy;
-        is_confirmed =
-            is_confirmed || (are_equal(first->reply, second.reply) && first->sender_names != 0 &&
-                             first->sender_names != second.sender_names);
     }
-    return is_confirmed;
+    return false;
 }
 
 static enum sr_join_outcome outcome_of(const struct sr_joiner *joiner,
-                                       const struct contact *contact, struct response *response,
-                                       struct sr_err *reason)
+                                       const struct contact *contact,
+                                       const struct response *response, struct sr_err *reason)
 {
     const Strongroom__JoinReply *reply = response->reply;
     if (reply->rejection[0] != '\0') {
@@ -360,7 +345,7 @@ static enum sr_join_outcome outcome_of(const struct sr_joiner *joiner,
         sr_err_set(reason, SR_INVALID, "the reply is not from this node's cluster");
         return SR_JOIN_UNREACHABLE;
     }
-    if (is_repair(reply) && !confirm(joiner, response)) {
+    if (is_repair(reply) && !is_confirmed(joiner, response)) {
         sr_err_set(reason, SR_AGAIN, "no second member has confirmed the repair");
         return SR_JOIN_DEFERRED;
     }

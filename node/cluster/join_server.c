@@ -166,21 +166,6 @@ static void reject_request(struct sr_join_server *server, struct sr_bulk *bulk, 
     (void)send_reply(bulk, &reply, NULL);
 }
 
-/* Whether this node has continued without the report of an ID that @member had before a repair that
- * is not verified yet. */
-static bool has_skipped(struct sr_join_server *server, const Strongroom__MemberInfo *member)
-{
-    struct sr_consensus_info info;
-    sr_consensus_info(atomic_load(&server->consensus), &info);
-    for (size_t i = 0; i < sizeof(info.skipped_voters) / sizeof(info.skipped_voters[0]); i++) {
-        const Strongroom__Repair *repair = sr_member_find_repair(member, info.skipped_voters[i]);
-        if (repair != NULL && !repair->is_verified) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, uint64_t member)
 {
     struct sr_err err = {0};
@@ -194,8 +179,6 @@ static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, 
     reply.cluster_id = server->cluster_id;
     reply.member_id = member;
     reply.membership = membership;
-    const Strongroom__MemberInfo *admitted = sr_cluster_member(membership, member);
-    reply.may_have_last_copy = admitted != NULL && has_skipped(server, admitted);
     if (send_reply(bulk, &reply, &err) == SR_OK) {
         sr_log(SR_LOG_INFO, "join", "join request accepted", "member=%016" PRIx64 " address=%s",
                member, sr_bulk_address(bulk));

@@ -241,9 +241,10 @@ static bool is_witnessed(void *arg, uint64_t index)
     return sr_witnesses_lacking(&witnesses, index) == NULL;
 }
 
-static void register_repair_key(void *arg)
+static void prepare_repairs(void *arg)
 {
     struct sr_node *node = arg;
+    sr_repair_report_skips(&node->repair_options);
     sr_repair_register_key(&node->repair_options, atomic_load(sr_seal_flag()));
 }
 
@@ -275,7 +276,7 @@ static void start_controller(struct sr_node *node)
         .progress = sr_node_progress,
         .is_witnessed = is_witnessed,
         .follow_policy = sr_node_follow_policy,
-        .register_repair_key = register_repair_key,
+        .prepare_repairs = prepare_repairs,
         .arg = node,
     };
     node->controller = sr_controller_loop_start(&options);

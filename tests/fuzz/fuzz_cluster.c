@@ -232,7 +232,7 @@ static size_t apply_op(struct run *run, const uint8_t *op, size_t size)
     return used;
 }
 
-/* Applies one of the four commands of a repair. */
+/* Applies one of the commands of a repair. */
 static void repair_op(struct run *run, const uint8_t *op)
 {
     struct picked picked;
@@ -248,12 +248,16 @@ static void repair_op(struct run *run, const uint8_t *op)
     Strongroom__MemberRepairKey key = STRONGROOM__MEMBER_REPAIR_KEY__INIT;
     key.id = picked.member.id;
     key.repair_key = picked.member.token_hash; /* which has the same size */
+    Strongroom__MemberSkipped skipped = STRONGROOM__MEMBER_SKIPPED__INIT;
+    skipped.id = picked.member.id;
+    skipped.was_skipped = !picked.member.standby;
     Strongroom__RepairKeyWithdrawal withdrawal = STRONGROOM__REPAIR_KEY_WITHDRAWAL__INIT;
     Strongroom__ClusterChange changes[] = {
         SR_CLUSTER_CHANGE(REPAIR_KEY, repair_key, &key),
         SR_CLUSTER_CHANGE(REPAIR, repair, &replacement),
         SR_CLUSTER_CHANGE(REPAIR_VERIFIED, repair_verified, picked.member.id),
-        SR_CLUSTER_CHANGE(WITHDRAW_REPAIR_KEYS, withdraw_repair_keys, &withdrawal)};
+        SR_CLUSTER_CHANGE(WITHDRAW_REPAIR_KEYS, withdraw_repair_keys, &withdrawal),
+        SR_CLUSTER_CHANGE(SKIPPED, skipped, &skipped)};
     apply(run, &changes[(op[0] & 0x0fu) % COUNT(changes)]);
 }
 

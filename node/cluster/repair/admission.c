@@ -4,7 +4,7 @@
  *
  *   1. The member may be repaired, and the node's data (rules.h) and certificate are its own.
  *   2. The node has the member's master key.
- *   3. The member is down, and the others can spare it, and a new copy fits on its disk.
+ *   3. The member is down, the others can spare it, and a new copy fits on its disk.
  *   4. The node is the one that listens at the member's address.
  *   5. The receiver is the leader, whose view of the members is the current one.
  *

@@ -152,16 +152,8 @@ static int finish_switch(const char *dir, const Strongroom__JoinReply *reply, st
 {
     char previous[PATH_MAX];
     sr_repair_previous_path(dir, repair_of(reply)->removed, previous);
-    for (const char *const *name = temporary_entries; *name != NULL; name++) {
-        if (needs_move(dir, *name)) {
-            SR_TRY(sr_tree_remove(SR_PATH(dir, *name), err));
-        }
-    }
     SR_TRY(make_dir(SR_PATH(dir, SR_DIR_PREVIOUS), err));
     SR_TRY(make_dir(previous, err));
-    if (reply->may_have_last_copy) {
-        SR_TRY(sr_file_write(SR_PATH(previous, SR_FILE_LAST_COPY), "", 0, err));
-    }
     for (const char *const *name = member_entries; *name != NULL; name++) {
         if (needs_move(dir, *name)) {
             SR_TRY(move_entry(SR_PATH(dir, *name), SR_PATH(previous, *name), err));
@@ -175,6 +167,12 @@ static int finish_switch(const char *dir, const Strongroom__JoinReply *reply, st
 
 int sr_repair_switch(const char *dir, const Strongroom__JoinReply *reply, struct sr_err *err)
 {
+    /* This comes first, because such a copy may have left no space for the reply. */
+    for (const char *const *name = temporary_entries; *name != NULL; name++) {
+        if (needs_move(dir, *name)) {
+            SR_TRY(sr_tree_remove(SR_PATH(dir, *name), err));
+        }
+    }
     SR_TRY(sr_message_file_write(dir, SR_FILE_REPAIR_REPLY, &reply->base, err));
     return finish_switch(dir, reply, err);
 }

@@ -5,8 +5,7 @@
  *   DIR/repair-peers     the other members. It exists while this member may be repaired
  *   DIR/repair-request   empty; `strongroom node rebuild` has requested a repair
  *   DIR/repair-reply     the node's new identity, while the old data is being set aside
- *   DIR/previous/ID/     the data that the node had when the member ID was replaced. With the
- *                        empty file may-be-last-copy, only an operator deletes it
+ *   DIR/previous/ID/     the data that the node had when the member ID was replaced
  *
  * The old data is not touched before the cluster has admitted the node, because a recovery needs it
  * if the others have no quorum. All functions block on the disk, and @dir is the data directory.

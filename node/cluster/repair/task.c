@@ -8,11 +8,11 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
-#include "base/dir.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/tree.h"
 #include "base/worker.h"
+#include "node/cluster/member_health.h"
 #include "node/cluster/repair/admission.h"
 #include "node/cluster/repair/files.h"
 #include "node/cluster/repair/rules.h"
@@ -78,6 +78,64 @@ bool sr_repair_withdraw_keys(const struct sr_repair_task_options *node)
         SR_CLUSTER_CHANGE(WITHDRAW_REPAIR_KEYS, withdraw_repair_keys, &withdrawal);
     return sr_proposer_propose(node->proposer, SR_COMMAND(CLUSTER, cluster, &change), node->name,
                                CHANGE_TIMEOUT_MS) == SR_API_NONE;
+}
+
+/* ---- Voters that a rollback check has skipped ---- */
+
+static void propose_skipped(const struct sr_repair_task_options *node, uint64_t id,
+                            bool was_skipped)
+{
+    Strongroom__MemberSkipped skipped = STRONGROOM__MEMBER_SKIPPED__INIT;
+    skipped.id = id;
+    skipped.was_skipped = was_skipped;
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(SKIPPED, skipped, &skipped);
+    (void)sr_proposer_propose(node->proposer, SR_COMMAND(CLUSTER, cluster, &change), node->name,
+                              CHANGE_TIMEOUT_MS);
+}
+
+/* Whether @id is a member, or one that a repair has replaced, and is not yet marked as skipped. */
+static bool lacks_mark(const Strongroom__Membership *membership, uint64_t id)
+{
+    for (size_t i = 0; i < membership->n_members; i++) {
+        const Strongroom__Repair *repair = sr_member_find_repair(membership->members[i], id);
+        if (repair != NULL) {
+            return !repair->was_skipped;
+        }
+    }
+    const Strongroom__MemberInfo *member = sr_cluster_member(membership, id);
+    return member != NULL && !member->was_skipped;
+}
+
+/* If only this node cannot reach a member, the two would set and clear its mark forever. */
+static bool follows_leader(const struct sr_repair_task_options *node, uint64_t id)
+{
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = sr_consensus_progress(node->consensus, progress, &(uint64_t){0});
+    const struct sr_member_progress *one = sr_member_progress_find(progress, count, id);
+    return one != NULL && one->up;
+}
+
+void sr_repair_report_skips(const struct sr_repair_task_options *node)
+{
+    struct sr_consensus_info info;
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
+    const Strongroom__MemberInfo *self = sr_cluster_member(membership, node->dir->member_id);
+    sr_consensus_info(node->consensus, &info);
+    if (self == NULL || !self->voter || info.leader == 0 || info.is_detached || info.log_full ||
+        sr_cluster_feature_level(membership) < SR_LEVEL_REPAIRS) {
+        return;
+    }
+    for (size_t i = 0; i < sizeof(info.skipped_voters) / sizeof(info.skipped_voters[0]); i++) {
+        uint64_t id = info.skipped_voters[i];
+        if (id != 0 && lacks_mark(membership, id) && !follows_leader(node, id)) {
+            propose_skipped(node, id, true);
+        }
+    }
+    /* This node has applied its own mark, so its log now follows the leader's. With a committed
+     * entry that the leader lacks, it would have exited instead. */
+    if (self->was_skipped) {
+        propose_skipped(node, self->id, false);
+    }
 }
 
 /* ---- Before a repair ---- */
@@ -209,7 +267,7 @@ static int destroy_previous(struct sr_repair_task *task, const Strongroom__Membe
         /* A database that the leader has not identified, or that a rollback check has skipped, may
          * have the last copy of some writes. */
         if (origin == NULL || repair->cause == STRONGROOM__REPAIR__CAUSE__EMPTY ||
-            sr_dir_may_have(path, SR_FILE_LAST_COPY)) {
+            origin->was_skipped) {
             return SR_OK;
         }
         if (origin->cause == STRONGROOM__REPAIR__CAUSE__DIVERGED && !*has_kept_one) {
@@ -222,6 +280,15 @@ static int destroy_previous(struct sr_repair_task *task, const Strongroom__Membe
     SR_TRY(sr_tree_remove(path, err));
     sr_log(SR_LOG_INFO, "repair", "destroyed the previous data", "path=%s", path);
     return SR_OK;
+}
+
+static bool was_ever_skipped(const Strongroom__MemberInfo *member)
+{
+    bool was_skipped = false;
+    for (size_t i = 0; i < member->n_repairs; i++) {
+        was_skipped = was_skipped || member->repairs[i]->was_skipped;
+    }
+    return was_skipped;
 }
 
 static int clean_up(struct sr_repair_task *task, const Strongroom__MemberInfo *self,
@@ -239,8 +306,9 @@ static int clean_up(struct sr_repair_task *task, const Strongroom__MemberInfo *s
     if (rmdir(previous) != 0 && !task->has_reported_copy) {
         task->has_reported_copy = true;
         sr_log(SR_LOG_WARN, "repair", "keeping previous data for examination",
-               "path=%s hint=\"erasures wait until you delete it: see docs/operations/repair.md\"",
-               previous);
+               "path=%s may_be_last_copy=%s hint=\"erasures wait until you delete it: see "
+               "docs/operations/repair.md\"",
+               previous, was_ever_skipped(self) ? "true" : "false");
     }
     return SR_OK;
 }

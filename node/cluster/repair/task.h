@@ -51,5 +51,9 @@ void sr_repair_register_key(const struct sr_repair_task_options *node, bool is_s
  *
  * Returns false if the call must be repeated. Blocks and uses @node like the function above. */
 bool sr_repair_withdraw_keys(const struct sr_repair_task_options *node);
+/* Marks the voters that this node's rollback check has skipped, so that a repair keeps their data,
+ * and clears this member's own mark. Blocks, retries, and uses @node like sr_repair_register_key.
+ */
+void sr_repair_report_skips(const struct sr_repair_task_options *node);
 
 #endif

@@ -150,6 +150,7 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
                command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_REPAIR_KEY ||
                command->cluster->change_case ==
                    STRONGROOM__CLUSTER_CHANGE__CHANGE_WITHDRAW_REPAIR_KEYS ||
+               command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_SKIPPED ||
                command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
         return is_routine_backup(command->backup);

@@ -46,7 +46,7 @@ struct membership_builder {
     Strongroom__MemberInfo switched_slots[SR_MEMBERS_MAX];
     Strongroom__MemberInfo keyless[SR_MEMBERS_MAX]; /* those that lose their repair keys */
     Strongroom__Repair *repairs[SR_REPAIRS_MAX];    /* of `member` */
-    Strongroom__Repair repair;                      /* the last of those */
+    Strongroom__Repair repair;                      /* the one of those that changes */
     Strongroom__AlarmInfo alarm;
     Strongroom__Rehearsal rehearsal;
     uint64_t index;
@@ -323,7 +323,7 @@ static enum sr_api_error apply_add(struct membership_builder *builder,
     /* Only the node itself reports these fields. With a feature level, the slot would count as
      * claimed. */
     if (!sr_is_member(member, true) || member->feature_level != 0 || member->incarnation != 0 ||
-        member->repair_key.len > 0 || member->n_repairs > 0) {
+        member->repair_key.len > 0 || member->n_repairs > 0 || member->was_skipped) {
         return SR_API_MEMBER_INVALID;
     }
     /* The last SR_REMOVED_MAX removed IDs cannot be reused, because the removed node may still run,
@@ -675,12 +675,14 @@ static enum sr_api_error apply_repair(struct membership_builder *builder,
     Strongroom__MemberInfo successor = *old;
     successor.id = command->id;
     successor.incarnation = 0;
+    successor.was_skipped = false;
     successor.token_hash = command->token_hash; /* keeps it from voting until it has published */
     /* The node may run an older version than the member did. It publishes its own level. */
     unsigned level = sr_cluster_feature_level(membership);
     successor.feature_level = level > 0 && level < old->feature_level ? level : old->feature_level;
     insert_member(builder, &successor);
     set_repairs(builder, old->repairs, old->n_repairs, command->repair);
+    builder->repair.was_skipped = old->was_skipped;
     return SR_API_NONE;
 }
 
@@ -728,6 +730,43 @@ static enum sr_api_error apply_repair_verified(struct membership_builder *builde
     return SR_API_NONE;
 }
 
+/* The report of a skip can arrive after the repair of the skipped member. */
+static void mark_repair_skipped(struct membership_builder *builder, uint64_t removed)
+{
+    for (size_t i = 0; i < builder->membership.n_members; i++) {
+        const Strongroom__MemberInfo *member = builder->members[i];
+        const Strongroom__Repair *repair = sr_member_find_repair(member, removed);
+        if (repair == NULL || repair->was_skipped) {
+            continue;
+        }
+        builder->repair = *repair;
+        builder->repair.was_skipped = true;
+        for (size_t k = 0; k < member->n_repairs; k++) {
+            builder->repairs[k] =
+                member->repairs[k] == repair ? &builder->repair : member->repairs[k];
+        }
+        sr_check(edit_member(builder, member->id));
+        builder->member.repairs = builder->repairs;
+        builder->changed = true;
+        return;
+    }
+}
+
+static enum sr_api_error apply_skipped(struct membership_builder *builder,
+                                       const Strongroom__MemberSkipped *command)
+{
+    if (sr_cluster_feature_level(&builder->membership) < SR_LEVEL_REPAIRS) {
+        return SR_API_MEMBER_INVALID;
+    }
+    if (edit_member(builder, command->id)) {
+        builder->changed = builder->member.was_skipped != command->was_skipped;
+        builder->member.was_skipped = command->was_skipped;
+    } else if (command->was_skipped) {
+        mark_repair_skipped(builder, command->id);
+    }
+    return SR_API_NONE;
+}
+
 /* ---- Dispatch ---- */
 
 static enum sr_api_error apply_to_builder(struct membership_builder *builder,
@@ -758,6 +797,8 @@ static enum sr_api_error apply_to_builder(struct membership_builder *builder,
         return apply_repair_verified(builder, command->repair_verified);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_WITHDRAW_REPAIR_KEYS:
         return apply_withdraw_repair_keys(builder);
+    case STRONGROOM__CLUSTER_CHANGE__CHANGE_SKIPPED:
+        return apply_skipped(builder, command->skipped);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_RAISE:
         return raise_alarm(builder, command->raise);
     case STRONGROOM__CLUSTER_CHANGE__CHANGE_CLEAR:

@@ -2,7 +2,6 @@
 """Tests that a repair costs neither a correct copy of the data nor a vote that is needed (decision 0366)."""
 
 import contextlib
-import os
 import shutil
 import subprocess
 
@@ -63,8 +62,9 @@ def test_a_copy_of_a_diverged_leader_does_not_outvote_the_correct_member(tmp_pat
         assert stored_id(correct) == old_id
 
 
-def test_data_that_a_rollback_check_has_skipped_is_kept(cluster):
-    """Two disks have a write. One is rolled back, and the other becomes corrupt."""
+@pytest.mark.parametrize("fault", ["corrupt", "mounted late"])
+def test_data_that_a_rollback_check_has_skipped_is_kept(cluster, fault):
+    """Two disks have a write. One is rolled back, and the other has the fault."""
     rolled_back, behind, holder = leader_and_followers(cluster)
     assert behind.stop() == 0
     resume = pause(rolled_back)
@@ -76,14 +76,41 @@ def test_data_that_a_rollback_check_has_skipped_is_kept(cluster):
     rolled_back.kill()
     shutil.rmtree(rolled_back.data_dir)
     copy.rename(rolled_back.data_dir)
-    (holder.data_dir / "log/manifest").write_text("\n")
+    if fault == "corrupt":
+        (holder.data_dir / "log/manifest").write_text("\n")
+    else:
+        volume = holder.data_dir.rename(holder.dir / "volume")
     cluster.raft["rollback_timeout"] = "1s"
     for node in cluster.nodes:
         node.write_config()
         node.start()
     wait_repaired(holder, old_id)
-    wait_for(lambda: "keeping previous data" in holder.log(), "the end of the repair")
-    assert {"may-be-last-copy", "keyring", "state"} <= set(os.listdir(holder.data_dir / "previous" / old_id))
+    if fault == "mounted late":
+        holder.kill()
+        shutil.rmtree(holder.data_dir)
+        volume.rename(holder.data_dir)
+        holder.start()
+    wait_for(lambda: "may_be_last_copy=true" in holder.log(), "the end of the repair")
+    [kept] = holder.data_dir.glob("previous/*")
+    assert f"member={old_id}" in (kept / "format").read_text()
+    assert (kept / "keyring").exists() and (kept / "state/data.mdb").exists()
+
+
+def test_a_skipped_member_that_has_caught_up_keeps_nothing(cluster):
+    leader, restarted, node = leader_and_followers(cluster)
+    old_id = stored_id(node)
+    node.kill()
+    epoch = cluster.members([leader])["epoch"]
+    cluster.raft["rollback_timeout"] = "1s"
+    restarted.kill()
+    restarted.write_config()
+    restarted.start()
+    wait_for(lambda: cluster.members([leader])["epoch"] > epoch, "the mark")
+    node.start()
+    wait_for(lambda: cluster.members([leader])["epoch"] > epoch + 1, "the member to clear its mark")
+    corrupt(node)
+    wait_repaired(node, old_id)
+    wait_for(lambda: "destroyed the previous data" in node.log(), "the cleanup")
 
 
 def test_a_replaced_id_that_reaches_no_member_is_not_taken_for_removed(cluster):

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Tests the four commands of a repair, and which CORRUPT alarms stop the writes of the cluster.
+ * Tests the commands of a repair, and which CORRUPT alarms stop the writes of the cluster.
  */
 #include "tests/unit/storage/cluster_commands.h"
 
@@ -29,6 +29,17 @@ static Strongroom__Command *withdraw_keys(void)
     Strongroom__Command *command =
         cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_WITHDRAW_REPAIR_KEYS);
     command->cluster->withdraw_repair_keys = &withdrawal;
+    return command;
+}
+
+static Strongroom__Command *set_skipped(uint64_t id, bool was_skipped)
+{
+    Strongroom__Command *command = cluster_command(STRONGROOM__CLUSTER_CHANGE__CHANGE_SKIPPED);
+    Strongroom__MemberSkipped *change = commands_alloc(sizeof(*change));
+    strongroom__member_skipped__init(change);
+    change->id = id;
+    change->was_skipped = was_skipped;
+    command->cluster->skipped = change;
     return command;
 }
 
@@ -122,6 +133,7 @@ static void level_1_has_no_repairs(void **state)
 {
     applied(*state, init_level_1());
     apply_fails(*state, set_key(1, sizeof(key)), SR_API_MEMBER_INVALID);
+    apply_fails(*state, set_skipped(1, true), SR_API_MEMBER_INVALID);
     apply_fails(*state, repair(1, 7), SR_API_MEMBER_INVALID);
 }
 
@@ -231,6 +243,23 @@ static void a_full_cluster_keeps_the_latest_repairs(void **state)
     }
 }
 
+static void a_skip_is_recorded_before_or_after_the_repair(void **state)
+{
+    struct fixture *fixture = repairable_cluster(state);
+    applied(fixture, set_skipped(1, true));
+    applied(fixture, repair(1, 7));
+    applied(fixture, set_skipped(1, false)); /* only a running member can have caught up */
+    applied(fixture, repair(7, 8));
+    applied(fixture, repair(8, 9));
+    applied(fixture, set_skipped(7, true));
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(fixture->store);
+    const Strongroom__MemberInfo *successor = sr_cluster_member(membership, 9);
+    assert_false(successor->was_skipped);
+    assert_true(sr_member_find_repair(successor, 1)->was_skipped);
+    assert_true(sr_member_find_repair(successor, 7)->was_skipped);
+    assert_false(sr_member_find_repair(successor, 8)->was_skipped);
+}
+
 static void a_repair_is_verified_once(void **state)
 {
     struct fixture *fixture = repairable_cluster(state);
@@ -309,6 +338,7 @@ int main(void)
         commands_test(an_invalid_repair_changes_nothing),
         commands_test(a_successor_keeps_the_role_and_gets_the_level_of_the_cluster),
         commands_test(a_full_cluster_keeps_the_latest_repairs),
+        commands_test(a_skip_is_recorded_before_or_after_the_repair),
         commands_test(a_repair_is_verified_once),
         commands_test(a_store_knows_whether_it_has_applied_its_join),
         commands_test(writes_continue_while_a_majority_has_no_alarm),
