@@ -138,6 +138,13 @@ static bool needs_operator(const struct world *world)
            world->membership.latest.failed_repairs >= SR_REPAIR_FAILURES_MAX;
 }
 
+static bool knows_no_other_member(const struct member *member)
+{
+    uint64_t known = member->record.members | member->hint.members;
+    uint64_t others = member->world->membership.latest.members & ~membership_bit(member->id);
+    return member->alive && member->at == member->world->rollback_member && (known & others) == 0;
+}
+
 /* A copy of a disk can predate all other members, and its node then needs a repair too. If another
  * repair has already removed an ID, no disk that the operator could bring back restores the quorum.
  */
@@ -147,7 +154,7 @@ static bool has_lost_quorum(struct world *world)
     bool has_stranded = false;
     for (size_t i = 0; i < world->count; i++) {
         const struct member *member = &world->members[i];
-        bool is_stranded = membership_is_stranded(member);
+        bool is_stranded = knows_no_other_member(member);
         has_stranded = has_stranded || is_stranded;
         usable += !is_stranded &&
                   (world->membership.latest.under_repair & membership_bit(member->id)) == 0;
