@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Events that change the members, as the runbooks in docs/operations describe them."""
 
+import time
+
 EXIT_REMOVED = 3
+# The library lists the members every 5 s (client/lib/probe.c). Only a compressed life replaces all of them sooner.
+DISCOVERY_S = 7
 
 
 def member_of(life, machine):
@@ -30,10 +34,14 @@ def start_replacement(life, old):
 
 def replace_machines(life):
     """Every machine dies in turn, and one with a new name and address replaces it."""
-    for old in life.random.sample(life.machines, len(life.machines)):
-        new = start_replacement(life, old)
-        wait_joined(life, new)
+    *first, last = life.random.sample(life.machines, len(life.machines))
+    discovered_at = None
+    for old in *first, last:
+        if old is last:
+            time.sleep(max(0, discovered_at - time.monotonic()))
+        wait_joined(life, start_replacement(life, old))
         life.wait_healthy()
+        discovered_at = discovered_at or time.monotonic() + DISCOVERY_S
     life.operator.record_wipes()
 
 
