@@ -429,9 +429,10 @@ static int run_rebuild(struct command_context *ctx)
     struct sr_remote unopened = {.command = ctx->command};
     rebuild.remote = join_path != NULL ? &unopened : command_remote(ctx);
     if (rebuild_node(&rebuild, join_path, is_repair) != SR_OK) {
-        /* The usual hint for a failed call would advise bringing an administrator's key here. */
+        /* The usual hint for a failed call would advise only an administrator's key. */
         if (is_node && rebuild.remote->failure != NULL) {
-            rebuild.remote->hint = "a node that may not repair itself needs --join-file: see "
+            rebuild.remote->hint = "a node that may not repair itself needs --join-file, or an "
+                                   "administrator's --cert, --key, and --endpoints: see "
                                    "docs/operations/rebuild.md";
         }
         return sr_remote_fail(rebuild.remote, &rebuild.err);

@@ -97,6 +97,7 @@ def test_the_data_of_a_removed_node_can_be_recovered(cluster, compromised, tmp_p
     assert "most recent is" in report.stdout
     node.data_dir = old
     node.write_config()
+    (old / "repair-peers").unlink(missing_ok=True)  # or it would wait for another member to confirm the removal
     again = node.run_once()
     assert again.returncode == 3 and "removed" in again.stderr
     mark_removed(node.data_dir / "format", 0)
