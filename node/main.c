@@ -30,6 +30,7 @@
 #include "node/daemon/systemd.h"
 #include "node/net/descriptors.h"
 #include "node/net/tls_heap.h"
+#include "node/seal/notifier.h"
 #include "node/seal/seal.h"
 #include "node/seal/sealed.h"
 
@@ -374,6 +375,9 @@ int main(int argc, char **argv)
     sr_secret_protect_process();
     sr_tls_heap_init();
     install_early_handlers();
+    if (sr_is_notifier()) {
+        return sr_notifier_run(arguments.config);
+    }
     sr_crash_handle();
     bool is_sealed = !arguments.check && sr_sealed_resume();
 

@@ -147,7 +147,10 @@ static void add_findings(struct status *status, const Members *response)
 static void note_if_silent(struct status *status, const struct visit *visit)
 {
     const char *name = member_name(visit->member);
-    if (visit->has_thread && visit->response == NULL && !has_finding(status, "member_down", name)) {
+    bool is_down = has_finding(status, "member_down", name) ||
+                   has_finding(status, "member_waiting", name) ||
+                   has_finding(status, "member_rejected", name);
+    if (visit->has_thread && visit->response == NULL && !is_down) {
         char text[SR_ERR_TEXT_MAX + 128];
         snprintf(text, sizeof(text), "the findings of %.63s are missing: %s", name,
                  visit->err.text);

@@ -46,6 +46,7 @@
 #include "node/datadir/destination.h"
 #include "node/datadir/joined.h"
 #include "node/datadir/message_file.h"
+#include "node/datadir/repair_peers.h"
 #include "node/datadir/seal_marker.h"
 #include "proto/message.h"
 
@@ -424,7 +425,7 @@ static int run_rebuild(struct command_context *ctx)
     const char *join_path = option_text(ctx, "--join-file", NULL);
     bool is_node = node_settings_supply_identity(&ctx->remote);
     bool is_repair = join_path == NULL && !rebuild.force && is_node &&
-                     sr_file_exists(rebuild.config->data_dir, SR_FILE_REPAIR_PEERS);
+                     sr_repair_is_expected(rebuild.config->data_dir);
     /* With a join file, no call is made, so the connection settings need not be valid. */
     struct sr_remote unopened = {.command = ctx->command};
     rebuild.remote = join_path != NULL ? &unopened : command_remote(ctx);

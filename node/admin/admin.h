@@ -59,6 +59,7 @@ struct sr_admin_options {
     const struct sr_snapshot_receiver_metrics *snapshot_receiver;
     const struct sr_certificates *certificates;  /* for expiry warnings; may be NULL */
     const atomic_bool *is_restart_check_failing; /* may be NULL */
+    const atomic_bool *is_repair_blocked;        /* by its disk; may be NULL */
     /* When a takeover last failed its verification. Monotonic; 0: never. May be NULL. */
     const _Atomic(uint64_t) *unverified_successor_ns;
     const atomic_bool *stopping; /* once true, readyz fails */

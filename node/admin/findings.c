@@ -48,6 +48,17 @@ SR_FINDING_KIND(member_down, SR_WARNING,
                 "start or unseal it, and check its /readyz, its log, and its peer port; if its "
                 "machine is lost, see "
                 "docs/operations/replace-a-dead-node.md");
+SR_FINDING_KIND(member_waiting, SR_WARNING,
+                "if this lasts, look up the reason from its /readyz in docs/operations/repair.md");
+SR_FINDING_KIND(member_rejected, SR_WARNING,
+                "correct that cause; for a certificate, see docs/operations/certificates.md, and "
+                "otherwise docs/operations/troubleshooting.md");
+SR_FINDING_KIND(
+    check_inconclusive, SR_CRITICAL,
+    "rebuild no member, and see StrongroomReplicasDiverged in docs/operations/alerts.md");
+SR_FINDING_KIND(repair_waiting, SR_WARNING,
+                "free space in its data_dir, or correct the reason in its log; see "
+                "docs/operations/repair.md");
 SR_FINDING_KIND(member_repairing, SR_WARNING,
                 "wait until its new copy is verified; see docs/operations/repair.md");
 SR_FINDING_KIND(member_repaired, SR_NOTICE,
@@ -186,6 +197,28 @@ static bool has_link(const struct sr_admin_options *node, uint64_t member)
     return is_up;
 }
 
+/* Reports a member that is down although its node responds, for which a start would not help.
+ * Returns false if it is not such a member. */
+static bool check_rejection(const struct sr_admin_options *node, uint64_t member, const char *name,
+                            struct sr_findings *findings)
+{
+    const struct sr_peers *peers = sr_consensus_peers(node->consensus);
+    const struct sr_peer_metrics *links[SR_PEERS_MAX];
+    size_t count = sr_peers_metrics(peers, links);
+    const struct sr_peer_metrics *link = NULL;
+    for (size_t i = 0; i < count; i++) {
+        link = links[i]->member == member && links[i]->rejection[0] != 0 ? links[i] : link;
+    }
+    if (link != NULL && link->is_waiting) {
+        add_if(findings, true, &member_waiting, name, "has no usable data, and waits for a repair");
+    } else if (link != NULL) {
+        sr_findings_add(findings, &member_rejected, name, "%s cannot connect to %s: %s",
+                        node->node_name, name, link->rejection);
+    }
+    sr_peers_metrics_done(peers);
+    return link != NULL;
+}
+
 static void check_member(const struct sr_admin_options *node, const struct sr_admin_members *view,
                          const Strongroom__MemberInfo *member, struct sr_findings *findings)
 {
@@ -198,14 +231,15 @@ static void check_member(const struct sr_admin_options *node, const struct sr_ad
         sr_findings_add(findings, &member_unclaimed, name, "no node has joined as %s", name);
         return;
     }
+    bool is_down = !is_up && !check_rejection(node, member->id, name, findings);
     if (progress == NULL) {
-        if (!is_up) {
+        if (is_down) {
             sr_findings_add(findings, &member_down, name, "%s is unreachable from %s", name,
                             node->node_name);
         }
         return;
     }
-    add_if(findings, !is_up, &member_down, name, "is down");
+    add_if(findings, is_down, &member_down, name, "is down");
     add_if(findings, is_up && progress->rolled_back, &member_rolled_back, name,
            "was rolled back, and does not vote");
     add_if(findings, is_up && !progress->rolled_back && !progress->caught_up, &member_lagging, name,
@@ -245,6 +279,17 @@ static void check_repairs(const struct sr_admin_options *node,
             sr_findings_add(findings, &repair_blocked, member->name,
                             "%s cannot repair itself again: %.300s", member->name, err.text);
         }
+    }
+}
+
+/* Only the leader compares the members' states, so only it has this finding. */
+static void check_consistency(const struct sr_admin_options *node, struct sr_findings *findings)
+{
+    struct sr_cluster_overview overview;
+    node->overview(node->arg, &overview);
+    if (overview.controller.is_inconclusive) {
+        sr_findings_add(findings, &check_inconclusive, "",
+                        "the members' states differ, and none has a majority");
     }
 }
 
@@ -445,6 +490,8 @@ static void check_node(const struct sr_admin_options *node, struct sr_findings *
            name, "has too little disk space for restore tests, key rotations, and snapshots");
     add_if(findings, health.disk_stall_ms >= SR_DISK_STALL_TIMEOUT_MS, &disk_stalled, name,
            "has a stalled disk");
+    add_if(findings, node->is_repair_blocked != NULL && *node->is_repair_blocked, &repair_waiting,
+           name, "needs a repair, but cannot keep its old data beside a new copy");
     add_if(findings, health.stopping, &member_restarting, name, "is stopping");
     add_if(findings, node->is_restart_check_failing != NULL && *node->is_restart_check_failing,
            &restart_check_failed, name, "may fail to restart");
@@ -470,6 +517,7 @@ void sr_findings_collect(const struct sr_admin_options *node, struct sr_findings
         sr_arena_alloc(findings->arena, FINDINGS_MAX * sizeof(Strongroom__V1__Finding *));
     check_quorum(node, &view, findings);
     check_members(node, &view, findings);
+    check_consistency(node, findings);
     check_repairs(node, view.membership, findings);
     check_pending(node, findings);
     check_emergencies(node, findings);

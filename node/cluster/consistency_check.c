@@ -140,6 +140,9 @@ static void compare_hashes(struct sr_consistency_check *check,
         sr_log(SR_LOG_WARN, "controller", "consistency check timed out: too few members reported",
                "index=%" PRIu64 " reports=%zu", check->checking_index, count);
     }
+    if (found != SR_CONSISTENCY_PENDING) {
+        check->is_inconclusive = found == SR_CONSISTENCY_INCONCLUSIVE;
+    }
     atomic_fetch_add(&check->diverged, diverged_count);
     for (size_t i = 0; i < diverged_count; i++) {
         quarantine(options, diverged[i], check->checking_index);
@@ -176,6 +179,7 @@ void sr_consistency_check_tick(struct sr_consistency_check *check,
     struct sr_store_check ours;
     if (!is_leader || check->checked_at_ms == 0) {
         check->checking_index = 0;
+        check->is_inconclusive = false;
         check->checked_at_ms = now_ms; /* a new leader waits one interval before checking */
     } else if (check->checking_index == 0 &&
                now_ms - check->checked_at_ms >= interval_ms(options, membership)) {

@@ -20,6 +20,7 @@ struct sr_consistency_check {
     _Atomic uint64_t checks;
     _Atomic uint64_t diverged;
     _Atomic uint64_t inconclusive;
+    atomic_bool is_inconclusive;
 };
 
 /* Advances the consistency check. Every member calls it once per controller round. May block while

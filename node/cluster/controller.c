@@ -357,5 +357,6 @@ void sr_controller_counts(const struct sr_controller *controller, struct sr_cont
         .checks = atomic_load(&controller->consistency_check.checks),
         .diverged = atomic_load(&controller->consistency_check.diverged),
         .inconclusive = atomic_load(&controller->consistency_check.inconclusive),
+        .is_inconclusive = atomic_load(&controller->consistency_check.is_inconclusive),
         .transfers = atomic_load(&controller->transfers)};
 }

@@ -92,6 +92,7 @@ struct sr_controller_counts {
     uint64_t checks;       /* passed, with matching states on a majority */
     uint64_t diverged;     /* members found to have diverged */
     uint64_t inconclusive; /* checks in which no state had a majority */
+    bool is_inconclusive;  /* so was the last one, and this node is still the leader */
     uint64_t transfers;    /* leadership transfers to a preferred zone */
 };
 /* Copies the controller's counters. Any thread. */

@@ -128,7 +128,12 @@ static enum sr_api_error compact(void *arg, int64_t revision)
 static void report(void *arg, const struct sr_store_check *check)
 {
     const struct sr_controller_loop *loop = arg;
-    sr_consensus_report_hash(loop->options.consensus, check->index, check->revision, check->hash);
+    /* The report may verify a repair, whose node then destroys its old data unless that is marked.
+     * A withheld report only delays this until a later check. */
+    if (loop->options.prepare_repairs(loop->options.arg)) {
+        sr_consensus_report_hash(loop->options.consensus, check->index, check->revision,
+                                 check->hash);
+    }
 }
 
 static size_t reports(void *arg, struct sr_hash_report out[SR_MEMBERS_MAX])
@@ -252,7 +257,7 @@ static bool react(struct sr_controller_loop *loop)
     sr_store_set_audit_budget(loop->options.store, loop->options.config->policy.audit.budget_bytes);
     bool is_set_up =
         sr_controller_react(loop->controller) && loop->options.config->policy_version > 0;
-    loop->options.prepare_repairs(loop->options.arg);
+    (void)loop->options.prepare_repairs(loop->options.arg);
     bool awaits_disk = !sr_store_is_quarantined(loop->options.store) &&
                        sr_erasure_task_react(&loop->erasure, &loop->options);
     return !is_set_up || awaits_disk;

@@ -27,8 +27,9 @@ struct sr_controller_loop_options {
     bool (*is_witnessed)(void *arg, uint64_t index);
     /* Called regularly and after changes, so that the node can follow a new policy. May block. */
     void (*follow_policy)(void *arg);
-    /* Likewise, for sr_repair_report_skips and sr_repair_register_key. */
-    void (*prepare_repairs)(void *arg);
+    /* Likewise, for sr_repair_report_skips and sr_repair_register_key. Returns the result of the
+     * former. */
+    bool (*prepare_repairs)(void *arg);
     void *arg;
 };
 

@@ -2,7 +2,7 @@
  *
  * Serves a join request: finds the member slot, claims it through the log, and replies. A node
  * without a slot may get a repair instead. If the membership changes in the meantime, the steps are
- * retried.
+ * retried. A sealed node uses the same connection to have its repair key withdrawn.
  */
 #include "node/cluster/join_server.h"
 
@@ -18,11 +18,13 @@
 #include "node/cluster/repair/admission.h"
 #include "node/peer/frame.h"
 #include "proto/command.h"
+#include "proto/level.h"
 #include "proto/limits.h"
 #include "proto/member.h"
 #include "proto/message.h"
 #include "storage/encryption/aead.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/policy/policy_state.h"
 
 #define TRIES_MAX        5
 #define POLL_INTERVAL_MS 100
@@ -52,7 +54,8 @@ struct request {
     struct sr_join_server *server;
     struct claimer *claimer;
     struct sr_bulk *bulk;
-    const Strongroom__JoinRequest *message;
+    char *name;                             /* that the node claims */
+    const Strongroom__JoinRequest *message; /* NULL for the notice of a seal */
     struct sr_join_client client;
     uint8_t key[SR_TOKEN_KEY_BYTES]; /* of its certificate */
     uint64_t deadline_ms;
@@ -124,7 +127,7 @@ static enum sr_api_error propose(const struct request *request, uint64_t epoch,
     enum sr_api_error error = SR_API_TIMED_OUT;
     struct claimer *claimer = request->claimer;
     change.expected_epoch = epoch;
-    struct sr_proposal *proposal = make_proposal(claimer, request->message->name, change);
+    struct sr_proposal *proposal = make_proposal(claimer, request->name, change);
     if (proposal == NULL) {
         return SR_API_MEMBER_INVALID;
     }
@@ -179,6 +182,9 @@ static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, 
     reply.cluster_id = server->cluster_id;
     reply.member_id = member;
     reply.membership = membership;
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(server->store);
+    reply.revoked = policy->revoked;
+    reply.n_revoked = policy->n_revoked;
     if (send_reply(bulk, &reply, &err) == SR_OK) {
         sr_log(SR_LOG_INFO, "join", "join request accepted", "member=%016" PRIx64 " address=%s",
                member, sr_bulk_address(bulk));
@@ -292,6 +298,49 @@ static const Strongroom__MemberInfo *member_to_repair(const struct request *requ
     return fits && member != NULL && member->feature_level > 0 ? member : NULL;
 }
 
+/* ---- Seals ---- */
+
+/* Returns SR_API_NONE if the member that @notice is about has no repair key. */
+static enum sr_api_error withdraw_repair_key(const struct request *request,
+                                             const Strongroom__SealNotice *notice)
+{
+    SR_SHARED const Strongroom__Membership *membership =
+        sr_store_membership(request->server->store);
+    const Strongroom__MemberInfo *member = sr_cluster_member_named(membership, notice->name);
+    if (!request->client.has_name || member == NULL) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    /* The machine of a removed member must not keep its successor from being repaired. The error
+     * makes the node try another member, because this one may lag. */
+    if (notice->member_id != 0 && notice->member_id != member->id &&
+        sr_member_find_repair(member, notice->member_id) == NULL) {
+        return SR_API_MEMBER_NOT_FOUND;
+    }
+    if (sr_cluster_feature_level(membership) < SR_LEVEL_REPAIRS) {
+        return SR_API_NONE;
+    }
+    /* It is proposed even if the key is empty here, because this state may be outdated. */
+    Strongroom__MemberRepairKey empty = STRONGROOM__MEMBER_REPAIR_KEY__INIT;
+    empty.id = member->id;
+    return propose(request, 0, SR_CLUSTER_CHANGE(REPAIR_KEY, repair_key, &empty));
+}
+
+static void serve_seal_notice(const struct request *request, const Strongroom__SealNotice *notice)
+{
+    struct sr_consensus_info info;
+    sr_consensus_info(atomic_load(&request->server->consensus), &info);
+    /* Without a leader, the proposal would only wait, and a standby may not change another member.
+     */
+    enum sr_api_error error = info.leader != 0 && info.role == SR_ROLE_VOTER
+                                  ? withdraw_repair_key(request, notice)
+                                  : SR_API_NO_LEADER;
+    Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
+    if (error != SR_API_NONE) {
+        reply.rejection = sr_unconst(sr_api_error_text(error));
+    }
+    (void)send_reply(request->bulk, &reply, NULL);
+}
+
 /* ---- Serving ---- */
 
 /* SR_API_NONE: the node is now @ret_member. MEMBERSHIP_CHANGED: retry. Otherwise: rejected. */
@@ -345,15 +394,17 @@ static void serve(struct request *request)
 static int receive_frame(struct sr_bulk *bulk, struct sr_frame *frame, struct sr_err *err)
 {
     SR_TRY(sr_bulk_receive(bulk, frame, err));
-    if (frame->envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_JOIN_REQUEST) {
+    if (frame->envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_JOIN_REQUEST &&
+        frame->envelope->message_case != STRONGROOM__ENVELOPE__MESSAGE_SEAL_NOTICE) {
         return sr_err_set(err, SR_INVALID, "expected a join request, but received message type %d",
                           (int)frame->envelope->message_case);
     }
     return SR_OK;
 }
 
-/* Receives the join request. Returns NULL on an error or any other message. */
-static const Strongroom__JoinRequest *receive(struct sr_join_server *server, struct sr_bulk *bulk)
+/* Receives a join request or the notice of a seal. Returns NULL on an error or any other message.
+ */
+static const Strongroom__Envelope *receive(struct sr_join_server *server, struct sr_bulk *bulk)
 {
     unsigned suppressed = 0;
     struct sr_err err = {0};
@@ -367,34 +418,41 @@ static const Strongroom__JoinRequest *receive(struct sr_join_server *server, str
     if (status != SR_OK) {
         return NULL;
     }
-    return frame.envelope->join_request;
+    return frame.envelope;
 }
 
 void sr_join_server_serve(struct sr_join_server *server, struct sr_bulk *bulk)
 {
     uint8_t key[SR_TOKEN_KEY_BYTES];
-    const Strongroom__JoinRequest *message = receive(server, bulk);
-    if (message == NULL) {
+    const Strongroom__Envelope *envelope = receive(server, bulk);
+    if (envelope == NULL) {
         return;
     }
-    if (!sr_is_name(message->name) || !sr_bulk_peer_key(bulk, key)) {
+    bool is_join = envelope->message_case == STRONGROOM__ENVELOPE__MESSAGE_JOIN_REQUEST;
+    char *name = is_join ? envelope->join_request->name : envelope->seal_notice->name;
+    if (!sr_is_name(name) || !sr_bulk_peer_key(bulk, key)) {
         reject_request(server, bulk, "?", false, "invalid member name");
         return;
     }
     if (atomic_load(&server->consensus) == NULL) {
-        reject_request(server, bulk, message->name, true, "this member is starting");
+        reject_request(server, bulk, name, true, "this member is starting");
         return;
     }
     struct request request = {.server = server,
                               .claimer = acquire_claimer(server),
                               .bulk = bulk,
-                              .message = message,
-                              .client.has_name = sr_bulk_has_dns_name(bulk, message->name),
+                              .name = name,
+                              .client.has_name = sr_bulk_has_dns_name(bulk, name),
                               .deadline_ms = sr_clock_monotonic_ms() + TIMEOUT_MS};
-    sr_token_claim(key, (const char *)message->token.data, message->token.len,
-                   request.client.claim);
-    memcpy(request.key, key, sizeof(key));
-    serve(&request);
+    if (is_join) {
+        request.message = envelope->join_request;
+        sr_token_claim(key, (const char *)request.message->token.data, request.message->token.len,
+                       request.client.claim);
+        memcpy(request.key, key, sizeof(key));
+        serve(&request);
+    } else {
+        serve_seal_notice(&request, envelope->seal_notice);
+    }
     release_claimer(server, request.claimer);
 }
 

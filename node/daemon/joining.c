@@ -22,6 +22,7 @@
 #include "node/daemon/waiting.h"
 #include "node/datadir/destination.h"
 #include "node/datadir/lock.h"
+#include "node/datadir/repair_peers.h"
 #include "proto/file_names.h"
 #include "proto/member.h"
 
@@ -153,7 +154,7 @@ bool sr_repair_may_help(const struct sr_config *config, const struct sr_repair_m
                         const struct sr_err *failure)
 {
     if (failure->status == SR_OK ||
-        (!memory->is_repairable && !sr_file_exists(config->data_dir, SR_FILE_REPAIR_PEERS))) {
+        (!memory->is_repairable && !sr_repair_is_expected(config->data_dir))) {
         return false;
     }
     switch (failure->status) {

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "node/cluster/repair/reports.h"
 #include "node/daemon/node_internal.h"
 #include "node/daemon/reload.h"
 #include "node/datadir/audit_spool.h"
@@ -78,10 +79,6 @@ void sr_node_main_loop(struct sr_node *node)
         const char *seal = sr_seal_pending_audit();
         if (is_drained && seal != NULL && propose_audit(node, "node.seal", seal)) {
             sr_seal_set_audited();
-        }
-        /* The marker of a seal is lost with the disk, so the cluster must know of the seal too. */
-        if (atomic_load(sr_seal_flag())) {
-            sr_repair_register_key(&node->repair_options, true);
         }
         if (is_drained) {
             (void)sem_wait(&node->wake);

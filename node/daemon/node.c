@@ -26,6 +26,7 @@
 #include "node/cluster/controller_loop.h"
 #include "node/cluster/initial_members.h"
 #include "node/cluster/join_server.h"
+#include "node/cluster/repair/reports.h"
 #include "node/console/site.h"
 #include "node/daemon/member_checks.h"
 #include "node/daemon/node_internal.h"
@@ -241,11 +242,15 @@ static bool is_witnessed(void *arg, uint64_t index)
     return sr_witnesses_lacking(&witnesses, index) == NULL;
 }
 
-static void prepare_repairs(void *arg)
+static bool prepare_repairs(void *arg)
 {
     struct sr_node *node = arg;
-    sr_repair_report_skips(&node->repair_options);
-    sr_repair_register_key(&node->repair_options, atomic_load(sr_seal_flag()));
+    bool has_reported_skips = sr_repair_report_skips(&node->repair_options);
+    /* A late registration could undo the withdrawal that follows the seal. */
+    if (!atomic_load(sr_seal_flag())) {
+        sr_repair_register_key(&node->repair_options);
+    }
+    return has_reported_skips;
 }
 
 static void start_repair_task(struct sr_node *node, struct sr_repair_memory *memory)

@@ -108,6 +108,7 @@ static void describe_node(struct sr_node *node)
         .arg = node,
         .stopping = &node->stopping,
         .is_restart_check_failing = &node->is_restart_check_failing,
+        .is_repair_blocked = &node->repair_options.memory->is_blocked_by_disk,
         .unverified_successor_ns = &node->unverified_successor_ns,
         .certificates = node->certificates,
         .cluster_id = node->dir.current_cluster_id,

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "node/cluster/policy/task.h"
 #include "node/daemon/node_internal.h"
+#include "node/datadir/joined.h"
 #include "node/net/tls_identity.h"
 #include "node/net/tls_revoked.h"
 #include "storage/state/cluster/cluster.h"
@@ -28,20 +29,38 @@ static bool load_identities(struct sr_node *node, const Strongroom__V1__PolicySt
                                       sr_identities_rules(&policy, state));
 }
 
+/* Gives the ports the @count revocations @ids. Returns whether they have changed. */
+static bool set_revoked(struct sr_node *node, const uint64_t *ids, size_t count)
+{
+    bool has_changed = false;
+    for (enum sr_port i = 0; i < SR_PORT_COUNT; i++) {
+        struct sr_tls_port *port = sr_certificates_port(node->certificates, i);
+        has_changed |= port != NULL && sr_tls_port_set_revoked(port, ids, count);
+    }
+    if (has_changed) {
+        sr_log(SR_LOG_INFO, "certificates", "following the cluster's revocations", "count=%zu",
+               count);
+    }
+    return has_changed;
+}
+
+/* The state of a node that catches up lacks recent revocations, so it would follow a thief with a
+ * member's old certificate. It can also have one that was withdrawn since, and that would keep the
+ * node from reaching the leader. */
+static int load_joined_revocations(struct sr_node *node, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_message_free) Strongroom__JoinReply *joined = NULL;
+    SR_TRY(sr_joined_read(node->config->data_dir, &joined, err));
+    (void)set_revoked(node, joined->revoked, joined->n_revoked);
+    return SR_OK;
+}
+
 /* Gives the ports the revocations in the node's state. Returns whether they have changed. */
 static bool load_revocations(struct sr_node *node)
 {
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
-    bool has_changed = false;
-    for (enum sr_port i = 0; state->epoch != node->revocations_epoch && i < SR_PORT_COUNT; i++) {
-        struct sr_tls_port *port = sr_certificates_port(node->certificates, i);
-        has_changed |=
-            port != NULL && sr_tls_port_set_revoked(port, state->revoked, state->n_revoked);
-    }
-    if (has_changed) {
-        sr_log(SR_LOG_INFO, "certificates", "following the cluster's revocations", "count=%zu",
-               state->n_revoked);
-    }
+    bool has_changed = state->epoch != node->revocations_epoch &&
+                       set_revoked(node, state->revoked, state->n_revoked);
     if (state->epoch != node->revocations_epoch && state->version > 0) {
         has_changed |= load_identities(node, state);
     }
@@ -124,9 +143,9 @@ int sr_node_open_tls(struct sr_node *node, struct sr_err *err)
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
     (void)sr_tls_port_set_identities(sr_certificates_port(node->certificates, SR_PORT_CLIENT),
                                      sr_identities_rules(&node->config->policy, state));
-    /* A past revocation may have been withdrawn, and could keep the node from reaching the leader.
-     */
-    if (!node->config->cluster.joined || sr_store_has_applied_join(node->store)) {
+    if (node->config->cluster.joined && !sr_store_has_applied_join(node->store)) {
+        SR_TRY(load_joined_revocations(node, err));
+    } else {
         (void)load_revocations(node);
     }
     sr_node_configure_tls(node);

@@ -20,6 +20,17 @@ static uint64_t random_u64(void)
     return number;
 }
 
+/* Publishes why the last attempt was rejected. @text is empty if it was not. */
+static void set_rejection(struct outgoing *outgoing, const char *text)
+{
+    struct sr_peer_metrics *metrics = &outgoing->member->metrics;
+    pthread_mutex_lock(outgoing->peers->metrics_mutex);
+    link_copy_printable(metrics->rejection, sizeof(metrics->rejection), text);
+    metrics->is_waiting = outgoing->is_member_waiting;
+    pthread_mutex_unlock(outgoing->peers->metrics_mutex);
+    outgoing->is_member_waiting = false;
+}
+
 /* Logs a failure only when its reason changes, not on every attempt. */
 static void report_problem(struct outgoing *outgoing, const struct sr_err *reason)
 {
@@ -29,6 +40,7 @@ static void report_problem(struct outgoing *outgoing, const struct sr_err *reaso
     if (reason->status == SR_REJECTED) {
         sr_count(&outgoing->member->metrics.rejected_links, 1);
     }
+    set_rejection(outgoing, reason->status == SR_REJECTED ? text : "");
     if (strcmp(text, outgoing->reported) == 0) {
         return;
     }
@@ -144,6 +156,7 @@ static void set_up(struct outgoing *outgoing, const Strongroom__Hello *hello)
     outgoing->pings_outstanding = 0;
     uv_timer_stop(&outgoing->timer);
     sr_gauge_set(&outgoing->member->metrics.up, 1);
+    set_rejection(outgoing, "");
     link_record_hello(outgoing->peers, outgoing->member, hello);
     sr_log(SR_LOG_INFO, "peer", "peer link up",
            "member=%s direction=out address=%s feature_level=%u", outgoing->member->name,
@@ -179,6 +192,8 @@ static void on_hello_response(struct outgoing *outgoing, const Strongroom__Hello
         return;
     }
     bool is_removed = reports_removal(outgoing, hello);
+    /* Only a node without data is too busy for a link (node/cluster/bootstrap_port.c). */
+    outgoing->is_member_waiting = hello->rejection_code == STRONGROOM__HELLO__REJECTION__BUSY;
     if (hello->rejection_code == STRONGROOM__HELLO__REJECTION__REUSED_ID) {
         peers->mismatch_ms = sr_clock_monotonic_ms();
     }

@@ -138,6 +138,8 @@ uint64_t sr_peers_mismatch_age_ms(const struct sr_peers *peers);
 bool sr_peers_locate(const struct sr_peers *peers, uint64_t member, char ret_name[SR_PEER_NAME_MAX],
                      char ret_address[SR_PEER_ADDRESS_MAX]);
 
+#define SR_PEER_REJECTION_BYTES 256
+
 /* Per member; readable on any thread. */
 struct sr_peer_metrics {
     uint64_t member;
@@ -145,6 +147,10 @@ struct sr_peer_metrics {
     struct sr_gauge up;
     struct sr_gauge feature_level;  /* from its last hello; 0: none received yet */
     char version[SR_VERSION_BYTES]; /* likewise; empty: unknown */
+    /* Why the last connection to the member was rejected, by either side. Empty if it was not, as
+     * when nothing listens at its address. */
+    char rejection[SR_PEER_REJECTION_BYTES];
+    bool is_waiting; /* the member has rejected it, because its node has no usable data */
     struct sr_counter sent_bytes;
     struct sr_counter received_bytes;
     struct sr_counter dropped_messages;

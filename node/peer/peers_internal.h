@@ -106,6 +106,7 @@ struct outgoing {
     uint64_t backoff_ms;
     unsigned attempts;
     struct sr_err problem;     /* reason for CLOSING, if not from the stream */
+    bool is_member_waiting;    /* according to the response to this attempt */
     char reported[REASON_MAX]; /* the last logged reason; "" once the link works */
     uint64_t up_since_ns;
     uint64_t ping_ns; /* when the latest ping was sent */

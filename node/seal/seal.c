@@ -151,8 +151,6 @@ void sr_seal_discard_signals(void)
     }
 }
 
-/* Returns the arguments that the kernel passed to /proc/self/exe. They differ from those of main
- * if that file is the dynamic loader, as it is in the release tarball. */
 static char **read_arguments(void)
 {
     static struct sr_buf text; /* the result points into it */
@@ -171,9 +169,17 @@ static char **read_arguments(void)
     return all;
 }
 
+char *const *sr_seal_arguments(void)
+{
+    if (arguments == NULL) {
+        arguments = read_arguments();
+    }
+    return arguments;
+}
+
 void sr_seal_arm(const char *data_dir)
 {
-    arguments = read_arguments();
+    (void)sr_seal_arguments(); /* a seal must not depend on reading them */
     (void)snprintf(directory, sizeof(directory), "%s", data_dir);
     sr_wipe_prepare();
     sr_thread_start_detached("sr-seal", run_seal);

@@ -23,6 +23,10 @@
 void sr_seal_listen(void);
 /* Discards signals that arrived while the node was already sealed. Call it before sr_seal_arm. */
 void sr_seal_discard_signals(void);
+/* Returns the arguments that the kernel passed to /proc/self/exe, ending with NULL. They differ
+ * from those of main if that file is the dynamic loader, as it is in the release tarball. Main
+ * thread. */
+char *const *sr_seal_arguments(void);
 /* Start the thread, which also seals at SIGUSR2. Call it once. */
 void sr_seal_arm(const char *data_dir);
 /* Starts sealing, unless it has already started. Does not block. Thread-safe. */

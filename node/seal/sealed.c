@@ -19,6 +19,7 @@
 #include "node/datadir/audit_spool.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/lock.h"
+#include "node/seal/notifier.h"
 #include "node/seal/seal.h"
 
 #define TICK_MS            200
@@ -164,6 +165,14 @@ static bool accept_request(const char *path, struct sr_config **ret)
     return sealed.caller >= 0;
 }
 
+static void reap_children(struct sr_notifier *notifier)
+{
+    int status = 0;
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+        sr_notifier_on_exit(notifier, pid, status);
+    }
+}
+
 int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_bool *stop,
                    struct sr_err *err)
 {
@@ -175,16 +184,17 @@ int sr_sealed_wait(const char *path, struct sr_config **config, const atomic_boo
     sr_log(SR_LOG_ERROR, "node", "sealed",
            "note=\"%s\" hint=\"when the threat is over, run strongroom node unseal here\"",
            sealed.note);
+    SR_AUTO(sr_notifier_stop) struct sr_notifier notifier = {0};
     for (unsigned ticks = 0; ticks == 0 || !*stop; ticks++) {
         struct sr_err missing = {0};
+        sr_notifier_tick(&notifier);
         set_up(path, &missing);
         if (missing.status != SR_OK && ticks % TICKS_PER_LOG_LINE == 2) {
             sr_log(SR_LOG_ERROR, "node", "sealed, but setup is incomplete; retrying",
                    "reason=\"%s\"", missing.text);
         }
         bool has_request = is_readable(sealed.listener, TICK_MS);
-        while (waitpid(-1, NULL, WNOHANG) > 0) {
-        }
+        reap_children(&notifier);
         if (has_request && accept_request(path, config)) {
             set_up(path, &missing); /* the configuration may have become valid only now */
             sr_seal_discard_signals();

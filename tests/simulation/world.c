@@ -370,6 +370,11 @@ static void check_all(struct world *world)
 {
     void (*const checks[])(struct world * world) = {check_durable, audit_check, check_order,
                                                     check_once};
+    /* The others read the final state, which a cluster that awaits a recovery does not have. */
+    if (world->repairs.counts.recoveries > 0) {
+        check_order(world);
+        return;
+    }
     for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]) && !world_is_broken(world); i++) {
         checks[i](world);
     }
@@ -431,7 +436,7 @@ bool world_run(const struct world_options *options, struct world_summary *ret)
     if (!world_is_broken(world)) {
         settle(world);
     }
-    if (!world_is_broken(world) && world->repairs.counts.recoveries == 0) {
+    if (!world_is_broken(world)) {
         check_all(world);
     }
     world_trace(world, "ends: %s", world_is_broken(world) ? "an invariant was violated" : "well");

@@ -37,31 +37,6 @@ static const char *const member_entries[] = {
 static const char *const temporary_entries[] = {SR_DIR_INCOMING, SR_DIR_REENCRYPT,
                                                 SR_DIR_RESTORE_TEST, NULL};
 
-int sr_repair_peers_write(const char *dir, const Strongroom__Membership *membership, uint64_t self,
-                          struct sr_err *err)
-{
-    Strongroom__PeerAddress peers[SR_MEMBERS_MAX];
-    Strongroom__PeerAddress *pointers[SR_MEMBERS_MAX];
-    Strongroom__RepairPeersFile file = STRONGROOM__REPAIR_PEERS_FILE__INIT;
-    file.peers = pointers;
-    for (size_t i = 0; i < membership->n_members; i++) {
-        const Strongroom__MemberInfo *member = membership->members[i];
-        if (member->id != self && member->feature_level > 0) {
-            strongroom__peer_address__init(&peers[i]);
-            peers[i].name = member->name;
-            peers[i].address = member->peer_address;
-            pointers[file.n_peers++] = &peers[i];
-        }
-    }
-    return sr_message_file_write(dir, SR_FILE_REPAIR_PEERS, &file.base, err);
-}
-
-int sr_repair_peers_read(const char *dir, Strongroom__RepairPeersFile **ret, struct sr_err *err)
-{
-    return sr_message_file_read(dir, SR_FILE_REPAIR_PEERS,
-                                &strongroom__repair_peers_file__descriptor, NULL, ret, err);
-}
-
 /* ---- Setting the data aside ---- */
 
 bool sr_repair_has_database(const char *dir)

@@ -2,7 +2,6 @@
  *
  * Manages the files of a repair in a node's data directory (decision 0366):
  *
- *   DIR/repair-peers     the other members. It exists while this member may be repaired
  *   DIR/repair-request   empty; `strongroom node rebuild` has requested a repair
  *   DIR/repair-reply     the node's new identity, while the old data is being set aside
  *   DIR/previous/ID/     the data that the node had when the member ID was replaced
@@ -19,12 +18,6 @@
 
 #include "base/err.h"
 #include "proto/peer.pb-c.h"
-
-/* Stores the members of @membership other than @self. SR_IO, SR_NO_SPACE. */
-int sr_repair_peers_write(const char *dir, const Strongroom__Membership *membership, uint64_t self,
-                          struct sr_err *err);
-/* Reads them, unvalidated. Free @ret with sr_message_free. SR_NOT_FOUND, SR_CORRUPT, SR_IO. */
-int sr_repair_peers_read(const char *dir, Strongroom__RepairPeersFile **ret, struct sr_err *err);
 
 /* Whether @dir has a database, or may have one. */
 bool sr_repair_has_database(const char *dir);

@@ -16,11 +16,11 @@
 #include "node/cluster/repair/admission.h"
 #include "node/cluster/repair/files.h"
 #include "node/cluster/repair/rules.h"
+#include "node/datadir/repair_peers.h"
 #include "proto/file_names.h"
 #include "proto/level.h"
 #include "proto/message.h"
 #include "storage/state/cluster/cluster.h"
-#include "storage/state/cluster/cluster_command.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/subject/erasure.h"
 
@@ -37,123 +37,29 @@ struct sr_repair_task {
     struct sr_worker worker;
     struct sr_policy_cache policy;
     uint64_t peers_epoch;      /* of the membership in DIR/repair-peers; 0: unknown */
+    bool was_repairable;       /* according to that file */
     unsigned outdated_rounds;  /* consecutive */
     uint64_t next_reminder_ms; /* of why a needed repair cannot start; monotonic */
     bool has_reported_copy;    /* that is kept in DIR/previous */
     bool has_failed;           /* the last round has logged an error */
 };
 
-void sr_repair_register_key(const struct sr_repair_task_options *node, bool is_sealing)
-{
-    uint8_t key[SR_REPAIR_KEY_BYTES];
-    struct sr_consensus_info info;
-    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
-    const Strongroom__MemberInfo *self = sr_cluster_member(membership, node->dir->member_id);
-    sr_consensus_info(node->consensus, &info);
-    if (self == NULL || self->feature_level == 0 || info.leader == 0 || info.is_detached ||
-        info.log_full || sr_cluster_feature_level(membership) < SR_LEVEL_REPAIRS) {
-        return;
-    }
-    Strongroom__MemberRepairKey wanted = STRONGROOM__MEMBER_REPAIR_KEY__INIT;
-    sr_keyring_repair_key(node->dir->keyring, key);
-    wanted.id = self->id;
-    wanted.repair_key = (ProtobufCBinaryData){is_sealing ? 0 : sizeof(key), key};
-    if (!sr_bytes_equal(sr_bytes_from(self->repair_key), sr_bytes_from(wanted.repair_key))) {
-        Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(REPAIR_KEY, repair_key, &wanted);
-        (void)sr_proposer_propose(node->proposer, SR_COMMAND(CLUSTER, cluster, &change), node->name,
-                                  CHANGE_TIMEOUT_MS);
-    }
-}
-
-bool sr_repair_withdraw_keys(const struct sr_repair_task_options *node)
-{
-    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
-    /* A standby may not change other members, and the voters can serve without its unseal. */
-    if (sr_cluster_feature_level(membership) < SR_LEVEL_REPAIRS ||
-        sr_cluster_is_standby(membership, node->dir->member_id)) {
-        return true;
-    }
-    Strongroom__RepairKeyWithdrawal withdrawal = STRONGROOM__REPAIR_KEY_WITHDRAWAL__INIT;
-    Strongroom__ClusterChange change =
-        SR_CLUSTER_CHANGE(WITHDRAW_REPAIR_KEYS, withdraw_repair_keys, &withdrawal);
-    return sr_proposer_propose(node->proposer, SR_COMMAND(CLUSTER, cluster, &change), node->name,
-                               CHANGE_TIMEOUT_MS) == SR_API_NONE;
-}
-
-/* ---- Voters that a rollback check has skipped ---- */
-
-static void propose_skipped(const struct sr_repair_task_options *node, uint64_t id,
-                            bool was_skipped)
-{
-    Strongroom__MemberSkipped skipped = STRONGROOM__MEMBER_SKIPPED__INIT;
-    skipped.id = id;
-    skipped.was_skipped = was_skipped;
-    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(SKIPPED, skipped, &skipped);
-    (void)sr_proposer_propose(node->proposer, SR_COMMAND(CLUSTER, cluster, &change), node->name,
-                              CHANGE_TIMEOUT_MS);
-}
-
-/* Whether @id is a member, or one that a repair has replaced, and is not yet marked as skipped. */
-static bool lacks_mark(const Strongroom__Membership *membership, uint64_t id)
-{
-    for (size_t i = 0; i < membership->n_members; i++) {
-        const Strongroom__Repair *repair = sr_member_find_repair(membership->members[i], id);
-        if (repair != NULL) {
-            return !repair->was_skipped;
-        }
-    }
-    const Strongroom__MemberInfo *member = sr_cluster_member(membership, id);
-    return member != NULL && !member->was_skipped;
-}
-
-/* If only this node cannot reach a member, the two would set and clear its mark forever. */
-static bool follows_leader(const struct sr_repair_task_options *node, uint64_t id)
-{
-    struct sr_member_progress progress[SR_MEMBERS_MAX];
-    size_t count = sr_consensus_progress(node->consensus, progress, &(uint64_t){0});
-    const struct sr_member_progress *one = sr_member_progress_find(progress, count, id);
-    return one != NULL && one->up;
-}
-
-void sr_repair_report_skips(const struct sr_repair_task_options *node)
-{
-    struct sr_consensus_info info;
-    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
-    const Strongroom__MemberInfo *self = sr_cluster_member(membership, node->dir->member_id);
-    sr_consensus_info(node->consensus, &info);
-    if (self == NULL || !self->voter || info.leader == 0 || info.is_detached || info.log_full ||
-        sr_cluster_feature_level(membership) < SR_LEVEL_REPAIRS) {
-        return;
-    }
-    for (size_t i = 0; i < sizeof(info.skipped_voters) / sizeof(info.skipped_voters[0]); i++) {
-        uint64_t id = info.skipped_voters[i];
-        if (id != 0 && lacks_mark(membership, id) && !follows_leader(node, id)) {
-            propose_skipped(node, id, true);
-        }
-    }
-    /* This node has applied its own mark, so its log now follows the leader's. With a committed
-     * entry that the leader lacks, it would have exited instead. */
-    if (self->was_skipped) {
-        propose_skipped(node, self->id, false);
-    }
-}
-
 /* ---- Before a repair ---- */
 
-/* Without the file, a corrupt node exits at once, instead of waiting for what cannot happen. */
+/* A corrupt node that is not repairable exits at once, instead of waiting for what cannot happen.
+ * It still needs the addresses if it is sealed, because the policy may allow repairs later. */
 static int update_peers(struct sr_repair_task *task, const Strongroom__Membership *membership,
                         struct sr_err *err)
 {
     const struct sr_datadir *dir = task->node.dir;
-    if (!task->node.memory->is_repairable) {
-        task->peers_epoch = 0;
-        if (sr_file_exists(dir->path, SR_FILE_REPAIR_PEERS)) {
-            (void)unlink(SR_PATH(dir->path, SR_FILE_REPAIR_PEERS));
-        }
-    } else if (task->peers_epoch != membership->epoch) {
-        SR_TRY(sr_repair_peers_write(dir->path, membership, dir->member_id, err));
-        task->peers_epoch = membership->epoch;
+    bool is_repairable = task->node.memory->is_repairable;
+    if (sr_cluster_feature_level(membership) < SR_LEVEL_REPAIRS ||
+        (task->peers_epoch == membership->epoch && task->was_repairable == is_repairable)) {
+        return SR_OK;
     }
+    SR_TRY(sr_repair_peers_write(dir->path, membership, dir->member_id, is_repairable, err));
+    task->peers_epoch = membership->epoch;
+    task->was_repairable = is_repairable;
     return SR_OK;
 }
 
@@ -203,9 +109,11 @@ static void request_repair(struct sr_repair_task *task, Strongroom__Repair__Caus
     struct sr_err err = {0};
     uint64_t now_ms = sr_clock_monotonic_ms();
     if (cause == STRONGROOM__REPAIR__CAUSE__UNKNOWN || now_ms < node->memory->next_attempt_ms) {
+        node->memory->is_blocked_by_disk = false;
         return;
     }
-    if (check_disk(node, &err) == SR_OK) {
+    node->memory->is_blocked_by_disk = check_disk(node, &err) != SR_OK;
+    if (!node->memory->is_blocked_by_disk) {
         node->on_needed(node->arg, cause);
     } else if (now_ms >= task->next_reminder_ms) {
         task->next_reminder_ms = now_ms + REMIND_MS;
@@ -282,13 +190,23 @@ static int destroy_previous(struct sr_repair_task *task, const Strongroom__Membe
     return SR_OK;
 }
 
-static bool was_ever_skipped(const Strongroom__MemberInfo *member)
+/* Whether DIR/previous has the data of an ID that a rollback check has skipped. */
+static bool keeps_skipped_data(const char *dir, const Strongroom__MemberInfo *self)
 {
-    bool was_skipped = false;
-    for (size_t i = 0; i < member->n_repairs; i++) {
-        was_skipped = was_skipped || member->repairs[i]->was_skipped;
+    for (size_t i = 0; i < self->n_repairs; i++) {
+        char path[PATH_MAX];
+        uint64_t cluster_id = 0;
+        uint64_t data_id = 0;
+        sr_repair_previous_path(dir, self->repairs[i]->removed, path);
+        if (sr_datadir_identity(path, &cluster_id, &data_id, &(struct sr_err){0}) != SR_OK) {
+            data_id = self->repairs[i]->removed;
+        }
+        const Strongroom__Repair *origin = sr_member_find_repair(self, data_id);
+        if (origin != NULL && origin->was_skipped && sr_repair_has_database(path)) {
+            return true;
+        }
     }
-    return was_skipped;
+    return false;
 }
 
 static int clean_up(struct sr_repair_task *task, const Strongroom__MemberInfo *self,
@@ -308,7 +226,7 @@ static int clean_up(struct sr_repair_task *task, const Strongroom__MemberInfo *s
         sr_log(SR_LOG_WARN, "repair", "keeping previous data for examination",
                "path=%s may_be_last_copy=%s hint=\"erasures wait until you delete it: see "
                "docs/operations/repair.md\"",
-               previous, was_ever_skipped(self) ? "true" : "false");
+               previous, keeps_skipped_data(task->node.dir->path, self) ? "true" : "false");
     }
     return SR_OK;
 }

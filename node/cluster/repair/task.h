@@ -16,10 +16,11 @@
 /* What outlives a restart within the process. Initialize it to zero. It belongs to the task's
  * thread while that runs. */
 struct sr_repair_memory {
-    bool is_repairable;     /* like DIR/repair-peers, which can be lost with the data */
+    bool is_repairable;     /* as in DIR/repair-peers, which can be lost with the data */
     bool has_lost_database; /* at the last failure, the open database was no longer in the directory
                              */
-    uint64_t next_attempt_ms; /* the earliest time to stop for a repair; monotonic */
+    uint64_t next_attempt_ms;       /* the earliest time to stop for a repair; monotonic */
+    atomic_bool is_blocked_by_disk; /* a needed repair cannot start; any thread may read it */
 };
 
 /* All pointers must outlive the task. */
@@ -40,20 +41,5 @@ struct sr_repair_task;
 struct sr_repair_task *sr_repair_task_start(const struct sr_repair_task_options *options);
 /* Stops and frees @task. Call after sr_proposer_stop, and before consensus stops. Accepts NULL. */
 void sr_repair_task_stop(struct sr_repair_task *task);
-
-/* Makes the membership have the repair key of this node's master key, or none if @is_sealing.
- * Blocks for a commit if that is a change. The next call retries a failure. Any thread but an event
- * loop; it uses neither the callback nor the memory of @node. */
-void sr_repair_register_key(const struct sr_repair_task_options *node, bool is_sealing);
-/* Withdraws the repair keys of all members, after this node has been unsealed. A member that was
- * stopped or cut off could not announce its seal, and neither could the last ones of a sealed
- * cluster. So each member counts as sealed until it runs, and registers its key again.
- *
- * Returns false if the call must be repeated. Blocks and uses @node like the function above. */
-bool sr_repair_withdraw_keys(const struct sr_repair_task_options *node);
-/* Marks the voters that this node's rollback check has skipped, so that a repair keeps their data,
- * and clears this member's own mark. Blocks, retries, and uses @node like sr_repair_register_key.
- */
-void sr_repair_report_skips(const struct sr_repair_task_options *node);
 
 #endif

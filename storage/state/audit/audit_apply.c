@@ -144,13 +144,14 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
 {
     switch (command->operation_case) {
     case STRONGROOM__COMMAND__OPERATION_CLUSTER:
-        /* A repair key changes with a join, a rewrap, a seal, or an unseal, which have their own
-         * entries. */
+        /* Repair keys change with a join, a rewrap, or an unseal, which have their own entries. The
+         * withdrawal of a single key may be the only trace of a seal whose disk is then replaced.
+         */
         return command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_CHECK ||
-               command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_REPAIR_KEY ||
+               (command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_REPAIR_KEY &&
+                command->cluster->repair_key->repair_key.len > 0) ||
                command->cluster->change_case ==
                    STRONGROOM__CLUSTER_CHANGE__CHANGE_WITHDRAW_REPAIR_KEYS ||
-               command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_SKIPPED ||
                command->cluster->change_case == STRONGROOM__CLUSTER_CHANGE__CHANGE_RESTARTING;
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
         return is_routine_backup(command->backup);

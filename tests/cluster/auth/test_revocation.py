@@ -212,6 +212,9 @@ def test_a_revoked_member_has_no_link_in_either_direction(cluster):
     for node, text in ((checking, "peer's certificate: certificate revoked"), (revoked, "alert certificate revoked")):
         wait_for(lambda: any(text in line and "direction=out" in line for line in node.log().splitlines()), text)
     cluster.put("k", "v", nodes=[other])
+    cluster.wait_revoked()
+    finding = wait_for(lambda: cluster.findings([checking]).get(("member_rejected", revoked.name)), "the finding")
+    assert "revoked" in finding["text"]
 
 
 @soak_only

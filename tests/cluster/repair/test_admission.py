@@ -7,8 +7,11 @@ import os
 import shutil
 import signal
 
+import pytest
+
 from harness.cluster import Cluster, free_port, wait_for
 from harness.encryption.seal import unseal, wait_sealed
+from harness.faults.inject import pause
 from harness.faults.repair import (
     allow_repairs,
     corrupt,
@@ -66,22 +69,29 @@ def test_a_removed_member(cluster):
     wait_reason(node, "no member slot matches")
 
 
-def test_a_sealed_member_whose_disk_is_replaced(cluster):
-    node = cluster.followers()[0]
-
-    def is_sealed_for_the_cluster():
-        """A seal waits for no commit, so on a busy machine the node may not get to announce it."""
+@pytest.mark.parametrize("situation", ["no quorum", "stopped", "waiting for a repair"])
+def test_a_sealed_member_whose_disk_is_replaced(cluster, situation):
+    """The node cannot commit anything when it is sealed, and no other node is ever unsealed."""
+    leader, (node, other) = cluster.wait_leader(), cluster.followers()
+    wait_for(lambda: is_repairable(node), "the node to be repairable")
+    if situation == "stopped":
+        assert node.stop() == 0
+        (node.data_dir / "sealed").touch()
+        node.start()
+        wait_sealed(node)
+    else:
+        resumes = [pause(each) for each in (leader, other)]
+        if situation == "waiting for a repair":
+            corrupt(node)
+            wait_for(lambda: "requesting a repair" in node.log(), "the node to find its fault")
         node.process.send_signal(signal.SIGUSR2)
         wait_sealed(node)
-        if not cluster.members(others(node))["members"][node.name]["has_repair_key"]:
-            return True
-        unseal(node)
-        cluster.wait_ready()
-        return False
-
-    wait_for(is_sealed_for_the_cluster, "the seal to withdraw the repair key")
+        for resume in resumes:
+            resume()
+    wait_for(lambda: "will not repair itself" in node.log(), "the node to report its seal")
     wipe(node)
     wait_reason(node, "the member is sealed")
+    wait_for(lambda: ("member_waiting", node.name) in cluster.findings([other]), "the finding with the right remedy")
 
 
 def test_a_member_that_was_stopped_when_the_cluster_was_sealed(cluster):

@@ -52,6 +52,7 @@ def test_a_copy_of_a_diverged_leader_does_not_outvote_the_correct_member(tmp_pat
         wait_for(lambda: any("check inconclusive" in node.log() for node in cluster.nodes), "the check")
         assert "node quarantined" not in correct.log()
         assert ("member_repairing", lost.name) in cluster.findings([correct])
+        wait_for(lambda: ("check_inconclusive", "") in cluster.findings([diverged]), "the leader's finding")
 
         # If the correct member gave up its data now, all would agree on the wrong state.
         old_id = stored_id(correct)
@@ -223,8 +224,10 @@ def test_a_node_waits_for_the_space_for_a_second_copy(tmp_path):
         wait_for(lambda: (node.data_dir / "state/data.mdb").stat().st_blocks * 512 > 16 * MIB, "the flush")
         wait_for(lambda: is_repairable(node), "the node to be repairable")
         old_id = stored_id(node)
-        pause(node)
         small.fill(leave=8 * MIB)
+        (node.data_dir / "repair-request").touch()
+        wait_for(lambda: ("repair_waiting", node.name) in cluster.findings([node]), "the finding of a running node")
+        (node.data_dir / "repair-request").unlink()
         corrupt(node)
         wait_reason(node, "free space for a second copy")
         # An abandoned copy does not count, because the repair deletes it.

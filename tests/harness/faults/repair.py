@@ -12,7 +12,10 @@ from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 
 def is_repairable(node):
-    return (node.data_dir / "repair-peers").exists()
+    """Reads RepairPeersFile.is_repairable, which is the last field before the checksum, and absent if it is false."""
+    with contextlib.suppress(FileNotFoundError):
+        return (node.data_dir / "repair-peers").read_bytes()[:-32].endswith(b"\x10\x01")
+    return False
 
 
 def allow_repairs(cluster, per_day):
