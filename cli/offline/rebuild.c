@@ -46,7 +46,7 @@
 #include "node/datadir/destination.h"
 #include "node/datadir/joined.h"
 #include "node/datadir/message_file.h"
-#include "node/datadir/repair_peers.h"
+#include "node/datadir/repair/peers.h"
 #include "node/datadir/seal_marker.h"
 #include "proto/message.h"
 

@@ -249,12 +249,13 @@ static void apply_member_status(struct endpoint *endpoint,
     replacement_add_predecessors(client, status->predecessors, status->n_predecessors);
     update_leader(endpoint, status->leader, status->header->raft_term);
     end_probe(endpoint);
+    /* A node of 0.9.0 that omits itself is replaying the cluster's past. */
     for (size_t i = 0; i < status->n_members; i++) {
         if (status->members[i]->id == endpoint->node.id) {
             update_role(endpoint, status->members[i]);
+            mark_all_unlisted(endpoint);
         }
     }
-    mark_all_unlisted(endpoint);
     for (size_t i = 0; i < status->n_members; i++) {
         const Strongroom__V1__Member *member = status->members[i];
         add_member_endpoints(client, member->id, member->client_urls, member->n_client_urls);

@@ -34,7 +34,7 @@
 #include "node/cluster/repair/rules.h"
 #include "node/datadir/datadir.h"
 #include "node/datadir/joined.h"
-#include "node/datadir/repair_peers.h"
+#include "node/datadir/repair/peers.h"
 #include "node/peer/frame.h"
 #include "node/peer/peers.h"
 #include "proto/file_names.h"

@@ -22,7 +22,7 @@
 #include "node/daemon/waiting.h"
 #include "node/datadir/destination.h"
 #include "node/datadir/lock.h"
-#include "node/datadir/repair_peers.h"
+#include "node/datadir/repair/peers.h"
 #include "proto/file_names.h"
 #include "proto/member.h"
 

@@ -69,11 +69,14 @@ static void handle_member_status(struct sr_api *api, struct sr_call *call,
     const struct sr_api_env *env = api->env;
     struct sr_consensus_info info;
     sr_consensus_info(env->consensus, &info);
+    bool is_joining = api_is_joining(api); /* first, so that the membership is at least as new */
     SR_SHARED const Strongroom__Membership *membership = api_membership(api);
     struct sr_member_progress progress[SR_MEMBERS_MAX];
+    /* A library drops the endpoints that a node with a leader does not list. A node that is joining
+     * lists no members, or those of the past, but operators still need its findings. */
     struct sr_member_status_input input = {.store = env->store,
                                            .membership = membership,
-                                           .leader = info.leader,
+                                           .leader = is_joining ? 0 : info.leader,
                                            .feature_level = env->feature_level == NULL
                                                                 ? SR_FEATURE_LEVEL
                                                                 : env->feature_level(env->arg),

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "node/api/auth/auth.h"
 #include "node/api/cluster/cluster.h"
 #include "node/cluster/member_health.h"
 #include "proto/command.h"
@@ -134,8 +135,15 @@ static void reply_members(struct sr_api *api, struct sr_call *call)
 
 static void handle_member_list(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
-    if (!((Etcdserverpb__MemberListRequest *)message)->linearizable ||
-        api_is_caught_up(api, call)) {
+    if (((Etcdserverpb__MemberListRequest *)message)->linearizable &&
+        !api_is_caught_up(api, call)) {
+        return;
+    }
+    /* Clients replace their endpoints with this list. That of the cluster's past may have only
+     * machines that are long gone. */
+    if (api_is_joining(api)) {
+        sr_call_fail_api(call, SR_API_NO_LEADER);
+    } else {
         reply_members(api, call);
     }
 }

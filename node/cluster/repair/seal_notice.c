@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "node/datadir/datadir.h"
-#include "node/datadir/repair_peers.h"
+#include "node/datadir/repair/peers.h"
 #include "node/peer/bulk.h"
 #include "proto/level.h"
 #include "proto/message.h"

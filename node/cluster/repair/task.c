@@ -16,7 +16,7 @@
 #include "node/cluster/repair/admission.h"
 #include "node/cluster/repair/files.h"
 #include "node/cluster/repair/rules.h"
-#include "node/datadir/repair_peers.h"
+#include "node/datadir/repair/peers.h"
 #include "proto/file_names.h"
 #include "proto/level.h"
 #include "proto/message.h"

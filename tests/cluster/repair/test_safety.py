@@ -25,6 +25,7 @@ from harness.faults.repair import (
     wait_repaired,
     wipe,
 )
+from harness.readiness import call
 
 MIB = 1 << 20
 EXIT_FAILED = 1
@@ -251,8 +252,19 @@ def test_a_member_that_waits_for_a_snapshot_is_not_ready(tmp_path):
         small.fill(leave=12 * MIB)
         node.start()
         wait_reason(node, "catching up with the leader")
+
+        # Without any state, it must not make clients believe that the cluster has no other members.
+        old_id = stored_id(node)
+        node.kill()
+        shutil.rmtree(node.data_dir)
+        small.fill(leave=12 * MIB)
+        starts = len(node.log())
+        node.start()
+        wait_for(lambda: "following new leader" in node.log()[starts:], "the new member to find the leader")
+        with node.channel() as channel:
+            assert call(channel, "/strongroom.v1.Cluster/MemberStatus", "MemberStatus", WAIT_TIMEOUT_S).leader == 0
         small.empty()
-        cluster.wait_ready()
+        wait_repaired(node, old_id)
 
 
 def test_a_crash_before_the_reply_is_stored_keeps_the_diverged_copy(cluster):

@@ -2,7 +2,7 @@
  *
  * Stores the peers of a member as a RepairPeersFile (proto/peer.proto).
  */
-#include "node/datadir/repair_peers.h"
+#include "node/datadir/repair/peers.h"
 
 #include "node/datadir/message_file.h"
 #include "proto/file_names.h"
