@@ -15,10 +15,10 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/cluster/join_match.h"
+#include "node/cluster/member_health.h"
 #include "node/cluster/repair/admission.h"
 #include "node/peer/frame.h"
 #include "proto/command.h"
-#include "proto/level.h"
 #include "proto/limits.h"
 #include "proto/member.h"
 #include "proto/message.h"
@@ -172,6 +172,8 @@ static void reject_request(struct sr_join_server *server, struct sr_bulk *bulk, 
 static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, uint64_t member)
 {
     struct sr_err err = {0};
+    /* The policy is read first, so that any later membership comes with at least this policy. */
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(server->store);
     SR_SHARED const Strongroom__Membership *current = sr_store_membership(server->store);
     SR_SHARED Strongroom__Membership *membership = sr_shared_copy(&current->base);
     for (size_t i = 0; i < membership->n_members; i++) {
@@ -182,7 +184,7 @@ static void accept_request(struct sr_join_server *server, struct sr_bulk *bulk, 
     reply.cluster_id = server->cluster_id;
     reply.member_id = member;
     reply.membership = membership;
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(server->store);
+    reply.policy_epoch = policy->epoch;
     reply.revoked = policy->revoked;
     reply.n_revoked = policy->n_revoked;
     if (send_reply(bulk, &reply, &err) == SR_OK) {
@@ -300,43 +302,54 @@ static const Strongroom__MemberInfo *member_to_repair(const struct request *requ
 
 /* ---- Seals ---- */
 
-/* Returns SR_API_NONE if the member that @notice is about has no repair key. */
-static enum sr_api_error withdraw_repair_key(const struct request *request,
-                                             const Strongroom__SealNotice *notice)
+static bool is_up(struct sr_consensus *consensus, uint64_t id)
 {
+    struct sr_member_progress progress[SR_MEMBERS_MAX];
+    size_t count = sr_consensus_progress(consensus, progress, &(uint64_t){0});
+    const struct sr_member_progress *one = sr_member_progress_find(progress, count, id);
+    return one != NULL && one->up;
+}
+
+/* Succeeds if the member that @notice is about then has no repair key. */
+static int withdraw_repair_key(const struct request *request, const Strongroom__SealNotice *notice,
+                               struct sr_err *err)
+{
+    struct sr_consensus *consensus = atomic_load(&request->server->consensus);
+    struct sr_consensus_info info;
+    sr_consensus_info(consensus, &info);
     SR_SHARED const Strongroom__Membership *membership =
         sr_store_membership(request->server->store);
     const Strongroom__MemberInfo *member = sr_cluster_member_named(membership, notice->name);
-    if (!request->client.has_name || member == NULL) {
-        return SR_API_MEMBER_NOT_FOUND;
+    /* Another member may not have applied the last registration of the key. */
+    if (!info.is_leader) {
+        return sr_err_set(err, SR_AGAIN, "only the leader records a seal");
     }
-    /* The machine of a removed member must not keep its successor from being repaired. The error
-     * makes the node try another member, because this one may lag. */
-    if (notice->member_id != 0 && notice->member_id != member->id &&
-        sr_member_find_repair(member, notice->member_id) == NULL) {
-        return SR_API_MEMBER_NOT_FOUND;
+    /* The machine of a removed member must not keep its successor from being repaired. */
+    if (!request->client.has_name || member == NULL ||
+        (notice->member_id != 0 && notice->member_id != member->id &&
+         sr_member_find_repair(member, notice->member_id) == NULL)) {
+        return sr_err_set(err, SR_REJECTED, "the node is no member");
     }
-    if (sr_cluster_feature_level(membership) < SR_LEVEL_REPAIRS) {
-        return SR_API_NONE;
+    /* It would register its key again, so its certificate could fill the audit log. */
+    if (is_up(consensus, member->id)) {
+        return sr_err_set(err, SR_AGAIN, "the member is running");
     }
-    /* It is proposed even if the key is empty here, because this state may be outdated. */
+    if (member->repair_key.len == 0) {
+        return SR_OK;
+    }
     Strongroom__MemberRepairKey empty = STRONGROOM__MEMBER_REPAIR_KEY__INIT;
     empty.id = member->id;
-    return propose(request, 0, SR_CLUSTER_CHANGE(REPAIR_KEY, repair_key, &empty));
+    enum sr_api_error error =
+        propose(request, membership->epoch, SR_CLUSTER_CHANGE(REPAIR_KEY, repair_key, &empty));
+    return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));
 }
 
 static void serve_seal_notice(const struct request *request, const Strongroom__SealNotice *notice)
 {
-    struct sr_consensus_info info;
-    sr_consensus_info(atomic_load(&request->server->consensus), &info);
-    /* Without a leader, the proposal would only wait, and a standby may not change another member.
-     */
-    enum sr_api_error error = info.leader != 0 && info.role == SR_ROLE_VOTER
-                                  ? withdraw_repair_key(request, notice)
-                                  : SR_API_NO_LEADER;
+    struct sr_err err = {0};
     Strongroom__JoinReply reply = STRONGROOM__JOIN_REPLY__INIT;
-    if (error != SR_API_NONE) {
-        reply.rejection = sr_unconst(sr_api_error_text(error));
+    if (withdraw_repair_key(request, notice, &err) != SR_OK) {
+        reply.rejection = err.text;
     }
     (void)send_reply(request->bulk, &reply, NULL);
 }

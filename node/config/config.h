@@ -66,6 +66,8 @@ struct sr_config {
         } * join;
         char *initial_policy; /* a file; NULL: none */
         bool joined; /* members and id came from the cluster, not the file (node/cluster/join.h) */
+        uint64_t joined_membership_epoch; /* with joined: as in struct sr_store_options */
+        uint64_t joined_policy_epoch;
         char **failover_operators; /* identities that may promote a region; empty: none */
         unsigned failover_operators_count;
         char **confirmed_actions; /* confirmation codes (proto/confirmation_code.h) */

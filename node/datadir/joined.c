@@ -110,5 +110,10 @@ int sr_joined_apply(struct sr_config *config, const Strongroom__JoinReply *joine
     sr_config_set_members(config, members, (unsigned)(kept + 1));
     config->cluster.id = joined->cluster_id;
     config->cluster.joined = true;
+    /* Only a running member states the policy's epoch. A command can write the file with a
+     * membership that the cluster never has. */
+    config->cluster.joined_membership_epoch =
+        joined->policy_epoch != 0 ? joined->membership->epoch : 0;
+    config->cluster.joined_policy_epoch = joined->policy_epoch;
     return SR_OK;
 }

@@ -26,6 +26,7 @@
 #define PAUSE_MAX_MS  10000
 /* Ends an attempt that hangs on the disk, or on members that accept a connection and then stall. */
 #define ATTEMPT_MAX_S 120
+#define EXIT_NO_PEERS 3
 
 static void schedule_retry(struct sr_notifier *notifier)
 {
@@ -37,7 +38,7 @@ static void schedule_retry(struct sr_notifier *notifier)
 void sr_notifier_tick(struct sr_notifier *notifier)
 {
     static char role[] = ROLE_VARIABLE "=1";
-    if (notifier->has_succeeded || notifier->pid != 0 ||
+    if (notifier->has_ended || notifier->pid != 0 ||
         sr_clock_monotonic_ms() < notifier->next_attempt_ms) {
         return;
     }
@@ -62,12 +63,18 @@ void sr_notifier_on_exit(struct sr_notifier *notifier, pid_t pid, int status)
         return;
     }
     notifier->pid = 0;
-    notifier->has_succeeded = WIFEXITED(status) && WEXITSTATUS(status) == EXIT_SUCCESS;
-    if (notifier->has_succeeded) {
+    int code = WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILURE;
+    notifier->has_ended = code == EXIT_SUCCESS || code == EXIT_NO_PEERS;
+    if (code == EXIT_SUCCESS) {
         sr_log(SR_LOG_INFO, "node", "this node will not repair itself until it is unsealed", "");
-    } else {
-        schedule_retry(notifier);
+        return;
     }
+    if (notifier->failures == 0) {
+        sr_log(SR_LOG_WARN, "node", "no other member has recorded this seal",
+               "retrying=%s hint=\"before you replace this disk, see docs/operations/seal.md\"",
+               notifier->has_ended ? "false" : "true");
+    }
+    schedule_retry(notifier);
 }
 
 void sr_notifier_stop(struct sr_notifier *notifier)
@@ -94,10 +101,14 @@ int sr_notifier_run(const char *path)
     closefrom(3);
     alarm(ATTEMPT_MAX_S);
     int status = sr_config_load(path, &config, &err);
-    if (status == SR_OK) {
+    bool has_config = status == SR_OK;
+    if (has_config) {
         struct sr_tls_files tls = sr_port_tls_files(config, SR_PORT_PEER);
         status = sr_seal_notice_send(config, &tls, &err);
     }
     sr_config_free(config);
+    if (status == SR_NOT_FOUND && has_config) {
+        return EXIT_NO_PEERS;
+    }
     return status == SR_OK ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -13,8 +13,8 @@
 
 /* Initialize it to zero. */
 struct sr_notifier {
-    pid_t pid; /* of the current attempt; 0: there is none */
-    bool has_succeeded;
+    pid_t pid;      /* of the current attempt; 0: there is none */
+    bool has_ended; /* an attempt has succeeded, or none can */
     unsigned failures;
     uint64_t next_attempt_ms; /* monotonic */
 };

@@ -46,6 +46,10 @@ struct sr_store_options {
     /* The file records both IDs, so that the database of another member is rejected. */
     uint64_t cluster_id;
     uint64_t member_id;
+    /* The epochs of the membership and the policy with which this node has joined; 0: unknown. See
+     * sr_store_has_applied_join. */
+    uint64_t joined_membership_epoch;
+    uint64_t joined_policy_epoch;
     /* Rejects an empty database. For a member that has run before, it means lost data, and must not
      * pass for a new store. */
     bool must_exist;

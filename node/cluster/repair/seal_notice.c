@@ -96,6 +96,10 @@ int sr_seal_notice_send(const struct sr_config *config, const struct sr_tls_file
     for (size_t i = 0; file != NULL && i < file->n_peers && i < SR_MEMBERS_MAX; i++) {
         notify(&notifier, file->peers[i]->name, file->peers[i]->address);
     }
-    *err = notifier.is_delivered ? (struct sr_err){0} : notifier.failure;
-    return err->status;
+    if (notifier.is_delivered || (file != NULL && file->n_peers == 0)) {
+        return SR_OK;
+    }
+    return notifier.failure.status != SR_OK
+               ? sr_err_set(err, SR_AGAIN, "%s", notifier.failure.text)
+               : sr_err_set(err, SR_NOT_FOUND, "no other member is known");
 }

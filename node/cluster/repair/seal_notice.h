@@ -11,7 +11,7 @@
 
 /* Sends the notice to each known member in turn, until one has committed the withdrawal. Succeeds
  * too if there is no repair key to withdraw, because the node has no peers, or they do not support
- * repairs. Otherwise returns the last member's error. Blocks; any thread.
+ * repairs. SR_AGAIN: no member has. SR_NOT_FOUND: the node knows of none. Blocks; any thread.
  *
  * It loads the key of @tls, the files of the peer port, so a sealed process must not call it
  * itself. */

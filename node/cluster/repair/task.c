@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/dir.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/tree.h"
@@ -152,6 +153,23 @@ static int record_wipe(const struct sr_repair_task_options *node,
                : sr_err_set(err, SR_AGAIN, "record the wipe: %s", sr_api_error_text(error));
 }
 
+/* Whether @path, which @repair has set aside, has data of an ID that a rollback check has skipped.
+ * That may be the last copy of some writes. Its database need not be there: the log has the last
+ * writes, and the keyring decrypts a database that turns up later, as in lost+found. */
+static bool has_skipped_data(const char *path, const Strongroom__MemberInfo *self,
+                             const Strongroom__Repair *repair)
+{
+    uint64_t cluster_id = 0;
+    uint64_t data_id = 0;
+    const Strongroom__Repair *origin =
+        sr_datadir_identity(path, &cluster_id, &data_id, &(struct sr_err){0}) == SR_OK
+            ? sr_member_find_repair(self, data_id)
+            : repair;
+    return origin != NULL && origin->was_skipped &&
+           (sr_repair_has_database(path) || sr_dir_may_have(path, SR_DIR_LOG) ||
+            sr_dir_may_have(path, SR_FILE_KEYRING));
+}
+
 /* Destroys the data that @repair has set aside, unless it must be kept. @has_kept_one: a later
  * diverged copy is kept for examination. Keeping all of them would fill the disk. */
 static int destroy_previous(struct sr_repair_task *task, const Strongroom__MemberInfo *self,
@@ -169,13 +187,14 @@ static int destroy_previous(struct sr_repair_task *task, const Strongroom__Membe
         cluster_id != task->node.dir->cluster_id) {
         data_id = 0;
     }
+    if (has_skipped_data(path, self, repair)) {
+        return SR_OK;
+    }
     if (sr_repair_has_database(path)) {
         /* This is an earlier repair if the node crashed before it had stored the reply. */
         const Strongroom__Repair *origin = sr_member_find_repair(self, data_id);
-        /* A database that the leader has not identified, or that a rollback check has skipped, may
-         * have the last copy of some writes. */
-        if (origin == NULL || repair->cause == STRONGROOM__REPAIR__CAUSE__EMPTY ||
-            origin->was_skipped) {
+        /* A database that the leader has not identified may have the last copy of some writes. */
+        if (origin == NULL || repair->cause == STRONGROOM__REPAIR__CAUSE__EMPTY) {
             return SR_OK;
         }
         if (origin->cause == STRONGROOM__REPAIR__CAUSE__DIVERGED && !*has_kept_one) {
@@ -190,19 +209,12 @@ static int destroy_previous(struct sr_repair_task *task, const Strongroom__Membe
     return SR_OK;
 }
 
-/* Whether DIR/previous has the data of an ID that a rollback check has skipped. */
 static bool keeps_skipped_data(const char *dir, const Strongroom__MemberInfo *self)
 {
     for (size_t i = 0; i < self->n_repairs; i++) {
         char path[PATH_MAX];
-        uint64_t cluster_id = 0;
-        uint64_t data_id = 0;
         sr_repair_previous_path(dir, self->repairs[i]->removed, path);
-        if (sr_datadir_identity(path, &cluster_id, &data_id, &(struct sr_err){0}) != SR_OK) {
-            data_id = self->repairs[i]->removed;
-        }
-        const Strongroom__Repair *origin = sr_member_find_repair(self, data_id);
-        if (origin != NULL && origin->was_skipped && sr_repair_has_database(path)) {
+        if (has_skipped_data(path, self, self->repairs[i])) {
             return true;
         }
     }

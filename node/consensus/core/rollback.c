@@ -166,6 +166,31 @@ static uint64_t find_missing_voter(struct sr_core *core)
     return 0;
 }
 
+/* Whether the check waits for @voter: for its report, or later for the entries that it has shown.
+ */
+static bool blocks_check(struct sr_core *core, uint64_t voter)
+{
+    const struct sr_core_peer *peer = sr_core_peer(core, voter);
+    if (core->rollback.is_waiting) {
+        return is_missing(core, voter);
+    }
+    return peer != NULL && is_ahead(peer->rollback.last, position_at(core, core->persisted));
+}
+
+/* Returns such a voter, preferably one that is down, or 0. */
+static uint64_t find_blocking_voter(struct sr_core *core)
+{
+    uint64_t found = 0;
+    for (size_t i = 0; i < core->rollback.voter_count; i++) {
+        uint64_t voter = core->rollback.voters[i];
+        const struct sr_core_peer *peer = sr_core_peer(core, voter);
+        if (blocks_check(core, voter) && (found == 0 || peer == NULL || !peer->up)) {
+            found = voter;
+        }
+    }
+    return found;
+}
+
 /* ---- receiving reports ---- */
 
 /* Stores a finding, or clears it if @member is 0. A failure is fatal, because after a restart this
@@ -255,6 +280,21 @@ static void apply_rules(struct sr_core *core, const Strongroom__RollbackCheck *r
     }
 }
 
+/* A report alone does not end a skip: the voter may fail again before its entries reach anyone. */
+static void note_log(struct sr_core *core, struct sr_core_peer *peer,
+                     const Strongroom__RollbackCheck *report)
+{
+    peer->rollback.last = electable_log(report);
+    if (report->last_index > core->log_last ||
+        sr_core_term_of(core, report->last_index) != report->last_term) {
+        return;
+    }
+    for (size_t i = 0; i < SR_CORE_VOTERS_MAX; i++) {
+        uint64_t *skipped = &core->rollback.skipped[i];
+        *skipped = *skipped == peer->id ? 0 : *skipped;
+    }
+}
+
 static void handle_report(struct sr_core *core, struct sr_core_peer *peer,
                           const Strongroom__RollbackCheck *report)
 {
@@ -262,9 +302,6 @@ static void handle_report(struct sr_core *core, struct sr_core_peer *peer,
     struct sr_log_position last = electable_log(report);
     bool is_detected = detect_rollback(core, peer, report);
     detect_discarded_entries(core, peer, last);
-    for (size_t i = 0; i < SR_CORE_VOTERS_MAX; i++) {
-        check->skipped[i] = check->skipped[i] == peer->id ? 0 : check->skipped[i];
-    }
     /* The member of a finding can lower it: it may have lost entries that it had not synced.
      * Otherwise this node could wait forever for a log that no longer exists. */
     if (check->finding.member == peer->id ||
@@ -354,6 +391,7 @@ void sr_core_rollback_received(struct sr_core *core, struct sr_core_peer *peer,
     /* An applied entry is durable in the peer's log. So followers, which see no acknowledgments,
      * also gather evidence. */
     sr_core_rollback_record(peer, report->term, report->applied_index);
+    note_log(core, peer, report);
     if (is_standby) {
         handle_standby_report(core, peer, report);
     } else if (report->echo_round == core->rollback.round && !sender->has_reported) {
@@ -391,6 +429,21 @@ static void send_report(struct sr_core *core, struct sr_core_peer *peer)
     }
 }
 
+/* The voters can change between the two timeouts, but the list has space for two configurations. */
+static void add_skipped(struct sr_core_rollback *check, uint64_t voter)
+{
+    size_t at = SR_CORE_VOTERS_MAX;
+    for (size_t i = 0; i < SR_CORE_VOTERS_MAX; i++) {
+        if (check->skipped[i] == voter) {
+            return;
+        }
+        at = check->skipped[i] == 0 ? i : at;
+    }
+    if (at < SR_CORE_VOTERS_MAX) {
+        check->skipped[at] = voter;
+    }
+}
+
 static void time_out(struct sr_core *core)
 {
     struct sr_core_rollback *check = &core->rollback;
@@ -398,9 +451,11 @@ static void time_out(struct sr_core *core)
     sr_log(SR_LOG_ERROR, "consensus", "rollback check timed out; continuing without it",
            "missing_voter=%016" PRIx64 " hint=\"if this node's disk was rolled back, "
            "acknowledged writes can be lost: see docs/operations/rollback.md\"",
-           find_missing_voter(core));
-    for (size_t i = 0; check->is_waiting && i < check->voter_count; i++) {
-        check->skipped[i] = is_missing(core, check->voters[i]) ? check->voters[i] : 0;
+           find_blocking_voter(core));
+    for (size_t i = 0; i < check->voter_count; i++) {
+        if (blocks_check(core, check->voters[i])) {
+            add_skipped(check, check->voters[i]);
+        }
     }
     /* A timeout during the wait for reports ends only rule 1, and keeps what the reports so far
      * have shown. A timeout after that wait gives up the floor. Neither affects a finding. */
@@ -462,7 +517,7 @@ static void warn_if_blocked(struct sr_core *core)
         sr_log(SR_LOG_WARN, "consensus", "rollback check is waiting for other members",
                "missing_voter=%016" PRIx64 " needs_log_of=%016" PRIx64
                " hint=\"see docs/operations/rollback.md\"",
-               find_missing_voter(core), check->finding.member);
+               find_blocking_voter(core), check->finding.member);
     }
 }
 

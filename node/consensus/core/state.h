@@ -262,8 +262,9 @@ struct sr_core_peer_rollback {
      * which this node's reports echo to show that they are recent. */
     uint64_t run;
     uint64_t round;
-    uint64_t report_ms; /* when its next report is due */
-    bool has_reported;  /* in this node's round */
+    uint64_t report_ms;          /* when its next report is due */
+    bool has_reported;           /* in this node's round */
+    struct sr_log_position last; /* of its log in its latest report; zeros unless it is a voter */
     /* A peer's restart calls for a new round, because it may have committed entries that are
      * neither on its disk nor in the reports so far. */
     bool has_restarted; /* and no round has started for that yet */
@@ -296,8 +297,8 @@ struct sr_core_rollback {
     /* The term at the last timeout. If a skipped voter returns with entries up to this term that
      * the cluster has replaced, the operator is alerted. */
     uint64_t timeout_term;
-    /* The voters without whose reports a timeout has continued. An entry becomes 0 when that voter
-     * reports after all. */
+    /* The voters without whose reports or entries a timeout has continued. An entry becomes 0 when
+     * that voter reports a log that this node has too. */
     uint64_t skipped[SR_CORE_VOTERS_MAX];
     uint64_t since_ms; /* the timeout counts from here */
     uint64_t warned_ms;

@@ -64,9 +64,10 @@ unsigned sr_store_alarms(const struct sr_store *store);
  * it, copy it anywhere, or propose what follows from it. */
 bool sr_store_is_quarantined(const struct sr_store *store);
 
-/* Any thread: whether the state has reached the log entry with which this node became a member.
- * Until then, a node that has joined is replaying the cluster's past, and must not act on the
- * membership, the policy, or the revocations of that time (decision 0368). */
+/* Any thread: whether the state has reached the log entry with which this node became a member, and
+ * the membership and the policy of the reply to its request. Until then, a node that has joined is
+ * replaying the cluster's past, and must not act on the membership, the policy, or the revocations
+ * of that time (decision 0368). */
 bool sr_store_has_applied_join(struct sr_store *store);
 
 /* Any thread: copies this member's state hash at the last consistency check, with the index of its

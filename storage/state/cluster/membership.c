@@ -260,6 +260,14 @@ bool sr_store_has_applied_join(struct sr_store *store)
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
     uint64_t id = store->options.member_id;
     const Strongroom__MemberInfo *self = sr_cluster_member(membership, id);
+    /* The reply to a join can be much later than its entry, as when a repair has waited for its
+     * confirmation. A later membership needs no policy, which a promotion may have lost. */
+    uint64_t joined_epoch = store->options.joined_membership_epoch;
+    if (membership->epoch < joined_epoch ||
+        (membership->epoch == joined_epoch && atomic_load(&store->record_epochs[SR_SYSTEM_POLICY]) <
+                                                  store->options.joined_policy_epoch)) {
+        return false;
+    }
     return self != NULL ? self->feature_level > 0 : sr_cluster_has_removed(membership, id);
 }
 

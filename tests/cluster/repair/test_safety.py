@@ -2,6 +2,7 @@
 """Tests that a repair costs neither a correct copy of the data nor a vote that is needed (decision 0366)."""
 
 import contextlib
+import re
 import shutil
 import subprocess
 
@@ -64,7 +65,22 @@ def test_a_copy_of_a_diverged_leader_does_not_outvote_the_correct_member(tmp_pat
         assert stored_id(correct) == old_id
 
 
-@pytest.mark.parametrize("fault", ["corrupt", "mounted late"])
+def report_without_leading(holder):
+    """Starts all nodes, and kills the holder when the others know its log, but have not received it."""
+    cluster, starts = holder.cluster, {}
+    cluster.raft["rollback_timeout"] = "3s"
+    for node in holder, *(each for each in cluster.nodes if each is not holder):
+        node.write_config()
+        if node is holder:
+            text = node.config_path.read_text()
+            node.config_path.write_text(re.sub(r"election_timeout: \w+", "election_timeout: 1m", text))
+        starts[node] = len(node.log())
+        node.start()
+    wait_for(lambda: "rollback check finished" in holder.log()[starts[holder] :], "the exchange of the reports")
+    holder.kill()
+
+
+@pytest.mark.parametrize("fault", ["corrupt", "corrupt after its report", "no database", "mounted late"])
 def test_data_that_a_rollback_check_has_skipped_is_kept(cluster, fault):
     """Two disks have a write. One is rolled back, and the other has the fault."""
     rolled_back, behind, holder = leader_and_followers(cluster)
@@ -78,14 +94,20 @@ def test_data_that_a_rollback_check_has_skipped_is_kept(cluster, fault):
     rolled_back.kill()
     shutil.rmtree(rolled_back.data_dir)
     copy.rename(rolled_back.data_dir)
-    if fault == "corrupt":
-        (holder.data_dir / "log/manifest").write_text("\n")
+    if fault == "corrupt after its report":
+        report_without_leading(holder)
     else:
+        cluster.raft["rollback_timeout"] = "1s"
+    if fault == "no database":
+        (holder.data_dir / "state/data.mdb").rename(holder.dir / "lost+found")
+    elif fault == "mounted late":
         volume = holder.data_dir.rename(holder.dir / "volume")
-    cluster.raft["rollback_timeout"] = "1s"
+    else:
+        (holder.data_dir / "log/manifest").write_text("\n")
     for node in cluster.nodes:
-        node.write_config()
-        node.start()
+        if not node.is_running():
+            node.write_config()
+            node.start()
     wait_repaired(holder, old_id)
     if fault == "mounted late":
         holder.kill()
@@ -95,7 +117,8 @@ def test_data_that_a_rollback_check_has_skipped_is_kept(cluster, fault):
     wait_for(lambda: "may_be_last_copy=true" in holder.log(), "the end of the repair")
     [kept] = holder.data_dir.glob("previous/*")
     assert f"member={old_id}" in (kept / "format").read_text()
-    assert (kept / "keyring").exists() and (kept / "state/data.mdb").exists()
+    assert (kept / "keyring").exists() and (kept / "log").exists()
+    assert (kept / "state/data.mdb").exists() == (fault != "no database")
 
 
 def test_a_skipped_member_that_has_caught_up_keeps_nothing(cluster):
