@@ -17,6 +17,8 @@
 #include "cli/util/output.h"
 #include "cli/util/text.h"
 
+#define VERIFY_ATTEMPTS_MAX 4
+
 struct audit {
     struct command_context *ctx;
     const char *command;
@@ -410,33 +412,6 @@ static int add_copies(struct audit *audit, struct audit_log *log)
     return SR_OK;
 }
 
-static int audit_verify(struct audit *audit)
-{
-    struct audit_log *log = &audit->log;
-    if (add_copies(audit, log) != SR_OK || audit_log_compare_members(log, &audit->err) != SR_OK) {
-        return audit_fail(audit);
-    }
-    cover_moved(audit, "verify");
-    log->checks_indexes = true;
-    if (check_signers(audit) != SR_OK || audit_log_verify(log, NULL, NULL, &audit->err) != SR_OK) {
-        return audit_fail(audit);
-    }
-    json_t *copies = json_array();
-    for (size_t i = 0; i < log->count; i++) {
-        json_array_append_new(copies, print_copy(log->copies[i]));
-    }
-    bool is_intact = json_array_size(log->unreachable) + json_array_size(log->lost) == 0 &&
-                     audit_log_unchecked(log) == NULL && log->moved.false_indexes == 0;
-    output_result(json_pack("{sb so sO*}", "intact", is_intact, "copies", copies, "not_verified",
-                            log->unreachable),
-                  "the %s is intact in %s\n", is_intact ? "audit log" : "hash chain",
-                  log->count == 1 ? "this copy"
-                                  : "these copies, and they agree where they overlap");
-    return report_unverified(audit);
-}
-
-/* ---- The command line ---- */
-
 /* Reads the options that name files. */
 static int load_files(struct audit *audit)
 {
@@ -456,6 +431,51 @@ static int load_files(struct audit *audit)
     }
     return audit_log_parse(log, audit->ctx);
 }
+
+static int verify_copies(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    SR_TRY(add_copies(audit, log));
+    SR_TRY(audit_log_compare_members(log, &audit->err));
+    cover_moved(audit, "verify");
+    log->checks_indexes = true;
+    SR_TRY(check_signers(audit));
+    return audit_log_verify(log, NULL, NULL, &audit->err);
+}
+
+static int audit_verify(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    int status = verify_copies(audit);
+    /* The cluster may move or prune entries while they are read, which must not fail a scheduled
+     * check. A FILE may be a pipe, so that cannot be read again. */
+    for (int i = 1; status == SR_AGAIN && audit->file_count == 0 && i < VERIFY_ATTEMPTS_MAX; i++) {
+        audit_log_close(log);
+        *log = (struct audit_log){0};
+        int code = load_files(audit);
+        if (code != EXIT_DONE) {
+            return code;
+        }
+        status = verify_copies(audit);
+    }
+    if (status != SR_OK) {
+        return audit_fail(audit);
+    }
+    json_t *copies = json_array();
+    for (size_t i = 0; i < log->count; i++) {
+        json_array_append_new(copies, print_copy(log->copies[i]));
+    }
+    bool is_intact = json_array_size(log->unreachable) + json_array_size(log->lost) == 0 &&
+                     audit_log_unchecked(log) == NULL && log->moved.false_indexes == 0;
+    output_result(json_pack("{sb so sO*}", "intact", is_intact, "copies", copies, "not_verified",
+                            log->unreachable),
+                  "the %s is intact in %s\n", is_intact ? "audit log" : "hash chain",
+                  log->count == 1 ? "this copy"
+                                  : "these copies, and they agree where they overlap");
+    return report_unverified(audit);
+}
+
+/* ---- The command line ---- */
 
 static int run_action(struct command_context *ctx, int (*action)(struct audit *audit))
 {

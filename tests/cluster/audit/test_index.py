@@ -126,6 +126,17 @@ def test_a_report_that_a_move_overtakes_starts_again(indexed):
         assert sum(request.path.endswith("Audit/Status") for request in proxy.requests) == 2
 
 
+def test_a_verification_that_a_move_overtakes_starts_again(indexed):
+    def overtake(request, _, context):
+        if request.path.endswith("/Read") and sum(earlier.path == request.path for earlier in proxy.requests) == 1:
+            context.abort(grpc.StatusCode.ABORTED, "the audit log is pruned")
+
+    with Interceptor(indexed.nodes[0]) as proxy:
+        proxy.on_response = overtake
+        assert "is intact" in indexed.strongroom("audit", "verify", "--endpoints", proxy.tls_endpoint).stdout
+        assert sum(request.path.endswith("Audit/Status") for request in proxy.requests) == 2
+
+
 def test_a_future_entry_does_not_disable_the_index(one_node):
     [node] = one_node.nodes
     give_clocks(one_node)
