@@ -272,6 +272,21 @@ groups:
           summary: Moved audit entries have disappeared.
           description: "{{ $value }} audit entries are missing or corrupt at {{ $labels.target }}."
           runbook_url: "docs/operations/alerts.md#strongroombackupmissing"
+      - alert: StrongroomBackupMissing
+        expr: time() - max by (cluster, cluster_id, target) (strongroom_backup_keys_lost_timestamp_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader > 0) < 6 * 3600
+        labels: {severity: critical, condition: keys}
+        annotations:
+          summary: Subject keys were missing or corrupt at a target.
+          description: "{{ $labels.cluster }} is storing its subject keys at {{ $labels.target }} again. Something deletes or changes objects there."
+          runbook_url: "docs/operations/alerts.md#strongroombackupmissing"
+      - alert: StrongroomBackupFailing
+        expr: max by (cluster, cluster_id, target) (strongroom_backup_lock_renewal_failed * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0
+        for: 1h
+        labels: {severity: warning, condition: locks}
+        annotations:
+          summary: Object locks are not renewed.
+          description: "The backups of {{ $labels.cluster }} at {{ $labels.target }} lose their protection when their locks end."
+          runbook_url: "docs/operations/alerts.md#strongroombackupfailing"
       - alert: StrongroomRestoreTestSlow
         expr: max by (cluster, cluster_id, target) (strongroom_restore_test_duration_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 3600
         labels: {severity: warning}
@@ -348,7 +363,7 @@ groups:
           description: "{{ $labels.cluster }} received more than 10 erasure requests within an hour."
           runbook_url: "docs/operations/alerts.md#strongroomactionpending"
       - alert: StrongroomErasureIncomplete
-        expr: max by (cluster, cluster_id) (strongroom_erasures_pending * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
+        expr: max by (cluster, cluster_id) ((strongroom_erasures_pending unless strongroom_erasures_pending <= strongroom_erasures_waiting_for_lock) * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
         for: 1d
         labels: {severity: warning, condition: pending}
         annotations:

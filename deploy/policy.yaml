@@ -221,6 +221,9 @@ erasure:
   # `backup discard` wait in the same way. With 0, one administrator can change any
   # setting, and make all backups of all subjects unreadable in seconds.
   grace_period: 7d
+  # The time within which an erasure must be able to complete, from its request, 1s to 730d. A policy is rejected if
+  # grace_period and backup.subject_keys.lock add up to more. Default: 30d, or 14d more than a long grace_period.
+  # deadline: 30d
 
 # Encrypted and signed full backups, and incremental backups between them, are uploaded to the targets.
 # Without this section nothing is backed up. One node makes each
@@ -263,6 +266,11 @@ erasure:
 #     monthly: 12 # months with one full backup each, 0 to 400
 #     yearly: 10 # years with one full backup each, 0 to 100
 #     incremental_days: 35 # days of point-in-time restore, 0 to 36500
+#   # At a target with object lock, the subject keys are locked for this period, 0 to 365d, and at most for its
+#   # object_lock_days. The lock is renewed until they are replaced, so each erasure takes up to this much longer.
+#   # With 0, anyone who has the nodes' credentials can make the backups of all subjects unreadable.
+#   subject_keys:
+#     lock: 14d # the period of each lock
 #   # 1 to 8 targets, each of which gets every backup. The backup catalog identifies a target by its name:
 #   # after a rename, a new series starts beside the existing backups. Credentials are in each node's file.
 #   targets:
@@ -282,9 +290,9 @@ erasure:
 #       # Object lock prevents the deletion of a backup for object_lock_days, even by this cluster. The mode
 #       # is none, governance, or compliance. The bucket must have been created with object lock.
 #       object_lock_mode: governance
-#       object_lock_days: 30 # how long a backup is locked, 1 to 36500; only with a mode
-#       # Subject keys must never be locked. If the bucket locks objects by default, or has soft delete, they need
-#       # another location: a directory, or a bucket of the same kind. The other settings of this target apply to it too.
+#       object_lock_days: 30 # the period of a lock, which is renewed as needed, 1 to 36500; only with a mode
+#       # If the bucket locks objects by default, or has soft delete, the subject keys need another location: a directory,
+#       # or a bucket of the same kind. They are not locked there. The other settings of this target apply to it too.
 #       # subject_keys_url: s3://records-keys/strongroom
 #       checksum_sha256: true # make the server store a checksum too
 #       # Only for s3:// on Cloud Storage, where no erasure is complete without it: states that soft delete is off

@@ -19,6 +19,11 @@
 #define SR_LEVEL_CLOUD_TARGETS 2
 /* It also added repairs, and lets writes continue while a minority has a CORRUPT alarm. */
 #define SR_LEVEL_REPAIRS 2
+/* It also mirrors and locks the subject keys at the targets, and renews the locks of all objects.
+ */
+#define SR_LEVEL_PROTECTED_KEYS 2
+/* It also states in a full backup where the later incremental ones begin. */
+#define SR_LEVEL_LISTING_HINTS 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

@@ -14,6 +14,7 @@
 #include "cli/util/output.h"
 #include "storage/encryption/archive_key.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/protection.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/backup/summary.h"
 
@@ -157,6 +158,25 @@ static void print_superseded(const Strongroom__BackupCatalog *catalog,
     }
 }
 
+static void print_protection(const Strongroom__BackupChain *chain)
+{
+    char text[SR_RFC3339_CHARS];
+    if (sr_backup_protected_until(chain) != 0) {
+        printf("  locked: with the subject keys, until at least %s\n",
+               time_text(text, sr_backup_protected_until(chain)));
+    } else if (chain->backups_locked_until_ms != 0) {
+        printf("  locked: until at least %s, but NOT the subject keys\n",
+               time_text(text, chain->backups_locked_until_ms));
+    }
+    if (chain->lock_failure[0] != 0) {
+        printf("  WARNING: the locks are not renewed: %s\n", chain->lock_failure);
+    }
+    if (chain->keys_lost_ms != 0) {
+        printf("  subject keys: last found missing or corrupt %s\n",
+               time_text(text, chain->keys_lost_ms));
+    }
+}
+
 static void print_target(const BackupStatus *status, const Strongroom__V1__BackupTarget *target)
 {
     struct sr_backup_summary summary = sr_backup_summarize(status->catalog, target->name);
@@ -191,6 +211,11 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
                ": backups signed by another key are stored under this cluster's ID, "
                "and are left untouched\n",
                target->prefix_id);
+    }
+    const Strongroom__BackupChain *full =
+        sr_backup_chain(status->catalog, target->name, SR_ARCHIVE_FULL);
+    if (full != NULL) {
+        print_protection(full);
     }
     print_restore_test(summary.last_tested);
     for (size_t i = 0; i < status->catalog->n_superseded; i++) {

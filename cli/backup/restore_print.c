@@ -28,8 +28,9 @@ static void print_clusters(const struct sr_plan *plan)
         output_result(json_pack("{ss so sI}", "type", "cluster", "cluster", sr_json_id(cluster->id),
                                 "revision", (json_int_t)cluster->newest_revision),
                       "cluster %016" PRIx64
-                      ": %zu full and %zu incremental backups, up to revision %" PRId64 "\n",
-                      cluster->id, cluster->full_backups, cluster->incrementals,
+                      ": %zu full and %s%zu incremental backups, up to revision %" PRId64 "\n",
+                      cluster->id, cluster->full_backups,
+                      cluster->listed_from != 0 ? "at least " : "", cluster->incrementals,
                       cluster->newest_revision);
     }
 }

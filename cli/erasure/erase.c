@@ -210,6 +210,33 @@ static bool needs_wipe(const Strongroom__V1__ErasureStatusResponse *status, uint
     return false;
 }
 
+static bool is_target_locked(const Strongroom__ErasureState *state, const char *name)
+{
+    for (size_t i = 0; i < state->n_targets; i++) {
+        if (strcmp(state->targets[i]->name, name) == 0) {
+            return state->targets[i]->waits_for_lock;
+        }
+    }
+    return false;
+}
+
+/* Whether erasure @number waits for object locks, which last for days, and for no other holder. */
+static bool waits_for_locks(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
+{
+    bool has_lock = false;
+    for (size_t i = 0; status != NULL && i < status->n_holders; i++) {
+        const Strongroom__V1__KeyHolder *holder = status->holders[i];
+        if (holder->destroyed >= number) {
+            continue;
+        }
+        if (!holder->is_target || !is_target_locked(status->state, holder->name)) {
+            return false;
+        }
+        has_lock = true;
+    }
+    return has_lock;
+}
+
 /* Whether erasure @number, which is that of @subject, is complete. False if the call fails. */
 static bool poll_completion(struct erase *erase, uint64_t number, const char *subject)
 {
@@ -230,7 +257,8 @@ static int await_completion(struct erase *erase, uint64_t number, const char *su
         sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
     bool is_complete = false;
     while (!(is_complete = poll_completion(erase, number, subject)) && !erase->is_rewritten &&
-           !needs_wipe(erase->status, number) && sr_clock_monotonic_ns() < deadline_ns) {
+           !needs_wipe(erase->status, number) && !waits_for_locks(erase->status, number) &&
+           sr_clock_monotonic_ns() < deadline_ns) {
         progress_show("waiting until all members and targets have destroyed the key");
         (void)usleep(POLL_MS * 1000);
     }
@@ -251,6 +279,12 @@ static int await_completion(struct erase *erase, uint64_t number, const char *su
     }
     if (is_complete || erase->wait_seconds == 0) {
         return EXIT_DONE;
+    }
+    if (waits_for_locks(erase->status, number)) {
+        output_warning("the erasure completes by itself when the object locks of its key end");
+        /* The status may be that of an earlier erasure, so it does not show that a target has this
+         * one. */
+        return witness_await(erase->remote);
     }
     if (erase->is_rewritten) {
         return output_failure(erase->command, EXIT_UNKNOWN, "stop its writer, and erase it again",

@@ -13,6 +13,7 @@
 #include "node/admin/status_page.h"
 #include "node/status/backups.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/protection.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/backup/summary.h"
 #include "storage/state/cluster/cluster.h"
@@ -67,6 +68,12 @@ SR_FINDING_KIND(backup_overdue, SR_WARNING, SEE_STATUS);
 SR_FINDING_KIND(backup_pending, SR_NOTICE, "wait, or run `strongroom backup create`");
 SR_FINDING_KIND(backup_missing, SR_WARNING,
                 "find out what deletes objects at the target, and run `strongroom backup create`");
+/* A notice, because the cluster has repaired the loss, and a rolling restart need not wait a day.
+ */
+SR_FINDING_KIND(subject_keys_repaired, SR_NOTICE,
+                "find out what deletes or changes objects there; see StrongroomBackupMissing in "
+                "docs/operations/alerts.md");
+SR_FINDING_KIND(lock_renewal_failing, SR_NOTICE, SEE_STATUS);
 SR_FINDING_KIND(
     restore_test_failed, SR_WARNING,
     "run `strongroom backup create`, and check all backups with `strongroom backup verify`");
@@ -143,6 +150,21 @@ static void check_stored(const struct view *backup, const char *name, struct sr_
     }
 }
 
+static void check_protection(const Strongroom__BackupCatalog *catalog, const char *name,
+                             struct sr_findings *findings)
+{
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, SR_ARCHIVE_FULL);
+    if (chain != NULL && chain->keys_lost_ms + SR_DAY_MS > sr_clock_wall_ms()) {
+        sr_findings_add(findings, &subject_keys_repaired, name,
+                        "subject keys at target %s were missing or corrupt in the last 24 hours",
+                        name);
+    }
+    if (chain != NULL && chain->lock_failure[0] != 0) {
+        sr_findings_add(findings, &lock_renewal_failing, name,
+                        "the locks at target %s are not renewed: %s", name, chain->lock_failure);
+    }
+}
+
 static void check_segments(const struct sr_backup_target *target, struct sr_findings *findings)
 {
     long long missing = target->segments == NULL ? 0 : sr_gauge_read(&target->segments->missing);
@@ -188,6 +210,7 @@ void sr_backup_findings(const struct sr_admin_options *node, struct sr_findings 
         for (unsigned i = 0; i < backup.view.count; i++) {
             check_uploads(&backup, &backup.view.targets[i], findings);
             check_stored(&backup, backup.view.targets[i].name, findings);
+            check_protection(backup.catalog, backup.view.targets[i].name, findings);
             check_segments(&backup.view.targets[i], findings);
             check_remainders(backup.catalog, backup.view.targets[i].name, findings);
         }
@@ -224,6 +247,12 @@ enum scope { TARGET = 1, FULL = 2, INCREMENTAL = 4, BOTH = FULL | INCREMENTAL };
       "Whether the target may have unread backups of a superseded cluster.")                       \
     X(DELETION_WARNING, GAUGE, TARGET, "backup_deletion_warning",                                  \
       "Whether a setting of the target's bucket defeats erasure or pruning.")                      \
+    X(KEYS_LOST, GAUGE, TARGET, "backup_keys_lost_timestamp_seconds",                              \
+      "Time at which the subject keys were last found missing or corrupt; 0 if never.")            \
+    X(PROTECTED, GAUGE, TARGET, "backup_protected_until_timestamp_seconds",                        \
+      "Time until which locks protect the newest state, with its subject keys; 0 if they do not.") \
+    X(LOCK_FAILED, GAUGE, TARGET, "backup_lock_renewal_failed",                                    \
+      "Whether the last renewal of the locks at the target has failed.")                           \
     X(TEST_LAST_SUCCESS, GAUGE, FULL, "restore_test_last_success_timestamp_seconds",               \
       "Time of the last successful restore test; 0 if none.")                                      \
     X(TEST_DURATION, GAUGE, FULL, "restore_test_duration_seconds",                                 \
@@ -279,6 +308,10 @@ static void compute(const struct view *backup, const struct sr_backup_target *ta
                            backup->cluster_id;
     ret[UNREAD] = sr_backup_has_unread(backup->catalog, target->name);
     ret[DELETION_WARNING] = *sr_backup_deletion_warning(backup->catalog, target->name) != 0;
+    /* A metric of the whole target is taken from its full backups. */
+    ret[KEYS_LOST] = chain == NULL ? 0 : (double)chain->keys_lost_ms / 1000;
+    ret[PROTECTED] = (double)sr_backup_protected_until(chain) / 1000;
+    ret[LOCK_FAILED] = chain != NULL && chain->lock_failure[0] != 0;
     ret[TEST_LAST_SUCCESS] = passed == NULL ? 0 : (double)passed->tested_ms / 1000;
     ret[TEST_DURATION] = passed == NULL ? -1 : (double)passed->test_duration_ms / 1000;
     ret[TEST_RESULT] = tested == NULL ? -1 : tested->test_passed != 0;

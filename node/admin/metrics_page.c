@@ -181,6 +181,8 @@ static const struct sr_family store_families[] = {
     STORE(COUNTER, puts, "puts_total", "Keys put."),
     STORE(COUNTER, erasure_requests, "erasure_requests_total", "Erasures requested."),
     STORE(GAUGE, erasures_pending, "erasures_pending", "Erasures that are not complete."),
+    STORE(GAUGE, erasures_locked, "erasures_waiting_for_lock",
+          "Those of them that wait, as planned, for the lock of the subject keys at a target."),
     STORE(GAUGE, erasure_problems, "erasure_blocked_targets",
           "Targets where keys cannot be destroyed."),
     STORE(COUNTER, subject_decrypt_failures, "subject_decrypt_failures_total",

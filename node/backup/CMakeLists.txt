@@ -12,9 +12,10 @@ strongroom_library(sr_heartbeat_lookup
     LINK sr_restore sr_config)
 # Backup jobs. They reach consensus only through a table of functions.
 strongroom_library(sr_backup_jobs
-    SOURCES attempt.c audit_mover.c chain_check.c claim.c deletion_warning.c existence_check.c history_check.c job.c job_due.c
+    SOURCES attempt.c audit_mover.c chain_check.c claim.c deletion_warning.c existence_check.c history_check.c job.c job_due.c locks.c
         prefix.c prefix_select.c prune.c record.c scheduler.c segment_check.c sign.c upload.c
-        erasure/page_cache.c erasure/connections.c erasure/soft_deleted.c erasure/subject_keys.c
+        erasure/key_check.c erasure/page_cache.c erasure/connections.c erasure/undeletable.c
+        erasure/history.c erasure/sweep.c erasure/subject_keys.c
         remainder/newest.c remainder/objects.c remainder/survey.c takeover/announcer.c takeover/empty_target.c
         takeover/fence.c takeover/gate.c
     LINK sr_backup_policy sr_backup_metrics sr_heartbeat_lookup)

@@ -349,6 +349,20 @@ static int add_expired(void *arg, const struct sr_target_object *object, struct 
     return SR_OK;
 }
 
+/* SR_EXISTS: the object is locked. That is usual, since its lock is renewed until its entries
+ * expire. */
+static int delete_unlocked(struct sr_target *target, const char *name, struct sr_err *err)
+{
+    struct sr_target_object object;
+    int status = sr_target_remove(target, name, err);
+    if (status == SR_REJECTED &&
+        sr_target_head(target, name, &object, &(struct sr_err){0}) == SR_OK &&
+        object.retain_until_ms > sr_clock_wall_ms()) {
+        return sr_err_set(err, SR_EXISTS, "%s is still locked", name);
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status; /* already deleted by another member */
+}
+
 int sr_audit_delete_segments(struct sr_target *target, uint64_t prefix_id, uint64_t until,
                              bool *ret_done, struct sr_err *err)
 {
@@ -360,11 +374,9 @@ int sr_audit_delete_segments(struct sr_target *target, uint64_t prefix_id, uint6
     SR_TRY(status == SR_LIMIT ? SR_OK : status);
     for (size_t i = 0; i < expired.count; i++) {
         sr_audit_segment_index_name(&expired.segments[i], name); /* first, or it could be left */
-        status = sr_target_remove(target, name, err);
-        SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+        SR_TRY(delete_unlocked(target, name, err));
         sr_audit_segment_name(&expired.segments[i], name);
-        status = sr_target_remove(target, name, err);
-        SR_TRY(status == SR_NOT_FOUND ? SR_OK : status); /* already deleted by another member */
+        SR_TRY(delete_unlocked(target, name, err));
     }
     *ret_done = expired.count < DELETE_BATCH;
     return SR_OK;
@@ -401,6 +413,8 @@ static void delete_expired(struct sr_audit_mover *mover, unsigned index,
         &is_done, &err);
     if (is_done) {
         at->deleted_until = until;
+    } else if (status == SR_EXISTS) {
+        at->delete_ns = sr_clock_monotonic_ns() + DELETE_RETRY_MS * MS_NS;
     } else if (status != SR_OK && status != SR_CLOSED) {
         at->delete_ns = sr_clock_monotonic_ns() + DELETE_RETRY_MS * MS_NS;
         sr_log(SR_LOG_WARN, "audit", "failed to delete expired audit entries at a target; retrying",

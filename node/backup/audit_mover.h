@@ -47,7 +47,7 @@ void sr_audit_mover_close(struct sr_audit_mover *mover);  /* idempotent */
  * Later segments must stay, or `backup verify` would report them as lost. */
 uint64_t sr_audit_expired_until(const Strongroom__BackupCatalog *catalog, const char *target);
 /* Deletes one batch of the segments under @prefix_id that end at or before the entry @until.
- * @ret_done: none is left. Fails with the target's error. */
+ * @ret_done: none is left. SR_EXISTS: one is still locked. Other errors are the target's. */
 int sr_audit_delete_segments(struct sr_target *target, uint64_t prefix_id, uint64_t until,
                              bool *ret_done, struct sr_err *err);
 

@@ -138,8 +138,9 @@ static void check_subject_keys(struct sr_backup_job *job)
     struct sr_target *target =
         job->keys.separate_target != NULL ? job->keys.separate_target : job->target;
     struct sr_err err = {0};
-    struct sr_key_target to = {job->context, job->config, target, &job->keys.connections};
-    if (sr_subject_keys_check(&to, &job->keys.pages, &err) == SR_AGAIN) {
+    struct sr_key_target to =
+        sr_key_target_of(job->context, job->config, target, &job->keys.connections);
+    if (sr_subject_keys_check(&to, &job->keys.pages, NULL, &err) == SR_AGAIN) {
         (void)sr_key_uploader_ensure(&job->keys, true, &err); /* it reports its own errors */
     }
 }

@@ -84,11 +84,30 @@ static bool is_ours(const struct prune *prune, const struct sr_object_parts *par
              (!has_all_keys || sr_prefix_is_own_archive(job->target, parts, prune->catalog))));
 }
 
+/* Whether the backup has a lock that neither its age nor the catalog shows, because it was renewed.
+ */
+static bool has_renewed_lock(const struct prune *prune, const struct sr_object_parts *parts)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    struct sr_target_object object;
+    /* The archive is renewed first, so its lock is never the shorter one. */
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_ARCHIVE, name);
+    return prune->job->config->object_lock_days > 0 &&
+           sr_target_head(prune->job->target, name, &object, &(struct sr_err){0}) == SR_OK &&
+           object.retain_until_ms > prune->now_ms;
+}
+
 /* Deletes one backup with its restore test result and manifest. The archive is kept if its manifest
  * cannot be deleted, because a restore would otherwise report it as missing. */
 static void remove_backup(struct prune *prune, const struct sr_object_parts *parts)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
+    if (has_renewed_lock(prune, parts)) {
+        /* Later incremental backups must not go first, because that would leave a gap. */
+        prune->is_denied |= parts->kind == SR_ARCHIVE_INCREMENTAL;
+        return;
+    }
     if (!is_ours(prune, parts)) {
         return;
     }

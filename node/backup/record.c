@@ -119,6 +119,13 @@ static int propose_completion(struct attempt *attempt, bool keep_claim, struct s
         (ProtobufCBinaryData){sizeof(attempt->info.keyed_state), attempt->info.keyed_state};
     done.unlisted_revision = job->kind == SR_ARCHIVE_FULL ? find_unlisted(attempt) : 0;
     done.deletion_warning = attempt->deletion_warning;
+    char keys_url[SR_KEYS_URL_BYTES] = "";
+    if (job->keys.has_mirrors && job->keys.stored.text[0] != 0) {
+        sr_subject_keys_url(job->keys.separate_target != NULL ? job->keys.separate_target
+                                                              : job->target,
+                            job->keys.stored.text, keys_url);
+    }
+    done.subject_keys = keys_url;
     done.keep_claim = keep_claim;
     done.audit_until = attempt->info.audit.head.number;
     done.audit_expired = attempt->audit_expired;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Runs the threads of the backup scheduler: one for each job, the announcer and the survey
- * of each target, the claim renewer, and the audit mover. They poll for work every
+ * Runs the threads of the backup scheduler: one for each job, the announcer of each target, another
+ * for its survey and its locks, the claim renewer, and the audit mover. They poll for work every
  * half second, and stop together.
  */
 #include "node/backup/scheduler.h"
@@ -16,6 +16,7 @@
 #include "base/worker.h"
 #include "node/backup/audit_mover.h"
 #include "node/backup/job.h"
+#include "node/backup/locks.h"
 #include "node/backup/remainder/survey.h"
 #include "storage/snapshot/incremental.h"
 #include "storage/state/history/time_search.h"
@@ -41,6 +42,7 @@ struct sr_backup_scheduler {
     unsigned job_count;
     struct sr_audit_mover mover;
     struct sr_survey_task surveys[SR_BACKUP_TARGETS_MAX];
+    struct sr_lock_task locks[SR_BACKUP_TARGETS_MAX];
     struct sr_announcer announcers[SR_BACKUP_TARGETS_MAX];
     struct thread threads[JOBS_MAX + 2 * SR_BACKUP_TARGETS_MAX + 2];
     atomic_uint thread_count; /* each is initialized before it is counted */
@@ -148,6 +150,7 @@ static void *run_survey(void *arg)
     struct thread *thread = arg;
     while (sr_worker_sleep(&thread->worker, JOB_TICK_MS)) {
         sr_survey_step(&thread->scheduler->surveys[thread->target]);
+        sr_lock_task_step(&thread->scheduler->locks[thread->target]);
     }
     return NULL;
 }
@@ -204,6 +207,7 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
     }
     for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
         sr_survey_cancel(&scheduler->surveys[i]);
+        sr_lock_task_cancel(&scheduler->locks[i]);
         sr_announcer_cancel(&scheduler->announcers[i]);
     }
     sr_audit_mover_cancel(&scheduler->mover);
@@ -231,6 +235,8 @@ static int open_jobs(struct sr_backup_scheduler *scheduler, struct sr_err *err)
                                  &config->targets[i], err));
         SR_TRY(sr_survey_open(&scheduler->surveys[i], &scheduler->context,
                               &scheduler->announcers[i], err));
+        SR_TRY(
+            sr_lock_task_open(&scheduler->locks[i], &scheduler->context, &config->targets[i], err));
         incremental->full = full;
         scheduler->job_count++;
     }
@@ -245,6 +251,7 @@ static void close_jobs(struct sr_backup_scheduler *scheduler)
     sr_audit_mover_close(&scheduler->mover);
     for (unsigned i = 0; i < SR_BACKUP_TARGETS_MAX; i++) {
         sr_survey_close(&scheduler->surveys[i]);
+        sr_lock_task_close(&scheduler->locks[i]);
         sr_announcer_close(&scheduler->announcers[i]);
     }
 }

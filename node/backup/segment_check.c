@@ -96,6 +96,7 @@ void sr_segment_check_step(struct sr_segment_check *check, const struct sr_backu
     struct sr_audit_segment_reader reader = {
         .targets = {target},
         .target_count = 1,
+        .is_strict = true,
         .prefix_id = sr_backup_prefix_id(catalog, name, context->cluster_id)};
     struct sr_err err = {0};
     int status = run_check(check, &reader, sr_store_audit_moved(context->store), &err);

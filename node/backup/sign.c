@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "node/backup/attempt.h"
 #include "node/backup/takeover/fence.h"
+#include "proto/level.h"
 #include "storage/backup/signers.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/remainder.h"
@@ -128,6 +129,13 @@ static int sign(struct attempt *attempt, struct sr_manifest_builder *builder,
      * 0 until the membership is initialized. */
     unsigned level = sr_store_feature_level(context->store);
     manifest.format = level > manifest.format ? level : manifest.format;
+    /* The catalog of the claim is older than the archive, which thus contains that backup. */
+    const Strongroom__BackupChain *incrementals =
+        sr_backup_chain(attempt->catalog, attempt->job->config->name, SR_ARCHIVE_INCREMENTAL);
+    if (attempt->job->kind == SR_ARCHIVE_FULL && incrementals != NULL &&
+        level >= SR_LEVEL_LISTING_HINTS) {
+        manifest.incremental_sequence = incrementals->last_sequence;
+    }
     return sr_manifest_sign(&manifest, secret->signing_seed, &attempt->manifest,
                             attempt->manifest_sha256, err);
 }

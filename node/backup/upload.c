@@ -9,6 +9,7 @@
 #include "node/backup/attempt.h"
 #include "node/backup/takeover/fence.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/target/versions.h"
 
 /* ---- The sink ---- */
 
@@ -142,13 +143,28 @@ int attempt_stream_archive(struct attempt *attempt, struct sr_err *err)
     return check_claim(job, err);
 }
 
+static int reject_older_version(void *arg, const struct sr_target_object *object,
+                                struct sr_err *err)
+{
+    return strcmp(object->name, arg) == 0 && object->copy == SR_TARGET_COPY_VERSION
+               ? sr_err_set(err, SR_REJECTED, "someone else has stored a version of this manifest")
+               : SR_OK;
+}
+
 int attempt_upload_manifest(struct attempt *attempt, struct sr_err *err)
 {
+    struct sr_target *target = attempt->job->target;
+    char *name = attempt->manifest_name;
     struct sr_target_put_options options = {.retain_until_ms = attempt->locked_until_ms};
-    return attempt_at_target(attempt,
-                             sr_target_put_bytes(attempt->job->target, attempt->manifest_name,
-                                                 attempt->manifest.data, attempt->manifest.size,
-                                                 &options, err));
+    SR_TRY(attempt_at_target(attempt, sr_target_put_bytes(target, name, attempt->manifest.data,
+                                                          attempt->manifest.size, &options, err)));
+    if (attempt->locked_until_ms == 0) {
+        return SR_OK;
+    }
+    /* A restore trusts the oldest version, and the name is predictable. A forgery that was stored
+     * and hidden in advance would displace this backup, so another one must be made. */
+    return attempt_at_target(
+        attempt, sr_target_list_readable(target, name, NULL, reject_older_version, name, err));
 }
 
 /* The check before the upload is not enough: a takeover may have announced itself and read the

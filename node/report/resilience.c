@@ -8,6 +8,7 @@
 #include "node/report/report.h"
 #include "proto/backup_service.pb-c.h"
 #include "storage/backup/archive.h"
+#include "storage/state/backup/protection.h"
 
 /* A restore test that is older does not meet the requirement. */
 #define RESTORE_TEST_DAYS_MAX 7
@@ -108,6 +109,40 @@ static void check_losses(struct report *report, const Strongroom__BackupCatalog 
     }
 }
 
+/* A lock is the operator's choice, so its absence is stated, and not graded. */
+static void check_protection(struct report *report, const Strongroom__BackupChain *chain)
+{
+    uint64_t until_ms = sr_backup_protected_until(chain);
+    if (until_ms > report->now_ms) {
+        report_conclude(report,
+                        "Object lock keeps a thief with the nodes' credentials from destroying the "
+                        "newest state at %s, with its subject keys, until %s. In governance mode, "
+                        "that depends on the permissions of those credentials.",
+                        chain->target, report_date(report, until_ms));
+    } else if (chain->backups_locked_until_ms > report->now_ms) {
+        report_conclude(report,
+                        "The backups at %s are locked, but a thief with the nodes' credentials can "
+                        "destroy the subject keys, and so every subject's records.",
+                        chain->target);
+    } else {
+        report_conclude(report,
+                        "No lock is known to keep a thief with the nodes' credentials from "
+                        "destroying the backups at %s.",
+                        chain->target);
+    }
+    if (chain->lock_failure[0] != 0) {
+        report_not_met(report, "Repair the target; see `strongroom backup status`.",
+                       "The locks at %s are not renewed: %s", chain->target, chain->lock_failure);
+    }
+    if (chain->keys_lost_ms != 0 && chain->keys_lost_ms >= report->query.since_ms) {
+        report_not_met(
+            report,
+            "Find out what deleted or changed them. The cluster stores them again by itself.",
+            "The target %s has lost subject keys, as found on %s.", chain->target,
+            report_date(report, chain->keys_lost_ms));
+    }
+}
+
 void report_restore_tests(struct report *report)
 {
     const Strongroom__V1__BackupStatusResponse *status =
@@ -135,6 +170,9 @@ void report_restore_tests(struct report *report)
     for (size_t i = 0; status->catalog != NULL && i < status->catalog->n_chain; i++) {
         check_chain(report, status, status->catalog->chain[i]);
         check_losses(report, status->catalog, status->catalog->chain[i]);
+        if (status->catalog->chain[i]->kind == SR_ARCHIVE_FULL) {
+            check_protection(report, status->catalog->chain[i]);
+        }
     }
 }
 

@@ -132,8 +132,11 @@ int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t afte
     sr_buf_clear(&reader->index_hashes);
     sr_buf_clear(&reader->queue);
     for (size_t i = 0; after < until->number && i < reader->target_count; i++) {
-        SR_TRY(sr_target_list(reader->targets[i], SR_AUDIT_SEGMENT_PREFIX, add_listed,
-                              &reader->queue, err));
+        struct sr_target *target = reader->targets[i];
+        SR_TRY(reader->is_strict ? sr_target_list(target, SR_AUDIT_SEGMENT_PREFIX, add_listed,
+                                                  &reader->queue, err)
+                                 : sr_target_list_readable(target, SR_AUDIT_SEGMENT_PREFIX, NULL,
+                                                           add_listed, &reader->queue, err));
     }
     follow_chain(reader, after, until);
     reader->rest = (struct sr_reader){0};
@@ -143,18 +146,36 @@ int sr_audit_segments_find(struct sr_audit_segment_reader *reader, uint64_t afte
 
 /* ---- Reading ---- */
 
-/* Tries each key, and each target until one has an intact copy. */
+struct request {
+    struct sr_audit_segment_reader *reader;
+    struct sr_target *target;
+    const char *name;
+};
+
+static int get_with_any_key(void *arg, struct sr_err *err)
+{
+    const struct request *request = arg;
+    struct sr_audit_segment_reader *reader = request->reader;
+    int status = SR_KEY;
+    for (size_t k = 0; status == SR_KEY && (k == 0 || k < reader->key_count); k++) {
+        struct sr_archive_keyring keyring = {.recovery_private = reader->keys[k]};
+        status = sr_object_get(request->target, request->name, SR_OBJECT_ANY_SIGNER,
+                               reader->key_count > 0 ? &keyring : NULL, &reader->plain, err);
+    }
+    return status;
+}
+
+/* Tries each target until one has an intact copy. Any signer is accepted here, so a forgery looks
+ * intact, and the oldest version comes first. */
 static int download(struct sr_audit_segment_reader *reader, const char *name, struct sr_err *err)
 {
     int status = sr_err_set(err, SR_CORRUPT, "deleted: %s no longer exists", name);
     for (size_t i = 0; status != SR_OK && i < reader->target_count; i++) {
         struct sr_err why = {0};
-        int got = SR_KEY;
-        for (size_t k = 0; got == SR_KEY && (k == 0 || k < reader->key_count); k++) {
-            struct sr_archive_keyring keyring = {.recovery_private = reader->keys[k]};
-            got = sr_object_get(reader->targets[i], name, SR_OBJECT_ANY_SIGNER,
-                                reader->key_count > 0 ? &keyring : NULL, &reader->plain, &why);
-        }
+        struct request request = {reader, reader->targets[i], name};
+        int got = reader->is_strict ? get_with_any_key(&request, &why)
+                                    : sr_target_try_versions(request.target, name, SR_OLDEST_FIRST,
+                                                             get_with_any_key, &request, &why);
         if (got != SR_NOT_FOUND) {
             status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", why.text);
         }

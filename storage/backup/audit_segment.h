@@ -45,6 +45,8 @@ struct sr_audit_segment_reader {
     struct sr_recovery_private *keys[SR_AUDIT_SOURCES_MAX];
     size_t key_count;   /* 0: signatures are verified, and nothing is decrypted */
     uint64_t prefix_id; /* of the cluster's own segments */
+    /* A segment that was deleted or overwritten is a gap, even if the bucket keeps its version. */
+    bool is_strict;
     void (*on_gap)(void *arg, const char *text); /* optional */
     void *arg;
 

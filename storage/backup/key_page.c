@@ -45,22 +45,21 @@ int sr_key_page_pack(struct sr_subjects *table, struct sr_subjects_point point, 
     return sr_subjects_part_version(table, point, number, &ret->version, err);
 }
 
-int sr_key_page_get(struct sr_target *target, const struct sr_subject_keys_name *head,
-                    uint32_t number, const struct sr_key_page *page, struct sr_buf *ret_file,
-                    struct sr_err *err)
+int sr_key_page_get(struct sr_target *target, const struct sr_subject_keys_name *name,
+                    const struct sr_key_page *page, struct sr_buf *ret_file, struct sr_err *err)
 {
-    struct sr_subject_keys_name name = sr_key_page_name(head, number, page);
+    char object[SR_TARGET_NAME_MAX];
     uint8_t digest[SR_SHA256_BYTES];
     sr_buf_close(ret_file);
-    int status =
-        sr_target_get_bytes(target, name.text, SR_SUBJECT_PAGE_BYTES_MAX + SR_AEAD_TAG_BYTES,
-                            &ret_file->data, &ret_file->size, err);
+    int status = sr_target_get_bytes(target, sr_subject_keys_object(name, object),
+                                     SR_SUBJECT_PAGE_BYTES_MAX + SR_AEAD_TAG_BYTES, &ret_file->data,
+                                     &ret_file->size, err);
     SR_TRY(status == SR_LIMIT ? SR_OK : status);
     ret_file->capacity = ret_file->size;
     SR_TRY(sr_sha256(sr_buf_bytes(ret_file), digest, err));
     if (ret_file->size <= SR_AEAD_TAG_BYTES || memcmp(digest, page->sha256, sizeof(digest)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "%s: edited: the content does not match the signed hash",
-                          name.text);
+                          object);
     }
     return SR_OK;
 }

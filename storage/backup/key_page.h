@@ -19,10 +19,10 @@ bool sr_key_pages_include(const struct sr_key_pages *pages,
  * wipes. SR_REJECTED: as for sr_subjects_pack. SR_CRYPTO. */
 int sr_key_page_pack(struct sr_subjects *table, struct sr_subjects_point point, uint32_t number,
                      struct sr_key_page *ret, struct sr_buf *ret_file, struct sr_err *err);
-/* Downloads the object into @ret_file, and verifies its hash. SR_CORRUPT, or the target's error. */
-int sr_key_page_get(struct sr_target *target, const struct sr_subject_keys_name *head,
-                    uint32_t number, const struct sr_key_page *page, struct sr_buf *ret_file,
-                    struct sr_err *err);
+/* Downloads the object of @page that @name selects into @ret_file, and verifies its hash.
+ * SR_CORRUPT, or the target's error. */
+int sr_key_page_get(struct sr_target *target, const struct sr_subject_keys_name *name,
+                    const struct sr_key_page *page, struct sr_buf *ret_file, struct sr_err *err);
 /* Appends the content of such a @file to @out. SR_CORRUPT. */
 int sr_key_page_decrypt(const struct sr_key_page *page, struct sr_bytes file, struct sr_buf *out,
                         struct sr_err *err);

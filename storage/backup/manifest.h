@@ -64,6 +64,7 @@ struct sr_object_parts {
     enum sr_object_type type;
     uint64_t sequence;
     int64_t revision;
+    bool has_old_version; /* only from sr_object_parse_listed: it was deleted or overwritten */
 };
 /* Split @name into its parts. False: sr_object_name would not make it. */
 bool sr_object_parse(const char *name, struct sr_object_parts *ret);

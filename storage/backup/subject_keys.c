@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
+#include "base/rfc3339.h"
 #include "base/secret.h"
 #include "proto/message.h"
 #include "storage/backup/signers.h"
@@ -17,9 +19,10 @@
 #include "storage/encryption/curves.h"
 #include "storage/encryption/signed.h"
 
-#define LABEL     "strongroom subject keys 1"
-#define FOLDER    "subjects"
-#define PAGE_WORD "-page"
+#define LABEL         "strongroom subject keys 1"
+#define FOLDER        "subjects"
+#define PAGE_WORD     "-page"
+#define MIRROR_SUFFIX ".mirror"
 /* An entry of SubjectKeys.pages. */
 #define PAGE_ENTRY_BYTES (8 + SR_SHA256_BYTES)
 
@@ -59,6 +62,14 @@ void sr_subject_keys_name(struct sr_subject_keys_name *name)
                    FOLDER "/%016" PRIx64 "/%016" PRIx64 "%s-%016" PRIx64 "-%016" PRIx64 ".%s",
                    name->lineage, name->cluster_id, position, name->point.version, name->key_tag,
                    name->page == SR_SUBJECT_HEAD ? "srk" : "srs");
+}
+
+const char *sr_subject_keys_object(const struct sr_subject_keys_name *name,
+                                   char out[SR_TARGET_NAME_MAX])
+{
+    (void)snprintf(out, SR_TARGET_NAME_MAX, "%.200s%s", name->text,
+                   name->is_mirror ? MIRROR_SUFFIX : "");
+    return out;
 }
 
 /* Parses the number after the next character. */
@@ -285,7 +296,6 @@ int sr_object_open(const char *name, const char *fingerprint,
 
 /* ---- At a target ---- */
 
-#define OBJECTS_MAX      65536
 #define OBJECT_BYTES_MAX ((size_t)1 << 30)
 
 struct listing {
@@ -294,29 +304,66 @@ struct listing {
     void *arg;
 };
 
+/* Parses the name of a primary or a mirror. */
+static bool parse_object(const struct sr_target_object *object, struct sr_subject_keys_name *ret)
+{
+    char text[SR_TARGET_NAME_MAX];
+    size_t size = strlen(object->name);
+    bool is_mirror = size > strlen(MIRROR_SUFFIX) &&
+                     strcmp(object->name + size - strlen(MIRROR_SUFFIX), MIRROR_SUFFIX) == 0;
+    (void)snprintf(text, sizeof(text), "%.*s",
+                   (int)(size - (is_mirror ? strlen(MIRROR_SUFFIX) : 0)), object->name);
+    if (!sr_subject_keys_parse(text, ret)) {
+        return false;
+    }
+    ret->has_primary = !is_mirror;
+    ret->has_mirror = is_mirror;
+    ret->size = object->size;
+    ret->modified_ms = object->modified_ms;
+    ret->expires_ms = object->expires_ms;
+    ret->copy = object->copy;
+    return true;
+}
+
+/* Merges @other into @entry if both have the same name, and returns whether it has. */
+static bool merge(struct sr_subject_keys_name *entry, const struct sr_subject_keys_name *other)
+{
+    if (strcmp(entry->text, other->text) != 0) {
+        return false;
+    }
+    entry->has_primary |= other->has_primary;
+    entry->has_mirror |= other->has_mirror;
+    entry->size = entry->size == other->size ? entry->size : UINT64_MAX;
+    entry->modified_ms =
+        other->modified_ms > entry->modified_ms ? other->modified_ms : entry->modified_ms;
+    entry->copy = other->copy < entry->copy ? other->copy : entry->copy;
+    return true;
+}
+
 static int add_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     const struct listing *listing = arg;
     struct sr_subject_keys_list *list = listing->list;
     struct sr_subject_keys_name name;
-    if (!sr_subject_keys_parse(object->name, &name)) {
+    if (!parse_object(object, &name)) {
         return SR_OK;
     }
-    name.size = object->size;
-    name.modified_ms = object->modified_ms;
-    name.expires_ms = object->expires_ms;
-    name.copy = object->copy;
     if (name.copy == SR_TARGET_COPY_SOFT_DELETED) {
         if (name.page == SR_SUBJECT_HEAD && listing->on_soft_deleted != NULL) {
             listing->on_soft_deleted(listing->arg, &name);
         }
         return SR_OK;
     }
-    if (list->count == OBJECTS_MAX) {
-        return sr_err_set(err, SR_LIMIT, "the target has more than %d subject key objects",
-                          OBJECTS_MAX);
+    if (list->count > 0 && merge(&list->names[list->count - 1], &name)) {
+        return SR_OK;
     }
-    list->names = sr_realloc(list->names, (list->count + 1) * sizeof(*list->names));
+    if (list->count == SR_SUBJECT_KEYS_LISTED_MAX) {
+        return sr_err_set(err, SR_LIMIT, "the target has more than %d subject key objects",
+                          SR_SUBJECT_KEYS_LISTED_MAX);
+    }
+    if ((list->count & (list->count - 1)) == 0) { /* 0, or a power of two */
+        list->names = sr_realloc(list->names, (2 * list->count + 1) * sizeof(*list->names));
+    }
     list->names[list->count++] = name;
     return SR_OK;
 }
@@ -325,8 +372,22 @@ static int compare_names(const void *a, const void *b)
 {
     const struct sr_subject_keys_name *first = a;
     const struct sr_subject_keys_name *second = b;
-    int order = strcmp(first->text, second->text);
-    return order != 0 ? order : (int)first->copy - (int)second->copy;
+    return strcmp(first->text, second->text);
+}
+
+/* Versions come in no order, and rclone does not sort even the current objects by name. */
+static void sort_and_merge(struct sr_subject_keys_list *list)
+{
+    size_t kept = 0;
+    if (list->count > 0) {
+        qsort(list->names, list->count, sizeof(*list->names), compare_names);
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        if (kept == 0 || !merge(&list->names[kept - 1], &list->names[i])) {
+            list->names[kept++] = list->names[i];
+        }
+    }
+    list->count = kept;
 }
 
 static int list_with(int (*list_objects)(struct sr_target *, const char *, sr_target_each_cb,
@@ -338,11 +399,7 @@ static int list_with(int (*list_objects)(struct sr_target *, const char *, sr_ta
     (void)snprintf(prefix, sizeof(prefix), "subjects/%016" PRIx64 "/", lineage);
     listing.list->count = 0;
     SR_TRY(list_objects(target, prefix, add_name, &listing, err));
-    /* Versions come in no order, and rclone does not sort even the current objects by name. */
-    if (listing.list->count > 0) {
-        qsort(listing.list->names, listing.list->count, sizeof(*listing.list->names),
-              compare_names);
-    }
+    sort_and_merge(listing.list);
     return SR_OK;
 }
 
@@ -350,6 +407,18 @@ int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
                          struct sr_subject_keys_list *list, struct sr_err *err)
 {
     return list_with(sr_target_list, target, lineage, (struct listing){.list = list}, err);
+}
+
+static int list_readable(struct sr_target *target, const char *prefix, sr_target_each_cb each,
+                         void *arg, struct sr_err *err)
+{
+    return sr_target_list_readable(target, prefix, NULL, each, arg, err);
+}
+
+int sr_subject_keys_list_readable(struct sr_target *target, uint64_t lineage,
+                                  struct sr_subject_keys_list *list, struct sr_err *err)
+{
+    return list_with(list_readable, target, lineage, (struct listing){.list = list}, err);
 }
 
 int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
@@ -361,12 +430,55 @@ int sr_subject_keys_list_versions(struct sr_target *target, uint64_t lineage,
 }
 
 int sr_subject_keys_put(struct sr_target *target, const struct sr_subject_keys_name *name,
-                        struct sr_bytes file, struct sr_err *err)
+                        struct sr_bytes file, uint64_t lock_until_ms, struct sr_err *err)
 {
+    char object[SR_TARGET_NAME_MAX];
+    struct sr_target_object existing;
     /* An object of this name has the same keys. */
-    const struct sr_target_put_options options = {
-        .replace = true, .single_request_bytes = file.size, .withdraw = true};
-    return sr_target_put_bytes(target, name->text, file.data, file.size, &options, err);
+    const struct sr_target_put_options options = {.retain_until_ms = lock_until_ms,
+                                                  .replace = true,
+                                                  .single_request_bytes = file.size,
+                                                  .withdraw = true};
+    int status = sr_target_put_bytes(target, sr_subject_keys_object(name, object), file.data,
+                                     file.size, &options, err);
+    /* Cloud Storage cannot replace the locked object that another member has just stored. The
+     * caller reads it back. */
+    if (status == SR_REJECTED && lock_until_ms != 0 &&
+        sr_target_cloud(sr_target_title(target)) == SR_CLOUD_GOOGLE &&
+        sr_target_head(target, object, &existing, &(struct sr_err){0}) == SR_OK &&
+        existing.retain_until_ms != 0) {
+        return SR_OK;
+    }
+    return status;
+}
+
+static int remove_object(struct sr_target *target, const char *object, uint64_t *ret_until_ms,
+                         struct sr_err *err)
+{
+    struct sr_target_object found;
+    char until[SR_RFC3339_CHARS];
+    int status = sr_target_remove(target, object, err);
+    /* The lock is read only after a rejection, which saves a request for every other object. */
+    if (status == SR_REJECTED &&
+        sr_target_head(target, object, &found, &(struct sr_err){0}) == SR_OK &&
+        found.retain_until_ms > sr_clock_wall_ms() && found.retain_until_ms != UINT64_MAX) {
+        *ret_until_ms = found.retain_until_ms;
+        return sr_err_set(err, SR_EXISTS, "%s is locked until %s", object,
+                          sr_rfc3339_text(found.retain_until_ms, until));
+    }
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
+int sr_subject_keys_remove(struct sr_target *target, const struct sr_subject_keys_name *listed,
+                           uint64_t *ret_until_ms, struct sr_err *err)
+{
+    struct sr_subject_keys_name mirror = *listed;
+    char object[SR_TARGET_NAME_MAX];
+    mirror.is_mirror = true;
+    if (listed->has_mirror) {
+        SR_TRY(remove_object(target, sr_subject_keys_object(&mirror, object), ret_until_ms, err));
+    }
+    return listed->has_primary ? remove_object(target, listed->text, ret_until_ms, err) : SR_OK;
 }
 
 /* An oversized object is corrupt. As an error of the target, a forged head would end a restore's
@@ -385,23 +497,59 @@ static int download(struct sr_target *target, const char *name, struct sr_buf *r
     return status;
 }
 
-int sr_object_get(struct sr_target *target, const char *name, const char *fingerprint,
-                  const struct sr_archive_keyring *keyring, struct sr_buf *ret, struct sr_err *err)
-{
-    return sr_subject_keys_get(target, name, fingerprint, keyring, ret, NULL, err);
-}
-
-int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,
-                        const struct sr_archive_keyring *keyring, struct sr_buf *ret,
-                        struct sr_key_pages *ret_pages, struct sr_err *err)
+/* Gets @object, which must be signed as @name. */
+static int get_signed(struct sr_target *target, const char *object, const char *name,
+                      const char *fingerprint, const struct sr_archive_keyring *keyring,
+                      struct sr_buf *ret, struct sr_key_pages *ret_pages, struct sr_err *err)
 {
     sr_buf_wipe(ret);
-    SR_TRY(download(target, name, ret, err));
+    SR_TRY(download(target, object, ret, err));
     ret->capacity = ret->size;
     int status = sr_object_open(name, fingerprint, keyring, ret, ret_pages, err);
     if (status != SR_OK) {
         sr_buf_wipe(ret);
-        (void)sr_err_prefix(err, "%s", name);
+        (void)sr_err_prefix(err, "%s", object);
     }
     return status;
+}
+
+int sr_object_get(struct sr_target *target, const char *name, const char *fingerprint,
+                  const struct sr_archive_keyring *keyring, struct sr_buf *ret, struct sr_err *err)
+{
+    return get_signed(target, name, name, fingerprint, keyring, ret, NULL, err);
+}
+
+int sr_subject_keys_get(struct sr_target *target, const struct sr_subject_keys_name *name,
+                        const char *fingerprint, const struct sr_archive_keyring *keyring,
+                        struct sr_buf *ret, struct sr_key_pages *ret_pages, struct sr_err *err)
+{
+    char object[SR_TARGET_NAME_MAX];
+    return get_signed(target, sr_subject_keys_object(name, object), name->text, fingerprint,
+                      keyring, ret, ret_pages, err);
+}
+
+int sr_subject_keys_try_all(struct sr_target *target, struct sr_subject_keys_name *name,
+                            sr_target_attempt_cb attempt, void *arg, struct sr_err *err)
+{
+    char object[SR_TARGET_NAME_MAX];
+    struct sr_err cause = {0};
+    name->is_mirror = false;
+    int status = sr_target_try_versions(target, name->text, SR_CURRENT_FIRST, attempt, arg, err);
+    bool is_lost = status == SR_NOT_FOUND || status == SR_CORRUPT;
+    /* SR_IO and SR_REJECTED can concern one object, on a bad block or in cold storage. */
+    if (!is_lost && status != SR_IO && status != SR_REJECTED) {
+        return status;
+    }
+    name->is_mirror = true;
+    int mirrored = sr_target_try_versions(target, sr_subject_keys_object(name, object),
+                                          SR_CURRENT_FIRST, attempt, arg, &cause);
+    name->is_mirror = false;
+    if (mirrored == SR_OK) {
+        return SR_OK;
+    }
+    /* A failure that is no loss must not be hidden by one that is. SR_KEY shows a genuine object.
+     */
+    return (is_lost && mirrored != SR_NOT_FOUND) || mirrored == SR_KEY
+               ? sr_err_set(err, mirrored, "%s", cause.text)
+               : status;
 }

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Stores the subject keys at a target, next to the immutable backups, as a head and the pages that
- * it lists (key_page.h). A head serves all backups up to its epoch. No object is locked, or
+ * it lists (key_page.h). A head serves all backups up to its epoch. No object is
  * overwritten by another: a newer head has a name that sorts later, so a late writer cannot replace
  * it with an older one.
  *
  *   subjects/LINEAGE/CLUSTER-EPOCH-INDEX-VERSION-KEYTAG.srk    a head; hexadecimal
  *   subjects/LINEAGE/CLUSTER-page-NUMBER-VERSION-HASH.srs      a page
+ *
+ * Every backup depends on these objects, so each has a *mirror*: the same bytes, under its name
+ * with the suffix ".mirror" (decision 0374). The other object is the *primary*.
  *
  * A head has three sections:
  *
@@ -27,7 +30,7 @@
 #include "storage/encryption/curves.h"
 #include "storage/erasure/subject_pages.h"
 #include "storage/state/subject/erasure.h"
-#include "storage/target/target.h"
+#include "storage/target/versions.h"
 
 struct sr_subject_keys_name {
     uint64_t lineage;
@@ -38,8 +41,12 @@ struct sr_subject_keys_name {
     /* Of a head, the upper half stands for the recovery keys, and the rest for the cluster's keys
      * and history. Of a page, the start of its hash. */
     uint64_t key_tag;
-    char text[SR_TARGET_NAME_MAX];
-    uint64_t size; /* from here on only in a listing, as in struct sr_target_object */
+    char text[SR_TARGET_NAME_MAX]; /* of the primary */
+    bool is_mirror;                /* selects the object that a get or a put refers to */
+    /* The rest is set only in a listing, which has one entry for both objects. */
+    bool has_primary;
+    bool has_mirror;
+    uint64_t size; /* from here on as in struct sr_target_object; UINT64_MAX: the objects differ */
     uint64_t modified_ms;
     uint64_t expires_ms;
     enum sr_target_copy copy;
@@ -65,8 +72,14 @@ void sr_key_pages_close(struct sr_key_pages *pages); /* wipes and zeroes */
 
 /* Set the text of @name from its numbers. */
 void sr_subject_keys_name(struct sr_subject_keys_name *name);
-/* Parses the name of a subject keys object. False: @text is not such a name. */
+/* Writes the name of the object that @name selects to @out, and returns that. */
+const char *sr_subject_keys_object(const struct sr_subject_keys_name *name,
+                                   char out[SR_TARGET_NAME_MAX]);
+/* Parses the name of a primary. False: @text is not such a name. */
 bool sr_subject_keys_parse(const char *text, struct sr_subject_keys_name *ret);
+
+/* The most entries of a listing. */
+#define SR_SUBJECT_KEYS_LISTED_MAX 65536
 
 struct sr_subject_keys_list {
     struct sr_subject_keys_name *names; /* in order */
@@ -81,6 +94,9 @@ static inline void sr_subject_keys_list_close(struct sr_subject_keys_list *list)
 /* Replaces @list with the objects of all clusters of @lineage. SR_LIMIT, or the target's error. */
 int sr_subject_keys_list(struct sr_target *target, uint64_t lineage,
                          struct sr_subject_keys_list *list, struct sr_err *err);
+/* The same with sr_target_list_readable, for a restore. */
+int sr_subject_keys_list_readable(struct sr_target *target, uint64_t lineage,
+                                  struct sr_subject_keys_list *list, struct sr_err *err);
 /* Receives a soft-deleted head, which is valid during the call. */
 typedef void (*sr_soft_deleted_cb)(void *arg, const struct sr_subject_keys_name *name);
 /* The same with sr_target_list_versions. @list omits soft-deleted copies, which cannot be removed,
@@ -120,11 +136,22 @@ int sr_object_get(struct sr_target *target, const char *name, const char *finger
 
 /* The same for the head @name. With @keyring, @ret gets the encrypted section up to the keys of the
  * pages. Otherwise those keys are zeros. */
-int sr_subject_keys_get(struct sr_target *target, const char *name, const char *fingerprint,
-                        const struct sr_archive_keyring *keyring, struct sr_buf *ret,
-                        struct sr_key_pages *ret_pages, struct sr_err *err);
-/* Uploads a head or a page in one request. Returns the target's error. */
+int sr_subject_keys_get(struct sr_target *target, const struct sr_subject_keys_name *name,
+                        const char *fingerprint, const struct sr_archive_keyring *keyring,
+                        struct sr_buf *ret, struct sr_key_pages *ret_pages, struct sr_err *err);
+/* Runs @attempt, which reads and verifies the object that *@name selects, until it succeeds: for
+ * each version of the primary (versions.h), and then for those of the mirror. It sets
+ * name->is_mirror for that. SR_NOT_FOUND and SR_CORRUPT mean that all are lost. */
+int sr_subject_keys_try_all(struct sr_target *target, struct sr_subject_keys_name *name,
+                            sr_target_attempt_cb attempt, void *arg, struct sr_err *err);
+/* Uploads one object of a head or a page in one request. It is locked until @lock_until_ms, unless
+ * that is 0. Returns the target's error. */
 int sr_subject_keys_put(struct sr_target *target, const struct sr_subject_keys_name *name,
-                        struct sr_bytes file, struct sr_err *err);
+                        struct sr_bytes file, uint64_t lock_until_ms, struct sr_err *err);
+/* Removes the objects of @listed, an entry of a listing; it is fine if they are gone. If that fails
+ * because they are locked, the result is SR_EXISTS, and @ret_until_ms has the end of the lock.
+ * Other errors are the target's, and a legal hold is SR_REJECTED. */
+int sr_subject_keys_remove(struct sr_target *target, const struct sr_subject_keys_name *listed,
+                           uint64_t *ret_until_ms, struct sr_err *err);
 
 #endif

@@ -251,7 +251,8 @@ struct sr_store_metrics {
     struct sr_counter erasure_requests;
     struct sr_gauge hidden_subjects;
     struct sr_gauge erasures_pending;
-    struct sr_gauge erasure_problems;                 /* backup targets with a problem */
+    struct sr_gauge erasures_locked;  /* pending ones that wait for the lock of their keys */
+    struct sr_gauge erasure_problems; /* backup targets with a problem */
     struct sr_gauge disk_free_bytes, disk_size_bytes; /* of the file system */
     struct sr_gauge database_bytes;                   /* size of the file */
     struct sr_gauge in_use_bytes;                     /* of these, what is not free */

@@ -71,6 +71,7 @@ struct sr_system_record_cache {
      * log. */
     bool is_audit_restored;
     unsigned erasures_pending; /* erasure: those that are not complete */
+    unsigned erasures_locked;  /* erasure: the pending ones that wait for a lock */
     unsigned erasure_problems; /* erasure: the targets that report an error */
     uint64_t policy_version;   /* policy */
 };

@@ -127,6 +127,18 @@ static int check_retention(const struct sr_config_source *source,
     return SR_OK;
 }
 
+uint64_t sr_config_key_lock_ms(const struct sr_config_backup *backup,
+                               const struct sr_config_target *target)
+{
+    uint64_t wanted_ms = backup != NULL && backup->subject_keys != NULL
+                             ? backup->subject_keys->lock_ms
+                             : SR_KEY_LOCK_MS_DEFAULT;
+    /* A separate location exists to be without locks. And keys that outlast the lock of the backups
+     * would only delay erasures. */
+    uint64_t max_ms = target->subject_keys_url == NULL ? sr_config_backup_lock_ms(target) : 0;
+    return wanted_ms < max_ms ? wanted_ms : max_ms;
+}
+
 int sr_config_validate_backup(const struct sr_config_source *source,
                               const struct sr_config_backup *backup, struct sr_err *err)
 {

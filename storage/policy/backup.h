@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/duration.h"
 #include "proto/limits.h"
 #include "storage/policy/fields.h"
 #include "storage/target/target.h"
@@ -23,6 +24,13 @@ struct sr_config_target {
     struct sr_target_config settings;
     unsigned object_lock_days;
     char *subject_keys_url; /* the location of the subject keys; NULL: settings.url */
+};
+
+/* The default of backup.subject_keys.lock. */
+#define SR_KEY_LOCK_MS_DEFAULT (14 * SR_DAY_MS)
+
+struct sr_config_subject_keys {
+    uint64_t lock_ms;
 };
 
 struct sr_config_backup {
@@ -47,7 +55,18 @@ struct sr_config_backup {
         unsigned yearly;
         unsigned incremental_days;
     } retention;
+    struct sr_config_subject_keys *subject_keys; /* NULL: the defaults */
 };
+
+/* Returns for how many milliseconds a backup at @target is locked; 0: it is not. */
+static inline uint64_t sr_config_backup_lock_ms(const struct sr_config_target *target)
+{
+    return target->object_lock_days * SR_DAY_MS;
+}
+
+/* Likewise for its subject keys, at a feature level that locks them. @backup may be NULL. */
+uint64_t sr_config_key_lock_ms(const struct sr_config_backup *backup,
+                               const struct sr_config_target *target);
 
 /* Checks the rules that involve several keys of @backup. SR_INVALID, as from sr_config_reject. */
 int sr_config_validate_backup(const struct sr_config_source *source,

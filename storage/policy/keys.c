@@ -87,6 +87,12 @@ static const struct sr_config_key target_keys[] = {
     {0}};
 #undef OWNER
 
+#define OWNER struct sr_config_subject_keys
+static const struct sr_config_key subject_keys_keys[] = {
+    DURATION("lock", lock_ms, 0, 365 * DAY, SR_KEY_LOCK_MS_DEFAULT),
+    {0}};
+#undef OWNER
+
 #define OWNER struct sr_config_backup
 static const struct sr_config_key backup_keys[] = {
     LIST("targets", targets, OF_STRUCT(sr_config_target, target_keys), 1, SR_BACKUP_TARGETS_MAX, REQUIRED),
@@ -104,6 +110,7 @@ static const struct sr_config_key backup_keys[] = {
     NUMBER("retention.monthly", retention.monthly, 0, 400, 12, LOWER),
     NUMBER("retention.yearly", retention.yearly, 0, 100, 10, LOWER),
     NUMBER("retention.incremental_days", retention.incremental_days, 0, 36500, 35, LOWER),
+    OPTIONAL("subject_keys", subject_keys, OF_STRUCT(sr_config_subject_keys, subject_keys_keys)),
     {0}};
 #undef OWNER
 
@@ -289,6 +296,7 @@ static const struct sr_config_key policy_keys[] = {
 
     LIST("erasure.subjects", erasure.subjects, OF(pattern), 0, SR_SUBJECT_PATTERNS_MAX),
     DURATION("erasure.grace_period", erasure.grace_period_ms, 0, 365 * DAY, 7 * DAY),
+    DURATION("erasure.deadline", erasure.deadline_ms, SECOND, 730 * DAY, 0), /* see policy.c */
 
     OPTIONAL("backup", backup, OF_STRUCT(sr_config_backup, backup_keys)),
 

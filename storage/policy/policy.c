@@ -93,6 +93,37 @@ static int check_size(const struct sr_config_source *source, const struct sr_pol
                : reject_too_many_fields(source, err);
 }
 
+/* The default is the month of GDPR Article 12(3). It grows with a longer grace period, so that
+ * every policy of 0.9.0 stays valid. */
+static uint64_t erasure_deadline_ms(const struct sr_policy *policy)
+{
+    uint64_t min_ms = policy->erasure.grace_period_ms + SR_KEY_LOCK_MS_DEFAULT;
+    uint64_t default_ms = min_ms > 30 * SR_DAY_MS ? min_ms : 30 * SR_DAY_MS;
+    return policy->erasure.deadline_ms != 0 ? policy->erasure.deadline_ms : default_ms;
+}
+
+/* An erasure waits for the grace period, and then for the locks of its key. */
+static int check_erasure_deadline(const struct sr_config_source *source,
+                                  const struct sr_policy *policy, struct sr_err *err)
+{
+    const struct sr_config_backup *backup = policy->backup;
+    uint64_t lock_ms = 0;
+    char text[SR_DURATION_CHARS];
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        uint64_t own_ms = sr_config_key_lock_ms(backup, &backup->targets[i]);
+        lock_ms = own_ms > lock_ms ? own_ms : lock_ms;
+    }
+    if (policy->erasure.grace_period_ms + lock_ms <= erasure_deadline_ms(policy)) {
+        return SR_OK;
+    }
+    return sr_config_reject(source, err,
+                            policy->erasure.deadline_ms != 0 ? "erasure.deadline"
+                                                             : "backup.subject_keys.lock",
+                            "erasure.grace_period and backup.subject_keys.lock add up to more than "
+                            "erasure.deadline (%s)",
+                            sr_duration_text(erasure_deadline_ms(policy), text));
+}
+
 static int validate(const struct sr_config_source *source, const struct sr_policy *policy,
                     struct sr_err *err)
 {
@@ -112,6 +143,7 @@ static int validate(const struct sr_config_source *source, const struct sr_polic
         return sr_config_reject(source, err, "auth.client_certificates",
                                 "can be optional only with auth.required: true");
     }
+    SR_TRY(check_erasure_deadline(source, policy, err));
     SR_TRY(check_public_keys(source, policy, err));
     SR_TRY(sr_issuers_validate(source, policy, err));
     SR_TRY(sr_declarations_validate(source, policy, err));
@@ -254,6 +286,9 @@ unsigned sr_policy_feature_level(const struct sr_policy *policy)
     }
     unsigned level = uses_tokens ? SR_LEVEL_IDENTITY_TOKENS : 1;
     level = max_level(level, policy->repair != NULL ? SR_LEVEL_REPAIRS : 1);
+    bool sets_key_lock = policy->erasure.deadline_ms != 0 ||
+                         (policy->backup != NULL && policy->backup->subject_keys != NULL);
+    level = max_level(level, sets_key_lock ? SR_LEVEL_PROTECTED_KEYS : 1);
     for (unsigned i = 0; policy->backup != NULL && i < policy->backup->targets_count; i++) {
         const struct sr_target_config *settings = &policy->backup->targets[i].settings;
         level = max_level(level, sr_target_feature_level(settings->url));

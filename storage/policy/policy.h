@@ -155,6 +155,7 @@ struct sr_policy {
         char **subjects; /* patterns (proto/subject.h) */
         unsigned subjects_count;
         uint64_t grace_period_ms; /* of all pending actions */
+        uint64_t deadline_ms;     /* from a request to its completion; 0: the default */
     } erasure;
     struct sr_config_backup *backup; /* NULL: nothing is backed up */
 

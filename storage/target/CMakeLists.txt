@@ -1,5 +1,5 @@
 strongroom_library(sr_target
-    SOURCES deletion_check.c detached.c file_target.c kinds.c target.c
+    SOURCES deletion_check.c detached.c file_target.c kinds.c target.c versions.c
         http/http.c http/retry.c http/stall_detector.c http/url.c http/xml.c
         bucket/bucket.c bucket/download.c bucket/json.c bucket/listing.c bucket/parts.c
         bucket/request.c bucket/upload.c

@@ -100,7 +100,7 @@ int sr_target_open(const struct sr_target_config *config, struct sr_target **ret
     SR_TRY_PREFIX(sr_target_open_by_scheme(config, &target, err), err, "%.*s", (int)size,
                   config->url);
     snprintf(target->title, sizeof(target->title), "%.*s", (int)size, config->url);
-    target->can_lock = config->object_lock_mode != SR_TARGET_LOCK_NONE;
+    target->lock_mode = config->object_lock_mode;
     *ret = target;
     return SR_OK;
 }
@@ -186,7 +186,7 @@ static int begin_put(struct sr_target *target, const char *name,
                      struct sr_err *err)
 {
     SR_TRY(check_name(name, err));
-    if (options->retain_until_ms != 0 && !target->can_lock) {
+    if (options->retain_until_ms != 0 && target->lock_mode == SR_TARGET_LOCK_NONE) {
         return sr_err_set(err, SR_INVALID,
                           "object lock was requested, but no lock mode is configured");
     }

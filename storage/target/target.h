@@ -198,6 +198,11 @@ struct sr_target_object {
     uint64_t size;
     uint64_t modified_ms;     /* by the target's clock; 0 if not reported */
     uint64_t retain_until_ms; /* head only: locked until then; 0: not locked */
+    /* Head only: the object's own lock. retain_until_ms also counts holds, as UINT64_MAX. */
+    struct {
+        enum sr_target_lock mode;
+        uint64_t until_ms;
+    } lock;
     /* The remaining fields are set only by sr_target_list_versions. */
     enum sr_target_copy copy;
     /* When the service discards a soft-deleted copy, by its own clock; 0 if not reported. This is a

@@ -8,6 +8,7 @@
 #define SR_STORAGE_TARGET_TARGET_IMPL_H
 
 #include <stdatomic.h>
+#include <strings.h>
 
 #include "storage/target/target.h"
 
@@ -18,6 +19,18 @@ struct sr_target_put {
     uint64_t size; /* so far */
     bool failed;   /* only abort is left */
 };
+
+/* Selects the entries of a listing. */
+struct sr_target_query {
+    const char *prefix;
+    const char *after; /* only later names are listed; NULL: all */
+    bool has_versions; /* noncurrent versions are listed too */
+};
+
+/* As sr_target_each_cb, with the ID of the version, which is "" or meaningless for a current one.
+ */
+typedef int (*sr_target_version_cb)(void *arg, const struct sr_target_object *object,
+                                    const char *id, struct sr_err *err);
 
 /* Each function works as its counterpart in target.h. Errors come without the prefix of target and
  * operation. A put embeds struct sr_target_put, and its kind frees it. */
@@ -46,19 +59,48 @@ struct sr_target_operations {
                        sr_target_each_cb each, void *arg, struct sr_err *err); /* likewise */
     int (*clean)(struct sr_target *target, const char *prefix, uint64_t before_ms,
                  uint64_t *ret_count, struct sr_err *err); /* NULL: the service does it */
+
+    /* For versions.h. A kind without versions and locks leaves them zero. */
+    /* Lists in the order of the names. The versions of one name are sorted by their age. */
+    int (*list_from)(struct sr_target *target, const struct sr_target_query *query,
+                     sr_target_version_cb each, void *arg, struct sr_err *err);
+    bool lists_newest_first;
+    bool can_seek; /* the server skips the names up to query->after */
+    int (*set_lock)(struct sr_target *target, const char *name, uint64_t until_ms,
+                    struct sr_err *err);
+};
+
+struct sr_target_selection {
+    const char *name;
+    const char *id; /* NULL: no version is selected */
 };
 
 struct sr_target {
     const struct sr_target_operations *operations;
     char title[SR_TARGET_TITLE_MAX];
     char region[64];
-    bool can_lock;
+    enum sr_target_lock lock_mode;
     bool putting;
     struct sr_target_guard guard;
+    struct sr_target_selection selected; /* during sr_target_try_versions */
     atomic_bool canceled;
     struct sr_target_stats stats;
     atomic_ullong moved_bytes;
 };
+
+/* Returns the ID of the version of @name to which get, head, and set_lock must refer, or NULL for
+ * the current one. */
+const char *sr_target_selected_version(const struct sr_target *target, const char *name);
+
+/* Returns the mode that a server's @text stands for, given its word for the mode compliance. */
+static inline enum sr_target_lock sr_target_lock_from_text(const char *text, const char *compliance)
+{
+    if (text[0] == 0) {
+        return SR_TARGET_LOCK_NONE;
+    }
+    return strcasecmp(text, compliance) == 0 ? SR_TARGET_LOCK_COMPLIANCE
+                                             : SR_TARGET_LOCK_GOVERNANCE;
+}
 
 /* Whether @name is of the form that target.h describes. */
 bool sr_target_name_is_valid(const char *name);

@@ -8,6 +8,7 @@
  *   get OBJECT FILE [OFFSET [SIZE]]
  *   head OBJECT | list PREFIX | remove OBJECT | probe | probe-writing | clean AGE_MS [PREFIX]
  *   versions PREFIX | hidden PREFIX [AFTER] | remove-unchecked OBJECT
+ *   readable PREFIX [AFTER] | get-oldest OBJECT FILE | extend-lock OBJECT UNTIL_MS
  *   check-deletion [PREFIX]          prints "deletion OUTCOME TEXT"
  *
  * NAME=VALUE sets a field of struct sr_target_config or struct sr_target_put_options;
@@ -26,6 +27,7 @@
 #include "base/alloc.h"
 #include "storage/target/deletion_check.h"
 #include "storage/target/target.h"
+#include "storage/target/versions.h"
 
 #define REGIONS_MAX 8
 
@@ -232,6 +234,11 @@ static int do_get(struct tool *tool, struct sr_err *err)
     return status;
 }
 
+static int get_version(void *arg, struct sr_err *err)
+{
+    return do_get(arg, err);
+}
+
 static int do_check_deletion(struct tool *tool, struct sr_err *err)
 {
     struct sr_deletion_check check;
@@ -250,6 +257,16 @@ static int run(struct tool *tool, struct sr_err *err)
         status = do_put(tool, err);
     } else if (strcmp(command, "get") == 0) {
         status = do_get(tool, err);
+    } else if (strcmp(command, "get-oldest") == 0) {
+        status = sr_target_try_versions(tool->target, argument(tool, 1, NULL), SR_OLDEST_FIRST,
+                                        get_version, tool, err);
+    } else if (strcmp(command, "extend-lock") == 0) {
+        status = sr_target_extend_lock(tool->target, argument(tool, 1, NULL), number(tool, 2, NULL),
+                                       err);
+    } else if (strcmp(command, "readable") == 0) {
+        status = sr_target_list_readable(tool->target, argument(tool, 1, ""),
+                                         tool->argument_count > 2 ? tool->arguments[2] : NULL, show,
+                                         NULL, err);
     } else if (strcmp(command, "list") == 0) {
         status = sr_target_list(tool->target, argument(tool, 1, ""), show, NULL, err);
     } else if (strcmp(command, "versions") == 0) {

@@ -164,6 +164,7 @@ def test_a_successor_deletes_all_versions_of_the_old_keys_and_no_locked_backup(f
     fleet = fleet_on("Minio", lock=True)
     cluster, [node] = fleet.cluster, fleet.cluster.nodes
     node.backup["targets"][0].update(object_lock_mode="governance", object_lock_days=1)
+    node.backup["subject_keys"] = {"lock": "4s"}
     start_with_people(fleet)
     old = node.stored_cluster_id()
     fleet.destroy()
@@ -177,7 +178,8 @@ def test_a_successor_deletes_all_versions_of_the_old_keys_and_no_locked_backup(f
     wait_inherited(cluster, old)
     assert locked and locked <= set(fleet.s3.client.keys(fleet.s3.bucket))
     record_wipes(cluster)
-    assert erase(cluster, "person/1/")["complete"]
+    erase(cluster, "person/1/")
+    wait_complete(node, 1)  # when the lock of the keys has ended
     assert readable(fleet) == [2, 3, 4]
 
 

@@ -88,7 +88,7 @@ def test_announcements_are_locked_and_a_hidden_one_is_a_loss(fleet, bucket):
     assert done.returncode == 0 and "generation 200" in done.stdout, done.stdout + done.stderr
 
 
-def test_hidden_backups_are_a_loss_only_if_they_are_later(fleet, bucket):
+def test_a_restore_reads_hidden_backups(fleet, bucket):
     cluster = fleet.cluster
     run(cluster, "user add leaver --no-password")
     expired = bucket.keys(".srm")
@@ -96,16 +96,24 @@ def test_hidden_backups_are_a_loss_only_if_they_are_later(fleet, bucket):
     earlier = bucket.keys(".sr")
     run(cluster, "user delete leaver")  # adds no revision
     fleet.destroy()
-    markers = bucket.hide(bucket.keys(".sr") - earlier)
+    bucket.hide(bucket.keys(".sr") - earlier)
     bucket.hide(expired | {key.replace(".srm", ".sra") for key in expired})  # as a lifecycle rule does
-    rejected = restore(fleet)
-    assert digest_of(rejected, HIDDEN) and "remove the markers" in rejected.stdout
-
-    assert all(bucket.destroy(*marker) for marker in markers.items())
     done = restore(fleet)
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == 0 and "using its original version" in done.stdout, done.stdout + done.stderr
     cluster.start()
     assert users(cluster) == ["stayer"]
+
+
+def test_hidden_backups_that_the_credentials_may_not_read_stop_a_restore(fleet, bucket, locked):
+    earlier = bucket.keys(".sr")
+    run(fleet.cluster, "user add newcomer --no-password")
+    fleet.destroy()
+    bucket.hide(bucket.keys(".sr") - earlier)
+    with Faults(
+        locked.ceph, lambda request: error(403, "AccessDenied") if "versionId=" in request.query else None
+    ) as proxy:
+        rejected = restore(fleet, "--endpoint", proxy.endpoint)
+    assert digest_of(rejected, HIDDEN, UNREADABLE_BACKUPS)
 
 
 def test_credentials_that_may_not_list_versions_cause_only_a_warning(fleet, locked):
@@ -117,7 +125,7 @@ def test_credentials_that_may_not_list_versions_cause_only_a_warning(fleet, lock
     assert done.returncode == 0 and "cannot check whether delete markers" in done.stderr, done.stdout + done.stderr
 
 
-def test_a_promotion_lists_hidden_backups_as_a_loss(locked, bucket, tmp_path):
+def test_a_promotion_reads_hidden_backups(locked, bucket, tmp_path):
     credentials = tmp_path / "s3-credentials"
     credentials.touch(0o600)
     credentials.write_text(f"[default]\naws_access_key_id = {ACCESS_KEY}\naws_secret_access_key = {SECRET_KEY}\n")
@@ -146,16 +154,12 @@ def test_a_promotion_lists_hidden_backups_as_a_loss(locked, bucket, tmp_path):
         finally:
             voter.kill()
             cluster.nodes = [standby]
-        markers = bucket.hide(bucket.keys(".sr") - earlier)
+        bucket.hide(bucket.keys(".sr") - earlier)
         standby.start()
         failover.wait_leaderless([standby])
         wait_for(
             lambda: "running cluster" not in (failover.promote(cluster, "--dry-run")["obstacle"] or ""),
             "the last heartbeat to time out",
         )
-        rejected = cluster.strongroom("cluster", "promote", client="failover", check=False)
-        assert digest_of(rejected, UNREADABLE_BACKUPS) and "behind a delete marker" in rejected.stdout
-
-        assert all(bucket.destroy(*marker) for marker in markers.items())
         failover.promote(cluster)
         assert users(cluster) == []

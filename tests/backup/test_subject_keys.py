@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests subject keys in a bucket with versioning and object lock."""
+"""Tests subject keys in a bucket with versioning and object lock, if the policy locks only the backups."""
 
 import pytest
 
@@ -11,7 +11,7 @@ from harness.erasure.investigator import Investigator
 
 @pytest.fixture
 def fleet(locked, tmp_path):
-    made = Fleet(locked, tmp_path, claim_timeout="2s")
+    made = Fleet(locked, tmp_path, claim_timeout="2s", subject_keys={"lock": "0"})
     del made.cluster.nodes[1:]
     made.nodes = made.cluster.nodes
     made.nodes[0].backup["targets"][0].update(object_lock_mode="compliance", object_lock_days=365)

@@ -92,6 +92,18 @@ static void add_location(const struct command_context *ctx, struct check *check,
     location->interrupted = &interrupted;
 }
 
+/* A bare URL shows nothing about the policy, so its keys may have the default lock. */
+static uint64_t key_lock_ms(struct command_context *ctx, const struct check *check,
+                            const struct sr_config_target *target)
+{
+    if (target->name == NULL) {
+        return target->subject_keys_url == NULL ? SR_KEY_LOCK_MS_DEFAULT : 0;
+    }
+    return sr_config_key_lock_ms(option_is_set(ctx, "--policy") ? check->policy.backup
+                                                                : command_config(ctx)->backup,
+                                 target);
+}
+
 static int prepare(struct command_context *ctx, const struct source *source, struct check *check)
 {
     struct sr_config_target target = {0};
@@ -104,6 +116,8 @@ static int prepare(struct command_context *ctx, const struct source *source, str
     if (keys_url != NULL) {
         add_location(ctx, check, sr_target_config_for_url(target.settings, keys_url));
     }
+    check->locations[0].backup_lock_ms = sr_config_backup_lock_ms(&target);
+    check->locations[0].key_lock_ms = key_lock_ms(ctx, check, &target);
     check->locations[0].has_backups = true;
     check->locations[check->count - 1].has_keys = true;
     return SR_OK;
@@ -178,7 +192,8 @@ static const char *report_guarantees(const struct check *check, json_t *rows)
     guarantees_conclude(&check->locations[0], &check->locations[check->count - 1], all);
     output_result(NULL, "Guarantees\n");
     for (const struct guarantee *one = all; one < all + GUARANTEE_COUNT; one++) {
-        json_t *row = report_row(one->name, conclusions[one->conclusion], one->text);
+        json_t *row = report_row(one->name, conclusions[one->conclusion],
+                                 one->duration[0] != 0 ? one->duration : one->text);
         sr_json_set_bool(row, "needs_attention", one->needs_attention);
         if (one->remedy != NULL) {
             sr_json_set_text(row, "remedy", one->remedy);

@@ -6,6 +6,10 @@
  */
 #include "cli/backup/check/guarantees.h"
 
+#include "base/duration.h"
+#include "storage/state/backup/protection.h"
+#include <stdio.h>
+
 static void require(struct guarantee *guarantee, const struct check_location *location,
                     enum check_test test)
 {
@@ -99,11 +103,28 @@ static struct guarantee conclude_erasure(const struct check_location *backups,
     return result;
 }
 
+/* States for how long the newest state outlasts a thief who has stopped all nodes. */
+static void state_duration(struct guarantee *result, const struct check_location *backups)
+{
+    char period[SR_DURATION_CHARS];
+    if (backups->key_lock_ms == 0) {
+        result->text = "locked backups cannot be deleted, but the subject keys that they need can";
+        result->remedy = "if you use subjects, lock their keys: set neither subject_keys_url nor "
+                         "backup.subject_keys.lock: 0";
+    } else if (backups->backup_lock_ms == 0) {
+        result->remedy = "pass --policy to see for how long";
+    } else {
+        (void)snprintf(result->duration, sizeof(result->duration),
+                       "these credentials cannot destroy the backups or their subject keys for at "
+                       "least %s after the nodes stop",
+                       sr_duration_text(sr_lock_guaranteed_ms(backups->key_lock_ms), period));
+    }
+}
+
 static struct guarantee conclude_immutability(const struct check_location *backups)
 {
-    struct guarantee result = {
-        .name = "immutability",
-        .text = "locked backups cannot be deleted, but the subject keys that they need can"};
+    struct guarantee result = {.name = "immutability",
+                               .text = "locked backups and subject keys cannot be deleted"};
     enum sr_target_lock mode = backups->settings.object_lock_mode;
     require(&result, backups, CHECK_LOCK_STORED);
     require(&result, backups, CHECK_LOCK_ENFORCED);
@@ -118,9 +139,9 @@ static struct guarantee conclude_immutability(const struct check_location *backu
     } else if (result.conclusion == GUARANTEE_YES && mode == SR_TARGET_LOCK_GOVERNANCE) {
         result.conclusion = GUARANTEE_LIMITED;
         result.text = "privileged credentials, possibly these, can remove a governance lock";
-        result.remedy = "use the mode compliance; neither mode protects the subject keys";
+        result.remedy = "use the mode compliance";
     } else if (result.conclusion == GUARANTEE_YES) {
-        result.remedy = "if you use subjects, keep a second target with other credentials";
+        state_duration(&result, backups);
     }
     return result;
 }

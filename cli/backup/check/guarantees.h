@@ -17,6 +17,7 @@ struct guarantee {
     const char *name;
     const char *text;
     const char *remedy; /* NULL: none, or the text has it */
+    char duration[192]; /* if not empty, it replaces the text */
     enum guarantee_conclusion conclusion;
     bool needs_attention; /* the target's settings call for more than was shown */
 };

@@ -27,6 +27,7 @@
 #include "cli/util/progress.h"
 #include "storage/backup/subject_keys.h"
 #include "storage/encryption/aead.h"
+#include "storage/state/backup/protection.h"
 #include "storage/target/deletion_check.h"
 
 #define SMALL_BYTES ((size_t)1000)
@@ -349,7 +350,7 @@ static int sample_key(void *arg, const struct sr_target_object *object, struct s
     return copies->count < CHECK_COPIES_MAX ? add_copy(copies, object, err) : SR_OK;
 }
 
-/* SR_REJECTED: one of @keys has a hold, or a retention period that has not ended. */
+/* SR_REJECTED: one of @keys has a hold, or a lock that is longer than the policy's. */
 static int require_unlocked(const struct check_location *location, const struct check_copies *keys,
                             struct sr_err *err)
 {
@@ -365,7 +366,9 @@ static int require_unlocked(const struct check_location *location, const struct 
         if (object.retain_until_ms == UINT64_MAX) {
             return sr_err_set(err, SR_REJECTED, "%s has a hold: remove it", name);
         }
-        if (object.retain_until_ms > server_time_ms(location)) {
+        uint64_t allowed_ms =
+            location->key_lock_ms > 0 ? location->key_lock_ms + SR_LOCK_SKEW_MS : 0;
+        if (object.retain_until_ms > server_time_ms(location) + allowed_ms) {
             return sr_err_set(err, SR_REJECTED, "%s is locked until %s", name,
                               sr_rfc3339_text(object.retain_until_ms, until));
         }
@@ -373,7 +376,7 @@ static int require_unlocked(const struct check_location *location, const struct 
     return SR_OK;
 }
 
-/* A lock on a stored key blocks erasures, even if new objects can be deleted. */
+/* A long lock on a stored key blocks erasures, even if new objects can be deleted. */
 static int test_key_locks(struct check_location *location, struct check_result *result,
                           struct sr_err *err)
 {
@@ -382,7 +385,7 @@ static int test_key_locks(struct check_location *location, struct check_result *
     SR_TRY(require_unlocked(location, &sample->heads, err));
     SR_TRY(require_unlocked(location, &sample->pages, err));
     return record(result, CHECK_OK,
-                  "no lock or hold was found: %zu of %zu key objects were inspected",
+                  "no hold or excessive lock was found: %zu of %zu key objects were inspected",
                   sample->heads.count + sample->pages.count, sample->listed);
 }
 

@@ -58,7 +58,9 @@ struct check_location {
     struct sr_target_config settings;
     bool has_backups;
     bool has_keys;
-    bool waits_for_lock; /* so that the locked test object can be deleted */
+    uint64_t backup_lock_ms; /* for how long the policy locks a backup; 0: not at all, or unknown */
+    uint64_t key_lock_ms;    /* likewise for the subject keys, but with the default if unknown */
+    bool waits_for_lock;     /* so that the locked test object can be deleted */
     const atomic_bool *interrupted;
 
     /* The results. */

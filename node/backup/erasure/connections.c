@@ -3,10 +3,35 @@
  * Opens further connections for subject keys, and runs requests on them.
  */
 #include "node/backup/erasure/connections.h"
+
 #include "node/backup/takeover/fence.h"
+#include "proto/level.h"
+#include "storage/state/cluster/cluster.h"
 
 /* Fewer calls are not worth another connection. */
 #define CALLS_PER_CONNECTION 2
+
+bool sr_keys_are_protected(const struct sr_backup_context *context)
+{
+    return sr_store_feature_level(context->store) >= SR_LEVEL_PROTECTED_KEYS;
+}
+
+uint64_t sr_key_lock_ms(const struct sr_backup_context *context,
+                        const struct sr_config_target *config)
+{
+    return sr_keys_are_protected(context) ? sr_config_key_lock_ms(context->config, config) : 0;
+}
+
+struct sr_key_target sr_key_target_of(const struct sr_backup_context *context,
+                                      const struct sr_config_target *config,
+                                      struct sr_target *target, struct sr_key_connections *more)
+{
+    return (struct sr_key_target){.context = context,
+                                  .config = config,
+                                  .target = target,
+                                  .more = more,
+                                  .is_mirrored = sr_keys_are_protected(context)};
+}
 
 struct selection {
     const struct sr_buf *indexes;

@@ -17,8 +17,8 @@ struct sr_page_cache {
 };
 
 void sr_page_cache_close(struct sr_page_cache *cache);
-/* Forgets the verified pages of @cluster_id that @list lacks, or shows as modified. */
-void sr_page_cache_keep_listed(struct sr_page_cache *cache, uint64_t cluster_id,
+/* Forgets the verified pages that @list, a listing of @to, lacks or shows as modified. */
+void sr_page_cache_keep_listed(struct sr_page_cache *cache, const struct sr_key_target *to,
                                const struct sr_subject_keys_list *list);
 /* Checks that @to has all @pages of @head. SR_CORRUPT: one is missing or differs. Or the
  * target's error. */

@@ -16,10 +16,11 @@
 #define SR_NODE_BACKUP_ERASURE_SUBJECT_KEYS_H
 
 #include "node/backup/context.h"
+#include "node/backup/erasure/key_check.h"
 #include "node/backup/erasure/location.h"
-#include "node/backup/erasure/page_cache.h"
 
-/* Spaces out the listings of all versions while erasures wait for soft delete, which takes days. */
+/* Spaces out the listings of all versions while erasures wait for a lock or soft delete, which
+ * takes days. */
 struct sr_purge_backoff {
     struct sr_err reason; /* what the last listing has found */
     uint64_t erasures;    /* their number at that time */
@@ -39,7 +40,11 @@ struct sr_key_uploader {
     struct sr_key_connections connections;
     struct sr_key_location location; /* of the keys, as last recorded; initially zero */
     uint64_t covered_index;          /* covers all backups up to this Raft index */
-    bool is_locked;                  /* by the bucket */
+    /* Until when that head is locked, if the policy does not explain it; otherwise 0. */
+    uint64_t excess_lock_ms;
+    bool has_mirrors; /* the last round has required them, as it does from feature level 2 on */
+    bool is_crowded;  /* the target has so many locked objects that new ones get no lock */
+    uint64_t pages_due_ms; /* wall clock: old pages were locked, and are left alone until then */
     bool probed;
     bool history_checked; /* for backups that are ahead of this cluster */
     uint32_t seen_epoch;  /* of the last successful round */
@@ -63,10 +68,5 @@ void sr_key_uploader_step(struct sr_key_uploader *uploader);
 /* Whether every witness has all erasures that this member has applied, so that their keys may be
  * deleted at the targets. Does not block. */
 bool sr_erasures_are_witnessed(const struct sr_backup_context *context);
-
-/* Checks that @to has an intact head of this cluster with its pages, if it has subject keys. Reads
- * only the pages that @cache lacks. SR_AGAIN: it does not. Other errors are the target's. */
-int sr_subject_keys_check(const struct sr_key_target *to, struct sr_page_cache *cache,
-                          struct sr_err *err);
 
 #endif

@@ -29,6 +29,7 @@
 #include "base/check.h"
 #include "node/backup/remainder/survey.h"
 #include "proto/message.h"
+#include "storage/backup/restore/original.h"
 #include "storage/encryption/signed.h"
 
 /* The most chains of other targets that a walk skips. Any manifests that are left at that limit
@@ -84,9 +85,12 @@ static int read_manifest(struct sr_target *target, struct found *found, struct s
     char name[SR_OBJECT_NAME_BYTES_MAX];
     size_t size = 0;
     name_of(&found->parts, name);
-    int status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &data, &size, err);
-    /* An oversized object is an invalid manifest, and no failure of the target. */
-    if (status != SR_LIMIT) {
+    int status = sr_manifest_download(target, &found->parts, &data, &size, err);
+    /* An oversized object is an invalid manifest, and no failure of the target. So is a deleted one
+     * whose version is invalid, or which these credentials may not read. */
+    bool is_hidden =
+        found->parts.has_old_version && (status == SR_NOT_FOUND || status == SR_REJECTED);
+    if (status != SR_LIMIT && !is_hidden) {
         SR_TRY(status);
         /* The signer need not be checked. A forged manifest has a digest that was never
          * inherited. */

@@ -21,10 +21,12 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/rfc3339.h"
 #include "node/backup/audit_mover.h"
 #include "node/backup/remainder/survey.h"
 #include "node/backup/retention.h"
 #include "storage/backup/manifest.h"
+#include "storage/backup/restore/original.h"
 #include "storage/backup/subject_keys.h"
 
 /* The callback of a listing must not call the target, so names are collected first, and deleted
@@ -62,7 +64,7 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
     Strongroom__SupersededBackups *entry = &superseded->entry;
     struct sr_object_parts parts;
     (void)err;
-    if (!sr_object_parse(object->name, &parts)) {
+    if (!sr_object_parse_listed(object, &parts)) {
         return SR_OK;
     }
     entry->newest_ms =
@@ -102,7 +104,8 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
     /* The time stays after the last backup has expired, to show that there were some. The survey
      * keeps reporting a cluster that has this time. */
     entry->newest_ms = known != NULL ? known->newest_ms : entry->newest_ms;
-    SR_TRY(sr_target_list(task->target, prefix, add_to_listing, &listing, err));
+    /* A backup behind a delete marker can have a legal hold too. */
+    SR_TRY(sr_target_list_readable(task->target, prefix, NULL, add_to_listing, &listing, err));
     return sr_superseded_find_newest(task, catalog, names, superseded, err);
 }
 
@@ -111,9 +114,9 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
 /* Deletes the subject keys that @cluster_id has stored. The uploader of this cluster's keys
  * verifies afterward that no version is left. @lineage identifies the keys that this cluster shares
  * with those that it was restored or recovered from, so the keys of an unrelated store are not
- * touched. */
+ * touched. A locked object is skipped, and raises @until_ms to the end of its lock. */
 static int delete_keys(struct sr_target *target, uint64_t lineage, uint64_t cluster_id,
-                       struct sr_err *err)
+                       uint64_t *until_ms, struct sr_err *err)
 {
     SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
     struct sr_err ignored = {0};
@@ -124,28 +127,34 @@ static int delete_keys(struct sr_target *target, uint64_t lineage, uint64_t clus
     }
     for (size_t i = 0; i < list.count; i++) {
         if (list.names[i].cluster_id == cluster_id) {
-            int status = sr_target_remove(target, list.names[i].text, err);
-            SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+            uint64_t own_ms = 0;
+            int status = sr_subject_keys_remove(target, &list.names[i], &own_ms, err);
+            SR_TRY(status == SR_EXISTS ? SR_OK : status);
+            *until_ms = own_ms > *until_ms ? own_ms : *until_ms;
         }
     }
     return SR_OK;
 }
 
 int sr_superseded_delete_keys(const struct sr_survey_task *task, uint64_t cluster_id,
-                              struct sr_err *err)
+                              uint64_t *ret_until_ms, struct sr_err *err)
 {
+    char until[SR_RFC3339_CHARS];
+    *ret_until_ms = 0;
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
     /* A cluster without an erasure state has no subject keys. */
     if (state->epoch == 0) {
         return SR_OK;
     }
-    SR_TRY(delete_keys(task->target, state->lineage, cluster_id, err));
+    SR_TRY(delete_keys(task->target, state->lineage, cluster_id, ret_until_ms, err));
     /* The policy can give the keys a separate location (subject_keys_url). A copy in either place
      * would keep an erased subject readable. */
     if (task->separate_target != NULL) {
-        SR_TRY(delete_keys(task->separate_target, state->lineage, cluster_id, err));
+        SR_TRY(delete_keys(task->separate_target, state->lineage, cluster_id, ret_until_ms, err));
     }
-    return SR_OK;
+    return *ret_until_ms == 0 ? SR_OK
+                              : sr_err_set(err, SR_EXISTS, "they are locked until %s",
+                                           sr_rfc3339_text(*ret_until_ms, until));
 }
 
 /* ---- Backups ---- */
@@ -166,11 +175,10 @@ static int delete_object(const struct deletion *deletion, const char *name, stru
 {
     struct sr_target_object object;
     int status = sr_target_head(deletion->task->target, name, &object, err);
-    if (status == SR_NOT_FOUND) {
-        return SR_OK;
-    }
-    SR_TRY(status);
-    if (object.retain_until_ms > deletion->now_ms) {
+    /* A version behind a delete marker must go too, or it would later pass for the newest backup.
+     */
+    SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+    if (status == SR_OK && object.retain_until_ms > deletion->now_ms) {
         return SR_EXISTS;
     }
     status = sr_target_remove(deletion->task->target, name, err);
@@ -278,7 +286,8 @@ static int delete_incrementals(struct deletion *deletion, struct sr_err *err)
     sr_object_prefix(deletion->cluster_id, SR_ARCHIVE_INCREMENTAL, prefix);
     do {
         deletion->count = 0;
-        int status = sr_target_list(deletion->task->target, prefix, add_to_batch, deletion, err);
+        int status = sr_target_list_readable(deletion->task->target, prefix, NULL, add_to_batch,
+                                             deletion, err);
         SR_TRY(status == SR_LIMIT ? SR_OK : status);
         for (size_t i = 0; i < deletion->count; i++) {
             status = delete_backup(deletion, &deletion->batch[i], err);
@@ -304,7 +313,11 @@ static int delete_segments(const struct sr_survey_task *task,
     uint64_t until = sr_audit_expired_until(catalog, task->config->name);
     /* The bound is 0 while no entry has expired. Each call deletes a limited batch. */
     for (bool is_done = until == 0; !is_done;) {
-        SR_TRY(sr_audit_delete_segments(task->target, cluster_id, until, &is_done, err));
+        int status = sr_audit_delete_segments(task->target, cluster_id, until, &is_done, err);
+        if (status == SR_EXISTS) {
+            break; /* a later survey deletes them when their locks have ended */
+        }
+        SR_TRY(status);
     }
     return SR_OK;
 }

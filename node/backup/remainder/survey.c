@@ -23,8 +23,8 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "node/backup/erasure/soft_deleted.h"
 #include "node/backup/erasure/subject_keys.h"
+#include "node/backup/erasure/undeletable.h"
 #include "node/backup/takeover/empty_target.h"
 #include "node/backup/takeover/fence.h"
 #include "proto/command.h"
@@ -136,7 +136,7 @@ static void add_soft_deleted(void *arg, const struct sr_subject_keys_name *name)
     struct sr_superseded *holder = add_cluster(arg, name->cluster_id);
     if (holder != NULL) {
         holder->entry.has_keys = true;
-        sr_soft_deleted_keep_last(&holder->soft_deleted, name);
+        sr_undeletable_keep_last(&holder->soft_deleted, name);
     }
 }
 
@@ -263,9 +263,9 @@ static int check_restorable(const struct sr_survey_task *task,
                           "this cluster has no tested full backup at the target yet");
     }
     SR_TRY(status);
-    struct sr_key_target to = {task->context, task->config, keys, NULL};
+    struct sr_key_target to = sr_key_target_of(task->context, task->config, keys, NULL);
     SR_AUTO(sr_page_cache_close) struct sr_page_cache cache = {0};
-    return sr_subject_keys_check(&to, &cache, err);
+    return sr_subject_keys_check(&to, &cache, NULL, err);
 }
 
 /* SR_AGAIN, or the target's error: nothing may be deleted yet. */
@@ -318,7 +318,7 @@ static void record_removal(struct survey *survey, struct sr_superseded *cluster)
 {
     struct sr_err reason = survey->unverified;
     if (cluster->soft_deleted.text[0] != 0) {
-        sr_soft_deleted_describe(&cluster->soft_deleted, &reason);
+        sr_undeletable_describe(&cluster->soft_deleted, &reason);
     }
     cluster->entry.has_keys = reason.status != SR_OK;
     if (cluster->entry.has_keys) {
@@ -332,7 +332,13 @@ static void record_removal(struct survey *survey, struct sr_superseded *cluster)
 
 static int delete_keys(struct survey *survey, struct sr_superseded *cluster, struct sr_err *err)
 {
-    SR_TRY(sr_superseded_delete_keys(survey->task, cluster->entry.cluster_id, err));
+    uint64_t until_ms = 0;
+    int status = sr_superseded_delete_keys(survey->task, cluster->entry.cluster_id, &until_ms, err);
+    /* A member of 0.9.0 would fail on the field. */
+    if (status == SR_EXISTS && sr_keys_are_protected(survey->task->context)) {
+        cluster->entry.keys_locked_until_ms = until_ms;
+    }
+    SR_TRY(status);
     if (may_soft_delete(survey->task)) {
         /* A separate survey, because this one must not gain a cluster that it has not checked. */
         SR_AUTO_PTR(survey_free) struct survey *after = survey_new(survey->task, survey->catalog);
@@ -394,7 +400,9 @@ static int review(struct survey *survey, struct sr_superseded *cluster, struct s
     if (delete_inherited(survey, cluster, &cause) == SR_OK) {
         return SR_OK;
     }
-    survey->must_retry = survey->must_retry || cluster->has_removable_keys;
+    /* A lock lasts for days, and each survey lists all backups of the cluster. */
+    survey->must_retry = survey->must_retry ||
+                         (cluster->has_removable_keys && cluster->entry.keys_locked_until_ms == 0);
     /* A deletion that merely has to wait is worth reporting only if it delays erasures. */
     if (cluster->has_removable_keys || cause.status != SR_AGAIN) {
         set_error(cluster, cause.text);
@@ -539,11 +547,24 @@ static bool has_late_keys(struct sr_survey_task *task, const Strongroom__BackupC
         const Strongroom__SupersededBackups *known = sr_backup_superseded(
             catalog, task->config->name, survey->clusters[i]->entry.cluster_id);
         if (known == NULL || !known->has_keys ||
-            sr_backup_remainder(catalog, known) == SR_REMAINDER_NONE) {
+            (sr_backup_remainder(catalog, known) == SR_REMAINDER_NONE &&
+             known->keys_locked_until_ms <= sr_clock_wall_ms())) {
             return true;
         }
     }
     return false;
+}
+
+/* Makes a survey due when the lock of inherited keys has ended, once for each such date. */
+static void watch_locks(struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog)
+{
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        uint64_t until_ms = catalog->superseded[i]->keys_locked_until_ms;
+        if (until_ms > task->unlocked_ms && until_ms < sr_clock_wall_ms()) {
+            task->unlocked_ms = until_ms;
+            task->survey_ns = 0;
+        }
+    }
 }
 
 static void run_due(struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog)
@@ -551,6 +572,7 @@ static void run_due(struct sr_survey_task *task, const Strongroom__BackupCatalog
     uint64_t now_ns = sr_clock_monotonic_ns();
     uint64_t retry_ns = now_ns + task->context->config->claim_timeout_ms * MS_NS;
     watch_inputs(task, catalog);
+    watch_locks(task, catalog);
     if (now_ns >= task->late_keys_ns && now_ns < task->survey_ns) {
         task->late_keys_ns = retry_ns;
         task->survey_ns = has_late_keys(task, catalog) ? 0 : task->survey_ns;
@@ -581,7 +603,7 @@ static bool may_have_others(const struct sr_survey_task *task,
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(task->context->store);
     const char *error = sr_erasure_target(state, task->config->name)->error;
     return sr_backup_generation(task->context).number > 1 || catalog->n_superseded > 0 ||
-           (error[0] != 0 && !sr_soft_deleted_is_reason(error));
+           (error[0] != 0 && !sr_undeletable_is_reason(error));
 }
 
 void sr_survey_step(struct sr_survey_task *task)

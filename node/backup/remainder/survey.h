@@ -39,6 +39,7 @@ struct sr_survey_task {
     uint64_t survey_ns;
     /* A cheaper check between surveys, for keys whose upload was in flight during the takeover. */
     uint64_t late_keys_ns;
+    uint64_t unlocked_ms; /* the last end of a lock that has made a survey due */
     /* What a deletion depends on. A change makes a survey due at once, or erasures could wait an
      * hour for the next. */
     struct sr_survey_inputs {
@@ -102,9 +103,10 @@ void sr_superseded_close(struct sr_superseded *superseded);
 int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog,
                        struct sr_superseded *superseded, struct sr_err *err);
 /* For an inherited cluster: deletes all versions of its subject keys. The caller must have checked
- * that this is safe. After an error, some may be left, and the call can be repeated. */
+ * that this is safe. After an error, some may be left, and the call can be repeated. SR_EXISTS:
+ * some are locked, the last of them until @ret_until_ms. */
 int sr_superseded_delete_keys(const struct sr_survey_task *task, uint64_t cluster_id,
-                              struct sr_err *err);
+                              uint64_t *ret_until_ms, struct sr_err *err);
 /* Likewise: deletes its expired backups, unless they are locked, and its expired audit segments.
  * @superseded is not updated, so list it again before reporting it. */
 int sr_superseded_expire(const struct sr_survey_task *task,

@@ -18,6 +18,7 @@
 #include "storage/mvcc/control/rows.h"
 #include "storage/snapshot/format.h"
 #include "storage/snapshot/incremental_format.h"
+#include "storage/target/versions.h"
 
 struct download {
     const struct sr_manifest *manifest;
@@ -46,8 +47,9 @@ static int append(void *group, const void *data, size_t size, struct sr_err *err
 
 /* Opening the manifest has checked that it has exactly one digest for each group of its size, so
  * neither the index nor the remaining size can be out of range. */
-static int fetch_group(struct download *download, struct sr_err *err)
+static int fetch_group(void *arg, struct sr_err *err)
 {
+    struct download *download = arg;
     const Strongroom__Manifest *body = download->manifest->body;
     uint64_t start = (uint64_t)download->groups * SR_ARCHIVE_GROUP_BYTES;
     uint64_t size = body->size - start;
@@ -58,9 +60,10 @@ static int fetch_group(struct download *download, struct sr_err *err)
                          size < SR_ARCHIVE_GROUP_BYTES ? size : SR_ARCHIVE_GROUP_BYTES, append,
                          &download->group, err));
     SR_TRY(sr_sha256(sr_buf_bytes(&download->group), digest, err));
-    if (memcmp(digest, body->groups[download->groups++].data, sizeof(digest)) != 0) {
+    if (memcmp(digest, body->groups[download->groups].data, sizeof(digest)) != 0) {
         return sr_err_set(err, SR_CORRUPT, "edited: it does not match its manifest");
     }
+    download->groups++;
     return SR_OK;
 }
 
@@ -70,7 +73,8 @@ static int get(void *arg, void *data, size_t size, size_t *ret_size, struct sr_e
     struct download *download = arg;
     if (download->offset == download->group.size &&
         download->groups < download->manifest->body->n_groups) {
-        SR_TRY(fetch_group(download, err));
+        SR_TRY(sr_target_try_versions(download->target, download->manifest->body->object,
+                                      SR_CURRENT_FIRST, fetch_group, download, err));
     }
     size_t left = download->group.size - download->offset;
     *ret_size = size < left ? size : left;

@@ -28,6 +28,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/file.h"
+#include "storage/target/versions.h"
 
 /* The size of the buffer with which an earlier download is read back. It affects only speed and
  * memory. */
@@ -303,8 +304,17 @@ static int fetch_into(struct download *download, const char *part, const char *p
     return SR_OK;
 }
 
-int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest, struct sr_err *err)
+struct request {
+    struct sr_fetch *fetch;
+    const struct sr_manifest *manifest;
+};
+
+/* Downloads one version of the archive. It keeps the groups of an earlier attempt that match. */
+static int fetch_version(void *arg, struct sr_err *err)
 {
+    const struct request *request = arg;
+    struct sr_fetch *fetch = request->fetch;
+    const struct sr_manifest *manifest = request->manifest;
     struct download download = {.fetch = fetch,
                                 .manifest = manifest,
                                 .fd = -1,
@@ -327,6 +337,12 @@ int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest,
         close(download.fd);
     }
     return status;
+}
+
+int sr_fetch_archive(struct sr_fetch *fetch, const struct sr_manifest *manifest, struct sr_err *err)
+{
+    return sr_target_try_versions(fetch->target, manifest->body->object, SR_CURRENT_FIRST,
+                                  fetch_version, &(struct request){fetch, manifest}, err);
 }
 
 /* ---- Disk space ---- */

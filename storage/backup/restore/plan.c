@@ -274,11 +274,13 @@ int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_o
     struct sr_planner planner = {.targets = targets,
                                  .target = targets.list[0],
                                  .options = options,
+                                 .may_omit_old = true,
                                  .plan = sr_zalloc(sizeof(struct sr_plan))};
     planner.plan->until_revision = options->revision;
     planner.plan->until_ms = options->time_ms;
     int status = build_plan(&planner, err);
     sr_buf_close(&planner.listed);
+    sr_buf_close(&planner.partial);
     sr_plan_signer_close(&planner);
     /* Even a failed plan is returned, so that the caller can print its clusters and warnings. */
     *ret = planner.plan;

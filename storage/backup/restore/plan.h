@@ -89,6 +89,8 @@ struct sr_plan_cluster {
     uint64_t id;
     size_t full_backups; /* manifests, by their names */
     size_t incrementals;
+    /* Not all incremental backups before this sequence were listed and counted; 0: all were. */
+    uint64_t listed_from;
     int64_t newest_revision; /* likewise */
     uint64_t last_full;      /* the highest sequence of each kind; likewise */
     uint64_t last_incremental;

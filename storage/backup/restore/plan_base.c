@@ -74,6 +74,7 @@ int sr_plan_choose_base(struct sr_planner *planner, struct sr_err *err)
     if (base == NULL) {
         return reject_base(planner, err);
     }
+    SR_TRY(sr_plan_list_after_base(planner, base, err));
     /* There is space for the base and every listed incremental backup, so the array never grows. */
     plan->steps = sr_calloc(planner->incremental_count + 1, sizeof(struct sr_manifest *));
     plan->steps[plan->step_count++] = base;

@@ -6,7 +6,8 @@
  *
  *   plan.c            chooses the archives
  *   plan_base.c       chooses the full backup to start with
- *   plan_list.c       lists the objects, and checks chains
+ *   plan_names.c      lists the manifests
+ *   plan_list.c       chooses the cluster, and checks chains
  *   plan_manifests.c  fetches and opens manifests
  *   plan_signer.c     decides which signers to trust
  *   plan_check.c      checks that the plan reaches the requested state
@@ -44,6 +45,10 @@ struct sr_planner {
     /* The target has manifests that an earlier build named. The error then reports the old format,
      * and not that there are no backups. */
     bool has_old_names;
+    bool has_old_versions; /* the plan has warned of a manifest that was deleted or overwritten */
+    /* Whether the listing may omit the incremental backups before the first step. */
+    bool may_omit_old;
+    struct sr_buf partial; /* plan_names.c: the clusters of which it has omitted some */
     /* The orders differ because the signing keys are traced through the full backups as they were
      * made, whereas incremental ones are applied by revision. */
     struct sr_object_parts *full; /* of the chosen cluster, by sequence; points into listed */
@@ -81,14 +86,41 @@ struct sr_planner {
     uint64_t reached_ms; /* the latest commit time in the steps so far */
 };
 
+static inline struct sr_object_parts *sr_plan_listed(const struct sr_planner *planner,
+                                                     size_t *ret_count)
+{
+    *ret_count = planner->listed.size / sizeof(struct sr_object_parts);
+    return (struct sr_object_parts *)(void *)planner->listed.data;
+}
+
 /* Adds a warning to @plan. Beyond SR_PLAN_WARNINGS_MAX, it only counts them. */
 void sr_plan_warn(struct sr_plan *plan, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* plan_names.c */
+
+/* Appends the target's manifests to planner->listed, in no order. SR_LIMIT: there are too many.
+ * Other errors are the target's. */
+int sr_plan_list_names(struct sr_planner *planner, struct sr_err *err);
+/* Returns the sequence from which on all incremental backups of @cluster_id are listed; 0: all. */
+uint64_t sr_plan_listed_from(const struct sr_planner *planner, uint64_t cluster_id);
+/* Appends the omitted incremental backups of @cluster_id from @sequence on. Errors as above. */
+int sr_plan_list_omitted(struct sr_planner *planner, uint64_t cluster_id, uint64_t sequence,
+                         struct sr_err *err);
+/* Returns the manifest with a valid signature by any key, or NULL after any error. It is for the
+ * stages before a signer is chosen, in which a corrupt backup of another cluster must not fail the
+ * plan. */
+struct sr_manifest *sr_plan_read_untrusted(const struct sr_planner *planner,
+                                           const struct sr_object_parts *parts);
 
 /* plan_list.c: lists the target, and selects the cluster. SR_NOT_FOUND: there are no backups.
  * SR_INVALID: the options select none of several clusters. SR_FORMAT: the names are those of an
  * earlier build. SR_LIMIT: there are too many. Other errors are the target's. */
 int sr_plan_list(struct sr_planner *planner, struct sr_err *err);
+/* Lists the omitted incremental backups that may follow the trusted @base. Moves planner->full and
+ * planner->incrementals. Errors as for sr_plan_list_names. */
+int sr_plan_list_after_base(struct sr_planner *planner, const struct sr_manifest *base,
+                            struct sr_err *err);
 /* Adds a warning if the newest manifest of @chain links to others that are missing. That is no
  * error, because retention deletes old backups routinely. */
 void sr_plan_warn_missing(struct sr_plan *plan, enum sr_archive_kind kind,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The first stage of planning a restore: lists the backups at a target, and chooses the cluster. It
+ * The first stage of planning a restore: chooses the cluster among those listed at a target. It
  * also checks, for later stages, that the manifests form chains, in which each has the digest of
  * the previous one.
  *
@@ -15,7 +15,6 @@
  * rotations, in which each key signs the next. If not, the command requires the operator's
  * signature or consent (decision 0214).
  */
-#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -29,11 +28,6 @@
 #include "storage/backup/signers.h"
 #include "storage/backup/takeover/announcement.h"
 #include "storage/encryption/signed.h"
-
-/* Bounds the memory of a listing. One month with an incremental backup every five seconds has half
- * a million. Beyond the limit the plan fails, because a partial listing could omit the newest
- * backups unnoticed. */
-#define LISTED_MAX ((size_t)8 * 1000 * 1000)
 
 void sr_plan_warn(struct sr_plan *plan, const char *format, ...)
 {
@@ -50,71 +44,6 @@ void sr_plan_warn(struct sr_plan *plan, const char *format, ...)
 }
 
 /* ---- Names ---- */
-
-static struct sr_object_parts *listed(const struct sr_planner *planner, size_t *ret_count)
-{
-    *ret_count = planner->listed.size / sizeof(struct sr_object_parts);
-    return (struct sr_object_parts *)(void *)planner->listed.data;
-}
-
-static int add_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
-{
-    struct sr_planner *planner = arg;
-    struct sr_object_parts parts = {0};
-    if (planner->listed.size >= LISTED_MAX * sizeof(parts)) {
-        return sr_err_set(err, SR_LIMIT, "%s: there are more than %zu manifests",
-                          sr_target_title(planner->target), LISTED_MAX);
-    }
-    /* A manifest is uploaded last, so an archive without one is not a complete backup. */
-    if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
-        sr_buf_append(&planner->listed, &parts, sizeof(parts));
-    }
-    /* Earlier builds used this name. Their backups are reported as an old format, not as
-     * missing. */
-    planner->has_old_names |= fnmatch("*/snapshots/*.srm", object->name, 0) == 0;
-    return SR_OK;
-}
-
-/* Lists the full backups, and then blocks of incremental ones from the newest, until an entire
- * block precedes the requested full backup. A block is a range of sequence numbers with a common
- * name prefix. This saves each routine restore test a listing of hundreds of thousands of
- * objects. */
-static int list_recent(struct sr_planner *planner, struct sr_err *err)
-{
-    const struct sr_restore_options *options = planner->options;
-    char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    size_t count = 0;
-    int64_t base = INT64_MAX;
-    sr_object_prefix(options->cluster_id, SR_ARCHIVE_FULL, prefix);
-    SR_TRY(sr_target_list(planner->target, prefix, add_name, planner, err));
-    const struct sr_object_parts *list = listed(planner, &count);
-    for (size_t i = 0; i < count; i++) {
-        /* Several names can have this sequence number, and none is verified yet. The lowest
-         * revision lists enough for any of them. */
-        if (list[i].sequence == options->sequence && list[i].revision < base) {
-            base = list[i].revision;
-        }
-    }
-    uint64_t last = options->last_incremental / SR_BLOCK_SEQUENCES;
-    /* The options come from the cluster's catalog of backups, and the target may be ahead of that.
-     * So the first block that is listed is last + 1. */
-    uint64_t block = last + 2;
-    bool is_older = false;
-    while (!is_older && block > options->oldest_incremental / SR_BLOCK_SEQUENCES) {
-        size_t first = count;
-        sr_object_block_prefix(options->cluster_id, --block, prefix);
-        SR_TRY(sr_target_list(planner->target, prefix, add_name, planner, err));
-        list = listed(planner, &count);
-        /* A failed upload uses up its sequence number, so an empty block shows nothing about the
-         * earlier ones. The catalog's last block and the one after it never end the search, so a
-         * stray name with a low revision there cannot cut the listing short. */
-        is_older = block < last && count > first;
-        for (size_t i = first; i < count; i++) {
-            is_older &= list[i].revision < base;
-        }
-    }
-    return SR_OK;
-}
 
 /* Sorts by cluster and kind. Incremental backups come first, by revision, which is the order in
  * which they are applied. Full ones follow by sequence, which is the order of their signing keys.
@@ -138,22 +67,27 @@ static int by_cluster_and_kind(const void *a, const void *b)
     return (left->revision > right->revision) - (left->revision < right->revision);
 }
 
-/* Summarizes the sorted names by cluster. Clusters beyond the limit are left out, but --cluster can
- * still select one, because only its names are then listed. */
-static void count_clusters(struct sr_planner *planner)
+/* Sorts the names, and summarizes them by cluster. False: clusters beyond the limit are left out.
+ * --cluster can still select one, because only its names are then listed. */
+static bool count_clusters(struct sr_planner *planner)
 {
     struct sr_plan *plan = planner->plan;
     size_t count = 0;
-    const struct sr_object_parts *list = listed(planner, &count);
+    struct sr_object_parts *list = sr_plan_listed(planner, &count);
     struct sr_plan_cluster *last = NULL;
+    if (count > 0) {
+        qsort(list, count, sizeof(*list), by_cluster_and_kind);
+    }
+    plan->cluster_count = 0;
     for (size_t i = 0; i < count; i++) {
         if (last == NULL || last->id != list[i].cluster_id) {
             if (plan->cluster_count == SR_PLAN_CLUSTERS_MAX) {
-                sr_plan_warn(plan, "there are more than %d clusters", SR_PLAN_CLUSTERS_MAX);
-                return;
+                return false;
             }
             last = &plan->clusters[plan->cluster_count++];
-            *last = (struct sr_plan_cluster){.id = list[i].cluster_id};
+            *last = (struct sr_plan_cluster){.id = list[i].cluster_id,
+                                             .listed_from =
+                                                 sr_plan_listed_from(planner, list[i].cluster_id)};
         }
         last->full_backups += list[i].kind == SR_ARCHIVE_FULL ? 1 : 0;
         last->incrementals += list[i].kind == SR_ARCHIVE_INCREMENTAL ? 1 : 0;
@@ -164,6 +98,7 @@ static void count_clusters(struct sr_planner *planner)
             last->newest_revision = list[i].revision;
         }
     }
+    return true;
 }
 
 /* ---- Choosing the cluster ---- */
@@ -173,32 +108,11 @@ static struct sr_object_parts *end_of(const struct sr_planner *planner,
                                       const struct sr_plan_cluster *cluster)
 {
     size_t count = 0;
-    struct sr_object_parts *end = listed(planner, &count);
+    struct sr_object_parts *end = sr_plan_listed(planner, &count);
     for (const struct sr_plan_cluster *at = planner->plan->clusters; at <= cluster; at++) {
         end += at->incrementals + at->full_backups;
     }
     return end;
-}
-
-/* Returns the manifest with a valid signature by any key, or NULL. No signer has been chosen yet.
- * Errors are dropped, so that a corrupt backup of another cluster cannot fail the plan. That is
- * safe because the callers take NULL to mean that the clusters are not related. */
-static struct sr_manifest *read_manifest(const struct sr_planner *planner,
-                                         const struct sr_object_parts *parts)
-{
-    char name[SR_OBJECT_NAME_BYTES_MAX];
-    const struct sr_manifest_expect expect = {.name = name, .cluster_id = parts->cluster_id};
-    struct sr_manifest *manifest = NULL;
-    struct sr_err ignored = {0};
-    SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
-    size_t size = 0;
-    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
-                   SR_OBJECT_MANIFEST, name);
-    if (sr_target_get_bytes(planner->target, name, SR_SIGNED_BYTES_MAX, &data, &size, &ignored) ==
-        SR_OK) {
-        (void)sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored);
-    }
-    return manifest;
 }
 
 /* Whether the signer of @newest succeeds the signers of all full backups of @cluster, or of its
@@ -214,7 +128,7 @@ static bool precedes(const struct sr_planner *planner, const struct sr_plan_clus
     for (size_t i = cluster->full_backups > 0 ? cluster->full_backups : 1; is_earlier && i > 0;
          i--) {
         SR_AUTO_PTR(sr_manifest_free)
-        struct sr_manifest *manifest = read_manifest(planner, end - i);
+        struct sr_manifest *manifest = sr_plan_read_untrusted(planner, end - i);
         is_earlier =
             manifest != NULL && sr_signers_include(sr_signers_of(newest), manifest->public_key);
         if (is_earlier) {
@@ -231,7 +145,7 @@ static void note_predecessors(const struct sr_planner *planner, const struct sr_
 {
     struct sr_plan *plan = planner->plan;
     char fingerprints[SR_PLAN_CLUSTERS_MAX][SR_FINGERPRINT_CHARS + 1];
-    struct sr_manifest *newest = read_manifest(planner, end_of(planner, last) - 1);
+    struct sr_manifest *newest = sr_plan_read_untrusted(planner, end_of(planner, last) - 1);
     /* A full list may omit clusters, so it cannot show that @last has succeeded all of them. */
     bool is_successor = newest != NULL && plan->cluster_count < SR_PLAN_CLUSTERS_MAX;
     for (size_t i = 0; is_successor && i < plan->cluster_count; i++) {
@@ -281,12 +195,13 @@ static bool has_unrelated_cluster(const struct sr_planner *planner,
 {
     const struct sr_plan *plan = planner->plan;
     SR_AUTO_PTR(sr_manifest_free)
-    struct sr_manifest *own = read_manifest(planner, end_of(planner, last) - 1);
+    struct sr_manifest *own = sr_plan_read_untrusted(planner, end_of(planner, last) - 1);
     for (size_t i = 0; i < plan->cluster_count; i++) {
         const struct sr_plan_cluster *cluster = &plan->clusters[i];
         for (size_t k = 1; cluster != last && k <= cluster->full_backups; k++) {
             SR_AUTO_PTR(sr_manifest_free)
-            struct sr_manifest *other = read_manifest(planner, end_of(planner, cluster) - k);
+            struct sr_manifest *other =
+                sr_plan_read_untrusted(planner, end_of(planner, cluster) - k);
             if (own == NULL || other == NULL || !shares_key_chain(own, other)) {
                 return true;
             }
@@ -363,29 +278,48 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
     return SR_OK;
 }
 
+static void select_names(struct sr_planner *planner, const struct sr_plan_cluster *cluster)
+{
+    planner->full_count = cluster->full_backups;
+    planner->full = end_of(planner, cluster) - cluster->full_backups;
+    planner->incremental_count = cluster->incrementals;
+    planner->incrementals = planner->full - cluster->incrementals;
+}
+
 int sr_plan_list(struct sr_planner *planner, struct sr_err *err)
 {
-    char prefix[24] = "";
-    size_t count = 0;
-    if (planner->options->cluster_id != 0) {
-        snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", planner->options->cluster_id);
-    }
-    SR_TRY(planner->options->oldest_incremental != 0
-               ? list_recent(planner, err)
-               : sr_target_list(planner->target, prefix, add_name, planner, err));
-    struct sr_object_parts *list = listed(planner, &count);
-    if (count > 0) {
-        qsort(list, count, sizeof(*list), by_cluster_and_kind);
-    }
-    count_clusters(planner);
     const struct sr_plan_cluster *cluster = NULL;
+    SR_TRY(sr_plan_list_names(planner, err));
+    if (!count_clusters(planner)) {
+        sr_plan_warn(planner->plan, "there are more than %d clusters", SR_PLAN_CLUSTERS_MAX);
+    }
     int status = choose_cluster(planner, &cluster, err);
     if (cluster != NULL) {
-        planner->full_count = cluster->full_backups;
-        planner->full = end_of(planner, cluster) - cluster->full_backups;
-        planner->incremental_count = cluster->incrementals;
-        planner->incrementals = planner->full - cluster->incrementals;
-        sr_check(planner->full + planner->full_count <= list + count);
+        select_names(planner, cluster);
+    }
+    return status;
+}
+
+int sr_plan_list_after_base(struct sr_planner *planner, const struct sr_manifest *base,
+                            struct sr_err *err)
+{
+    struct sr_plan *plan = planner->plan;
+    uint64_t sequence = base->body->incremental_sequence;
+    /* A later full backup can state a lower sequence, because a renamed target numbers its backups
+     * again. */
+    for (size_t i = plan->full_count; i-- > 0 && plan->full[i] != base;) {
+        uint64_t later = plan->full[i]->body->incremental_sequence;
+        sequence = later < sequence ? later : sequence;
+    }
+    if (sequence >= sr_plan_listed_from(planner, plan->cluster_id)) {
+        return SR_OK;
+    }
+    int status = sr_plan_list_omitted(planner, plan->cluster_id, sequence, err);
+    (void)count_clusters(planner); /* even after an error, because the names have moved */
+    for (size_t i = 0; i < plan->cluster_count; i++) {
+        if (plan->clusters[i].id == plan->cluster_id) {
+            select_names(planner, &plan->clusters[i]);
+        }
     }
     return status;
 }

@@ -19,6 +19,7 @@
 
 #include "base/alloc.h"
 #include "base/check.h"
+#include "storage/backup/restore/original.h"
 #include "storage/backup/restore/plan_internal.h"
 #include "storage/encryption/signed.h"
 
@@ -89,10 +90,8 @@ static void name_of(const struct sr_object_parts *parts, char out[SR_OBJECT_NAME
 static void fetch_manifest(struct sr_target *target, const struct sr_object_parts *parts,
                            struct fetched *fetched)
 {
-    char name[SR_OBJECT_NAME_BYTES_MAX];
-    name_of(parts, name);
-    fetched->status = sr_target_get_bytes(target, name, SR_SIGNED_BYTES_MAX, &fetched->data,
-                                          &fetched->size, &fetched->err);
+    fetched->status =
+        sr_manifest_download(target, parts, &fetched->data, &fetched->size, &fetched->err);
     fetched->is_done = true;
 }
 
@@ -203,6 +202,15 @@ static int open_one(struct sr_planner *planner, const struct sr_object_parts *pa
         name_of(parts, name);
         sr_plan_warn(planner->plan, "skipped: the backup of %s is corrupt", name);
         return SR_OK;
+    }
+    if (parts->has_old_version && !planner->has_old_versions) {
+        char name[SR_OBJECT_NAME_BYTES_MAX];
+        name_of(parts, name);
+        planner->has_old_versions = true;
+        sr_plan_warn(
+            planner->plan,
+            "%s was deleted or overwritten: using its original version, as for all others like it",
+            name);
     }
     /* There was no batch, or it has stopped before this manifest. */
     if (!fetched->is_done) {

@@ -13,6 +13,8 @@
  * 2. the cluster's own keys;
  * 3. those of the current cluster, which deletes the old keys once it has inherited the backups.
  *
+ * Each object is read from whichever of its versions, or those of its mirror, is intact.
+ *
  * If the keys are missing or corrupt at every location, the caller may allow incomplete or older
  * ones. No other error leads there, because an outage must not cost records or revive a person.
  */
@@ -48,6 +50,30 @@ static void downloads_close(struct downloads *downloads)
     sr_free(downloads->list);
 }
 
+/* The arguments of an attempt to read a head or a page. */
+struct reading {
+    struct sr_target *target;
+    struct sr_subject_keys_name name;
+    struct sr_buf *out;
+    const struct sr_key_page *page; /* for a page */
+    const char *fingerprint;        /* from here on for a head */
+    const struct sr_archive_keyring *keyring;
+    struct sr_key_pages *pages;
+};
+
+static int read_page(void *arg, struct sr_err *err)
+{
+    const struct reading *reading = arg;
+    return sr_key_page_get(reading->target, &reading->name, reading->page, reading->out, err);
+}
+
+static int read_head(void *arg, struct sr_err *err)
+{
+    const struct reading *reading = arg;
+    return sr_subject_keys_get(reading->target, &reading->name, reading->fingerprint,
+                               reading->keyring, reading->out, reading->pages, err);
+}
+
 static int get_page(struct downloads *downloads, struct sr_target *target,
                     const struct sr_subject_keys_name *head, uint32_t number,
                     const struct sr_key_page *page, struct sr_err *err)
@@ -58,7 +84,9 @@ static int get_page(struct downloads *downloads, struct sr_target *target,
         return SR_OK;
     }
     sr_buf_close(&known->file);
-    int status = sr_key_page_get(target, head, number, page, &file, err);
+    struct reading reading = {
+        .target = target, .name = sr_key_page_name(head, number, page), .out = &file, .page = page};
+    int status = sr_subject_keys_try_all(target, &reading.name, read_page, &reading, err);
     if (status != SR_OK) {
         return downloads->omits_lost && (status == SR_NOT_FOUND || status == SR_CORRUPT) ? SR_OK
                                                                                          : status;
@@ -78,7 +106,13 @@ static int get_keys(struct downloads *downloads, struct sr_target *target,
     SR_AUTO(sr_key_pages_close) struct sr_key_pages pages = {0};
     SR_AUTO(sr_buf_wipe) struct sr_buf head = {0};
     SR_AUTO(sr_buf_wipe) struct sr_buf all = {0};
-    SR_TRY(sr_subject_keys_get(target, name->text, fingerprint, keyring, &head, &pages, err));
+    struct reading reading = {.target = target,
+                              .name = *name,
+                              .out = &head,
+                              .fingerprint = fingerprint,
+                              .keyring = keyring,
+                              .pages = &pages};
+    SR_TRY(sr_subject_keys_try_all(target, &reading.name, read_head, &reading, err));
     size_t size = head.size;
     bool is_complete = true;
     for (uint32_t i = 0; i < pages.count; i++) {
@@ -121,6 +155,26 @@ void sr_subject_keys_require(struct sr_subject_keys_name *needed, const char *na
     }
 }
 
+/* Any writer of the target can add more names than a listing holds, and lock them. The head that
+ * the backups name can be read without a listing. */
+static int list_heads(struct sr_target *target, const struct sr_subject_keys_name *needed,
+                      struct sr_subject_keys_list *list, bool *ret_is_partial, struct sr_err *err)
+{
+    int status = sr_subject_keys_list_readable(target, needed->lineage, list, err);
+    if (status == SR_LIMIT && list->count == SR_SUBJECT_KEYS_LISTED_MAX) {
+        list->count = sr_subject_keys_parse(needed->text, &list->names[0]);
+        *ret_is_partial = true;
+        return SR_OK;
+    }
+    return status;
+}
+
+/* Whether @status may concern one object alone, which is not lost for that. */
+static bool is_inaccessible(int status)
+{
+    return status == SR_KEY || status == SR_REJECTED || status == SR_IO;
+}
+
 /* Gets the newest usable head of the cluster that @needed names, with its pages. */
 static int fetch_newest(const struct sr_subject_source *source, struct sr_target *target,
                         const struct sr_subject_keys_name *needed, const char *fingerprint,
@@ -132,20 +186,25 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
                                   .omits_lost = source->drops_keyless};
     int status = SR_NOT_FOUND;
     int attempts = LISTINGS_MAX;
+    uint32_t fetched_epoch = 0;
+    uint32_t skipped_epoch = 0; /* the latest of a head that may be intact, but was not read */
     bool has_key = keyring.secret != NULL || keyring.recovery_private != NULL;
     for (int attempt = 0; status == SR_NOT_FOUND && attempt < attempts; attempt++) {
-        status = sr_subject_keys_list(target, needed->lineage, &list, err);
+        bool is_partial = false;
+        status = list_heads(target, needed, &list, &is_partial, err);
         if (status != SR_OK) {
             break;
         }
+        skipped_epoch = is_partial ? UINT32_MAX : 0;
         status = sr_err_set(err, SR_NOT_FOUND, "%s has neither %s nor a newer one",
                             sr_target_title(target), needed->text);
         /* Epochs start at 1, so that minimum accepts every head. */
         uint32_t min_epoch = source->may_be_stale ? 1 : needed->point.epoch;
-        /* Newer heads sort later. One that is missing, corrupt, or wrongly signed must not hide a
-         * good one before it. An error other than those and SR_KEY ends the search. */
+        /* Newer heads sort later. One that is missing, corrupt, wrongly signed, or inaccessible
+         * must not hide a good one before it: an attacker can add and lock such a head. */
         for (size_t i = list.count;
-             i > 0 && (status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_KEY); i--) {
+             i > 0 && (status == SR_NOT_FOUND || status == SR_CORRUPT || is_inaccessible(status));
+             i--) {
             const struct sr_subject_keys_name *name = &list.names[i - 1];
             struct sr_err cause = {0};
             /* The listing also has the keys of the clusters before and after this one. Their epochs
@@ -166,12 +225,20 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
             /* An intact object for other recovery keys is not lost, so none of an earlier epoch may
              * replace it. */
             min_epoch = got == SR_KEY ? name->point.epoch : min_epoch;
+            if (is_inaccessible(got) && min_epoch < needed->point.epoch) {
+                min_epoch =
+                    needed->point.epoch; /* nor may stale keys replace any inaccessible ones */
+            }
+            if (is_inaccessible(got) && name->point.epoch > skipped_epoch) {
+                skipped_epoch = name->point.epoch;
+            }
+            fetched_epoch = name->point.epoch;
             if (got == SR_OK && source->fetched != NULL) {
                 *source->fetched = *name;
             }
-            /* SR_KEY outranks later failures, so that keys which only need another recovery key are
-             * not reported as lost. */
-            if (got == SR_OK || status != SR_KEY) {
+            /* Keys that only need another recovery key, or a permission, must not be reported as
+             * lost, so that error outranks later ones. */
+            if (got == SR_OK || !is_inaccessible(status)) {
                 status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", cause.text);
             }
         }
@@ -179,6 +246,16 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
         downloads.has_progressed = false;
     }
     sr_free(list.names);
+    /* The later head may be an attacker's, or it may have an erasure that no backup shows. So the
+     * earlier one counts as stale, which needs the operator's consent. */
+    if (status == SR_OK && skipped_epoch > fetched_epoch && !source->may_be_stale) {
+        if (ret != NULL) {
+            sr_buf_wipe(ret);
+        }
+        status =
+            sr_err_set(err, SR_CORRUPT, "%s may have a later head than %s, but it cannot be read",
+                       sr_target_title(target), needed->text);
+    }
     SR_TRY_PREFIX(status, err, "subject keys");
     return SR_OK;
 }
@@ -229,7 +306,8 @@ static int fetch_successors(const struct sr_plan *plan, const struct sr_subject_
         return SR_NOT_FOUND;
     }
     SR_AUTO(sr_subject_keys_list_close) struct sr_subject_keys_list list = {0};
-    SR_TRY(sr_subject_keys_list(target, needed.lineage, &list, err));
+    bool is_partial = false;
+    SR_TRY(list_heads(target, &needed, &list, &is_partial, err));
     /* Keys that the old cluster stored after that point may show an erasure that the successor
      * lacks. */
     for (size_t i = 0; i < list.count; i++) {

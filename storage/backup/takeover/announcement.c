@@ -42,7 +42,8 @@
 
 /* The fields have a fixed width, and are in the order in which generations are compared. So a
  * listing returns the generations of each store in ascending order. */
-static const char *name_of(const Strongroom__Generation *generation, char out[SR_TARGET_NAME_MAX])
+const char *sr_announcement_name(const Strongroom__Generation *generation,
+                                 char out[SR_TARGET_NAME_MAX])
 {
     (void)snprintf(
         out, SR_TARGET_NAME_MAX,
@@ -65,7 +66,7 @@ static bool parse_name(const char *name, Strongroom__Generation *ret)
     ret->cluster_id = strtoull(fields + 3 * FIELD_CHARS, NULL, 16);
     /* strtoull accepts other spellings too. Such a name would sort wrongly, and a download by its
      * generation would not find it. */
-    return sr_generation_is_valid(ret) && strcmp(name_of(ret, canonical), name) == 0;
+    return sr_generation_is_valid(ret) && strcmp(sr_announcement_name(ret, canonical), name) == 0;
 }
 
 static int list_names(struct sr_target *target, uint64_t store_id, sr_target_each_cb each,
@@ -220,8 +221,8 @@ int sr_announcement_read(struct sr_target *target, const Strongroom__Generation 
     SR_AUTO_PTR(sr_free) uint8_t *file = NULL;
     size_t size = 0;
     *ret = (struct sr_announcement){0};
-    int status =
-        sr_target_get_bytes(target, name_of(generation, name), OBJECT_BYTES_MAX, &file, &size, err);
+    int status = sr_target_get_bytes(target, sr_announcement_name(generation, name),
+                                     OBJECT_BYTES_MAX, &file, &size, err);
     /* An oversized object is an invalid announcement, which callers skip, and no failure of the
      * target. */
     if (status != SR_LIMIT) {
@@ -350,8 +351,8 @@ int sr_announcement_write(struct sr_target *target, Strongroom__Generation gener
      * backups (decision 0215). */
     struct sr_target_put_options options = {
         .retain_until_ms = lock_days != 0 ? sr_clock_wall_ms() + lock_days * SR_DAY_MS : 0};
-    int status = sr_target_put_bytes(target, name_of(&generation, name), file.data, file.size,
-                                     &options, err);
+    int status = sr_target_put_bytes(target, sr_announcement_name(&generation, name), file.data,
+                                     file.size, &options, err);
     /* Another member or an earlier attempt may have stored it. The existing object is not
      * checked. */
     return status == SR_EXISTS ? SR_OK : status;

@@ -89,6 +89,9 @@ int sr_announcement_read_current(struct sr_target *target, uint64_t cluster_id,
                                  struct sr_announcement *ret, struct sr_err *err);
 void sr_announcement_close(struct sr_announcement *announcement);
 
+/* Writes the name of the announcement of @generation to @out, and returns that. */
+const char *sr_announcement_name(const Strongroom__Generation *generation,
+                                 char out[SR_TARGET_NAME_MAX]);
 /* Announces @generation, unless an object of that name exists. That counts as success, because
  * several members may announce it at once. After a takeover, @lineage has the operator's signatures
  * of it, if any. The object is signed with @seed, and lists the keys that precede that one in

@@ -22,6 +22,7 @@
 #include <string.h>
 
 #include "storage/backup/restore/archive_start.h"
+#include "storage/target/versions.h"
 
 /* An operator is waiting, and a target that was lost with its region never responds. So a takeover
  * gives up soon, and also ignores the rate limit of routine backups. */
@@ -297,12 +298,17 @@ static int stop_at_later(void *arg, const struct sr_target_object *object, struc
 }
 
 /* Sets names->has_later if a manifest under @prefix follows @last_incremental. */
-static int list_incremental(struct sr_target *target, const char *prefix, uint64_t last_incremental,
-                            struct sr_newest_names *names, struct sr_err *err)
+static int list_incremental(struct sr_target *target, uint64_t cluster_id, const char *prefix,
+                            uint64_t last_incremental, struct sr_newest_names *names,
+                            struct sr_err *err)
 {
     struct listing listing = {.known_sequence = last_incremental};
     struct sr_err cause = {0};
-    int status = sr_target_list(target, prefix, stop_at_later, &listing, &cause);
+    char after[SR_OBJECT_NAME_BYTES_MAX];
+    /* This name need not exist. It sorts before every manifest of the next sequence number. */
+    sr_object_name(cluster_id, SR_ARCHIVE_INCREMENTAL, last_incremental + 1, 0, SR_OBJECT_ARCHIVE,
+                   after);
+    int status = sr_target_list_readable(target, prefix, after, stop_at_later, &listing, &cause);
     names->has_later |= listing.has_later;
     return status == SR_OK || listing.has_later ? SR_OK : sr_err_set(err, status, "%s", cause.text);
 }
@@ -316,7 +322,7 @@ static int list_full(struct sr_target *target, uint64_t cluster_id, uint64_t las
     struct listing listing = {.known_sequence = last_full};
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_prefix(cluster_id, SR_ARCHIVE_FULL, prefix);
-    SR_TRY(sr_target_list(target, prefix, note_name, &listing, err));
+    SR_TRY(sr_target_list_readable(target, prefix, NULL, note_name, &listing, err));
     *ret = (struct sr_newest_names){listing.count, listing.has_later};
     return SR_OK;
 }
@@ -329,7 +335,7 @@ int sr_list_all_names(struct sr_target *target, uint64_t cluster_id, uint64_t la
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     SR_TRY(list_full(target, cluster_id, last_full, ret, err));
     sr_object_prefix(cluster_id, SR_ARCHIVE_INCREMENTAL, prefix);
-    return list_incremental(target, prefix, last_incremental, ret, err);
+    return list_incremental(target, cluster_id, prefix, last_incremental, ret, err);
 }
 
 /* A block is a range of sequence numbers with a common name prefix. Listing all blocks would be
@@ -348,7 +354,7 @@ int sr_list_newest_names(struct sr_target *target, uint64_t cluster_id, uint64_t
     for (uint64_t i = 0; i < 2; i++) {
         char prefix[SR_OBJECT_NAME_BYTES_MAX];
         sr_object_block_prefix(cluster_id, last_incremental / SR_BLOCK_SEQUENCES + i, prefix);
-        SR_TRY(list_incremental(target, prefix, last_incremental, ret, err));
+        SR_TRY(list_incremental(target, cluster_id, prefix, last_incremental, ret, err));
     }
     return SR_OK;
 }

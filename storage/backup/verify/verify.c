@@ -25,6 +25,7 @@
 #include "storage/backup/restore/subject_keys_fetch.h"
 #include "storage/encryption/curves.h"
 #include "storage/target/target.h"
+#include "storage/target/versions.h"
 
 #define BATCH_SIZE ((size_t)4096)
 
@@ -105,18 +106,24 @@ static int check_group(const struct stream *stream, struct sr_err *err)
     return SR_OK;
 }
 
-/* Reads and checks the next group. On a mismatch it is read once more, because it may have been
- * corrupted in transit. */
+/* On a mismatch, the group is read once more, because it may have been corrupted in transit. */
+static int get_intact_group(void *arg, struct sr_err *err)
+{
+    int status = SR_CORRUPT;
+    for (int i = 0; i < 2 && status == SR_CORRUPT; i++) {
+        SR_TRY(get_group(arg, err));
+        status = check_group(arg, err);
+    }
+    return status;
+}
+
+/* Reads and checks the next group, from the version that a restore would use. */
 static int next_group(struct stream *stream, struct sr_err *err)
 {
     uint64_t left = stream->manifest->body->size - stream->offset;
     stream->group_size = left < SR_ARCHIVE_GROUP_BYTES ? (size_t)left : SR_ARCHIVE_GROUP_BYTES;
-    int status = SR_CORRUPT;
-    for (int i = 0; i < 2 && status == SR_CORRUPT; i++) {
-        status = get_group(stream, err);
-        SR_TRY(status);
-        status = check_group(stream, err);
-    }
+    int status = sr_target_try_versions(stream->target, stream->manifest->body->object,
+                                        SR_CURRENT_FIRST, get_intact_group, stream, err);
     stream->number++;
     stream->at = 0;
     return status;

@@ -697,6 +697,7 @@ static void advance_chain(struct catalog_builder *builder,
     chain->completed++;
     chain->failure = empty_string();
     chain->deletion_warning = copy_reason(builder, completion->deletion_warning);
+    chain->subject_keys = completion->subject_keys;
     /* An incremental backup that starts after the end of the previous one leaves a gap. The span
      * that can be restored then starts again with this backup. */
     if (completion->since_revision > 0 &&
@@ -715,6 +716,7 @@ static bool is_valid_completion(const Strongroom__BackupComplete *completion)
 {
     return completion->archive_id.len == SR_ARCHIVE_ID_BYTES &&
            completion->manifest_sha256.len == SR_SHA256_BYTES && completion->until_revision >= 1 &&
+           strlen(completion->subject_keys) < SR_TARGET_TITLE_MAX + SR_TARGET_NAME_MAX &&
            completion->size > 0 && completion->witnessed_index <= completion->index &&
            (completion->state_hash.len == 0 || completion->state_hash.len == SR_SHA256_BYTES) &&
            (completion->keys.len == 0 || completion->keys.len == SR_KEY_ID_BYTES);

@@ -22,6 +22,7 @@
 #include "storage/encryption/rotation_chain.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/backup/backup_command.h"
+#include "storage/state/backup/protection.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/backup/successor.h"
 #include "storage/state/backup/used_targets.h"
@@ -210,6 +211,10 @@ static enum sr_api_error execute(const Strongroom__BackupCatalog *catalog,
         return sr_backup_execute_survey(catalog, command->survey, ret_packed);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_CONFIRM_KEY:
         return sr_backup_confirm_key(catalog, command->confirm_key, ret_packed);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_LOCKS:
+        return sr_backup_record_locks(catalog, command->locks, ret_packed);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_KEYS_LOST:
+        return sr_backup_record_keys_lost(catalog, command->keys_lost, ret_packed);
     default:
         return sr_backup_execute(catalog, command, ret_packed);
     }

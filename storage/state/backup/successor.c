@@ -92,6 +92,7 @@ static Strongroom__BackupChain restart_chain(const Strongroom__BackupChain *old)
     chain.completed = old->completed;
     chain.failed = old->failed;
     chain.lost_ms = old->lost_ms; /* the period of a compliance report can span a promotion */
+    chain.keys_lost_ms = old->keys_lost_ms;
     return chain;
 }
 

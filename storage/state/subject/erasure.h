@@ -93,4 +93,17 @@ void sr_erasure_holders(struct sr_store *store, const Strongroom__ErasureState *
  */
 bool sr_key_holders_have_target(const struct sr_key_holders *holders, const char *name);
 
+/* Returns how many of the incomplete erasures in @state wait for the lock that the policy puts on
+ * the subject keys at a target. Those are on schedule. Pure. */
+static inline uint64_t sr_erasures_waiting_for_locks(const Strongroom__ErasureState *state)
+{
+    uint64_t unlocked = state->erasures;
+    for (size_t i = 0; i < state->n_targets; i++) {
+        const Strongroom__ErasureTarget *target = state->targets[i];
+        unlocked =
+            target->waits_for_lock && target->destroyed < unlocked ? target->destroyed : unlocked;
+    }
+    return state->erasures - (unlocked > state->completed ? unlocked : state->completed);
+}
+
 #endif

@@ -64,8 +64,11 @@ int sr_erasure_state_check(const struct sr_store *store, struct sr_system_record
          * reference gives readers the version of them that belongs to this record. */
         system_record->hidden = sr_hidden_set_ref(sr_subjects_hidden(store->subjects));
         system_record->cached.erasures_pending = (unsigned)(state->erasures - state->completed);
+        system_record->cached.erasures_locked = (unsigned)sr_erasures_waiting_for_locks(state);
         for (size_t i = 0; i < state->n_targets; i++) {
-            system_record->cached.erasure_problems += state->targets[i]->error[0] != 0;
+            const Strongroom__ErasureTarget *target = state->targets[i];
+            system_record->cached.erasure_problems +=
+                target->error[0] != 0 && !target->waits_for_lock;
         }
     }
     sr_arena_close(&arena);
@@ -81,6 +84,7 @@ void sr_erasure_state_published(struct sr_store *store,
     sr_gauge_set(&store->metrics.hidden_subjects,
                  (int64_t)sr_hidden_set_summary(system_record->hidden).count);
     sr_gauge_set(&store->metrics.erasures_pending, system_record->cached.erasures_pending);
+    sr_gauge_set(&store->metrics.erasures_locked, system_record->cached.erasures_locked);
     sr_gauge_set(&store->metrics.erasure_problems, system_record->cached.erasure_problems);
 }
 

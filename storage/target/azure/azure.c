@@ -88,6 +88,8 @@ static const struct sr_target_operations azure_operations = {
     .remove_unchecked = sr_azure_remove_unchecked,
     .list_versions = sr_azure_list_versions,
     .list_hidden = sr_azure_list_hidden,
+    .list_from = sr_azure_list_from,
+    .set_lock = sr_azure_set_lock,
 };
 
 static int parse_url(struct sr_azure *azure, const char *url, struct sr_err *err)

@@ -59,6 +59,9 @@ int sr_azure_describe(struct sr_bucket *bucket, const char *name, struct sr_stor
 
 /* ---- Target operations (target_impl.h) ---- */
 
+/* Adds the headers of a lock in the bucket's mode; only in a request's prepare. */
+void sr_azure_add_lock(struct sr_bucket_request *request, uint64_t until_ms);
+
 int sr_azure_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
                  sr_target_data_cb on_data, void *arg, struct sr_err *err);
 int sr_azure_head(struct sr_target *target, const char *name, struct sr_target_object *ret,
@@ -67,6 +70,10 @@ int sr_azure_list(struct sr_target *target, const char *prefix, sr_target_each_c
                   struct sr_err *err);
 int sr_azure_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                            void *arg, struct sr_err *err);
+int sr_azure_list_from(struct sr_target *target, const struct sr_target_query *query,
+                       sr_target_version_cb each, void *arg, struct sr_err *err);
+int sr_azure_set_lock(struct sr_target *target, const char *name, uint64_t until_ms,
+                      struct sr_err *err);
 int sr_azure_list_hidden(struct sr_target *target, const char *prefix, const char *after,
                          sr_target_each_cb each, void *arg, struct sr_err *err);
 int sr_azure_put_begin(struct sr_target *target, const char *name,

@@ -175,6 +175,15 @@ int sr_azure_list(struct sr_target *target, const char *prefix, sr_target_each_c
     return sr_listing_run(&listing, each, arg, err);
 }
 
+int sr_azure_list_from(struct sr_target *target, const struct sr_target_query *query,
+                       sr_target_version_cb each, void *arg, struct sr_err *err)
+{
+    struct sr_listing listing = sr_azure_listing(sr_bucket_of(target), query->prefix,
+                                                 query->has_versions ? "versions" : NULL);
+    listing.after = query->after;
+    return sr_listing_run_versions(&listing, each, arg, err);
+}
+
 int sr_azure_list_hidden(struct sr_target *target, const char *prefix, const char *after,
                          sr_target_each_cb each, void *arg, struct sr_err *err)
 {

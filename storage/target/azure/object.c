@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Gets, heads, and removes blobs. The current version of a blob cannot be deleted by its ID. So a
- * removal first deletes the blob with its snapshots, which makes that version a previous one, and
- * then deletes each version that a listing shows.
+ * Gets, heads, locks, and removes blobs. The current version of a blob cannot be deleted by its ID.
+ * So a removal first deletes the blob with its snapshots, which makes that version a previous one,
+ * and then deletes each version that a listing shows.
  */
 #include <stdio.h>
 #include <string.h>
@@ -11,11 +11,23 @@
 #include "storage/target/azure/azure.h"
 #include "storage/target/bucket/download.h"
 
+/* Returns the address of the selected version of @name, from sr_alloc. @operation is the parameter
+ * comp, or NULL. */
+static char *address_of(const struct sr_bucket *bucket, const char *name, const char *operation)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf query = {0};
+    if (operation != NULL) {
+        sr_query_add(&query, "comp", operation);
+    }
+    sr_bucket_add_version(bucket, name, "versionid", &query);
+    return sr_bucket_address(bucket, name, sr_query_text(&query));
+}
+
 int sr_azure_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
                  sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
     struct sr_bucket *bucket = sr_bucket_of(target);
-    const struct sr_download_source source = {.address = sr_bucket_address(bucket, name, ""),
+    const struct sr_download_source source = {.address = address_of(bucket, name, NULL),
                                               .version_header = "etag",
                                               .absent_code = "BlobNotFound"};
     return sr_download(bucket, &source, offset, size, on_data, arg, err);
@@ -26,7 +38,7 @@ int sr_azure_describe(struct sr_bucket *bucket, const char *name, struct sr_stor
 {
     SR_AUTO(sr_bucket_request_close)
     struct sr_bucket_request request = {.method = SR_HTTP_HEAD,
-                                        .address = sr_bucket_address(bucket, name, "")};
+                                        .address = address_of(bucket, name, NULL)};
     SR_TRY(sr_bucket_request_run(bucket, &request, err));
     const struct sr_http_response *response = &request.exchange.response;
     if (!response->has_length) {
@@ -36,10 +48,13 @@ int sr_azure_describe(struct sr_bucket *bucket, const char *name, struct sr_stor
         .object = {.size = response->length, .modified_ms = response->modified_ms},
         .server_time_ms = response->date_ms};
     (void)snprintf(ret->object.name, sizeof(ret->object.name), "%s", name);
-    ret->object.retain_until_ms =
-        strcmp(sr_http_header(response, "x-ms-legal-hold"), "true") == 0
-            ? UINT64_MAX
-            : sr_http_time(sr_http_header(response, "x-ms-immutability-policy-until-date"));
+    ret->object.lock.mode = sr_target_lock_from_text(
+        sr_http_header(response, "x-ms-immutability-policy-mode"), "Locked");
+    ret->object.lock.until_ms =
+        sr_http_time(sr_http_header(response, "x-ms-immutability-policy-until-date"));
+    ret->object.retain_until_ms = strcmp(sr_http_header(response, "x-ms-legal-hold"), "true") == 0
+                                      ? UINT64_MAX
+                                      : ret->object.lock.until_ms;
     sr_bucket_copy_word(ret->upload_id, sizeof(ret->upload_id),
                         sr_http_header(response, SR_AZURE_UPLOAD_ID_HEADER));
     return SR_OK;
@@ -52,6 +67,34 @@ int sr_azure_head(struct sr_target *target, const char *name, struct sr_target_o
     SR_TRY(sr_azure_describe(sr_bucket_of(target), name, &stored, err));
     *ret = stored.object;
     return SR_OK;
+}
+
+/* ---- Lock ---- */
+
+void sr_azure_add_lock(struct sr_bucket_request *request, uint64_t until_ms)
+{
+    char date[SR_AZURE_DATE_BYTES];
+    bool is_compliance = request->bucket->config.object_lock_mode == SR_TARGET_LOCK_COMPLIANCE;
+    sr_bucket_header(request, "x-ms-immutability-policy-mode",
+                     is_compliance ? "Locked" : "Unlocked");
+    sr_bucket_header(request, "x-ms-immutability-policy-until-date", sr_azure_date(until_ms, date));
+}
+
+static void prepare_lock(struct sr_bucket_request *request)
+{
+    sr_azure_add_lock(request, *(const uint64_t *)request->arg);
+}
+
+int sr_azure_set_lock(struct sr_target *target, const char *name, uint64_t until_ms,
+                      struct sr_err *err)
+{
+    struct sr_bucket *bucket = sr_bucket_of(target);
+    SR_AUTO(sr_bucket_request_close)
+    struct sr_bucket_request request = {.method = SR_HTTP_PUT,
+                                        .address = address_of(bucket, name, "immutabilityPolicies"),
+                                        .prepare = prepare_lock,
+                                        .arg = &until_ms};
+    return sr_bucket_request_run(bucket, &request, err);
 }
 
 /* ---- Remove ---- */

@@ -119,11 +119,9 @@ static void append_resource(const struct sr_bucket_request *request, struct sr_b
 
 static int sign_with_key(struct sr_bucket_request *request)
 {
-    static const char *const methods[] = {[SR_HTTP_GET] = "GET",
-                                          [SR_HTTP_HEAD] = "HEAD",
-                                          [SR_HTTP_PUT] = "PUT",
-                                          [SR_HTTP_POST] = "POST",
-                                          [SR_HTTP_DELETE] = "DELETE"};
+    static const char *const methods[] = {
+        [SR_HTTP_GET] = "GET",   [SR_HTTP_HEAD] = "HEAD",   [SR_HTTP_PUT] = "PUT",
+        [SR_HTTP_POST] = "POST", [SR_HTTP_PATCH] = "PATCH", [SR_HTTP_DELETE] = "DELETE"};
     const struct sr_credentials *credentials = request->bucket->credentials;
     SR_AUTO(sr_buf_wipe) struct sr_buf key = {0};
     SR_AUTO(sr_buf_close) struct sr_buf canonical = {0};

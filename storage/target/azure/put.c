@@ -111,7 +111,6 @@ static void add_attributes(struct sr_bucket_request *request)
     const struct azure_put *put = request->arg;
     const struct sr_target_config *config = &put->parts.bucket->config;
     uint64_t until_ms = put->parts.base.options.retain_until_ms;
-    char date[SR_AZURE_DATE_BYTES];
     sr_bucket_header(request, SR_AZURE_UPLOAD_ID_HEADER, put->upload.id);
     if (put->parts.sent_count == 0) {
         sr_bucket_header(request, "x-ms-blob-type", "BlockBlob");
@@ -123,11 +122,7 @@ static void add_attributes(struct sr_bucket_request *request)
         sr_bucket_header(request, "x-ms-access-tier", config->storage_class);
     }
     if (until_ms != 0) {
-        sr_bucket_header(request, "x-ms-immutability-policy-mode",
-                         config->object_lock_mode == SR_TARGET_LOCK_COMPLIANCE ? "Locked"
-                                                                               : "Unlocked");
-        sr_bucket_header(request, "x-ms-immutability-policy-until-date",
-                         sr_azure_date(until_ms, date));
+        sr_azure_add_lock(request, until_ms);
     }
 }
 

@@ -165,6 +165,15 @@ char *sr_bucket_address(const struct sr_bucket *bucket, const char *name, const 
     return (char *)out.data;
 }
 
+void sr_bucket_add_version(const struct sr_bucket *bucket, const char *name, const char *parameter,
+                           struct sr_buf *query)
+{
+    const char *id = sr_target_selected_version(&bucket->base, name);
+    if (id != NULL) {
+        sr_query_add(query, parameter, id);
+    }
+}
+
 const char *sr_bucket_name_of(const struct sr_bucket *bucket, const char *key)
 {
     size_t size = strlen(bucket->prefix);

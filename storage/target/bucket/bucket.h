@@ -79,6 +79,9 @@ void sr_bucket_wake(struct sr_target *target);
 /* Returns the address of the object @name (NULL: of the bucket) with @query, from sr_alloc. @query
  * must be encoded, and sorted by name for signing; it may be "". */
 char *sr_bucket_address(const struct sr_bucket *bucket, const char *name, const char *query);
+/* Appends @parameter to @query, with the ID of the selected version of @name, if there is one. */
+void sr_bucket_add_version(const struct sr_bucket *bucket, const char *name, const char *parameter,
+                           struct sr_buf *query);
 /* Returns the name within the target, which points into the bucket's @key, or NULL if the object is
  * not ours. */
 const char *sr_bucket_name_of(const struct sr_bucket *bucket, const char *key);

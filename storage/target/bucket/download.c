@@ -110,7 +110,12 @@ int sr_download(struct sr_bucket *bucket, const struct sr_download_source *sourc
                                    .arg = download};
     int status = sr_bucket_request_run(bucket, &download->request, err);
     const struct sr_http_exchange *exchange = &download->request.exchange;
-    if (status == SR_EXISTS) {
+    if ((status == SR_FORMAT && exchange->response.status == 400) ||
+        (status != SR_OK &&
+         strcmp(download->request.error.code, "BlobUsesCustomerSpecifiedEncryption") == 0)) {
+        /* Someone has encrypted this one object with a key of their own. That is no outage. */
+        status = sr_err_set(err, SR_REJECTED, "%s", download->request.err.text);
+    } else if (status == SR_EXISTS) {
         status = sr_err_set(err, SR_CORRUPT, "the object was replaced during the read");
     } else if (status == SR_NOT_FOUND && source->absent_code != NULL &&
                strcmp(download->request.error.code, source->absent_code) != 0) {

@@ -109,6 +109,27 @@ int sr_listing_run(const struct sr_listing *listing, sr_target_each_cb each, voi
     return visit_all(listing, pass_object, &receiver, err);
 }
 
+struct version_receiver {
+    sr_target_version_cb each;
+    void *arg;
+};
+
+static int pass_version(void *arg, const struct sr_listing_entry *entry, struct sr_err *err)
+{
+    const struct version_receiver *receiver = arg;
+    enum sr_target_copy copy = entry->object.copy;
+    return copy == SR_TARGET_COPY_CURRENT || copy == SR_TARGET_COPY_VERSION
+               ? receiver->each(receiver->arg, &entry->object, entry->id, err)
+               : SR_OK;
+}
+
+int sr_listing_run_versions(const struct sr_listing *listing, sr_target_version_cb each, void *arg,
+                            struct sr_err *err)
+{
+    struct version_receiver receiver = {each, arg};
+    return visit_all(listing, pass_version, &receiver, err);
+}
+
 /* ---- Hidden objects ---- */
 
 /* The copies of one name, which can span pages. */

@@ -47,6 +47,9 @@ int sr_listing_probe(struct sr_listing listing, struct sr_err *err);
 /* Calls @each for each entry. */
 int sr_listing_run(const struct sr_listing *listing, sr_target_each_cb each, void *arg,
                    struct sr_err *err);
+/* Calls @each for each current or noncurrent version. */
+int sr_listing_run_versions(const struct sr_listing *listing, sr_target_version_cb each, void *arg,
+                            struct sr_err *err);
 /* Calls @each for each name that has a noncurrent version, but no current one. */
 int sr_listing_run_hidden(const struct sr_listing *listing, sr_target_each_cb each, void *arg,
                           struct sr_err *err);

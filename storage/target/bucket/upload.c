@@ -63,7 +63,8 @@ int sr_upload_verify(const struct sr_upload *upload, const struct sr_target_put 
     }
     SR_TRY_PREFIX(found, err, "verify the upload");
     *ret = stored.object;
-    if (!is_ours && stored.upload_id[0] != 0 && put->options.retain_until_ms == 0) {
+    if (!is_ours && stored.upload_id[0] != 0 &&
+        (put->options.retain_until_ms == 0 || put->options.replace)) {
         /* Another writer has already replaced the object, which is not ours to verify or remove. */
         return put->options.replace
                    ? SR_OK

@@ -80,6 +80,9 @@ static const struct sr_target_operations gcs_operations = {
     .remove = gcs_remove,
     .list_versions = sr_gcs_list_versions,
     .list_hidden = sr_gcs_list_hidden,
+    .list_from = sr_gcs_list_from,
+    .can_seek = true,
+    .set_lock = sr_gcs_set_lock,
     .clean = sr_gcs_clean,
 };
 

@@ -47,6 +47,11 @@ int sr_gcs_record_deletion(struct sr_bucket *bucket, const char *name, struct sr
 
 /* ---- Target operations (target_impl.h) ---- */
 
+/* Returns the new JSON object for a lock in the bucket's mode. */
+json_t *sr_gcs_retention(const struct sr_bucket *bucket, uint64_t until_ms);
+/* The prepare of a request whose body is JSON. */
+void sr_gcs_add_json_type(struct sr_bucket_request *request);
+
 int sr_gcs_get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
                sr_target_data_cb on_data, void *arg, struct sr_err *err);
 int sr_gcs_head(struct sr_target *target, const char *name, struct sr_target_object *ret,
@@ -55,6 +60,10 @@ int sr_gcs_list(struct sr_target *target, const char *prefix, sr_target_each_cb 
                 struct sr_err *err);
 int sr_gcs_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
                          void *arg, struct sr_err *err);
+int sr_gcs_list_from(struct sr_target *target, const struct sr_target_query *query,
+                     sr_target_version_cb each, void *arg, struct sr_err *err);
+int sr_gcs_set_lock(struct sr_target *target, const char *name, uint64_t until_ms,
+                    struct sr_err *err);
 int sr_gcs_list_hidden(struct sr_target *target, const char *prefix, const char *after,
                        sr_target_each_cb each, void *arg, struct sr_err *err);
 int sr_gcs_put_begin(struct sr_target *target, const char *name,

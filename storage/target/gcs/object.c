@@ -1,13 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Gets, heads, and removes objects of Cloud Storage. Each version is deleted by its generation. A
- * deletion by name would only make the object noncurrent, which succeeds even if it is locked.
+ * Gets, heads, locks, and removes objects of Cloud Storage. Each version is deleted by its
+ * generation. A deletion by name would only make the object noncurrent, which succeeds even if it
+ * is locked.
  */
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json/object.h"
+#include "base/rfc3339.h"
 #include "storage/target/bucket/download.h"
 #include "storage/target/gcs/gcs.h"
+
+/* Returns the address of the metadata of the selected version of @name, or with @is_media that of
+ * its content, from sr_alloc. */
+static char *address_of(const struct sr_bucket *bucket, const char *name, bool is_media)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf query = {0};
+    if (is_media) {
+        sr_query_add(&query, "alt", "media");
+    }
+    sr_bucket_add_version(bucket, name, "generation", &query);
+    return sr_gcs_address(bucket, SR_GCS_API, name, sr_query_text(&query));
+}
 
 /* ---- Get ---- */
 
@@ -38,11 +53,10 @@ int sr_gcs_get(struct sr_target *target, const char *name, uint64_t offset, uint
     struct sr_bucket *bucket = sr_bucket_of(target);
     struct reader reader = {.on_data = on_data, .arg = arg};
     for (int attempt = 0; attempt < 2 && !reader.has_data; attempt++) {
-        const struct sr_download_source source = {
-            .address = sr_gcs_address(bucket, SR_GCS_API, name, "alt=media"),
-            .version_header = "x-goog-generation"};
+        const struct sr_download_source source = {.address = address_of(bucket, name, true),
+                                                  .version_header = "x-goog-generation"};
         int status = sr_download(bucket, &source, offset, size, pass_data, &reader, err);
-        if (status != SR_NOT_FOUND) {
+        if (status != SR_NOT_FOUND || sr_target_selected_version(target, name) != NULL) {
             return status;
         }
         int listed = sr_gcs_list(target, name, stop_at_name, sr_unconst(name), err);
@@ -74,7 +88,7 @@ int sr_gcs_describe(struct sr_bucket *bucket, const char *name, struct sr_stored
                     struct sr_err *err)
 {
     json_auto_t *item = NULL;
-    SR_TRY(sr_bucket_get_json(bucket, sr_gcs_address(bucket, SR_GCS_API, name, ""), &item, err));
+    SR_TRY(sr_bucket_get_json(bucket, address_of(bucket, name, false), &item, err));
     if (sr_bucket_json_number(item, "generation") == 0) {
         return sr_err_set(err, SR_FORMAT, "the response does not describe an object");
     }
@@ -82,6 +96,10 @@ int sr_gcs_describe(struct sr_bucket *bucket, const char *name, struct sr_stored
         .object = {.size = sr_bucket_json_number(item, "size"),
                    .modified_ms = sr_bucket_json_time(item, "timeCreated"),
                    .retain_until_ms = retained_until(item)}};
+    const json_t *retention = json_object_get(item, "retention");
+    ret->object.lock.mode =
+        sr_target_lock_from_text(sr_bucket_json_text(retention, "mode"), "Locked");
+    ret->object.lock.until_ms = sr_bucket_json_time(retention, "retainUntilTime");
     (void)snprintf(ret->object.name, sizeof(ret->object.name), "%s", name);
     (void)snprintf(ret->checksum, sizeof(ret->checksum), "%s", sr_bucket_json_text(item, "crc32c"));
     sr_bucket_copy_word(
@@ -97,6 +115,36 @@ int sr_gcs_head(struct sr_target *target, const char *name, struct sr_target_obj
     SR_TRY(sr_gcs_describe(sr_bucket_of(target), name, &stored, err));
     *ret = stored.object;
     return SR_OK;
+}
+
+/* ---- Lock ---- */
+
+json_t *sr_gcs_retention(const struct sr_bucket *bucket, uint64_t until_ms)
+{
+    char date[SR_RFC3339_CHARS];
+    bool is_compliance = bucket->config.object_lock_mode == SR_TARGET_LOCK_COMPLIANCE;
+    return json_pack("{s:s,s:s}", "mode", is_compliance ? "Locked" : "Unlocked", "retainUntilTime",
+                     sr_rfc3339_text(until_ms, date));
+}
+
+void sr_gcs_add_json_type(struct sr_bucket_request *request)
+{
+    sr_bucket_header(request, "content-type", "application/json; charset=UTF-8");
+}
+
+int sr_gcs_set_lock(struct sr_target *target, const char *name, uint64_t until_ms,
+                    struct sr_err *err)
+{
+    struct sr_bucket *bucket = sr_bucket_of(target);
+    SR_AUTO(sr_buf_close) struct sr_buf body = {0};
+    sr_json_dump(json_pack("{s:o}", "retention", sr_gcs_retention(bucket, until_ms)), &body);
+    SR_AUTO(sr_bucket_request_close)
+    struct sr_bucket_request request = {.method = SR_HTTP_PATCH,
+                                        .address = address_of(bucket, name, false),
+                                        .body = body.data,
+                                        .body_size = body.size,
+                                        .prepare = sr_gcs_add_json_type};
+    return sr_bucket_request_run(bucket, &request, err);
 }
 
 /* ---- Remove ---- */

@@ -16,7 +16,6 @@
 #include "base/alloc.h"
 #include "base/crc32.h"
 #include "base/json/object.h"
-#include "base/rfc3339.h"
 #include "storage/target/gcs/gcs.h"
 
 /* Each chunk but the last must be a multiple of this. */
@@ -42,7 +41,6 @@ static void append_metadata(const struct gcs_put *put, struct sr_buf *out)
     const struct sr_target_config *config = &put->bucket->config;
     uint64_t until_ms = put->base.options.retain_until_ms / 1000 * 1000;
     char key[2 * SR_TARGET_NAME_MAX];
-    char date[SR_RFC3339_CHARS];
     json_t *object = json_pack("{s:{s:s}}", "metadata", SR_GCS_UPLOAD_ID_FIELD, put->upload.id);
     (void)snprintf(key, sizeof(key), "%s%s", put->bucket->prefix, put->base.name);
     sr_json_set_text(object, "name", key);
@@ -54,11 +52,7 @@ static void append_metadata(const struct gcs_put *put, struct sr_buf *out)
         sr_json_set_text(object, "storageClass", config->storage_class);
     }
     if (until_ms != 0) {
-        const char *mode =
-            config->object_lock_mode == SR_TARGET_LOCK_COMPLIANCE ? "Locked" : "Unlocked";
-        (void)json_object_set_new(object, "retention",
-                                  json_pack("{s:s,s:s}", "mode", mode, "retainUntilTime",
-                                            sr_rfc3339_text(until_ms, date)));
+        (void)json_object_set_new(object, "retention", sr_gcs_retention(put->bucket, until_ms));
     }
     sr_json_dump(object, out);
 }
@@ -113,11 +107,6 @@ static void put_single_request(struct gcs_put *put)
 
 /* ---- A resumable upload ---- */
 
-static void add_json_type(struct sr_bucket_request *request)
-{
-    sr_bucket_header(request, "content-type", "application/json; charset=UTF-8");
-}
-
 static int open_session(struct gcs_put *put, struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf body = {0};
@@ -127,7 +116,7 @@ static int open_session(struct gcs_put *put, struct sr_err *err)
                                         .address = upload_address(put, "resumable"),
                                         .body = body.data,
                                         .body_size = body.size,
-                                        .prepare = add_json_type};
+                                        .prepare = sr_gcs_add_json_type};
     SR_TRY(sr_bucket_request_run(put->bucket, &request, err));
     /* Only the query is used, so that the data and the token go to no host but the endpoint. */
     const char *query = strchr(sr_bucket_response_header(&request, "location"), '?');

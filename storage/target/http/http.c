@@ -314,7 +314,9 @@ static bool set_method(CURL *curl, struct sr_http_exchange *exchange)
     case SR_HTTP_DELETE:
         return SET(CURLOPT_CUSTOMREQUEST, "DELETE");
     case SR_HTTP_POST:
+    case SR_HTTP_PATCH:
         return SET(CURLOPT_POST, 1L) && set_body(curl, exchange) &&
+               (exchange->method == SR_HTTP_POST || SET(CURLOPT_CUSTOMREQUEST, "PATCH")) &&
                SET(CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)exchange->body_size);
     case SR_HTTP_PUT:
         return SET(CURLOPT_UPLOAD, 1L) &&

@@ -22,7 +22,14 @@
 #define SR_HTTP_RESPONSE_BYTES_MAX ((size_t)8 * 1024 * 1024)
 #define SR_HTTP_VALUE_MAX          256
 
-enum sr_http_method { SR_HTTP_GET, SR_HTTP_HEAD, SR_HTTP_PUT, SR_HTTP_POST, SR_HTTP_DELETE };
+enum sr_http_method {
+    SR_HTTP_GET,
+    SR_HTTP_HEAD,
+    SR_HTTP_PUT,
+    SR_HTTP_POST,
+    SR_HTTP_PATCH,
+    SR_HTTP_DELETE
+};
 
 /* Strings are borrowed for as long as the object lives. */
 struct sr_http_options {

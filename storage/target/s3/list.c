@@ -174,7 +174,7 @@ static bool next_page(struct listing *listing, int *status, struct sr_err *err)
     struct sr_buf query = {0};
     if (page->truncated) {
         sr_query_add(&query, operation->key_marker, page->next_key);
-    } else if (listing->after != NULL) {
+    } else if (listing->after != NULL && operation != &list_objects) {
         sr_query_add(&query, operation->key_marker, listing->bucket->prefix);
         sr_url_encode(&query, listing->after, false);
     }
@@ -184,6 +184,10 @@ static bool next_page(struct listing *listing, int *status, struct sr_err *err)
     if (listing->prefix != NULL) {
         sr_query_add(&query, "prefix", listing->bucket->prefix);
         sr_url_encode(&query, listing->prefix, false);
+    }
+    if (!page->truncated && listing->after != NULL && operation == &list_objects) {
+        sr_query_add(&query, "start-after", listing->bucket->prefix);
+        sr_url_encode(&query, listing->after, false);
     }
     if (page->truncated && operation->id_marker != NULL) {
         sr_query_add(&query, operation->id_marker, page->next_id);
@@ -213,8 +217,8 @@ static bool is_selected(const struct listing *listing, const struct entry *entry
            !(listing->skips_noncurrent && entry->is_noncurrent);
 }
 
-/* Calls @each for the objects of @listing. */
-static int list(struct listing *listing, sr_target_each_cb each, void *arg, struct sr_err *err)
+/* Calls @each for the entries of @listing. */
+static int visit(struct listing *listing, sr_target_version_cb each, void *arg, struct sr_err *err)
 {
     int status = SR_OK;
     while (next_page(listing, &status, err)) {
@@ -227,11 +231,29 @@ static int list(struct listing *listing, sr_target_each_cb each, void *arg, stru
                 object.copy =
                     entry->is_noncurrent ? SR_TARGET_COPY_VERSION : SR_TARGET_COPY_CURRENT;
                 snprintf(object.name, sizeof(object.name), "%s", name);
-                status = each(arg, &object, err);
+                status = each(arg, &object, entry->id, err);
             }
         }
     }
     return status;
+}
+
+struct receiver {
+    sr_target_each_cb each;
+    void *arg;
+};
+
+static int pass_object(void *arg, const struct sr_target_object *object, const char *id,
+                       struct sr_err *err)
+{
+    const struct receiver *receiver = arg;
+    (void)id;
+    return receiver->each(receiver->arg, object, err);
+}
+
+static int list(struct listing *listing, sr_target_each_cb each, void *arg, struct sr_err *err)
+{
+    return visit(listing, pass_object, &(struct receiver){each, arg}, err);
 }
 
 int sr_s3_list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
@@ -285,6 +307,19 @@ int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_
     }
     return is_unversioned ? sr_s3_list(target, prefix, each, arg, err)
                           : list(&listing, each, arg, err);
+}
+
+int sr_s3_list_from(struct sr_target *target, const struct sr_target_query *query,
+                    sr_target_version_cb each, void *arg, struct sr_err *err)
+{
+    struct sr_bucket *bucket = sr_bucket_of(target);
+    /* A bucket can never lose its versioning, so that is requested only until it is seen. */
+    bool has_versions =
+        query->has_versions && (sr_s3_of(bucket)->is_versioned || !sr_s3_is_unversioned(bucket));
+    struct listing listing = {bucket, has_versions ? &list_versions : &list_objects, query->prefix,
+                              .after = query->after,
+                              .page.containers = {has_versions ? "Version" : "Contents"}};
+    return visit(&listing, each, arg, err);
 }
 
 int sr_s3_list_hidden(struct sr_target *target, const char *prefix, const char *after,

@@ -1,12 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Gets, heads, and removes S3 objects. Removing an object removes all its versions.
+ * Gets, heads, locks, and removes S3 objects. Removing an object removes all its versions.
  */
 #include <stdio.h>
 #include <string.h>
 
+#include "base/rfc3339.h"
 #include "storage/target/bucket/download.h"
 #include "storage/target/s3/s3.h"
+
+/* Returns the address of the selected version of @name, from sr_alloc. @resource is NULL, or a
+ * subresource such as "retention", which must sort before "versionId". */
+static char *address_of(const struct sr_bucket *bucket, const char *name, const char *resource)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf query = {0};
+    if (resource != NULL) {
+        sr_query_add(&query, resource, "");
+    }
+    sr_bucket_add_version(bucket, name, "versionId", &query);
+    return sr_bucket_address(bucket, name, sr_query_text(&query));
+}
 
 /* ---- Get ---- */
 
@@ -14,9 +27,12 @@ int sr_s3_get(struct sr_target *target, const char *name, uint64_t offset, uint6
               sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
     struct sr_bucket *bucket = sr_bucket_of(target);
-    const struct sr_download_source source = {.address = sr_bucket_address(bucket, name, ""),
+    bool is_current = sr_target_selected_version(target, name) == NULL;
+    /* The version was just listed, so its bucket exists, and servers differ in their code for it.
+     */
+    const struct sr_download_source source = {.address = address_of(bucket, name, NULL),
                                               .version_header = "etag",
-                                              .absent_code = "NoSuchKey"};
+                                              .absent_code = is_current ? "NoSuchKey" : NULL};
     return sr_download(bucket, &source, offset, size, on_data, arg, err);
 }
 
@@ -28,7 +44,7 @@ static int head(struct sr_bucket *bucket, const char *name, struct sr_target_obj
 {
     SR_AUTO(sr_bucket_request_close)
     struct sr_bucket_request request = {.method = SR_HTTP_HEAD,
-                                        .address = sr_bucket_address(bucket, name, "")};
+                                        .address = address_of(bucket, name, NULL)};
     SR_TRY(sr_bucket_request_run(bucket, &request, err));
     const struct sr_http_response *response = &request.exchange.response;
     if (!response->has_length) {
@@ -38,10 +54,14 @@ static int head(struct sr_bucket *bucket, const char *name, struct sr_target_obj
     snprintf(ret->name, sizeof(ret->name), "%s", name);
     ret->size = response->length;
     ret->modified_ms = response->modified_ms;
+    ret->lock.mode =
+        sr_target_lock_from_text(sr_http_header(response, "x-amz-object-lock-mode"), "COMPLIANCE");
+    ret->lock.until_ms =
+        sr_http_time(sr_http_header(response, "x-amz-object-lock-retain-until-date"));
     ret->retain_until_ms =
         strcasecmp(sr_http_header(response, "x-amz-object-lock-legal-hold"), "ON") == 0
             ? UINT64_MAX
-            : sr_http_time(sr_http_header(response, "x-amz-object-lock-retain-until-date"));
+            : ret->lock.until_ms;
     if (ret_version != NULL) {
         const char *version = sr_http_header(response, "x-amz-version-id");
         snprintf(ret_version, SR_HTTP_VALUE_MAX, "%s", strcmp(version, "null") == 0 ? "" : version);
@@ -53,6 +73,26 @@ int sr_s3_head(struct sr_target *target, const char *name, struct sr_target_obje
                struct sr_err *err)
 {
     return head(sr_bucket_of(target), name, ret, NULL, err);
+}
+
+/* ---- Lock ---- */
+
+int sr_s3_set_lock(struct sr_target *target, const char *name, uint64_t until_ms,
+                   struct sr_err *err)
+{
+    struct sr_bucket *bucket = sr_bucket_of(target);
+    char document[160];
+    char date[SR_RFC3339_CHARS];
+    int size = snprintf(document, sizeof(document),
+                        "<Retention><Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate>"
+                        "</Retention>",
+                        sr_s3_lock_mode(bucket), sr_rfc3339_text(until_ms, date));
+    SR_AUTO(sr_bucket_request_close)
+    struct sr_bucket_request request = {.method = SR_HTTP_PUT,
+                                        .address = address_of(bucket, name, "retention"),
+                                        .body = document,
+                                        .body_size = (size_t)size};
+    return sr_bucket_request_run(bucket, &request, err);
 }
 
 /* ---- Remove ---- */
@@ -136,5 +176,6 @@ bool sr_s3_is_unversioned(struct sr_bucket *bucket)
                         found.is_configuration && !found.has_status
                   : request.exchange.response.status == 501;
     sr_bucket_request_close(&request);
+    sr_s3_of(bucket)->is_versioned |= found.has_status;
     return is;
 }

@@ -66,12 +66,6 @@ static void grow_sent(struct sr_s3_put *put)
 
 /* ---- Object attributes ---- */
 
-static const char *lock_mode(const struct sr_s3_put *put)
-{
-    return put->parts.bucket->config.object_lock_mode == SR_TARGET_LOCK_COMPLIANCE ? "COMPLIANCE"
-                                                                                   : "GOVERNANCE";
-}
-
 static void lock_date(const struct sr_s3_put *put, char out[SR_RFC3339_CHARS])
 {
     sr_rfc3339_text(put->parts.base.options.retain_until_ms / 1000 * 1000, out);
@@ -81,7 +75,7 @@ static void add_lock(struct sr_bucket_request *request, const struct sr_s3_put *
 {
     char date[SR_RFC3339_CHARS];
     lock_date(put, date);
-    sr_bucket_header(request, "x-amz-object-lock-mode", lock_mode(put));
+    sr_bucket_header(request, "x-amz-object-lock-mode", sr_s3_lock_mode(put->parts.bucket));
     sr_bucket_header(request, "x-amz-object-lock-retain-until-date", date);
 }
 
@@ -320,26 +314,6 @@ static int put_single_request(struct sr_s3_put *put, struct sr_err *err)
     return status;
 }
 
-/* Some servers (Ceph 16) ignore an upload's lock headers, so lock the object after the upload. */
-static int lock_afterwards(struct sr_s3_put *put, struct sr_err *err)
-{
-    char document[160], date[SR_RFC3339_CHARS];
-    lock_date(put, date);
-    int size = snprintf(document, sizeof(document),
-                        "<Retention><Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate>"
-                        "</Retention>",
-                        lock_mode(put), date);
-    struct sr_bucket_request request = {
-        .method = SR_HTTP_PUT,
-        .address = sr_bucket_address(put->parts.bucket, put->parts.base.name, "retention="),
-        .body = document,
-        .body_size = (size_t)size};
-    int status = sr_bucket_request_run(put->parts.bucket, &request, err);
-    sr_bucket_request_close(&request);
-    SR_TRY_PREFIX(status, err, "the object was uploaded, but is not locked");
-    return SR_OK;
-}
-
 /* A server without object lock may treat the lock request as a put and overwrite the object, so
  * verify it again. */
 static int verify_lock(struct sr_s3_put *put, uint64_t until_ms, struct sr_target_object *ret,
@@ -366,7 +340,9 @@ static int verify_object(struct sr_s3_put *put, struct sr_target_object *ret, st
                           (unsigned long long)ret->size, (unsigned long long)put->parts.base.size);
     }
     if (ret->retain_until_ms < until_ms) {
-        SR_TRY(lock_afterwards(put, err));
+        /* Some servers (Ceph 16) ignore an upload's lock headers. */
+        SR_TRY_PREFIX(sr_s3_set_lock(&put->parts.bucket->base, put->parts.base.name, until_ms, err),
+                      err, "the object was uploaded, but is not locked");
         SR_TRY(verify_lock(put, until_ms, ret, err));
     }
     return SR_OK;

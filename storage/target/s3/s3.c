@@ -155,6 +155,10 @@ static const struct sr_target_operations s3_operations = {
     .remove = sr_s3_remove,
     .list_versions = sr_s3_list_versions,
     .list_hidden = sr_s3_list_hidden,
+    .list_from = sr_s3_list_from,
+    .lists_newest_first = true,
+    .can_seek = true,
+    .set_lock = sr_s3_set_lock,
     .clean = sr_s3_clean,
 };
 

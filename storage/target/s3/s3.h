@@ -4,7 +4,7 @@
  *
  *   s3.c        opens and probes
  *   protocol.c  signs requests, and reads errors
- *   object.c    get, head, remove
+ *   object.c    get, head, lock, remove
  *   list.c      lists objects, versions, and unfinished uploads
  *   put.c       puts, in one request or in parts
  */
@@ -20,12 +20,19 @@
 struct sr_s3 {
     struct sr_bucket bucket;
     bool acl_rejected;     /* the server rejected the default ACL */
+    bool is_versioned;     /* the server has reported that versioning is or was enabled */
     bool is_cloud_storage; /* a response has come from Google Cloud Storage */
 };
 
 static inline struct sr_s3 *sr_s3_of(struct sr_bucket *bucket)
 {
     return (struct sr_s3 *)bucket;
+}
+
+static inline const char *sr_s3_lock_mode(const struct sr_bucket *bucket)
+{
+    return bucket->config.object_lock_mode == SR_TARGET_LOCK_COMPLIANCE ? "COMPLIANCE"
+                                                                        : "GOVERNANCE";
 }
 
 extern const struct sr_bucket_protocol sr_s3_protocol;
@@ -47,6 +54,10 @@ int sr_s3_put_begin(struct sr_target *target, const char *name,
 int sr_s3_put_finish(struct sr_target_put *base, struct sr_target_object *ret, struct sr_err *err);
 void sr_s3_put_abort(struct sr_target_put *base);
 
+int sr_s3_list_from(struct sr_target *target, const struct sr_target_query *query,
+                    sr_target_version_cb each, void *arg, struct sr_err *err);
+int sr_s3_set_lock(struct sr_target *target, const char *name, uint64_t until_ms,
+                   struct sr_err *err);
 int sr_s3_list_hidden(struct sr_target *target, const char *prefix, const char *after,
                       sr_target_each_cb each, void *arg, struct sr_err *err);
 int sr_s3_list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,

@@ -168,10 +168,13 @@ def test_a_bucket_that_deletes_nothing_gets_no_large_object_and_proves_no_lock(s
 def test_a_lock_on_a_stored_key_prevents_erasure(service):
     bucket, number = service.make_bucket(object_lock=True), f"{1:016x}"
     head = bucket.write(f"subjects/{number}/{number}-00000001-{number}-{number}-{number}.srk", b"keys")
-    for head.hold, head.retain_until, text in (True, 0, "has a hold"), (False, service.now() + 3600, "is locked until"):
+    for head.hold, head.retain_until, text in (
+        (True, 0, "has a hold"),
+        (False, service.now() + 15 * 86400, "is locked until"),
+    ):
         check = Check(*options_of(bucket), code=UNMET)
         assert check.guarantees == {**PLAIN, "erasure": "no"} and text in check.texts["keys unlocked"]
-    service.advance(days=1)
+    service.advance(days=1)  # what is left is no more than the cluster's own lock
     assert "1 of 1" in Check(*options_of(bucket)).texts["keys unlocked"]
 
 

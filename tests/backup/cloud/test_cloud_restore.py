@@ -105,23 +105,51 @@ def test_backup_restore_test_and_restore_on_cloud_storage(fleet, tmp_path):
         Site.back_up(cluster)
 
 
-def test_a_restore_points_to_the_versions_of_overwritten_backups(fleet, tmp_path):
+def test_a_restore_reads_the_versions_of_overwritten_backups(fleet, tmp_path):
     [node] = fleet.cluster.nodes
     with AzureModel(tmp_path / "server") as server:
         bucket = server.make_bucket(versioning=True)
         node.backup["targets"] = [target_in(bucket)]
         back_up_people(fleet.cluster)
         fleet.destroy()
-        rehearse = ["restore", "--rehearsal", "--target=cloud", "--config", node.config_path]
-        for suffix in ".srm", ".sra":
-            originals = {name: bucket.current(name).content for name in bucket.names() if name.endswith(suffix)}
-            for name in originals:
+        for name in bucket.names():
+            if ".sr" in name:
                 bucket.write(name, b"")
-            failed = fleet.cluster.strongroom("backup", *rehearse, "--recovery-key", fleet.recovery_key, check=False)
-            assert f"{suffix} has a noncurrent version" in failed.stderr
-            for name, content in originals.items():
-                bucket.write(name, content)
-        backup_command(fleet, *rehearse)
+        backup_command(fleet, "restore", "--rehearsal", "--target=cloud", "--config", node.config_path)
+        node.backup = None
+        start_with_subjects(fleet.cluster)
+        assert records(node) == PEOPLE
+
+
+def test_a_restore_lists_only_the_incremental_backups_after_its_full_one(fleet, tmp_path):
+    """The added names sort before the first backup, and stand for those of a month (decision 0375)."""
+    cluster, [node] = fleet.cluster, fleet.cluster.nodes
+    with GcsModel(tmp_path / "server") as server:
+        bucket = server.make_bucket()
+        node.backup["targets"] = [target_in(bucket)]
+        revisions = [back_up_people(cluster)]
+        for number in range(6):
+            if number % 2 == 0:
+                cluster.strongroom("backup", "create")
+            revisions.append(put(node, b"bed/%d" % number, b"x"))
+            Site.back_up(cluster)
+        folder = f"{node.stored_cluster_id()}/incremental/"
+        fleet.destroy()
+        for number in range(6000):
+            bucket.write(f"{folder}0000000000-{number}.sra", b"")
+
+        def plan(*options):
+            """Returns the output, and for how many pages of a listing the restore has followed a token."""
+            server.log.clear()
+            words = "restore", "--dry-run", "--target=cloud", "--config", node.config_path, *options
+            output = backup_command(fleet, *words).stdout
+            return output, sum("pageToken" in request.query for request in server.requests("objects.list"))
+
+        output, pages = plan()
+        assert f"up to        revision {revisions[-1]}\n" in output and "at least" in output
+        assert pages <= 3  # all would take six
+        for revision in revisions:  # older full backups need more of the listing
+            assert f"up to        revision {revision}\n" in plan("--at", str(revision))[0]
 
 
 def test_a_token_goes_only_to_an_endpoint_that_the_operator_or_a_verified_backup_names(fleet, tmp_path):

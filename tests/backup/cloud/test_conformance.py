@@ -226,6 +226,38 @@ def test_a_locked_object_cannot_be_removed(new_target):
 
 
 @on(WITH_LOCKS)
+def test_the_original_is_read_and_locked_behind_a_forgery_or_a_delete_marker(new_target):
+    target, until_ms = new_target(object_lock=True, versioning=True), tomorrow_ms()
+    target.run("probe", object_lock_mode=2).expect()
+    for name in "hidden", "intact", "overwritten":
+        target.put(name, name.encode(), object_lock_mode=2, retain_until_ms=until_ms).expect()
+    target.write("hidden", b"forged")  # Azure hides a locked blob only in this way
+    target.hide("hidden")
+    target.write("overwritten", b"forged")
+    assert target.run("readable").expect().names == ["hidden", "intact", "overwritten"]
+    assert target.run("readable", "", "hidden").expect().names == ["intact", "overwritten"]
+
+    for name in "hidden", "intact", "overwritten":
+        target.run("get-oldest", name, target.dir / "got").expect()
+        assert (target.dir / "got").read_bytes() == name.encode()
+        for requested_ms in until_ms + DAY_MS, until_ms:  # the second one is locked for long enough
+            target.run("extend-lock", name, requested_ms, object_lock_mode=2).expect()
+    for name in "intact", "overwritten":
+        assert target.run("head", name).objects[0].retain_until_ms == until_ms + DAY_MS
+    assert target.stored("intact") == b"intact"
+
+
+@on(ALL)
+def test_a_target_without_versions_has_its_current_objects(target):
+    for name in "abc":
+        target.put(name, name.encode()).expect()
+    assert target.run("readable", "", "a").expect().names == ["b", "c"]
+    target.run("get-oldest", "b", target.dir / "got").expect()
+    assert (target.dir / "got").read_bytes() == b"b"
+    target.run("get-oldest", "d", target.dir / "got").expect("NOT_FOUND")
+
+
+@on(WITH_LOCKS)
 def test_a_lock_needs_a_bucket_and_a_mode_for_it(target):
     target.run("probe", object_lock_mode=2).expect("REJECTED", "lock")
     target.put("a", b"x", retain_until_ms=1).expect("INVALID")

@@ -132,10 +132,11 @@ def test_another_target_replaces_what_is_lost(site):
     assert (new.get("bed/7"), new.get("person/1/notes")) == ("taken", "a")
 
 
-@pytest.mark.parametrize("pattern", ["*/incremental/*.sra", "subjects/*/*.srk"], ids=["archive", "keys"])
+@pytest.mark.parametrize("pattern", ["*/incremental/*.sra", "subjects/*/*.srk*"], ids=["archive", "keys"])
 def test_an_object_that_cannot_be_read_is_no_loss(site, pattern):
     write_and_fail(site)
-    sorted(site.target.glob(pattern))[-1].chmod(0)
+    for path in sorted(site.target.glob(pattern))[-2 if "subjects" in pattern else -1 :]:  # keys have a mirror
+        path.chmod(0)
     new = site.spare()
     # Root could read the file anyway.
     limit = ["setpriv", "--bounding-set", "-dac_override,-dac_read_search"] if os.getuid() == 0 else []

@@ -186,6 +186,7 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
 
     [second] = deployment.target.glob("subjects/*/*.srk")
     new_keys = second.read_bytes()
+    second.with_suffix(".srk.mirror").unlink()  # a restore would read that instead
     for content, word in ((old_keys, "swapped"), (b"\0\0\0\0" + new_keys[4:], "edited"), (b"", "truncated")):
         second.write_bytes(content)
         assert word in restore_new_cluster(deployment).stdout and not node.data_dir.exists()

@@ -89,6 +89,7 @@ def test_only_changed_pages_are_replaced_and_lost_ones_are_repaired(deployment):
 
     node.kill()
     third.unlink()
+    third.with_suffix(".srs.mirror").unlink()  # a restore would read that instead
     assert "is missing" in restore_new_cluster(deployment).stdout and not node.data_dir.exists()
     third.write_bytes(contents[second])
     assert "edited" in cluster.strongroom("backup", "verify", "--from", deployment.url, check=False).stdout

@@ -127,6 +127,16 @@ def requested_lock(container, headers):
     return {"retain_until": until, "lock_mode": mode}
 
 
+def set_immutability_policy(container, request):
+    copy, lock = select(container, request), requested_lock(container, request.headers)
+    require(lock, 400, "MissingRequiredHeader")
+    if copy.lock_mode == "Locked" and copy.retain_until > container.server.now():
+        is_weaker = lock["lock_mode"] != "Locked" or lock["retain_until"] < copy.retain_until
+        require(not is_weaker, 409, "BlobImmutableDueToPolicy")
+    copy.retain_until, copy.lock_mode = lock["retain_until"], lock["lock_mode"]
+    return Response(200)
+
+
 def commit(container, request, content, **fields):
     headers, old = request.headers, container.find(request.key)
     metadata = {
@@ -241,6 +251,7 @@ OPERATIONS = {
     "PutBlob": ("PUT", None, None, "write", put_blob),
     "PutBlock": ("PUT", None, "block", "write", put_block),
     "PutBlockList": ("PUT", None, "blocklist", "write", put_block_list),
+    "SetBlobImmutabilityPolicy": ("PUT", None, "immutabilityPolicies", "write", set_immutability_policy),
     "DeleteBlob": ("DELETE", None, None, "delete", delete_blob),
 }
 

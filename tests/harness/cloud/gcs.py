@@ -143,6 +143,18 @@ def delete_object(bucket, request):
     return Response(204)
 
 
+def patch_object(bucket, request):
+    """Changes only the retention. Without an override, that may be extended, but not shortened or changed in its mode."""
+    copy, retention = select(bucket, request), json.loads(request.body)["retention"]
+    require(bucket.object_lock, 400, "invalid", "object retention is not enabled for the bucket")
+    until = datetime.datetime.fromisoformat(retention["retainUntilTime"]).timestamp()
+    require(until > bucket.server.now(), 400, "invalid")
+    if (copy.retain_until or 0) > bucket.server.now():
+        require(until >= copy.retain_until and retention["mode"] == (copy.lock_mode or "Unlocked"), 403, "forbidden")
+    copy.retain_until, copy.lock_mode = until, retention["mode"]
+    return json_response(bucket.object_resource(copy), request.query)
+
+
 def validate(bucket, query, resource):
     """Checks the description and the precondition of a new object. Returns its key and the fields of its Copy."""
     key = query.get("name") or resource.get("name")
@@ -247,6 +259,7 @@ OPERATIONS = {
     "objects.list": ("GET", "objects", "list", list_objects),
     "objects.get": ("GET", "object", "read", get_object),
     "objects.download": ("GET", "content", "read", download_object),
+    "objects.patch": ("PATCH", "object", "write", patch_object),
     "objects.delete": ("DELETE", "object", "delete", delete_object),
     "objects.insert": ("POST", "upload", "write", insert_object),
     "resumable.start": ("POST", "sessions", "write", start_session),

@@ -143,6 +143,7 @@ class Investigator:
         self.take_chunks(out[:size])
 
     def read_object(self, name, file):
+        name = name.removesuffix(".mirror")  # a mirror has the same content
         if name.endswith(".sra"):
             self.read_archive(file)
         elif name.endswith(".srk") and b"SRSIGNED" in file:
@@ -162,7 +163,7 @@ class Investigator:
         self.texts.append(file)
 
     def read_target(self, directory):
-        for path in directory.rglob("*.sr?"):
+        for path in [*directory.rglob("*.sr?"), *directory.rglob("*.mirror")]:
             with contextlib.suppress(FileNotFoundError):  # the cluster may be running
                 self.read_object(str(path), path.read_bytes())
         return self

@@ -17,11 +17,12 @@ static int load_table(struct sr_target *connection, const struct sr_subject_keys
     struct sr_archive_keyring keyring = {.recovery_private = world.recovery_key};
     SR_AUTO(sr_key_pages_close) struct sr_key_pages pages = {0};
     SR_AUTO(sr_buf_close) struct sr_buf plain = {0};
-    SR_TRY(sr_subject_keys_get(connection, head->text, SR_OBJECT_ANY_SIGNER, &keyring, &plain,
-                               &pages, err));
+    SR_TRY(
+        sr_subject_keys_get(connection, head, SR_OBJECT_ANY_SIGNER, &keyring, &plain, &pages, err));
     for (uint32_t i = 0; i < pages.count; i++) {
         SR_AUTO(sr_buf_close) struct sr_buf file = {0};
-        SR_TRY(sr_key_page_get(connection, head, i + 1, &pages.list[i], &file, err));
+        struct sr_subject_keys_name name = sr_key_page_name(head, i + 1, &pages.list[i]);
+        SR_TRY(sr_key_page_get(connection, &name, &pages.list[i], &file, err));
         SR_TRY(sr_key_page_decrypt(&pages.list[i], sr_buf_bytes(&file), &plain, err));
     }
     struct sr_reader reader = sr_reader_of(plain.data, plain.size);

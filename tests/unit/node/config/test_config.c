@@ -441,6 +441,11 @@ static const struct wrong wrong_policies[] = {
      "6: backup.targets[0].object_lock_mode: must be one of none, governance, compliance"},
     {NULL, BACKUP "      object_lock_mode: compliance\n",
      "4: backup.targets[0].object_lock_days: must be set together with object_lock_mode"},
+    {NULL,
+     BACKUP "      object_lock_mode: compliance\n      object_lock_days: 90\n  subject_keys: "
+            "{lock: 24d}\n",
+     "8: backup.subject_keys.lock: erasure.grace_period and backup.subject_keys.lock add up to "
+     "more than erasure.deadline (30d)"},
     {NULL, BACKUP "  restore_test: {enabled: nope}\n",
      "6: backup.restore_test.enabled: must be true or false"},
     {NULL, BACKUP "  restore_test: {enabled: }\n",

@@ -37,13 +37,11 @@ static void only_an_oversized_head_is_corrupt(void **state)
     faulty.head = report_size;
     target->operations = &faulty;
     stored_bytes = 100;
-    assert_int_equal(
-        sr_subject_keys_get(target, "head", SR_OBJECT_ANY_SIGNER, NULL, &head, NULL, &err),
-        SR_LIMIT);
+    assert_int_equal(sr_object_get(target, "head", SR_OBJECT_ANY_SIGNER, NULL, &head, &err),
+                     SR_LIMIT);
     stored_bytes = UINT64_C(2) << 30;
-    assert_int_equal(
-        sr_subject_keys_get(target, "head", SR_OBJECT_ANY_SIGNER, NULL, &head, NULL, &err),
-        SR_CORRUPT);
+    assert_int_equal(sr_object_get(target, "head", SR_OBJECT_ANY_SIGNER, NULL, &head, &err),
+                     SR_CORRUPT);
     sr_target_close(target);
 }
 

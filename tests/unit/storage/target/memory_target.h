@@ -143,10 +143,8 @@ static inline void memory_put_abort(struct sr_target_put *base)
 
 static inline void memory_describe(const struct memory_object *object, struct sr_target_object *ret)
 {
+    *ret = (struct sr_target_object){.size = object->data.size, .modified_ms = object->modified_ms};
     strcpy(ret->name, object->name);
-    ret->size = object->data.size;
-    ret->modified_ms = object->modified_ms;
-    ret->retain_until_ms = 0;
 }
 
 static inline struct memory_object *memory_add(struct memory_bucket *bucket, const char *name)

@@ -2,7 +2,7 @@
  *
  * Tests which erasures wait for soft-deleted subject keys.
  */
-#include "node/backup/erasure/soft_deleted.h"
+#include "node/backup/erasure/undeletable.h"
 #include "storage/target/target_impl.h"
 #include "tests/unit/cmocka.h"
 
@@ -15,10 +15,10 @@ static const struct sr_subject_keys_name stored = {.cluster_id = OWN_ID, .point.
 static uint64_t waiting_for(const Strongroom__ErasureState *state, uint64_t cluster_id,
                             uint32_t epoch)
 {
-    struct sr_soft_deleted found = {.state = state, .stored = &stored};
+    struct sr_undeletable found = {.state = state, .stored = &stored};
     struct sr_subject_keys_name head = {
         .cluster_id = cluster_id, .point.epoch = epoch, .index = epoch};
-    sr_soft_deleted_add(&found, &head);
+    sr_undeletable_add(&found, &head);
     return found.waiting;
 }
 
@@ -75,7 +75,7 @@ static int list_copies(struct sr_target *target, const char *prefix, sr_target_e
 
 static void keep_last(void *arg, const struct sr_subject_keys_name *name)
 {
-    sr_soft_deleted_keep_last(arg, name);
+    sr_undeletable_keep_last(arg, name);
 }
 
 static void test_a_list_is_sorted_and_omits_soft_deleted_copies(void **unused)

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Relates soft-deleted heads to erasures by the epoch and the log index in their names. In case of
+ * Relates the heads that stay to erasures by the epoch and the log index in their names. In case of
  * doubt, a head counts as having the erased key.
  */
-#include "node/backup/erasure/soft_deleted.h"
+#include "node/backup/erasure/undeletable.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/rfc3339.h"
 
-#define REASON "soft delete keeps old subject keys until "
+#define SOFT_DELETE_REASON "soft delete keeps old subject keys until "
+#define LOCK_REASON        "object lock keeps old subject keys until "
 
 /* Returns a lower bound for the number of erasures up to @epoch, given that there were @number up
  * to @known_epoch. Each erasure starts an epoch, but so do other changes. */
@@ -38,8 +39,8 @@ static uint64_t erasures_before(const Strongroom__ErasureState *state,
     return follows_listed && head->index >= state->erasure_index ? state->erasures : number;
 }
 
-void sr_soft_deleted_keep_last(struct sr_subject_keys_name *last,
-                               const struct sr_subject_keys_name *name)
+void sr_undeletable_keep_last(struct sr_subject_keys_name *last,
+                              const struct sr_subject_keys_name *name)
 {
     if (name->expires_ms > last->expires_ms ||
         (name->expires_ms == last->expires_ms && strcmp(name->text, last->text) > 0)) {
@@ -47,9 +48,9 @@ void sr_soft_deleted_keep_last(struct sr_subject_keys_name *last,
     }
 }
 
-void sr_soft_deleted_add(void *arg, const struct sr_subject_keys_name *name)
+void sr_undeletable_add(void *arg, const struct sr_subject_keys_name *name)
 {
-    struct sr_soft_deleted *found = arg;
+    struct sr_undeletable *found = arg;
     /* The epochs of another cluster prove nothing, and neither do those of a history that was lost
      * in a rollback. The operator deletes that history together with its hold, which has the
      * cluster ID 0, and so stands for it here. A former location is a key holder until it is empty.
@@ -62,7 +63,7 @@ void sr_soft_deleted_add(void *arg, const struct sr_subject_keys_name *name)
     if (waiting == 0) {
         return;
     }
-    sr_soft_deleted_keep_last(&found->last, name);
+    sr_undeletable_keep_last(&found->last, name);
     if (waiting > found->waiting ||
         (waiting == found->waiting && name->expires_ms > found->first_expires_ms)) {
         found->waiting = waiting;
@@ -71,20 +72,24 @@ void sr_soft_deleted_add(void *arg, const struct sr_subject_keys_name *name)
 }
 
 /* The time comes first, because the text may be truncated. */
-void sr_soft_deleted_describe(const struct sr_subject_keys_name *name, struct sr_err *ret)
+void sr_undeletable_describe(const struct sr_subject_keys_name *name, struct sr_err *ret)
 {
     char until[SR_RFC3339_CHARS];
-    (void)sr_err_set(ret, SR_EXISTS, REASON "%s: %s of %s",
-                     sr_rfc3339_text(name->expires_ms, until),
-                     sr_target_copy_text(SR_TARGET_COPY_SOFT_DELETED), name->text);
+    (void)sr_rfc3339_text(name->expires_ms, until);
+    if (name->copy == SR_TARGET_COPY_SOFT_DELETED) {
+        (void)sr_err_set(ret, SR_EXISTS, SOFT_DELETE_REASON "%s: %s of %s", until,
+                         sr_target_copy_text(name->copy), name->text);
+    } else {
+        (void)sr_err_set(ret, SR_EXISTS, LOCK_REASON "%s: %s", until, name->text);
+    }
 }
 
-void sr_soft_deleted_explain(const struct sr_soft_deleted *found, struct sr_err *ret)
+void sr_undeletable_explain(const struct sr_undeletable *found, struct sr_err *ret)
 {
     uint64_t first = found->state->erasures - found->waiting + 1;
     char until[SR_RFC3339_CHARS];
     struct sr_err all = {0};
-    sr_soft_deleted_describe(&found->last, &all);
+    sr_undeletable_describe(&found->last, &all);
     if (first > found->state->completed && found->first_expires_ms < found->last.expires_ms) {
         (void)sr_err_set(ret, SR_EXISTS, "%s; erasure %" PRIu64 " waits only until %s", all.text,
                          first, sr_rfc3339_text(found->first_expires_ms, until));
@@ -93,7 +98,8 @@ void sr_soft_deleted_explain(const struct sr_soft_deleted *found, struct sr_err 
     }
 }
 
-bool sr_soft_deleted_is_reason(const char *text)
+bool sr_undeletable_is_reason(const char *text)
 {
-    return strncmp(text, REASON, strlen(REASON)) == 0;
+    return strncmp(text, SOFT_DELETE_REASON, strlen(SOFT_DELETE_REASON)) == 0 ||
+           strncmp(text, LOCK_REASON, strlen(LOCK_REASON)) == 0;
 }

@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Both commands edit the chain of a target's full backups. Other threads share the current catalog,
+ * so they copy whatever changes.
+ */
+#include "storage/state/backup/protection.h"
+
+#include <string.h>
+
+#include "base/alloc.h"
+#include "proto/limits.h"
+#include "proto/message.h"
+#include "storage/state/backup/backup_command.h"
+#include "storage/state/backup/backups.h"
+
+/* The next catalog, which points into the current one. */
+struct edit {
+    Strongroom__BackupCatalog catalog;
+    Strongroom__BackupChain *chains[SR_BACKUP_CHAINS_MAX];
+    Strongroom__BackupChain chain;
+};
+
+/* Returns false if @target has no chain of full backups. */
+static bool edit_chain(struct edit *edit, const Strongroom__BackupCatalog *catalog,
+                       const char *target)
+{
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
+    if (chain == NULL) {
+        return false;
+    }
+    edit->catalog = *catalog;
+    edit->catalog.epoch++;
+    edit->catalog.chain = edit->chains;
+    edit->chain = *chain;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        edit->chains[i] = catalog->chain[i] == chain ? &edit->chain : catalog->chain[i];
+    }
+    return true;
+}
+
+static bool was_renewed(const Strongroom__BackupLocks *locks, const Strongroom__BackupEntry *entry)
+{
+    bool is_listed = false;
+    for (size_t i = 0; i < locks->n_sequence; i++) {
+        is_listed = is_listed || locks->sequence[i] == entry->sequence;
+    }
+    return is_listed && strcmp(entry->target, locks->target) == 0 &&
+           entry->locked_until_ms < locks->renewed_until_ms;
+}
+
+enum sr_api_error sr_backup_record_locks(const Strongroom__BackupCatalog *catalog,
+                                         const Strongroom__BackupLocks *locks,
+                                         struct sr_buf *ret_packed)
+{
+    struct edit edit;
+    if (locks->n_sequence > SR_BACKUP_ENTRIES_MAX ||
+        strlen(locks->failure) > SR_BACKUP_REASON_BYTES_MAX) {
+        return SR_API_BACKUP_INVALID;
+    }
+    if (!edit_chain(&edit, catalog, locks->target)) {
+        return SR_API_BACKUP_NOT_FOUND;
+    }
+    edit.chain.backups_locked_until_ms = locks->backups_locked_until_ms;
+    edit.chain.keys_locked_until_ms = locks->keys_locked_until_ms;
+    edit.chain.lock_failure = locks->failure;
+    if (locks->keys_lock_bound_ms > edit.chain.keys_lock_bound_ms) {
+        edit.chain.keys_lock_bound_ms = locks->keys_lock_bound_ms;
+    }
+    Strongroom__BackupEntry *pointers[SR_BACKUP_ENTRIES_MAX];
+    SR_AUTO_PTR(sr_free)
+    Strongroom__BackupEntry *entries = sr_calloc(catalog->n_entry + 1, sizeof(*entries));
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        entries[i] = *catalog->entry[i];
+        if (was_renewed(locks, &entries[i])) {
+            entries[i].locked_until_ms = locks->renewed_until_ms;
+        }
+        pointers[i] = &entries[i];
+    }
+    edit.catalog.entry = pointers;
+    sr_message_append(ret_packed, &edit.catalog.base);
+    return SR_API_NONE;
+}
+
+enum sr_api_error sr_backup_record_keys_lost(const Strongroom__BackupCatalog *catalog,
+                                             const Strongroom__BackupKeysLost *loss,
+                                             struct sr_buf *ret_packed)
+{
+    struct edit edit;
+    if (loss->now_ms == 0) {
+        return SR_API_BACKUP_INVALID; /* it would erase an earlier report */
+    }
+    if (!edit_chain(&edit, catalog, loss->target)) {
+        return SR_API_BACKUP_NOT_FOUND;
+    }
+    edit.chain.keys_lost_ms = loss->now_ms;
+    sr_message_append(ret_packed, &edit.catalog.base);
+    return SR_API_NONE;
+}
+
+uint64_t sr_backup_protected_until(const Strongroom__BackupChain *chain)
+{
+    if (chain == NULL) {
+        return 0;
+    }
+    return chain->keys_locked_until_ms < chain->backups_locked_until_ms
+               ? chain->keys_locked_until_ms
+               : chain->backups_locked_until_ms;
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Records in the backup catalog how well each target is protected: until when its objects are
+ * locked (decision 0373), and when its subject keys were last found lost (decision 0374). Pure
+ * functions.
+ */
+#ifndef SR_STORAGE_STATE_BACKUP_PROTECTION_H
+#define SR_STORAGE_STATE_BACKUP_PROTECTION_H
+
+#include "base/buf.h"
+#include "proto/api_error.h"
+#include "proto/backup.pb-c.h"
+
+/* Locks are renewed when this part of their period has passed, so the rest is always left. */
+#define SR_LOCK_RENEWALS_PER_PERIOD 8
+
+/* How far the clocks of the members, which set the locks, and of the target may differ. */
+#define SR_LOCK_SKEW_MS UINT64_C(3600000)
+
+/* Returns the time that is left of a lock of @period_ms when its renewal is due. */
+static inline uint64_t sr_lock_guaranteed_ms(uint64_t period_ms)
+{
+    return period_ms - period_ms / SR_LOCK_RENEWALS_PER_PERIOD;
+}
+
+/* Returns BackupChain.keys_lock_bound_ms for a renewal at @now_ms. Uploads until the next renewal
+ * get later locks, and that renewal may be late. */
+static inline uint64_t sr_key_lock_bound_ms(uint64_t now_ms, uint64_t period_ms)
+{
+    return now_ms + period_ms + 2 * period_ms / SR_LOCK_RENEWALS_PER_PERIOD;
+}
+
+/* Each appends the packed next catalog to @ret_packed. SR_API_BACKUP_NOT_FOUND: the target has no
+ * chain of full backups. SR_API_BACKUP_INVALID. */
+enum sr_api_error sr_backup_record_locks(const Strongroom__BackupCatalog *catalog,
+                                         const Strongroom__BackupLocks *locks,
+                                         struct sr_buf *ret_packed);
+enum sr_api_error sr_backup_record_keys_lost(const Strongroom__BackupCatalog *catalog,
+                                             const Strongroom__BackupKeysLost *loss,
+                                             struct sr_buf *ret_packed);
+
+/* Returns until when no holder of the nodes' credentials can destroy the newest state in the full
+ * @chain, subject keys included, in milliseconds since 1970. 0: that is not known. Accepts NULL. */
+uint64_t sr_backup_protected_until(const Strongroom__BackupChain *chain);
+
+#endif
