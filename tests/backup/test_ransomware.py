@@ -172,6 +172,7 @@ def test_decoys_under_the_name_of_the_next_backup_do_not_displace_it(fleet_on, s
     fleet = fleet_on("Minio")
     [node], s3 = fleet.cluster.nodes, fleet.s3
     start_with_people(fleet)
+    fleet.wait_backed_up(put(node, b"early", b"x"))  # the first full backup may have had all the people
     folder, sequence = re.fullmatch(r"(.*/)(\d+)-\d+\.srm", current_keys(s3, r"incremental/.*\.srm")[-1]).groups()
     planted = [f"{folder}{int(sequence) + step:010}-{fleet.cluster.revision() + 1}.{suffix}" for step in (1, 2)]
     for key in planted:
@@ -182,7 +183,7 @@ def test_decoys_under_the_name_of_the_next_backup_do_not_displace_it(fleet_on, s
     assert ("someone else has stored a version" in node.log()) == (suffix == "srm")
     fleet.destroy()
     attack(s3, "hide")
-    assert restore(fleet)[0] == {**PEOPLE, b"late": b"x"}
+    assert restore(fleet)[0] == {**PEOPLE, b"early": b"x", b"late": b"x"}
 
 
 def test_locked_objects_that_only_the_thief_can_read_do_not_prevent_a_restore(fleet_on):
@@ -222,7 +223,7 @@ def test_a_shortened_period_raises_no_alert_and_states_the_real_date(fleet_on, p
 
 
 def test_an_erasure_completes_when_the_lock_of_the_old_keys_ends(fleet_on):
-    fleet = fleet_on("Minio", subject_keys={"lock": "6s"})
+    fleet = fleet_on("Minio", subject_keys={"lock": "10s"})
     [node], s3 = fleet.cluster.nodes, fleet.s3
 
     def is_readable(subject):
