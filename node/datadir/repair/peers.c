@@ -4,6 +4,10 @@
  */
 #include "node/datadir/repair/peers.h"
 
+#include <errno.h>
+#include <unistd.h>
+
+#include "base/file.h"
 #include "node/datadir/message_file.h"
 #include "proto/file_names.h"
 #include "proto/limits.h"
@@ -25,6 +29,12 @@ int sr_repair_peers_write(const char *dir, const Strongroom__Membership *members
             peers[i].address = member->peer_address;
             pointers[file.n_peers++] = &peers[i];
         }
+    }
+    /* A corrupt file makes a node wait for a repair, which a single member can never get. */
+    if (membership->n_members == 1) {
+        return unlink(SR_PATH(dir, SR_FILE_REPAIR_PEERS)) == 0 || errno == ENOENT
+                   ? SR_OK
+                   : sr_err_errno(err, SR_IO, errno, "remove %s", SR_FILE_REPAIR_PEERS);
     }
     return sr_message_file_write(dir, SR_FILE_REPAIR_PEERS, &file.base, err);
 }

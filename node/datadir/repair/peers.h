@@ -12,7 +12,8 @@
 #include "base/err.h"
 #include "proto/peer.pb-c.h"
 
-/* Stores the members of @membership other than @self. SR_IO, SR_NO_SPACE. */
+/* Stores the members of @membership other than @self, or removes the file if there are none. SR_IO,
+ * SR_NO_SPACE. */
 int sr_repair_peers_write(const char *dir, const Strongroom__Membership *membership, uint64_t self,
                           bool is_repairable, struct sr_err *err);
 /* Reads them, unvalidated. Free @ret with sr_message_free. SR_NOT_FOUND, SR_CORRUPT, SR_IO. */
