@@ -175,6 +175,37 @@ static bool is_inaccessible(int status)
     return status == SR_KEY || status == SR_REJECTED || status == SR_IO;
 }
 
+/* As get_keys. The head can be newer than the backups, and so be encrypted for a later recovery
+ * key, so those of @source are tried too. */
+static int get_with_any_key(const struct sr_subject_source *source, struct downloads *downloads,
+                            struct sr_target *target, const struct sr_subject_keys_name *name,
+                            const char *fingerprint, struct sr_archive_keyring keyring,
+                            struct sr_buf *ret, struct sr_err *err)
+{
+    bool has_key = keyring.secret != NULL || keyring.recovery_private != NULL;
+    int status =
+        get_keys(downloads, target, name, fingerprint, has_key ? &keyring : NULL, ret, err);
+    for (size_t i = 0; status == SR_KEY && i < source->keys.count; i++) {
+        struct sr_archive_keyring other = {.recovery_private = source->keys.list[i]};
+        status = get_keys(downloads, target, name, fingerprint, &other, ret, err);
+    }
+    return status;
+}
+
+/* A later head that cannot be read may be an attacker's, or it may have an erasure that no backup
+ * shows. So the earlier @keys, which may be NULL, count as stale, and need the operator's consent.
+ */
+static int reject_as_stale(const struct sr_target *target,
+                           const struct sr_subject_keys_name *needed, struct sr_buf *keys,
+                           struct sr_err *err)
+{
+    if (keys != NULL) {
+        sr_buf_wipe(keys);
+    }
+    return sr_err_set(err, SR_CORRUPT, "%s may have a later head than %s, but it cannot be read",
+                      sr_target_title(target), needed->text);
+}
+
 /* Gets the newest usable head of the cluster that @needed names, with its pages. */
 static int fetch_newest(const struct sr_subject_source *source, struct sr_target *target,
                         const struct sr_subject_keys_name *needed, const char *fingerprint,
@@ -188,7 +219,6 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
     int attempts = LISTINGS_MAX;
     uint32_t fetched_epoch = 0;
     uint32_t skipped_epoch = 0; /* the latest of a head that may be intact, but was not read */
-    bool has_key = keyring.secret != NULL || keyring.recovery_private != NULL;
     for (int attempt = 0; status == SR_NOT_FOUND && attempt < attempts; attempt++) {
         bool is_partial = false;
         status = list_heads(target, needed, &list, &is_partial, err);
@@ -214,14 +244,8 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
                 name->cluster_id != needed->cluster_id) {
                 continue;
             }
-            int got = get_keys(&downloads, target, name, fingerprint, has_key ? &keyring : NULL,
-                               ret, &cause);
-            /* The head can be newer than the backups, and so be encrypted for a later recovery
-             * key. */
-            for (size_t k = 0; got == SR_KEY && k < source->keys.count; k++) {
-                struct sr_archive_keyring other = {.recovery_private = source->keys.list[k]};
-                got = get_keys(&downloads, target, name, fingerprint, &other, ret, &cause);
-            }
+            int got = get_with_any_key(source, &downloads, target, name, fingerprint, keyring, ret,
+                                       &cause);
             /* An intact object for other recovery keys is not lost, so none of an earlier epoch may
              * replace it. */
             min_epoch = got == SR_KEY ? name->point.epoch : min_epoch;
@@ -246,17 +270,10 @@ static int fetch_newest(const struct sr_subject_source *source, struct sr_target
         downloads.has_progressed = false;
     }
     sr_free(list.names);
-    /* The later head may be an attacker's, or it may have an erasure that no backup shows. So the
-     * earlier one counts as stale, which needs the operator's consent. */
-    if (status == SR_OK && skipped_epoch > fetched_epoch && !source->may_be_stale) {
-        if (ret != NULL) {
-            sr_buf_wipe(ret);
-        }
-        status =
-            sr_err_set(err, SR_CORRUPT, "%s may have a later head than %s, but it cannot be read",
-                       sr_target_title(target), needed->text);
-    }
     SR_TRY_PREFIX(status, err, "subject keys");
+    if (skipped_epoch > fetched_epoch && !source->may_be_stale) {
+        SR_TRY_PREFIX(reject_as_stale(target, needed, ret, err), err, "subject keys");
+    }
     return SR_OK;
 }
 
