@@ -285,7 +285,7 @@ groups:
         labels: {severity: warning, condition: locks}
         annotations:
           summary: Object locks are not renewed.
-          description: "The backups of {{ $labels.cluster }} at {{ $labels.target }} lose their protection when their locks end."
+          description: "The backups of {{ $labels.cluster }} at {{ $labels.target }} lose their protection when their locks expire."
           runbook_url: "docs/operations/alerts.md#strongroombackupfailing"
       - alert: StrongroomRestoreTestSlow
         expr: max by (cluster, cluster_id, target) (strongroom_restore_test_duration_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 3600

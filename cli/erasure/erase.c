@@ -281,7 +281,7 @@ static int await_completion(struct erase *erase, uint64_t number, const char *su
         return EXIT_DONE;
     }
     if (waits_for_locks(erase->status, number)) {
-        output_warning("the erasure completes by itself when the object locks of its key end");
+        output_warning("the erasure completes by itself when the object locks of its key expire");
         /* The status may be that of an earlier erasure, so it does not show that a target has this
          * one. */
         return witness_await(erase->remote);

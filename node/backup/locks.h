@@ -9,8 +9,8 @@
  *                                  keeps, the incremental ones since the newest tested one, and the
  *                                  audit entries that were moved to the target
  *
- * An object that is no longer needed is not renewed, and is deleted when its lock ends. The catalog
- * records until when each of the two sets is locked. Private to node/backup.
+ * An object that is no longer needed is not renewed, and is deleted when its lock expires. The
+ * catalog records until when each of the two sets is locked. Private to node/backup.
  */
 #ifndef SR_NODE_BACKUP_LOCKS_H
 #define SR_NODE_BACKUP_LOCKS_H

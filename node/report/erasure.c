@@ -227,7 +227,7 @@ static void check_incomplete(struct report *report,
         const Strongroom__V1__KeyHolder *holder = status->holders[i];
         if (holder->is_target && holder->destroyed < state->erasures && *holder->error != 0) {
             report_not_met(report,
-                           "Wait until any locks have ended, and soft-deleted copies have expired. "
+                           "Wait until any locks and soft-deleted copies have expired. "
                            "For other errors, see "
                            "docs/operations/erasure.md.",
                            "An erasure waits for the target %s: %s", holder->name, holder->error);

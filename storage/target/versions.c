@@ -193,7 +193,7 @@ struct search {
     struct sr_err failure; /* the one to report; SR_OK: there was no attempt, or it succeeded */
 };
 
-/* Tries the version @id, or the current one if that is NULL. Returns whether the search has ended.
+/* Tries the version @id, or the current one if that is NULL. Returns whether to stop searching.
  */
 static bool try_version(struct search *search, const char *id)
 {

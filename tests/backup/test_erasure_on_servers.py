@@ -179,7 +179,7 @@ def test_a_successor_deletes_all_versions_of_the_old_keys_and_no_locked_backup(f
     assert locked and locked <= set(fleet.s3.client.keys(fleet.s3.bucket))
     record_wipes(cluster)
     erase(cluster, "person/1/")
-    wait_complete(node, 1)  # when the lock of the keys has ended
+    wait_complete(node, 1)  # when the lock of the keys has expired
     assert readable(fleet) == [2, 3, 4]
 
 

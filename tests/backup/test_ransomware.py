@@ -151,7 +151,7 @@ def test_every_version_of_the_keys_stays_locked_despite_decoys_and_holds(fleet_o
         for body in [b"decoy"] * 10 + [genuine]:
             plant(s3, key, body)
     first_lock_ends = time.time() + 4
-    wait_for(lambda: protected_until(fleet) > first_lock_ends + 4, "a renewal after the first lock has ended")
+    wait_for(lambda: protected_until(fleet) > first_lock_ends + 4, "a renewal after the first lock has expired")
     needed, promised = current_keys(s3, r"\.srk")[-2:] + current_keys(s3, r"\.srs")[-2:], protected_until(fleet)
     fleet.destroy()
     assert len(needed) == 4

@@ -109,8 +109,9 @@ static bool is_older(const struct sr_key_round *round, const struct sr_target *t
 
 /* ---- Locks ---- */
 
-/* Whether @name is too young for its lock to have ended. Most old objects are, so this saves nearly
- * all requests for them. One without a lock waits too, but for no longer than an erasure may. */
+/* Whether @name is too young for its lock to have expired. Most old objects are, so this saves
+ * nearly all requests for them. One without a lock waits too, but for no longer than an erasure
+ * may. */
 static bool is_recent(const struct sr_key_round *round, const struct sr_subject_keys_name *name)
 {
     return round->lock_ms > 0 && round->former_locks_end_ms == 0 &&

@@ -315,7 +315,7 @@ static int delete_segments(const struct sr_survey_task *task,
     for (bool is_done = until == 0; !is_done;) {
         int status = sr_audit_delete_segments(task->target, cluster_id, until, &is_done, err);
         if (status == SR_EXISTS) {
-            break; /* a later survey deletes them when their locks have ended */
+            break; /* a later survey deletes them when their locks have expired */
         }
         SR_TRY(status);
     }

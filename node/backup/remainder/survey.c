@@ -555,7 +555,7 @@ static bool has_late_keys(struct sr_survey_task *task, const Strongroom__BackupC
     return false;
 }
 
-/* Makes a survey due when the lock of inherited keys has ended, once for each such date. */
+/* Makes a survey due when the lock of inherited keys has expired, once for each such date. */
 static void watch_locks(struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog)
 {
     for (size_t i = 0; i < catalog->n_superseded; i++) {
