@@ -78,9 +78,12 @@ def test_a_new_one_day_certificate_causes_no_warning(one_node):
 
 def test_certificates_that_expire_soon_are_reported(with_clocks):
     node = with_clocks.nodes[0]
+    # The days left are rounded down, and the cluster can start within the second in which its certificates were
+    # issued. The half days keep the result independent of that.
+    with_clocks.go_to(0.5)
     assert days_left(node, "client") == VALID_DAYS - 1 and days_left(node, "client", "ca") == 3649
     assert "[!]" not in admin(node, "/readyz?verbose")[1]
-    with_clocks.go_to(VALID_DAYS - 20)
+    with_clocks.go_to(VALID_DAYS - 19.5)
     assert days_left(node, "peer") == 19
     status, page = admin(node, "/readyz?verbose")
     assert status == 200 and "[!]the certificate of the client port expires in 19 days\n" in page

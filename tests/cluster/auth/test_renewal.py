@@ -45,7 +45,10 @@ def test_the_runbook_renews_all_certificates_under_load(installed):
     installed.install("--service db.example")
     before = listed(installed)
     assert [name for name, one in before.items() if one["kind"] != "ca"] == LEAVES and len(before) == 9
-    assert {(one["days_left"], one["state"]) for one in before.values()} == {(824, "valid"), (3649, "valid")}
+    for one in before.values():
+        valid_days = 3650 if one["kind"] == "ca" else 825
+        # The days left are rounded down, so all are left only within the second in which a certificate was issued.
+        assert one["state"] == "valid" and one["days_left"] in (valid_days - 1, valid_days)
     old = {name: load_certificate(before[name]["file"]) for name in LEAVES}
     with Load(installed.nodes, writers=2, readers=1, pause_s=0.02) as load:
         Runbook(installed, "certificates", None, DIR="records").run()
