@@ -167,7 +167,7 @@ groups:
         expr: strongroom_node_info and on (job, instance) (strongroom_has_leader == 1)
       - alert: StrongroomBackupLate
         # Five backups a day are 4.8 hours apart, so this means two failures in a row.
-        expr: time() - (max by (cluster, cluster_id, target) (strongroom_backup_last_success_timestamp_seconds{type="full"} * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) != 0) > 36000
+        expr: time() - (max by (cluster, cluster_id, target) (strongroom_backup_last_success_timestamp_seconds{type=~"full|consolidated"} * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) != 0) > 36000
         for: 5m
         labels: {severity: critical, condition: full}
         annotations:
@@ -236,7 +236,8 @@ groups:
           description: "{{ $labels.member }} of {{ $labels.cluster }} cannot test the backups at {{ $labels.target }}: {{ $labels.reason }}."
           runbook_url: "docs/operations/alerts.md#strongroombackupuntested"
       - alert: StrongroomBackupUntested
-        expr: time() - max by (cluster, cluster_id, target) (strongroom_restore_test_last_success_timestamp_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 86400
+        # A long test is repeated only after 20 times its duration.
+        expr: time() - max by (cluster, cluster_id, target) (strongroom_restore_test_last_success_timestamp_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 86400 unless max by (cluster, cluster_id, target) ((strongroom_restore_test_last_success_timestamp_seconds + 40 * strongroom_restore_test_duration_seconds) * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > time()
         for: 30m
         labels: {severity: critical, condition: overdue}
         annotations:
@@ -259,7 +260,7 @@ groups:
           description: "{{ $value }} full backups are missing from {{ $labels.target }}."
           runbook_url: "docs/operations/alerts.md#strongroombackupmissing"
       - alert: StrongroomBackupMissing
-        expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_backup_missing_detected_total{type="incremental"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
+        expr: sum by (cluster, cluster_id, member, target) (increase(strongroom_backup_missing_detected_total{type!="full"}[6h]) * on (job, instance) group_left (cluster, cluster_id, member) strongroom_node_info) > 0
         labels: {severity: critical, condition: incremental}
         annotations:
           summary: Incremental backups have disappeared.

@@ -29,7 +29,7 @@ local stats = [
   stat('Leaders', 'none', 'sum(%s)' % gauge('is_leader'), 'red', 1, 'green'),
   stat('Zone failures tolerated', 'none', 'max(%s)' % gauge('cluster_zones_survivable'), 'red', 1, 'green'),
   stat('Alarms', 'none', 'sum(max by (alarm) (%s))' % gauge('cluster_alarms'), 'green', 1, 'red'),
-  stat('Since last full backup', 's', 'time() - min(%s)' % ofLeader('backup_last_success_timestamp_seconds{type="full"}'), 'green', 36000, 'red'),
+  stat('Since last scheduled backup', 's', 'time() - min(max by (target) (%s))' % ofLeader('backup_last_success_timestamp_seconds{type=~"full|consolidated"}'), 'green', 36000, 'red'),
   stat('Since last restore test', 's', 'time() - min(%s)' % ofLeader('restore_test_last_success_timestamp_seconds'), 'green', 86400, 'red'),
   stat('Days to certificate expiry', 'none', '(min(%s) - time()) / 86400' % gauge('certificate_expiration_timestamp_seconds'), 'red', 0.25, 'green'),
 ];

@@ -271,6 +271,11 @@ erasure:
 #   # With 0, anyone who has the nodes' credentials can make the backups of all subjects unreadable.
 #   subject_keys:
 #     lock: 14d # the period of each lock
+#   # A large store makes most of its scheduled backups consolidated ones, which have only the recent changes, and
+#   # replace the incremental backups that they cover. Restore tests then take at most a twentieth of the time.
+#   consolidation:
+#     min_bytes: 1073741824 # the size of a full backup from which on a store is large
+#     full_interval: 7d # the time between its full backups, up to 31d; 0: all scheduled backups are full ones
 #   # 1 to 8 targets, each of which gets every backup. The backup catalog identifies a target by its name:
 #   # after a rename, a new series starts beside the existing backups. Credentials are in each node's file.
 #   targets:

@@ -24,6 +24,8 @@
 #define SR_LEVEL_PROTECTED_KEYS 2
 /* It also states in a full backup where the later incremental ones begin. */
 #define SR_LEVEL_LISTING_HINTS 2
+/* It also added consolidated backups. */
+#define SR_LEVEL_CONSOLIDATION 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

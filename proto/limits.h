@@ -408,8 +408,8 @@
  * repacks the entire catalog. */
 #define SR_BACKUP_ENTRIES_MAX 1024
 /* Manifests under former target names that a full backup's manifest lists: the full backups, and
- * each target's last incremental backup. */
-#define SR_BACKUP_RENAMED_MAX (SR_BACKUP_ENTRIES_MAX + SR_BACKUP_TARGETS_MAX)
+ * each target's last incremental and last consolidated backup. */
+#define SR_BACKUP_RENAMED_MAX (SR_BACKUP_ENTRIES_MAX + 2 * SR_BACKUP_TARGETS_MAX)
 /* Retired backup secrets. Their public keys identify the cluster's own backups for as long as those
  * are retained; replacing three members a month retires 36 a year. Each adds 100 bytes to a full
  * backup's manifest. */

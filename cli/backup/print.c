@@ -107,7 +107,7 @@ static void print_chain(const BackupStatus *status, const char *target, enum sr_
     const Strongroom__BackupChain *chain = sr_backup_chain(status->catalog, target, kind);
     const Strongroom__BackupClaim *claim = sr_backup_claim(status->catalog, target, kind);
     char text[SR_RFC3339_CHARS];
-    printf("  %s: ", kind == SR_ARCHIVE_FULL ? "full" : "incremental");
+    printf("  %s: ", sr_archive_kind_text(kind));
     if (chain == NULL || chain->completed == 0) {
         printf("none yet");
     } else {
@@ -115,7 +115,7 @@ static void print_chain(const BackupStatus *status, const char *target, enum sr_
                time_text(text, chain->finished_ms), chain->until_revision, chain->completed,
                chain->failed);
     }
-    if (claim != NULL && kind == SR_ARCHIVE_FULL) {
+    if (claim != NULL && kind != SR_ARCHIVE_INCREMENTAL) {
         printf("; member %016" PRIx64 " is uploading number %" PRIu64 " now", claim->member_id,
                claim->sequence);
     }
@@ -192,6 +192,9 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
         printf("  WARNING: %s\n", warning);
     }
     print_chain(status, target->name, SR_ARCHIVE_FULL);
+    if (sr_backup_chain(status->catalog, target->name, SR_ARCHIVE_CONSOLIDATED) != NULL) {
+        print_chain(status, target->name, SR_ARCHIVE_CONSOLIDATED);
+    }
     print_chain(status, target->name, SR_ARCHIVE_INCREMENTAL);
     if (target->lag_ms < 0) {
         puts("  lag: no backup yet");

@@ -58,6 +58,7 @@ nav:
       - Protect data:
           - Backups: docs/operations/backups.md
           - Backup targets: docs/operations/targets.md
+          - Large stores: docs/operations/large-stores.md
           - Object lock: docs/operations/object-lock.md
           - Cloud credentials: docs/operations/cloud-credentials.md
           - Azure Blob Storage: docs/operations/azure.md

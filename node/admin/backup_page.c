@@ -11,10 +11,12 @@
 #include "node/admin/findings.h"
 #include "node/admin/metrics_page.h"
 #include "node/admin/status_page.h"
+#include "node/backup/consolidation.h"
 #include "node/status/backups.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/protection.h"
 #include "storage/state/backup/remainder.h"
+#include "storage/state/backup/series.h"
 #include "storage/state/backup/summary.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -97,6 +99,11 @@ static bool is_catalog_full(const Strongroom__BackupCatalog *catalog, const char
     return others == SR_BACKUP_TARGETS_MAX || catalog->n_entry == SR_BACKUP_ENTRIES_MAX;
 }
 
+static bool has_failed(const Strongroom__BackupChain *chain)
+{
+    return chain != NULL && chain->failure[0] != 0;
+}
+
 static void check_uploads(const struct view *backup, const struct sr_backup_target *target,
                           struct sr_findings *findings)
 {
@@ -104,9 +111,13 @@ static void check_uploads(const struct view *backup, const struct sr_backup_targ
     const Strongroom__BackupChain *full = sr_backup_chain(backup->catalog, name, SR_ARCHIVE_FULL);
     const Strongroom__BackupChain *incremental =
         sr_backup_chain(backup->catalog, name, SR_ARCHIVE_INCREMENTAL);
-    const Strongroom__BackupChain *failed =
-        full != NULL && full->failure[0] != 0 ? full : incremental;
-    if (failed != NULL && failed->failure[0] != 0) {
+    const Strongroom__BackupChain *consolidated =
+        sr_backup_chain(backup->catalog, name, SR_ARCHIVE_CONSOLIDATED);
+    const Strongroom__BackupChain *failed = has_failed(full)          ? full
+                                            : has_failed(incremental) ? incremental
+                                                                      : consolidated;
+    uint64_t complete_ms = sr_backup_last_complete_ms(backup->catalog, name);
+    if (has_failed(failed)) {
         sr_findings_add(findings, &backup_failing, name, "backups to %s are failing: %s", name,
                         failed->failure);
     } else if (target->announcer.failure[0] != 0) {
@@ -119,8 +130,8 @@ static void check_uploads(const struct view *backup, const struct sr_backup_targ
                         name);
     } else if (full == NULL || full->finished_ms == 0) {
         sr_findings_add(findings, &backup_pending, name, "target %s has no full backup yet", name);
-    } else if (full->finished_ms < backup->view.overdue_ms &&
-               full->finished_ms + FULL_AGE_MS_MAX < sr_clock_wall_ms()) {
+    } else if (complete_ms < backup->view.overdue_ms &&
+               complete_ms + FULL_AGE_MS_MAX < sr_clock_wall_ms()) {
         sr_findings_add(findings, &backup_overdue, name, "a full backup to %s is overdue", name);
     } else if (sr_gauge_read(&target->incremental->lag_ms) > LAG_MS_MAX) {
         sr_findings_add(findings, &backup_overdue, name,
@@ -144,7 +155,9 @@ static void check_stored(const struct view *backup, const char *name, struct sr_
     if (tested != NULL && !tested->test_passed) {
         sr_findings_add(findings, &restore_test_failed, name,
                         "a backup at %s failed its restore test: %s", name, tested->test_failure);
-    } else if (tested != NULL && tested->tested_ms + TEST_AGE_MS_MAX < sr_clock_wall_ms()) {
+    } else if (tested != NULL && tested->tested_ms + TEST_AGE_MS_MAX < sr_clock_wall_ms() &&
+               tested->tested_ms + tested->test_duration_ms * 2 * SR_RESTORE_TEST_PAUSE_FACTOR <
+                   sr_clock_wall_ms()) {
         sr_findings_add(findings, &restore_test_overdue, name,
                         "no backup at %s has been tested for a day", name);
     }
@@ -223,13 +236,19 @@ void sr_backup_findings(const struct sr_admin_options *node, struct sr_findings 
 /* ---- /metrics ---- */
 
 /* The series that a metric has for each target. All but TARGET have the label "type". */
-enum scope { TARGET = 1, FULL = 2, INCREMENTAL = 4, BOTH = FULL | INCREMENTAL };
+enum scope {
+    TARGET = 1,
+    FULL = 2,
+    INCREMENTAL = 4,
+    CONSOLIDATED = 8,
+    ALL = FULL | INCREMENTAL | CONSOLIDATED
+};
 
 /* X(id, kind, scope, name, help) */
 #define METRICS(X)                                                                                 \
-    X(LAST_SUCCESS, GAUGE, BOTH, "backup_last_success_timestamp_seconds",                          \
+    X(LAST_SUCCESS, GAUGE, ALL, "backup_last_success_timestamp_seconds",                           \
       "Time of the last successful backup; 0 if none.")                                            \
-    X(DETECTED, COUNTER, BOTH, "backup_missing_detected_total",                                    \
+    X(DETECTED, COUNTER, ALL, "backup_missing_detected_total",                                     \
       "Times that this node found a backup missing from the target.")                              \
     X(LAG, GAUGE, INCREMENTAL, "backup_lag_seconds",                                               \
       "Age of the oldest write or change of access that is not backed up; 0 if none.")             \
@@ -281,7 +300,16 @@ static const struct {
 static const struct sr_backup_job_metrics *job_of(const struct sr_backup_target *target,
                                                   enum scope scope)
 {
-    return scope == INCREMENTAL ? target->incremental : target->full;
+    return scope == INCREMENTAL    ? target->incremental
+           : scope == CONSOLIDATED ? target->consolidated
+                                   : target->full;
+}
+
+static enum sr_archive_kind kind_of(enum scope scope)
+{
+    return scope == INCREMENTAL    ? SR_ARCHIVE_INCREMENTAL
+           : scope == CONSOLIDATED ? SR_ARCHIVE_CONSOLIDATED
+                                   : SR_ARCHIVE_FULL;
 }
 
 /* Computes all metrics of one series. A negative value means that the series is omitted. */
@@ -290,12 +318,18 @@ static void compute(const struct view *backup, const struct sr_backup_target *ta
 {
     const struct sr_backup_job_metrics *job = job_of(target, scope);
     const Strongroom__BackupChain *chain =
-        sr_backup_chain(backup->catalog, target->name,
-                        scope == INCREMENTAL ? SR_ARCHIVE_INCREMENTAL : SR_ARCHIVE_FULL);
+        sr_backup_chain(backup->catalog, target->name, kind_of(scope));
     const Strongroom__BackupEntry *passed = sr_backup_newest(backup->catalog, target->name, true);
     struct sr_backup_summary summary = sr_backup_summarize(backup->catalog, target->name);
     const Strongroom__BackupEntry *tested = summary.last_tested;
     ret[LAST_SUCCESS] = chain == NULL ? 0 : (double)chain->finished_ms / 1000;
+    /* The alert for late backups accepts a consolidated one, so that must be complete to restore
+     * from. */
+    if (scope == CONSOLIDATED &&
+        !sr_series_continues(backup->catalog, target->name,
+                             sr_backup_newest(backup->catalog, target->name, false))) {
+        ret[LAST_SUCCESS] = -1;
+    }
     ret[DETECTED] = (double)sr_counter_read(&job->missing_detected);
     ret[LAG] = (double)sr_gauge_read(&job->lag_ms) / 1000;
     ret[UNTESTED] = summary.untested;
@@ -324,7 +358,7 @@ static void put_series(struct sr_buf *page, const char *name, const char *target
     SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
     sr_labels_add(&labels, "target", target);
     if (scope != TARGET) {
-        sr_labels_add(&labels, "type", scope == FULL ? "full" : "incremental");
+        sr_labels_add(&labels, "type", sr_archive_kind_text(kind_of(scope)));
     }
     if (reason != NULL) {
         sr_labels_add(&labels, "reason", reason);
@@ -333,11 +367,11 @@ static void put_series(struct sr_buf *page, const char *name, const char *target
 }
 
 /* Writes the series of metric @k for one target. A negative value has no series. */
-static void put_metric(struct sr_buf *page, enum metric k, const char *target, double full,
-                       double incremental)
+static void put_metric(struct sr_buf *page, enum metric k, const char *target,
+                       double values[3][METRIC_COUNT])
 {
-    for (enum scope scope = TARGET; scope <= INCREMENTAL; scope *= 2) {
-        double value = scope == INCREMENTAL ? incremental : full;
+    for (enum scope scope = TARGET; scope <= CONSOLIDATED; scope *= 2) {
+        double value = values[scope == CONSOLIDATED ? 2 : scope == INCREMENTAL ? 1 : 0][k];
         if ((metrics[k].scope & scope) != 0 && value >= 0) {
             put_series(page, metrics[k].name, target, scope, NULL, value);
         }
@@ -347,15 +381,16 @@ static void put_metric(struct sr_buf *page, enum metric k, const char *target, d
 static void put_metrics(const struct view *backup, struct sr_buf *page)
 {
     const struct sr_backup_target *targets = backup->view.targets;
-    double values[SR_BACKUP_TARGETS_MAX][2][METRIC_COUNT];
+    double values[SR_BACKUP_TARGETS_MAX][3][METRIC_COUNT];
     for (unsigned i = 0; i < backup->view.count; i++) {
         compute(backup, &targets[i], FULL, values[i][0]);
         compute(backup, &targets[i], INCREMENTAL, values[i][1]);
+        compute(backup, &targets[i], CONSOLIDATED, values[i][2]);
     }
     for (enum metric k = 0; k < METRIC_COUNT; k++) {
         sr_exposition_header(page, metrics[k].name, metrics[k].help, metrics[k].kind);
         for (unsigned i = 0; i < backup->view.count; i++) {
-            put_metric(page, k, targets[i].name, values[i][0][k], values[i][1][k]);
+            put_metric(page, k, targets[i].name, values[i]);
         }
     }
 }
@@ -366,7 +401,7 @@ static void put_failures(const struct view *backup, struct sr_buf *page)
     const char *name = "backup_failures_total";
     sr_exposition_header(page, name, "Failed backups on this node, by reason.", SR_FAMILY_COUNTER);
     for (unsigned i = 0; i < backup->view.count; i++) {
-        for (enum scope scope = FULL; scope <= INCREMENTAL; scope *= 2) {
+        for (enum scope scope = FULL; scope <= CONSOLIDATED; scope *= 2) {
             for (enum sr_backup_job_reason k = 0; k < SR_BACKUP_JOB_REASON_COUNT; k++) {
                 put_series(page, name, targets[i].name, scope, sr_backup_job_reason_text(k),
                            (double)sr_counter_read(&job_of(&targets[i], scope)->failed[k]));

@@ -1,6 +1,6 @@
 # Schedule and retention rules: pure functions.
 strongroom_library(sr_backup_policy
-    SOURCES erasure/location.c erasure/readable.c last_backup.c retention.c schedule.c witnesses.c
+    SOURCES consolidation.c erasure/location.c erasure/readable.c last_backup.c retention.c schedule.c witnesses.c
     LINK sr_config sr_state)
 # Backup metrics, which the admin port links without the jobs.
 strongroom_library(sr_backup_metrics

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "storage/state/backup/interruption.h"
+#include "storage/state/backup/series.h"
 
 /* A full backup contains everything up to its request, if the flush is done within this time. */
 #define FLUSH_WAIT_MS 15000
@@ -41,6 +42,24 @@ static void await_flush(const struct sr_backup_job *job)
     }
 }
 
+/* Sets the start of the archive. Returns false if it lacks a full backup to build on. */
+static bool find_start(struct attempt *attempt)
+{
+    const struct sr_backup_job *job = attempt->job;
+    const char *name = job->config->name;
+    if (job->kind != SR_ARCHIVE_CONSOLIDATED) {
+        return job->kind == SR_ARCHIVE_FULL || job_since(job, attempt->catalog, &attempt->since);
+    }
+    if (sr_backup_newest(attempt->catalog, name, false) == NULL) {
+        return false;
+    }
+    const Strongroom__ConsolidatedSeries *series = sr_backup_series(attempt->catalog, name);
+    attempt->start =
+        series != NULL ? *series->next : sr_backup_last_position(attempt->catalog, name);
+    attempt->since = attempt->start.revision;
+    return true;
+}
+
 /* Determines what to back up under the claim. SR_AGAIN: nothing. */
 static int begin(struct attempt *attempt, struct sr_err *err)
 {
@@ -49,7 +68,7 @@ static int begin(struct attempt *attempt, struct sr_err *err)
     SR_TRY(attempt_read_claim(attempt, err));
     sr_check(attempt->claim->kind == job->kind);
     job->last_attempt_ns = sr_clock_monotonic_ns();
-    if (job->kind == SR_ARCHIVE_INCREMENTAL && !job_since(job, attempt->catalog, &attempt->since)) {
+    if (!find_start(attempt)) {
         return sr_err_set(err, SR_AGAIN, "there is no full backup");
     }
     if (attempt->claim->sequence == job->failed_sequence) {
@@ -64,7 +83,7 @@ static int begin(struct attempt *attempt, struct sr_err *err)
         attempt->is_requested = atomic_exchange(&job->requested, false);
         attempt->requested_revision = sr_store_revision(job->context->store);
     }
-    if (job->kind == SR_ARCHIVE_FULL || attempt->has_new_rows) {
+    if (job->kind != SR_ARCHIVE_INCREMENTAL || attempt->has_new_rows) {
         await_flush(job);
     }
     return SR_OK;
@@ -77,7 +96,8 @@ static void report_success(struct sr_backup_job *job, const struct attempt *atte
     sr_gauge_set(&job->metrics.last_duration_ms, (int64_t)duration_ms);
     job->pause_ms = 0;
     atomic_store(&job->compacted, false);
-    sr_log(job->kind == SR_ARCHIVE_FULL ? SR_LOG_INFO : SR_LOG_DEBUG, "backup", "backup completed",
+    sr_log(job->kind == SR_ARCHIVE_INCREMENTAL ? SR_LOG_DEBUG : SR_LOG_INFO, "backup",
+           "backup completed",
            "target=%s type=%s sequence=%" PRIu64 " since=%" PRId64 " revision=%" PRId64
            " bytes=%" PRIu64 " duration_ms=%" PRIu64,
            job->config->name, sr_archive_kind_text(job->kind), attempt->claim->sequence,
@@ -116,6 +136,7 @@ static int run_stages(struct attempt *attempt, struct sr_err *err)
 
     /* Sign the manifest. Once the target has it, the backup can be restored. */
     SR_TRY(attempt_sign_manifest(attempt, err));
+    SR_TRY(attempt_verify_archive(attempt, err));
     SR_TRY(attempt_upload_manifest(attempt, err));
 
     /* Record the backup in the replicated catalog, and whether a takeover is certain to read it. */
@@ -123,9 +144,11 @@ static int run_stages(struct attempt *attempt, struct sr_err *err)
     SR_TRY(attempt_record(attempt, err));
     end(attempt, true);
 
-    /* Prune the backups that a new full one makes unnecessary. */
+    /* Prune the backups that the new one makes unnecessary. */
     if (attempt->job->kind == SR_ARCHIVE_FULL) {
         attempt_prune(attempt);
+    } else if (attempt->job->kind == SR_ARCHIVE_CONSOLIDATED) {
+        attempt_prune_replaced(attempt);
     }
     return SR_OK;
 }
@@ -160,7 +183,7 @@ static bool was_expensive(const struct attempt *attempt, enum sr_backup_job_reas
 {
     const struct sr_backup_job *job = attempt->job;
     return attempt->is_uploaded || reason == SR_BACKUP_CATALOG ||
-           (reason == SR_BACKUP_FULL && job->kind == SR_ARCHIVE_FULL) ||
+           (reason == SR_BACKUP_FULL && job->kind != SR_ARCHIVE_INCREMENTAL) ||
            (attempt->phase == ATTEMPT_UPLOADING && job->metrics.progress_bytes > CHEAP_BYTES_MAX);
 }
 
@@ -209,11 +232,15 @@ static void handle_upload_failure(const struct attempt *attempt, int status,
     } else if (atomic_load(&job->claim_lost)) {
         fail(attempt, SR_BACKUP_CLAIM, err);
     } else if (attempt_is_compacted(attempt, status)) {
-        atomic_store(&job->full->needed_after, attempt->since);
+        /* A consolidated backup has started at the last incremental one, whose job requests it. */
+        if (job->kind == SR_ARCHIVE_INCREMENTAL) {
+            atomic_store(&job->full->needed_after, attempt->since);
+        }
         fail(attempt, SR_BACKUP_COMPACTED, err);
     } else {
         fail(attempt, attempt->is_target_error ? reason_of(status) : SR_BACKUP_STORE, err);
-        if (status == SR_NO_SPACE && attempt->is_target_error && job->kind == SR_ARCHIVE_FULL) {
+        if (status == SR_NO_SPACE && attempt->is_target_error &&
+            job->kind != SR_ARCHIVE_INCREMENTAL) {
             attempt_prune(attempt);
         }
     }

@@ -33,10 +33,11 @@ struct attempt {
     uint64_t prefix_id;                       /* the cluster ID in the object names */
 
     /* What to back up. */
-    int64_t since;              /* incremental: the start revision, exclusive */
-    bool is_requested;          /* full: an operator has requested it */
-    int64_t requested_revision; /* which it must then include */
-    bool has_new_rows;          /* the target has not witnessed all control rows */
+    int64_t since;                    /* unless it is full: the start revision, exclusive */
+    Strongroom__BackupPosition start; /* consolidated: the same; points into the catalog */
+    bool is_requested;                /* full: an operator has requested it */
+    int64_t requested_revision;       /* which it must then include */
+    bool has_new_rows;                /* the target has not witnessed all control rows */
 
     /* The target. */
     char deletion_warning[SR_BACKUP_REASON_BYTES_MAX + 1]; /* as in BackupChain */
@@ -72,10 +73,10 @@ static inline int attempt_at_target(struct attempt *attempt, int status)
     return status;
 }
 
-/* Whether @status means that revisions for an incremental backup have been compacted. */
+/* Whether @status means that the store no longer has all changes since the start. */
 static inline bool attempt_is_compacted(const struct attempt *attempt, int status)
 {
-    return attempt->job->kind == SR_ARCHIVE_INCREMENTAL && status == SR_REJECTED &&
+    return attempt->job->kind != SR_ARCHIVE_FULL && status == SR_REJECTED &&
            !attempt->is_target_error;
 }
 
@@ -117,6 +118,9 @@ int attempt_prepare_keys(struct attempt *attempt, struct sr_err *err);
  * SR_REJECTED: see attempt_is_compacted. SR_CLOSED: the node is shutting down, or the claim was
  * lost. */
 int attempt_stream_archive(struct attempt *attempt, struct sr_err *err);
+/* For a consolidated backup: downloads the archive again, and compares it with the signed manifest.
+ * SR_CORRUPT: it differs. */
+int attempt_verify_archive(struct attempt *attempt, struct sr_err *err);
 int attempt_upload_manifest(struct attempt *attempt, struct sr_err *err);
 /* Sets is_witnessed. Without it, the backup still counts, but another one stays due. */
 void attempt_check_witnessed(struct attempt *attempt);
@@ -141,5 +145,7 @@ bool attempt_is_unrecorded(const struct attempt *attempt);
 /* For a full backup: deletes incomplete uploads of killed processes, and expired backups. If the
  * target is full, this frees space for the next backup. */
 void attempt_prune(const struct attempt *attempt);
+/* For a consolidated backup: deletes the incremental ones that two consolidated backups contain. */
+void attempt_prune_replaced(const struct attempt *attempt);
 
 #endif

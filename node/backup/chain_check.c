@@ -13,6 +13,8 @@
  * A second covers the older ones, which a restore to an earlier time needs. It can take hours, so
  * each has its own position and its own limit.
  *
+ * The job for consolidated backups checks its chain in the same way.
+ *
  * This detects deleted and empty objects, and a corrupt manifest after a gap. It reads no other
  * manifest and no archive, so it misses other corruption.
  */
@@ -53,7 +55,7 @@ static bool is_incremental_missing(const struct sr_backup_job *job, uint64_t pre
         struct sr_target_object object;
         struct sr_err err = {0};
         char name[SR_OBJECT_NAME_BYTES_MAX];
-        sr_object_name(prefix_id, SR_ARCHIVE_INCREMENTAL, sequence, revision, types[i], name);
+        sr_object_name(prefix_id, job->kind, sequence, revision, types[i], name);
         int status = sr_target_head(job->target, name, &object, &err);
         missing = (status == SR_NOT_FOUND || (status == SR_OK && object.size == 0)) &&
                   sr_target_probe(job->target, false, &err) == SR_OK;
@@ -88,11 +90,31 @@ static int find_revision(struct walk *walk, uint64_t sequence, int64_t *ret, str
         walk->block = sequence / SR_BLOCK_SEQUENCES;
         walk->reads++;
         memset(walk->revisions, 0, sizeof(walk->revisions));
-        sr_object_block_prefix(walk->prefix_id, walk->block, prefix);
+        sr_object_block_prefix(walk->prefix_id, walk->job->kind, walk->block, prefix);
         SR_TRY(sr_target_list(walk->job->target, prefix, add_name, walk, err));
     }
     *ret = walk->revisions[sequence % SR_BLOCK_SEQUENCES];
     return SR_OK;
+}
+
+/* A report cannot be withdrawn, so one listing that lacks the predecessor of @manifest is not
+ * enough. */
+static bool is_previous_missing(struct walk *walk, const Strongroom__Manifest *manifest)
+{
+    uint64_t sequence = manifest->previous->sequence;
+    if (walk->job->kind == SR_ARCHIVE_INCREMENTAL) {
+        return is_incremental_missing(walk->job, walk->prefix_id, sequence,
+                                      manifest->since_revision);
+    }
+    /* Consolidated backups overlap, so the revision in its name is unknown. It is listed again. */
+    struct sr_err err = {0};
+    int64_t revision = 0;
+    walk->block = UINT64_MAX;
+    if (find_revision(walk, sequence, &revision, &err) != SR_OK) {
+        walk->block = UINT64_MAX; /* the listing is partial */
+        return false;
+    }
+    return revision == 0 && sr_target_probe(walk->job->target, false, &err) == SR_OK;
 }
 
 /* Checks the predecessor that @manifest names. Sets @ret_next to it, or to 0 if the walk ends. */
@@ -113,8 +135,7 @@ static int follow_link(struct walk *walk, const Strongroom__Manifest *manifest, 
         *ret_next = previous;
         return SR_OK;
     }
-    /* A report cannot be withdrawn, so the listing alone is not enough. */
-    if (is_incremental_missing(walk->job, walk->prefix_id, previous, manifest->since_revision)) {
+    if (is_previous_missing(walk, manifest)) {
         /* The lost backup's own log index is unknown, so that of its successor is the bound. One at
          * the full backup's own revision counts, because it can have later changes of access. */
         bool is_in_full = manifest->since_revision < walk->full->revision;
@@ -130,7 +151,7 @@ static int follow_link(struct walk *walk, const Strongroom__Manifest *manifest, 
 static int step_back(struct walk *walk, uint64_t sequence, uint64_t *ret_next, struct sr_err *err)
 {
     struct sr_object_parts parts = {
-        .cluster_id = walk->prefix_id, .kind = SR_ARCHIVE_INCREMENTAL, .sequence = sequence};
+        .cluster_id = walk->prefix_id, .kind = walk->job->kind, .sequence = sequence};
     int64_t preceding_revision = 0;
     SR_TRY(find_revision(walk, sequence, &parts.revision, err));
     walk->has_passed_full |= parts.revision != 0 && parts.revision < walk->full->revision;

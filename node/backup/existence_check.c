@@ -124,11 +124,12 @@ static void check_incrementals(struct sr_backup_job *job, const Strongroom__Back
     report.incremental_sequence = loss.sequence;
     report.incremental_until = loss.revision;
     report.incremental_index = loss.index;
+    report.is_consolidated = job->kind == SR_ARCHIVE_CONSOLIDATED;
     report.now_ms = sr_clock_wall_ms();
     /* This rejection means that another member has pruned the backup, or reported the loss. After
      * any other error the report may still be applied, and no later check would raise the alert. */
     if (job_propose(job, &change) != SR_API_BACKUP_NOT_FOUND) {
-        log_and_count(job, SR_ARCHIVE_INCREMENTAL, loss.sequence, loss.revision, true);
+        log_and_count(job, job->kind, loss.sequence, loss.revision, true);
     }
 }
 

@@ -36,7 +36,7 @@ static int find_newer(struct sr_target *target, struct sr_object_parts *newest, 
     }
     uint64_t first = newest->sequence / SR_BLOCK_SEQUENCES;
     for (uint64_t block = first; block <= first + 1; block++) {
-        sr_object_block_prefix(newest->cluster_id, block, prefix);
+        sr_object_block_prefix(newest->cluster_id, SR_ARCHIVE_INCREMENTAL, block, prefix);
         SR_TRY(sr_target_list(target, prefix, keep_newest, newest, err));
     }
     return SR_OK;

@@ -67,7 +67,7 @@ struct sr_backup_job {
     uint64_t checked_ns;          /* when we last checked that the backups still exist */
     uint64_t resume_sequence;     /* incremental: where that check continues; 0: at the last */
     uint64_t older_sequence;      /* likewise, before the newest full backup; 0: not started */
-    uint64_t seen_sequence;       /* full: the newest in the catalog */
+    uint64_t seen_sequence;       /* unless incremental: the newest in the catalog */
     uint64_t seen_ns;             /* when this node first saw it */
     bool keys_checked;            /* full: the newest one's recovery keys have been checked */
     uint64_t stale_keys_sequence; /* full: up to this sequence they are encrypted for other keys */

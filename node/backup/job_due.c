@@ -1,16 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Decides whether a backup is due. A full one is due by the schedule, after a change of the
- * recovery keys, or when the newest is lost. An incremental one needs a full one to build on.
+ * recovery keys, or when the newest is lost. An incremental one needs a full one to build on. A
+ * consolidated one follows the schedule of the full ones, most of which it replaces.
  */
 #include <string.h>
 
 #include "base/clock.h"
+#include "node/backup/consolidation.h"
 #include "node/backup/job.h"
 #include "node/backup/job_internal.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/backup/used_targets.h"
+
+/* The pause before a consolidated backup that is not scheduled, as a multiple of claim_timeout. A
+ * client that compacts every second would otherwise cause as many backups as they replace. */
+#define UNSCHEDULED_PAUSE_FACTOR 10
 
 bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                int64_t *ret_since)
@@ -35,21 +41,27 @@ bool job_has_new_rows(const struct sr_backup_job *job, const Strongroom__BackupC
                sr_backup_witnessed_index(catalog, job->config->name);
 }
 
-/* Whether @newest is dated in the future and has been in the catalog for an entire schedule
- * interval. Then some clock was or is wrong, and without this check no backup would be due until
- * that date. */
-static bool is_due_by_elapsed_time(struct sr_backup_job *job, const Strongroom__BackupEntry *newest,
+/* Returns for how long @sequence has been the newest of this job's kind, as this member has seen
+ * it. */
+static uint64_t age_ms(struct sr_backup_job *job, uint64_t sequence)
+{
+    if (sequence != job->seen_sequence) {
+        job->seen_sequence = sequence;
+        job->seen_ns = sr_clock_monotonic_ns();
+    }
+    return (sr_clock_monotonic_ns() - job->seen_ns) / 1000000;
+}
+
+/* Whether the backup @sequence of @time_ms is dated in the future and has been in the catalog for
+ * an entire schedule interval. Then some clock was or is wrong, and without this check no backup
+ * would be due until that date. */
+static bool is_due_by_elapsed_time(struct sr_backup_job *job, uint64_t sequence, uint64_t time_ms,
                                    uint64_t wall_ms)
 {
     const struct sr_schedule *schedule = &job->context->schedule;
     uint64_t interval_ms =
         sr_schedule_next(schedule, wall_ms) - sr_schedule_last(schedule, wall_ms);
-    if (newest->sequence != job->seen_sequence) {
-        job->seen_sequence = newest->sequence;
-        job->seen_ns = sr_clock_monotonic_ns();
-    }
-    return newest->started_ms > wall_ms &&
-           sr_clock_monotonic_ns() - job->seen_ns >= interval_ms * UINT64_C(1000000);
+    return age_ms(job, sequence) >= interval_ms && time_ms > wall_ms;
 }
 
 static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__BackupChain *chain)
@@ -103,7 +115,8 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__BackupCatal
     const struct sr_backup_context *context = job->context;
     const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     uint64_t wall_ms = sr_clock_wall_ms();
-    bool is_overdue = newest != NULL && is_due_by_elapsed_time(job, newest, wall_ms);
+    bool is_overdue = newest != NULL &&
+                      is_due_by_elapsed_time(job, newest->sequence, newest->started_ms, wall_ms);
     return atomic_load(&job->requested) || is_overdue ||
            (newest != NULL &&
             (newest->revision <= atomic_load(&job->needed_after) ||
@@ -112,7 +125,29 @@ static bool is_full_due(struct sr_backup_job *job, const Strongroom__BackupCatal
                  catalog,
                  newest) || /* a new one is signed with the current key and links to the others */
              are_keys_changed(job, catalog, newest))) ||
-           sr_schedule_due(&context->schedule, newest == NULL ? 0 : newest->started_ms, wall_ms);
+           (sr_schedule_due(&context->schedule, newest == NULL ? 0 : newest->started_ms, wall_ms) &&
+            !sr_consolidation_replaces_full(context, catalog, job->config->name, wall_ms));
+}
+
+/* A series continues past each full backup, so that the times before that one stay restorable. It
+ * starts at once, because only a full backup after its start can be continued. */
+static bool is_consolidated_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
+{
+    const struct sr_backup_context *context = job->context;
+    const char *name = job->config->name;
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, SR_ARCHIVE_CONSOLIDATED);
+    uint64_t wall_ms = sr_clock_wall_ms();
+    if (!sr_consolidation_is_enabled(context, catalog, name)) {
+        return false;
+    }
+    if (chain == NULL || chain->series == NULL) {
+        return true;
+    }
+    bool has_paused = age_ms(job, chain->last_sequence) >=
+                      UNSCHEDULED_PAUSE_FACTOR * context->config->claim_timeout_ms;
+    return sr_schedule_due(&context->schedule, chain->finished_ms, wall_ms) ||
+           is_due_by_elapsed_time(job, chain->last_sequence, chain->finished_ms, wall_ms) ||
+           (has_paused && sr_consolidation_is_awaited(context, catalog, name));
 }
 
 /* A change of access does not wait for the interval, because its command waits for this backup. */
@@ -137,8 +172,9 @@ bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *cata
     bool is_finished = used != NULL && used->has_last_backup;
     /* The rotation follows within seconds, and would make another full backup due. */
     bool due = !is_finished && !catalog->awaits_rotation &&
-               (job->kind == SR_ARCHIVE_FULL ? is_full_due(job, catalog)
-                                             : is_incremental_due(job, catalog));
+               (job->kind == SR_ARCHIVE_FULL           ? is_full_due(job, catalog)
+                : job->kind == SR_ARCHIVE_CONSOLIDATED ? is_consolidated_due(job, catalog)
+                                                       : is_incremental_due(job, catalog));
     if (!due) {
         job->due_since_ns = 0;
     } else if (job->due_since_ns == 0) {

@@ -21,6 +21,7 @@
 #include "storage/backup/takeover/announcement.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/backup/protection.h"
+#include "storage/state/backup/series.h"
 
 /* Each attempt makes requests for all objects, so a failing one is repeated this often in a period.
  */
@@ -211,6 +212,7 @@ static void renew_full_backups(struct renewal *renewal)
 /* The needed objects in one block of incremental backups. */
 struct block {
     const Strongroom__BackupEntry *base;
+    uint64_t first_sequence;
     uint64_t last_sequence; /* of the chain */
     struct sr_buf objects;  /* struct sr_object_parts */
 };
@@ -226,7 +228,8 @@ static int add_if_needed(void *arg, const struct sr_target_object *object, struc
 {
     struct block *block = arg;
     struct sr_object_parts parts;
-    if (!sr_object_parse_listed(object, &parts) || parts.sequence > block->last_sequence) {
+    if (!sr_object_parse_listed(object, &parts) || parts.sequence < block->first_sequence ||
+        parts.sequence > block->last_sequence) {
         return SR_OK;
     }
     /* The time is that of the oldest version, which an attacker may have stored in advance. */
@@ -243,12 +246,19 @@ static int add_if_needed(void *arg, const struct sr_target_object *object, struc
     return SR_OK;
 }
 
-/* Returns a sequence before which the base contains all incremental backups. It comes from the
- * base's own manifest, because an attacker can forge whatever a listing shows. */
+/* Returns a sequence before which a restore from the base needs no backup of @chain. It comes from
+ * the catalog or the base's own manifest, because an attacker can forge whatever a listing shows.
+ */
 static uint64_t first_needed_sequence(const struct renewal *renewal,
                                       const Strongroom__BackupChain *chain)
 {
     const Strongroom__BackupEntry *base = find_base(renewal);
+    if (chain->kind == SR_ARCHIVE_CONSOLIDATED) {
+        return chain->oldest_sequence; /* there are few enough to list them all */
+    }
+    if (sr_series_continues(renewal->catalog, chain->target, base)) {
+        return sr_backup_series(renewal->catalog, chain->target)->next->sequence;
+    }
     const struct sr_object_parts parts = {.cluster_id = renewal->prefix_id,
                                           .kind = SR_ARCHIVE_FULL,
                                           .type = SR_OBJECT_MANIFEST,
@@ -271,10 +281,10 @@ static uint64_t first_needed_sequence(const struct renewal *renewal,
 
 /* Older incremental backups only restore earlier times. Each is still locked for a period after its
  * upload, and renewing hundreds of thousands would make the work grow with the retention. */
-static void renew_incrementals(struct renewal *renewal)
+static void renew_incrementals(struct renewal *renewal, enum sr_archive_kind kind)
 {
     const Strongroom__BackupChain *chain =
-        sr_backup_chain(renewal->catalog, renewal->config->name, SR_ARCHIVE_INCREMENTAL);
+        sr_backup_chain(renewal->catalog, renewal->config->name, kind);
     if (chain == NULL || chain->last_sequence == 0) {
         return;
     }
@@ -282,10 +292,12 @@ static void renew_incrementals(struct renewal *renewal)
     for (uint64_t number = chain->last_sequence / SR_BLOCK_SEQUENCES + 1;
          !renewal->has_outage && number-- > first / SR_BLOCK_SEQUENCES;) {
         SR_AUTO(block_close)
-        struct block block = {.base = find_base(renewal), .last_sequence = chain->last_sequence};
+        struct block block = {.base = find_base(renewal),
+                              .first_sequence = first,
+                              .last_sequence = chain->last_sequence};
         char prefix[SR_OBJECT_NAME_BYTES_MAX];
         struct sr_err err = {0};
-        sr_object_block_prefix(renewal->prefix_id, number, prefix);
+        sr_object_block_prefix(renewal->prefix_id, kind, number, prefix);
         (void)note_result(
             renewal,
             sr_target_list_readable(renewal->target, prefix, NULL, add_if_needed, &block, &err),
@@ -322,7 +334,8 @@ static void renew_backups(struct renewal *renewal)
     char name[SR_TARGET_NAME_MAX];
     Strongroom__Generation generation = sr_backup_generation(renewal->context);
     renew_full_backups(renewal);
-    renew_incrementals(renewal);
+    renew_incrementals(renewal, SR_ARCHIVE_CONSOLIDATED);
+    renew_incrementals(renewal, SR_ARCHIVE_INCREMENTAL);
     (void)renew_object(renewal, sr_announcement_name(&generation, name));
     renew_segments(renewal);
 }

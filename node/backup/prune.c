@@ -8,6 +8,8 @@
  *   full backups         those that the retention rules do not keep
  *   incremental backups  the oldest, if no restore needs them (retention.h) and they are older
  *                        than incremental_days
+ *   consolidated backups likewise
+ *   replaced backups     incremental ones that two consolidated backups contain, at any age
  *   orphans              full backups that are not in the catalog, because their claim was lost
  *
  * Backups that another key signed, or that are older than this cluster's chain, are never touched.
@@ -23,6 +25,7 @@
 #include "node/backup/prefix.h"
 #include "node/backup/retention.h"
 #include "proto/command.h"
+#include "storage/state/backup/series.h"
 
 /* Incomplete uploads older than this are considered abandoned. */
 #define CLEAN_AGE_MS UINT64_C(86400000)
@@ -36,7 +39,9 @@ struct prune {
     bool is_denied;     /* a lock or permission blocked a deletion; the rest is newer */
     struct sr_retained *list;
     size_t count;
-    /* The incremental backups to remove. */
+    /* The incremental or consolidated backups to remove. */
+    enum sr_archive_kind kind;
+    struct sr_object_parts last_manifest; /* of the last one; sequence 0: none has one */
     int64_t incremental_until;
     int64_t incremental_revision; /* of the last one to remove */
     uint64_t incremental_before;  /* sequence; 0: none */
@@ -105,7 +110,7 @@ static void remove_backup(struct prune *prune, const struct sr_object_parts *par
     char name[SR_OBJECT_NAME_BYTES_MAX];
     if (has_renewed_lock(prune, parts)) {
         /* Later incremental backups must not go first, because that would leave a gap. */
-        prune->is_denied |= parts->kind == SR_ARCHIVE_INCREMENTAL;
+        prune->is_denied |= parts->kind != SR_ARCHIVE_FULL;
         return;
     }
     if (!is_ours(prune, parts)) {
@@ -283,18 +288,21 @@ static int each_incremental(void *arg, const struct sr_target_object *object, st
     (void)err;
     struct prune *prune = arg;
     const Strongroom__BackupChain *chain =
-        sr_backup_chain(prune->catalog, prune->job->config->name, SR_ARCHIVE_INCREMENTAL);
+        sr_backup_chain(prune->catalog, prune->job->config->name, prune->kind);
     struct sr_object_parts parts;
-    if (!sr_object_parse(object->name, &parts) || parts.kind != SR_ARCHIVE_INCREMENTAL) {
+    if (!sr_object_parse(object->name, &parts) || parts.kind != prune->kind) {
         return SR_OK;
     }
-    if (chain != NULL && parts.sequence <= chain_start(prune, SR_ARCHIVE_INCREMENTAL)) {
+    if (chain != NULL && parts.sequence <= chain_start(prune, prune->kind)) {
         return SR_OK;
     }
     if (parts.revision < prune->incremental_revision) {
         return SR_OK; /* not ours: our revisions ascend */
     }
-    if (chain == NULL || parts.sequence >= chain->last_sequence ||
+    /* The last consolidated backup expires too, or a store that has shrunk would keep it forever.
+     */
+    bool keeps_last = prune->kind == SR_ARCHIVE_INCREMENTAL;
+    if (chain == NULL || parts.sequence + keeps_last > chain->last_sequence ||
         parts.revision > prune->incremental_until || !is_expired(prune, object)) {
         if (prune->incremental_before > parts.sequence) { /* its other object was counted */
             prune->incremental_before = parts.sequence;
@@ -303,6 +311,9 @@ static int each_incremental(void *arg, const struct sr_target_object *object, st
     }
     prune->incremental_before = parts.sequence + 1;
     prune->incremental_revision = parts.revision;
+    if (parts.type == SR_OBJECT_MANIFEST) {
+        prune->last_manifest = parts;
+    }
     /* Older ones are already out of the catalog: a process was killed before it deleted them. */
     if (parts.type == SR_OBJECT_ARCHIVE && parts.sequence >= chain->oldest_sequence) {
         prune->incremental_objects++;
@@ -317,10 +328,10 @@ static int each_expired_incremental(void *arg, const struct sr_target_object *ob
     (void)err;
     struct batch *batch = arg;
     struct sr_object_parts parts;
-    if (!sr_object_parse(object->name, &parts) || parts.kind != SR_ARCHIVE_INCREMENTAL) {
+    if (!sr_object_parse(object->name, &parts) || parts.kind != batch->prune->kind) {
         return SR_OK;
     }
-    if (parts.sequence <= chain_start(batch->prune, SR_ARCHIVE_INCREMENTAL)) {
+    if (parts.sequence <= chain_start(batch->prune, parts.kind)) {
         return SR_OK;
     }
     return parts.sequence < batch->prune->incremental_before ? add_to_batch(batch, &parts)
@@ -335,8 +346,147 @@ static void find_incrementals(struct prune *prune)
         prune->job->context->config, prune->list, prune->count, prune->now_ms);
     /* Those at the revision of a full backup may have later audit entries, users, or policies. */
     prune->incremental_until--;
-    sr_object_prefix(prune->prefix_id, SR_ARCHIVE_INCREMENTAL, prefix);
+    sr_object_prefix(prune->prefix_id, prune->kind, prefix);
     (void)sr_target_list(prune->job->target, prefix, each_incremental, prune, &err);
+}
+
+/* ---- Consolidated backups ---- */
+
+/* Returns a revision before which none of the remaining ones starts; 0: it is unknown. They
+ * overlap, so the names do not show that, and the subject keys of those revisions are still needed.
+ */
+static int64_t find_remaining_start(const struct prune *prune)
+{
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+    if (prune->last_manifest.sequence != 0) {
+        (void)sr_prefix_read_own(prune->job->target, &prune->last_manifest, prune->catalog,
+                                 prune->job->config->name, &manifest, &(struct sr_err){0});
+    }
+    return manifest != NULL ? manifest->body->since_revision : 0;
+}
+
+/* @done has pruned the other kinds. */
+static void prune_consolidated(const struct prune *done)
+{
+    struct prune prune = {.job = done->job,
+                          .catalog = done->catalog,
+                          .prefix_id = done->prefix_id,
+                          .now_ms = done->now_ms,
+                          .list = done->list,
+                          .count = done->count,
+                          .kind = SR_ARCHIVE_CONSOLIDATED};
+    /* An incremental backup that could not be deleted must not outlive its consolidated ones,
+     * because only those keep its subject keys (sr_backup_pruned_revision). */
+    if (done->is_denied ||
+        sr_backup_chain(prune.catalog, prune.job->config->name, prune.kind) == NULL) {
+        return;
+    }
+    find_incrementals(&prune);
+    if (prune.incremental_before == 0) {
+        return;
+    }
+    Strongroom__BackupPrune request = STRONGROOM__BACKUP_PRUNE__INIT;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(PRUNE, prune, &request);
+    request.target = prune.job->config->name;
+    request.is_consolidated = true;
+    request.incremental_before = prune.incremental_before;
+    request.incremental_objects = prune.incremental_objects;
+    request.incremental_bytes = prune.incremental_bytes;
+    request.incremental_until = prune.incremental_revision;
+    request.consolidated_since = find_remaining_start(&prune);
+    if (job_propose(prune.job, &change) == SR_API_NONE) {
+        sr_log(SR_LOG_INFO, "backup", "backups pruned", "target=%s consolidated=%" PRIu64,
+               request.target, request.incremental_objects);
+        remove_listed(&prune, prune.kind, each_expired_incremental);
+    }
+}
+
+/* ---- Replaced incremental backups ---- */
+
+struct replaced {
+    struct batch batch;
+    const Strongroom__BackupChain *chain; /* of the incremental backups */
+    uint64_t last_sequence;               /* that may be deleted */
+    uint64_t objects; /* of the archives in the batch that the catalog still counts */
+    uint64_t bytes;
+};
+
+static int each_replaced(void *arg, const struct sr_target_object *object, struct sr_err *err)
+{
+    (void)err;
+    struct replaced *replaced = arg;
+    struct sr_object_parts parts;
+    if (!sr_object_parse(object->name, &parts)) {
+        return SR_OK;
+    }
+    if (parts.sequence > replaced->last_sequence || is_locked(replaced->batch.prune, object)) {
+        return SR_LIMIT; /* stops the listing */
+    }
+    if (parts.type == SR_OBJECT_ARCHIVE && parts.sequence > replaced->chain->replaced_sequence) {
+        replaced->objects++;
+        replaced->bytes += object->size;
+    }
+    return add_to_batch(&replaced->batch, &parts);
+}
+
+/* Deletes the next batch, and returns whether there may be more. */
+static bool remove_replaced_batch(struct prune *prune, struct replaced *replaced)
+{
+    struct batch *batch = &replaced->batch;
+    char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    char after[SR_OBJECT_NAME_BYTES_MAX];
+    sr_object_prefix(prune->prefix_id, SR_ARCHIVE_INCREMENTAL, prefix);
+    memcpy(after, batch->last, sizeof(after)); /* the listing changes that */
+    batch->count = replaced->objects = replaced->bytes = 0;
+    (void)sr_target_list_readable(prune->job->target, prefix, after, each_replaced, replaced,
+                                  &(struct sr_err){0});
+    if (batch->count == 0) {
+        return false;
+    }
+    Strongroom__BackupPrune request = STRONGROOM__BACKUP_PRUNE__INIT;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(PRUNE, prune, &request);
+    request.target = prune->job->config->name;
+    request.replaced_sequence = batch->archives[batch->count - 1].sequence;
+    request.incremental_objects = replaced->objects;
+    request.incremental_bytes = replaced->bytes;
+    if (job_propose(prune->job, &change) != SR_API_NONE) {
+        return false; /* the next consolidated backup tries again */
+    }
+    for (size_t i = 0; !prune->is_denied && i < batch->count; i++) {
+        remove_backup(prune, &batch->archives[i]);
+    }
+    return batch->count == BATCH_MAX && !prune->is_denied;
+}
+
+void attempt_prune_replaced(const struct attempt *attempt)
+{
+    struct sr_backup_job *job = attempt->job;
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(job->context->store);
+    const Strongroom__ConsolidatedSeries *series = sr_backup_series(catalog, job->config->name);
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
+    if (series == NULL || chain == NULL || chain->last_sequence == 0) {
+        return;
+    }
+    struct prune prune = {.job = job,
+                          .catalog = catalog,
+                          .prefix_id = attempt->prefix_id,
+                          .now_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms};
+    SR_AUTO_PTR(sr_free) struct replaced *replaced = sr_zalloc(sizeof(*replaced));
+    replaced->batch.prune = &prune;
+    replaced->chain = chain;
+    replaced->last_sequence = series->next->sequence < chain->last_sequence
+                                  ? series->next->sequence
+                                  : chain->last_sequence - 1;
+    /* Each run starts at the beginning of the series, and so finds what a killed process has left.
+     * This name sorts before the backups of its sequence. */
+    uint64_t before = series->first->sequence > chain->first_sequence ? series->first->sequence
+                                                                      : chain->first_sequence;
+    sr_object_name(prune.prefix_id, SR_ARCHIVE_INCREMENTAL, before + 1, 0, SR_OBJECT_ARCHIVE,
+                   replaced->batch.last);
+    for (bool has_more = true; has_more && !atomic_load(&job->context->stopping);) {
+        has_more = remove_replaced_batch(&prune, replaced);
+    }
 }
 
 /* ---- Pruning ---- */
@@ -416,7 +566,9 @@ void sr_backup_job_prune(struct sr_backup_job *job)
                               sr_backup_prefix_id(catalog, job->config->name, context->cluster_id),
                           .now_ms = now.earliest_ms};
     prune.list = sr_zalloc((catalog->n_entry + 1) * sizeof(*prune.list));
+    prune.kind = SR_ARCHIVE_INCREMENTAL;
     prune_all(&prune);
+    prune_consolidated(&prune);
     sr_free(prune.list);
 }
 
@@ -428,7 +580,7 @@ void attempt_prune(const struct attempt *attempt)
     uint64_t count = 0;
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
     sr_object_prefix(attempt->prefix_id, job->kind, prefix);
-    prefix[strcspn(prefix, "/") + 1] = 0; /* covers full and incremental backups */
+    prefix[strcspn(prefix, "/") + 1] = 0; /* covers all kinds of backups */
     if (sr_target_clean(job->target, prefix, CLEAN_AGE_MS, &count, &err) != SR_OK) {
         sr_log(SR_LOG_WARN, "backup", "failed to clean up incomplete uploads; ignoring",
                "target=%s reason=\"%s\"", name, err.text);

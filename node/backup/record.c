@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "node/backup/attempt.h"
 #include "proto/command.h"
+#include "storage/state/backup/series.h"
 #include "storage/state/backup/used_targets.h"
 
 #define PAUSE_MS 100
@@ -132,6 +133,13 @@ static int propose_completion(struct attempt *attempt, bool keep_claim, struct s
     done.witnessed_index = attempt->is_witnessed ? done.index : 0;
     done.target_id = sr_used_target_id(job->config);
     done.since_revision = attempt->info.header.since;
+    /* The catalog of the claim is older than the archive, which thus contains that position. */
+    Strongroom__BackupPosition contained;
+    if (job->kind == SR_ARCHIVE_CONSOLIDATED) {
+        contained = sr_backup_last_position(attempt->catalog, job->config->name);
+        done.start = &attempt->start;
+        done.contained = &contained;
+    }
     memcpy(keys, job->context->recovery_keys_id, sizeof(keys));
     done.keys = (ProtobufCBinaryData){sizeof(keys), keys};
     for (;;) {

@@ -15,13 +15,17 @@
 #include "base/clock.h"
 #include "base/worker.h"
 #include "node/backup/audit_mover.h"
+#include "node/backup/consolidation.h"
 #include "node/backup/job.h"
 #include "node/backup/locks.h"
 #include "node/backup/remainder/survey.h"
 #include "storage/snapshot/incremental.h"
 #include "storage/state/history/time_search.h"
 
-#define JOBS_MAX        (2 * SR_BACKUP_TARGETS_MAX)
+/* The jobs of a target are adjacent, in this order. */
+enum { FULL_JOB, INCREMENTAL_JOB, CONSOLIDATED_JOB, JOBS_PER_TARGET };
+
+#define JOBS_MAX        (JOBS_PER_TARGET * SR_BACKUP_TARGETS_MAX)
 #define JOB_TICK_MS     500
 #define RENEWER_TICK_MS 500
 #define JOB_NICE        10
@@ -97,6 +101,8 @@ static int64_t needed_after(const struct sr_backup_scheduler *scheduler,
         if (!is_lagging || lag_since_ms + COMPACTION_HOLD_MS_MAX > now_ms) {
             min_revision = revision < min_revision ? revision : min_revision;
         }
+        revision = sr_consolidation_needs_after(context, catalog, name);
+        min_revision = revision < min_revision ? revision : min_revision;
     }
     return min_revision;
 }
@@ -183,7 +189,7 @@ void sr_backup_scheduler_start(struct sr_backup_scheduler *scheduler)
     for (unsigned i = 0; i < scheduler->job_count; i++) {
         start_thread(scheduler, "sr-backup", run_job, &scheduler->jobs[i], 0);
     }
-    for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
+    for (unsigned i = 0; i < scheduler->job_count / JOBS_PER_TARGET; i++) {
         start_thread(scheduler, "sr-survey", run_survey, NULL, i);
         start_thread(scheduler, "sr-announcer", run_announcer, NULL, i);
     }
@@ -205,7 +211,7 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
             sr_target_cancel(scheduler->jobs[i].keys.separate_target);
         }
     }
-    for (unsigned i = 0; i < scheduler->job_count / 2; i++) {
+    for (unsigned i = 0; i < scheduler->job_count / JOBS_PER_TARGET; i++) {
         sr_survey_cancel(&scheduler->surveys[i]);
         sr_lock_task_cancel(&scheduler->locks[i]);
         sr_announcer_cancel(&scheduler->announcers[i]);
@@ -220,25 +226,26 @@ void sr_backup_scheduler_stop(struct sr_backup_scheduler *scheduler)
 
 static int open_jobs(struct sr_backup_scheduler *scheduler, struct sr_err *err)
 {
+    static const enum sr_archive_kind kinds[] = {[FULL_JOB] = SR_ARCHIVE_FULL,
+                                                 [INCREMENTAL_JOB] = SR_ARCHIVE_INCREMENTAL,
+                                                 [CONSOLIDATED_JOB] = SR_ARCHIVE_CONSOLIDATED};
     const struct sr_config_backup *config = scheduler->context.config;
     sr_check(config->targets_count <=
              SR_BACKUP_TARGETS_MAX); /* enforced by the configuration schema */
     for (unsigned i = 0; i < config->targets_count; i++) {
-        struct sr_backup_job *full = &scheduler->jobs[2 * i];
-        struct sr_backup_job *incremental = &scheduler->jobs[2 * i + 1];
-        SR_TRY(sr_backup_job_open(full, &scheduler->context, &config->targets[i], SR_ARCHIVE_FULL,
-                                  err));
-        scheduler->job_count++;
-        SR_TRY(sr_backup_job_open(incremental, &scheduler->context, &config->targets[i],
-                                  SR_ARCHIVE_INCREMENTAL, err));
+        struct sr_backup_job *jobs = &scheduler->jobs[scheduler->job_count];
+        for (unsigned k = 0; k < JOBS_PER_TARGET; k++) {
+            SR_TRY(sr_backup_job_open(&jobs[k], &scheduler->context, &config->targets[i], kinds[k],
+                                      err));
+        }
         SR_TRY(sr_announcer_open(&scheduler->announcers[i], &scheduler->context,
                                  &config->targets[i], err));
         SR_TRY(sr_survey_open(&scheduler->surveys[i], &scheduler->context,
                               &scheduler->announcers[i], err));
         SR_TRY(
             sr_lock_task_open(&scheduler->locks[i], &scheduler->context, &config->targets[i], err));
-        incremental->full = full;
-        scheduler->job_count++;
+        jobs[INCREMENTAL_JOB].full = &jobs[FULL_JOB];
+        scheduler->job_count += JOBS_PER_TARGET;
     }
     return sr_audit_mover_open(&scheduler->mover, &scheduler->context, err);
 }
@@ -305,19 +312,20 @@ void sr_backup_scheduler_free(struct sr_backup_scheduler *scheduler)
 
 unsigned sr_backup_scheduler_run_now(struct sr_backup_scheduler *scheduler)
 {
-    for (unsigned i = 0; i < scheduler->job_count; i += 2) {
+    for (unsigned i = 0; i < scheduler->job_count; i += JOBS_PER_TARGET) {
         atomic_store(&scheduler->jobs[i].requested, true);
     }
     for (unsigned i = 0; i < scheduler->thread_count; i++) {
         sr_worker_wake(&scheduler->threads[i].worker);
     }
-    return scheduler->job_count / 2;
+    return scheduler->job_count / JOBS_PER_TARGET;
 }
 
 bool sr_backup_scheduler_has_checked(struct sr_backup_scheduler *scheduler, uint64_t since_ms)
 {
     bool has_checked = true;
-    for (unsigned i = 0; i < scheduler->job_count / 2; i++) { /* each call makes a check due */
+    for (unsigned i = 0; i < scheduler->job_count / JOBS_PER_TARGET;
+         i++) { /* each call makes a check due */
         has_checked &= sr_announcer_has_checked(&scheduler->announcers[i], since_ms);
     }
     return has_checked;
@@ -331,16 +339,17 @@ void sr_backup_scheduler_view(const struct sr_backup_scheduler *scheduler,
         return;
     }
     const struct sr_backup_context *context = &scheduler->context;
-    for (unsigned i = 0; i < scheduler->job_count; i += 2) {
+    for (unsigned i = 0; i < scheduler->job_count; i += JOBS_PER_TARGET) {
         const struct sr_backup_job *job = &scheduler->jobs[i];
         ret->targets[ret->count++] = (struct sr_backup_target){
             .name = job->config->name,
             .url = job->config->settings.url,
             .region = job->config->settings.region == NULL ? "" : job->config->settings.region,
-            .announcer = sr_announcer_summary(&scheduler->announcers[i / 2]),
+            .announcer = sr_announcer_summary(&scheduler->announcers[i / JOBS_PER_TARGET]),
             .full = &job->metrics,
-            .incremental = &scheduler->jobs[i + 1].metrics,
-            .segments = &scheduler->mover.targets[i / 2].check.metrics,
+            .incremental = &scheduler->jobs[i + INCREMENTAL_JOB].metrics,
+            .consolidated = &scheduler->jobs[i + CONSOLIDATED_JOB].metrics,
+            .segments = &scheduler->mover.targets[i / JOBS_PER_TARGET].check.metrics,
         };
     }
     uint64_t now_ms = sr_clock_wall_ms();

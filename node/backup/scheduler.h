@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * The backup scheduler of a node. It runs two jobs for each target (node/backup/job.h), each on its
- * own thread. The renewer thread renews claims, holds back compaction of
- * revisions that are not backed up yet, and updates the metrics.
+ * The backup scheduler of a node. It runs three jobs for each target (node/backup/job.h), each on
+ * its own thread. The renewer thread renews claims, holds back compaction of revisions that are not
+ * backed up yet, and updates the metrics.
  *
  * The scheduler runs if the configuration has a "backup" section. It waits until the cluster has a
  * backup catalog.
@@ -55,6 +55,7 @@ struct sr_backup_scheduler_view {
         struct sr_announcer_summary announcer;
         const struct sr_backup_job_metrics *full;
         const struct sr_backup_job_metrics *incremental;
+        const struct sr_backup_job_metrics *consolidated;
         const struct sr_segment_metrics *segments;
         const struct sr_restore_test_metrics *tests; /* NULL: this node runs no restore tests */
     } targets[SR_BACKUP_TARGETS_MAX];

@@ -59,7 +59,7 @@ static void fill_times(struct attempt *attempt, Strongroom__Manifest *manifest)
     }
     const Strongroom__BackupChain *chain =
         sr_backup_chain(attempt->catalog, attempt->job->config->name, attempt->job->kind);
-    if (attempt->job->kind == SR_ARCHIVE_INCREMENTAL && chain != NULL &&
+    if (attempt->job->kind != SR_ARCHIVE_FULL && chain != NULL &&
         chain->until_revision == attempt->info.header.revision) {
         attempt->newest_change_ms = chain->newest_change_ms; /* only the audit log has grown */
     }
@@ -97,7 +97,7 @@ static size_t list_renamed(const struct sr_config_backup *config,
     }
     for (size_t i = 0; i < catalog->n_chain && count < SR_BACKUP_RENAMED_MAX; i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];
-        if (chain->kind == SR_ARCHIVE_INCREMENTAL && chain->last_sequence > 0 &&
+        if (chain->kind != SR_ARCHIVE_FULL && chain->last_sequence > 0 &&
             !is_configured(config, chain->target)) {
             digests[count++] = chain->last_manifest_sha256;
         }
@@ -132,12 +132,29 @@ static int sign(struct attempt *attempt, struct sr_manifest_builder *builder,
     /* The catalog of the claim is older than the archive, which thus contains that backup. */
     const Strongroom__BackupChain *incrementals =
         sr_backup_chain(attempt->catalog, attempt->job->config->name, SR_ARCHIVE_INCREMENTAL);
-    if (attempt->job->kind == SR_ARCHIVE_FULL && incrementals != NULL &&
+    if (attempt->job->kind != SR_ARCHIVE_INCREMENTAL && incrementals != NULL &&
         level >= SR_LEVEL_LISTING_HINTS) {
         manifest.incremental_sequence = incrementals->last_sequence;
     }
     return sr_manifest_sign(&manifest, secret->signing_seed, &attempt->manifest,
                             attempt->manifest_sha256, err);
+}
+
+/* States which backup this one continues, where the links alone no longer show a gap. @chain is
+ * that of its kind, or NULL. */
+static void fill_start(const struct attempt *attempt, const Strongroom__BackupChain *chain,
+                       struct sr_manifest_builder *builder)
+{
+    Strongroom__Manifest *manifest = &builder->manifest;
+    if (attempt->job->kind == SR_ARCHIVE_CONSOLIDATED) {
+        sr_manifest_builder_set_consolidated(builder);
+        manifest->since_sequence = attempt->start.sequence;
+        manifest->since_index = attempt->start.index;
+        manifest->incremental_sha256 = attempt->start.manifest_sha256;
+    } else if (chain != NULL && chain->until_revision == attempt->since &&
+               sr_backup_chain(attempt->catalog, chain->target, SR_ARCHIVE_CONSOLIDATED) != NULL) {
+        manifest->since_index = chain->last_index;
+    }
 }
 
 int attempt_sign_manifest(struct attempt *attempt, struct sr_err *err)
@@ -172,6 +189,7 @@ int attempt_sign_manifest(struct attempt *attempt, struct sr_err *err)
     } else {
         const Strongroom__BackupEntry *base = base_of(attempt);
         sr_check(base != NULL);
+        fill_start(attempt, chain, &builder);
         manifest->base_archive_id = base->archive_id;
         manifest->oldest_sequence = has_previous && chain->oldest_sequence > 0
                                         ? chain->oldest_sequence

@@ -8,7 +8,10 @@
 #include "base/duration.h"
 #include "node/backup/attempt.h"
 #include "node/backup/takeover/fence.h"
+#include "storage/backup/verify/verify.h"
+#include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/state/backup/series.h"
 #include "storage/target/versions.h"
 
 /* ---- The sink ---- */
@@ -73,6 +76,28 @@ static int upload_bytes(void *arg, const void *data, size_t size, struct sr_err 
 
 /* ---- The archive ---- */
 
+static int reject_moved_entries(struct sr_err *err)
+{
+    return sr_err_set(err, SR_REJECTED, "required audit entries have left the database");
+}
+
+/* An incremental archive omits the audit entries that have moved or expired. This one must not,
+ * because the backups that have them are deleted in its favor. */
+static int write_consolidated(struct attempt *attempt, struct sr_archive_options *options,
+                              const struct sr_archive_sink *sink, struct sr_err *err)
+{
+    struct sr_store *store = attempt->job->context->store;
+    options->allows_empty = true;
+    options->audit_since = attempt->start.audit_until;
+    if (sr_store_audit_span(store).base.number > options->audit_since) {
+        return reject_moved_entries(err); /* the check below would waste the upload */
+    }
+    SR_TRY(
+        sr_archive_write_incremental(store, attempt->since, 0, options, sink, &attempt->info, err));
+    return attempt->info.audit.base.number > options->audit_since ? reject_moved_entries(err)
+                                                                  : SR_OK;
+}
+
 static int read_and_encrypt(struct attempt *attempt, const struct sr_archive_sink *sink,
                             struct sr_err *err)
 {
@@ -82,6 +107,9 @@ static int read_and_encrypt(struct attempt *attempt, const struct sr_archive_sin
     struct sr_archive_options options = {.keys = &keys, .cluster_id = attempt->prefix_id};
     if (attempt->job->kind == SR_ARCHIVE_FULL) {
         return sr_archive_write_full(context->store, &options, sink, &attempt->info, err);
+    }
+    if (attempt->job->kind == SR_ARCHIVE_CONSOLIDATED) {
+        return write_consolidated(attempt, &options, sink, err);
     }
     options.allows_empty = attempt->has_new_rows;
     options.audit_since =
@@ -113,6 +141,16 @@ static bool restart_chain(struct attempt *attempt)
            attempt->since > rejected_since;
 }
 
+/* Starts a new series of consolidated backups at the last incremental one. The next scheduled
+ * backup is then a full one. Returns false if the attempt has started there already. */
+static bool restart_series(struct attempt *attempt)
+{
+    uint64_t rejected_index = attempt->start.index;
+    attempt->start = sr_backup_last_position(attempt->catalog, attempt->job->config->name);
+    attempt->since = attempt->start.revision;
+    return attempt->start.index > rejected_index;
+}
+
 /* ---- Stages ---- */
 
 int attempt_prepare_keys(struct attempt *attempt, struct sr_err *err)
@@ -133,7 +171,8 @@ int attempt_stream_archive(struct attempt *attempt, struct sr_err *err)
 {
     struct sr_backup_job *job = attempt->job;
     int status = stream(attempt, err);
-    if (attempt_is_compacted(attempt, status) && restart_chain(attempt)) {
+    if (attempt_is_compacted(attempt, status) &&
+        (job->kind == SR_ARCHIVE_CONSOLIDATED ? restart_series(attempt) : restart_chain(attempt))) {
         status = stream(attempt, err);
     }
     SR_TRY(status);
@@ -141,6 +180,22 @@ int attempt_stream_archive(struct attempt *attempt, struct sr_err *err)
         SR_TRY(attempt_at_target(attempt, sr_key_uploader_ensure(&job->keys, false, err)));
     }
     return check_claim(job, err);
+}
+
+/* A restore test verifies a full backup, but may not reach this one before the incremental backups
+ * that it replaces are deleted. */
+int attempt_verify_archive(struct attempt *attempt, struct sr_err *err)
+{
+    const struct sr_backup_job *job = attempt->job;
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+    if (job->kind != SR_ARCHIVE_CONSOLIDATED) {
+        return SR_OK;
+    }
+    SR_TRY(sr_manifest_open(sr_buf_bytes(&attempt->manifest),
+                            &(struct sr_manifest_expect){.name = attempt->manifest_name}, &manifest,
+                            err));
+    return attempt_at_target(
+        attempt, sr_verify_digests(job->target, manifest, &job->context->stopping, err));
 }
 
 static int reject_older_version(void *arg, const struct sr_target_object *object,
@@ -174,6 +229,10 @@ void attempt_check_witnessed(struct attempt *attempt)
 {
     struct sr_backup_job *job = attempt->job;
     struct sr_fence_result ignored;
+    /* A takeover looks for later backups only among the full and the incremental ones. */
+    if (job->kind == SR_ARCHIVE_CONSOLIDATED) {
+        return;
+    }
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(job->context->store);
     bool needs_base = job->kind == SR_ARCHIVE_INCREMENTAL &&
                       sr_store_control_index(job->context->store) >

@@ -104,7 +104,8 @@ static int check_names(const Strongroom__Manifest *manifest, struct sr_err *err)
 static int check_revisions(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
     bool full = manifest->kind == SR_ARCHIVE_FULL;
-    if (!full && manifest->kind != SR_ARCHIVE_INCREMENTAL) {
+    if (!full && manifest->kind != SR_ARCHIVE_INCREMENTAL &&
+        manifest->kind != SR_ARCHIVE_CONSOLIDATED) {
         return invalid(err, "unknown backup kind");
     }
     if (manifest->until_revision < 1 || manifest->since_revision < 0 ||
@@ -191,9 +192,12 @@ static int check_links(const Strongroom__Manifest *manifest, struct sr_err *err)
 
 static int check_previous_keys(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
-    bool is_valid = manifest->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX &&
-                    is_hash_or_none(&manifest->incremental_sha256) &&
-                    (manifest->incremental_sha256.len == 0 || manifest->kind == SR_ARCHIVE_FULL);
+    bool is_valid =
+        manifest->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX &&
+        is_hash_or_none(&manifest->incremental_sha256) &&
+        (manifest->incremental_sha256.len == 0 || manifest->kind != SR_ARCHIVE_INCREMENTAL) &&
+        is_hash_or_none(&manifest->consolidated_sha256) &&
+        (manifest->consolidated_sha256.len == 0 || manifest->kind == SR_ARCHIVE_FULL);
     for (size_t i = 0; is_valid && i < manifest->n_retired_keys; i++) {
         is_valid = manifest->retired_keys[i]->public_key.len == SR_SIGNING_BYTES &&
                    manifest->retired_keys[i]->signature.len == SR_SIGNATURE_BYTES;
@@ -314,6 +318,15 @@ void sr_manifest_builder_init(struct sr_manifest_builder *builder, uint64_t sequ
     sr_object_name(info->header.cluster_id, info->header.kind, sequence, info->header.revision,
                    SR_OBJECT_ARCHIVE, builder->object);
     builder->manifest.object = builder->object;
+}
+
+void sr_manifest_builder_set_consolidated(struct sr_manifest_builder *builder)
+{
+    Strongroom__Manifest *manifest = &builder->manifest;
+    sr_check(manifest->kind == SR_ARCHIVE_INCREMENTAL);
+    manifest->kind = SR_ARCHIVE_CONSOLIDATED;
+    sr_object_name(manifest->cluster_id, SR_ARCHIVE_CONSOLIDATED, manifest->sequence,
+                   manifest->until_revision, SR_OBJECT_ARCHIVE, builder->object);
 }
 
 void sr_manifest_builder_set_previous(struct sr_manifest_builder *builder, uint64_t sequence,

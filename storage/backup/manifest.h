@@ -41,18 +41,18 @@ bool sr_manifest_is_text_byte(unsigned char before, unsigned char byte);
 
 #define SR_OBJECT_NAME_BYTES_MAX 96
 enum sr_object_type { SR_OBJECT_ARCHIVE, SR_OBJECT_MANIFEST };
-/* CLUSTERID16HEX/full/SEQUENCE10-REVISION.sra or .srm. Incremental backups have "incremental"
- * instead of "full", and their last revision. */
+/* CLUSTERID16HEX/full/SEQUENCE10-REVISION.sra or .srm. The other kinds have "incremental" or
+ * "consolidated" instead of "full", and their last revision. */
 void sr_object_name(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t sequence,
                     int64_t revision, enum sr_object_type type,
                     char ret_name[SR_OBJECT_NAME_BYTES_MAX]);
-/* The prefix to list: CLUSTERID16HEX/full/ or CLUSTERID16HEX/incremental/. */
+/* The prefix to list: CLUSTERID16HEX/full/, or likewise for the other kinds. */
 void sr_object_prefix(uint64_t cluster_id, enum sr_archive_kind kind,
                       char ret_prefix[SR_OBJECT_NAME_BYTES_MAX]);
-/* The prefix of the incremental backups whose sequence / SR_BLOCK_SEQUENCES is @block. There are
- * hundreds of thousands in all, so routine tasks list only some blocks. */
+/* The prefix of the backups whose sequence / SR_BLOCK_SEQUENCES is @block. There are hundreds of
+ * thousands of incremental ones, so routine tasks list only some blocks. */
 #define SR_BLOCK_SEQUENCES 1000
-void sr_object_block_prefix(uint64_t cluster_id, uint64_t block,
+void sr_object_block_prefix(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t block,
                             char ret_prefix[SR_OBJECT_NAME_BYTES_MAX]);
 /* CLUSTERID16HEX/restore-tests/SEQUENCE10.srp */
 void sr_test_result_name(uint64_t cluster_id, uint64_t sequence,
@@ -99,6 +99,8 @@ void sr_manifest_builder_init(struct sr_manifest_builder *builder, uint64_t sequ
                               const struct sr_archive_info *info,
                               const struct sr_archive_digests *digests,
                               const struct sr_archive_keyring *keyring);
+/* Makes it the manifest of a consolidated backup. Its archive must be an incremental one. */
+void sr_manifest_builder_set_consolidated(struct sr_manifest_builder *builder);
 /* Chain the manifest to the one before it, of the same target and kind. Do not call this for the
  * first one. @sha256 is borrowed. */
 void sr_manifest_builder_set_previous(struct sr_manifest_builder *builder, uint64_t sequence,
@@ -160,6 +162,7 @@ struct sr_manifest_chain {
  *
  *   incremental  each is chained to the previous one and starts where that ends. None may be
  *                missing in between, only before the first
+ *   consolidated likewise, except that they overlap
  *   full         the newest one, and those that it links to
  *
  * The caller validates the signers. SR_CORRUPT: truncated, reordered. SR_REJECTED: foreign (two

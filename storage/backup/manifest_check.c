@@ -26,7 +26,8 @@ int sr_manifest_check_header(const struct sr_manifest *manifest,
     if (header->cluster_id != body->cluster_id) {
         return swapped(manifest, err, "cluster mismatch");
     }
-    if ((uint32_t)header->kind != body->kind) {
+    if (header->kind !=
+        (body->kind == SR_ARCHIVE_FULL ? SR_ARCHIVE_FULL : SR_ARCHIVE_INCREMENTAL)) {
         return swapped(manifest, err, "kind mismatch");
     }
     if (memcmp(header->id, body->archive_id.data, SR_ARCHIVE_ID_BYTES) != 0) {
@@ -167,10 +168,10 @@ static int handle_missing_link(struct chain *chain, const Strongroom__ManifestLi
         return SR_OK;
     }
     if (chain->list[0]->body->sequence < link->sequence) {
-        return sr_err_set(err, SR_CORRUPT,
-                          "truncated: incremental backup %" PRIu64
-                          " is missing, although there are older and newer ones",
-                          link->sequence);
+        return sr_err_set(
+            err, SR_CORRUPT,
+            "truncated: %s backup %" PRIu64 " is missing, although there are older and newer ones",
+            sr_archive_kind_text((enum sr_archive_kind)chain->list[0]->body->kind), link->sequence);
     }
     if (oldest != 0) {
         record_missing(chain, link->sequence);

@@ -16,11 +16,11 @@ void sr_object_prefix(uint64_t cluster_id, enum sr_archive_kind kind,
                    sr_archive_kind_text(kind));
 }
 
-void sr_object_block_prefix(uint64_t cluster_id, uint64_t block,
+void sr_object_block_prefix(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t block,
                             char ret_prefix[SR_OBJECT_NAME_BYTES_MAX])
 {
-    (void)snprintf(ret_prefix, SR_OBJECT_NAME_BYTES_MAX, "%016" PRIx64 "/incremental/%07" PRIu64,
-                   cluster_id, block);
+    (void)snprintf(ret_prefix, SR_OBJECT_NAME_BYTES_MAX, "%016" PRIx64 "/%s/%07" PRIu64, cluster_id,
+                   sr_archive_kind_text(kind), block);
 }
 
 /* Write @number with at least @min_digits digits. Returns the end of them. */
@@ -43,7 +43,9 @@ void sr_object_name(uint64_t cluster_id, enum sr_archive_kind kind, uint64_t seq
                     char ret_name[SR_OBJECT_NAME_BYTES_MAX])
 {
     char *at = put_number(ret_name, cluster_id, 16, 16);
-    at = stpcpy(at, kind == SR_ARCHIVE_FULL ? "/full/" : "/incremental/");
+    *at++ = '/';
+    at = stpcpy(at, sr_archive_kind_text(kind));
+    *at++ = '/';
     at = put_number(at, sequence, 10, 10);
     *at++ = '-';
     at = put_number(at, revision > 0 ? (uint64_t)revision : 0, 10, 1);
@@ -96,8 +98,10 @@ static inline bool parse_number(const char **at, unsigned base, size_t min_digit
 
 static bool parse_kind(const char **at, enum sr_archive_kind *ret)
 {
-    *ret = parse_literal(at, "/full/") ? SR_ARCHIVE_FULL : SR_ARCHIVE_INCREMENTAL;
-    return *ret == SR_ARCHIVE_FULL || parse_literal(at, "/incremental/");
+    *ret = parse_literal(at, "/full/")           ? SR_ARCHIVE_FULL
+           : parse_literal(at, "/consolidated/") ? SR_ARCHIVE_CONSOLIDATED
+                                                 : SR_ARCHIVE_INCREMENTAL;
+    return *ret != SR_ARCHIVE_INCREMENTAL || parse_literal(at, "/incremental/");
 }
 
 static bool parse_type(const char **at, enum sr_object_type *ret)

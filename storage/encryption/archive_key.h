@@ -122,11 +122,19 @@ int sr_recovery_private_read(const char *path, struct sr_recovery_private **ret,
 
 /* ---- Wrapping the key of an archive ---- */
 
-enum sr_archive_kind { SR_ARCHIVE_FULL = 'F', SR_ARCHIVE_INCREMENTAL = 'C' };
+enum sr_archive_kind {
+    SR_ARCHIVE_FULL = 'F',
+    SR_ARCHIVE_INCREMENTAL = 'C',
+    /* One backup with the changes of many incremental ones. It has its own names and its own chain,
+     * but its archive has the format and the header of an incremental backup. */
+    SR_ARCHIVE_CONSOLIDATED = 'M'
+};
 
 static inline const char *sr_archive_kind_text(enum sr_archive_kind kind)
 {
-    return kind == SR_ARCHIVE_FULL ? "full" : "incremental";
+    return kind == SR_ARCHIVE_FULL           ? "full"
+           : kind == SR_ARCHIVE_CONSOLIDATED ? "consolidated"
+                                             : "incremental";
 }
 
 #define SR_ARCHIVE_ID_BYTES      16

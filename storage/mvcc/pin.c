@@ -179,8 +179,17 @@ int64_t sr_pin_limit(struct sr_store *store, int64_t target)
            now_ns - store->keep_ns <= (uint64_t)SR_KEEP_MS_MAX * 1000000u &&
            atomic_load(&store->has_space);
     limit = kept ? store->keep_after : target;
+    store->removal_target = target > store->removal_target ? target : store->removal_target;
     pthread_mutex_unlock(&store->mutex);
     return limit;
+}
+
+int64_t sr_store_removal_target(struct sr_store *store)
+{
+    pthread_mutex_lock(&store->mutex);
+    int64_t target = store->removal_target;
+    pthread_mutex_unlock(&store->mutex);
+    return target;
 }
 
 /* This must also follow a failed transaction, or new pins would wait forever. */

@@ -215,6 +215,10 @@ struct sr_store_check {
  * SR_KEEP_MS_MAX. A stalled backup thus cannot fill the disk, but each backup must check that its
  * versions still exist. INT64_MAX: keep nothing. Any thread. */
 void sr_store_keep_after(struct sr_store *store, int64_t revision);
+/* Returns the highest revision up to which a compaction or a purge has tried to remove versions
+ * since the store was opened. If sr_store_keep_after names a lower one, that work waits. Any
+ * thread. */
+int64_t sr_store_removal_target(struct sr_store *store);
 
 /* A one-shot notification of a new revision, posted as @msg to @mailbox. To avoid missing a
  * revision, arm the notifier first and then read the store. It fires only once because the embedded

@@ -134,6 +134,7 @@ struct sr_store {
     /* At most SR_VIEWS_MAX, so that some of LMDB's reader slots remain for the store itself. */
     size_t views_open;
     struct sr_pin *pins;
+    int64_t removal_target; /* the highest that sr_pin_limit has seen */
     int64_t keep_after;     /* compaction should keep later versions, ... */
     uint64_t keep_ns;       /* ... as requested at this time */
     bool removing;          /* a transaction of the flush thread is removing versions */

@@ -33,6 +33,16 @@ struct sr_config_subject_keys {
     uint64_t lock_ms;
 };
 
+/* The defaults of backup.consolidation. */
+#define SR_CONSOLIDATION_BYTES_DEFAULT (UINT64_C(1) << 30)
+#define SR_CONSOLIDATION_MS_DEFAULT    (7 * SR_DAY_MS)
+
+/* When consolidated backups take the place of scheduled full ones. */
+struct sr_config_consolidation {
+    uint64_t min_bytes;        /* the size of a full backup from which on they do */
+    uint64_t full_interval_ms; /* the time between full backups then; 0: they never do */
+};
+
 struct sr_config_backup {
     struct sr_config_target *targets;
     unsigned targets_count;
@@ -55,8 +65,18 @@ struct sr_config_backup {
         unsigned yearly;
         unsigned incremental_days;
     } retention;
-    struct sr_config_subject_keys *subject_keys; /* NULL: the defaults */
+    struct sr_config_subject_keys *subject_keys;   /* NULL: the defaults */
+    struct sr_config_consolidation *consolidation; /* likewise */
 };
+
+static inline struct sr_config_consolidation
+sr_config_consolidation_of(const struct sr_config_backup *backup)
+{
+    return backup->consolidation != NULL
+               ? *backup->consolidation
+               : (struct sr_config_consolidation){SR_CONSOLIDATION_BYTES_DEFAULT,
+                                                  SR_CONSOLIDATION_MS_DEFAULT};
+}
 
 /* Returns for how many milliseconds a backup at @target is locked; 0: it is not. */
 static inline uint64_t sr_config_backup_lock_ms(const struct sr_config_target *target)

@@ -93,6 +93,13 @@ static const struct sr_config_key subject_keys_keys[] = {
     {0}};
 #undef OWNER
 
+#define OWNER struct sr_config_consolidation
+static const struct sr_config_key consolidation_keys[] = {
+    NUMBER("min_bytes", min_bytes, 1, 64 * TIB, SR_CONSOLIDATION_BYTES_DEFAULT, LOWER),
+    DURATION("full_interval", full_interval_ms, 0, 31 * DAY, SR_CONSOLIDATION_MS_DEFAULT, HIGHER),
+    {0}};
+#undef OWNER
+
 #define OWNER struct sr_config_backup
 static const struct sr_config_key backup_keys[] = {
     LIST("targets", targets, OF_STRUCT(sr_config_target, target_keys), 1, SR_BACKUP_TARGETS_MAX, REQUIRED),
@@ -111,6 +118,7 @@ static const struct sr_config_key backup_keys[] = {
     NUMBER("retention.yearly", retention.yearly, 0, 100, 10, LOWER),
     NUMBER("retention.incremental_days", retention.incremental_days, 0, 36500, 35, LOWER),
     OPTIONAL("subject_keys", subject_keys, OF_STRUCT(sr_config_subject_keys, subject_keys_keys)),
+    OPTIONAL("consolidation", consolidation, OF_STRUCT(sr_config_consolidation, consolidation_keys)),
     {0}};
 #undef OWNER
 

@@ -289,6 +289,8 @@ unsigned sr_policy_feature_level(const struct sr_policy *policy)
     bool sets_key_lock = policy->erasure.deadline_ms != 0 ||
                          (policy->backup != NULL && policy->backup->subject_keys != NULL);
     level = max_level(level, sets_key_lock ? SR_LEVEL_PROTECTED_KEYS : 1);
+    bool sets_consolidation = policy->backup != NULL && policy->backup->consolidation != NULL;
+    level = max_level(level, sets_consolidation ? SR_LEVEL_CONSOLIDATION : 1);
     for (unsigned i = 0; policy->backup != NULL && i < policy->backup->targets_count; i++) {
         const struct sr_target_config *settings = &policy->backup->targets[i].settings;
         level = max_level(level, sr_target_feature_level(settings->url));

@@ -37,7 +37,7 @@ static int find_max_revision(const struct sr_key_round *round, int64_t *revision
     int64_t before = -1;
     for (uint64_t block = first; block <= first + 1 || *revision > before; block++) {
         before = *revision;
-        sr_object_block_prefix(id, block, prefix);
+        sr_object_block_prefix(id, SR_ARCHIVE_INCREMENTAL, block, prefix);
         SR_TRY(sr_target_list(uploader->target, prefix, track_max_revision, revision, err));
     }
     sr_object_prefix(id, SR_ARCHIVE_FULL, prefix);

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/duration.h"
 #include "storage/encryption/archive_key.h"
+#include "storage/state/backup/series.h"
 
 enum period { DAY, MONTH, YEAR, PERIODS };
 
@@ -97,6 +98,7 @@ static void add(struct sr_readable_backups *readable, Strongroom__V1__ReadableBa
 /* Locked backups can outlive their catalog entries, so the lock period counts even without any. */
 static void add_incremental(struct sr_readable_backups *readable,
                             const struct sr_config_backup *config,
+                            const Strongroom__BackupCatalog *catalog,
                             const Strongroom__BackupChain *chain,
                             const Strongroom__LegacyErasure *erasure, uint64_t now_ms)
 {
@@ -111,7 +113,7 @@ static void add_incremental(struct sr_readable_backups *readable,
     /* A gap raises since_revision, but the backups before it stay readable until they are pruned.
      */
     bool has_older = chain->objects > 0 && chain->start_revision < erasure->revision &&
-                     chain->pruned_revision < erasure->revision;
+                     sr_backup_pruned_revision(catalog, chain->target) < erasure->revision;
     if (has_older || locked_ms > now_ms) {
         add(readable, backup);
     }
@@ -152,12 +154,35 @@ bool sr_readable_cluster_is_gone(const Strongroom__BackupCatalog *catalog, uint6
     return had_backups && is_gone;
 }
 
+/* Returns @config with the schedule that the full backups of a large store follow. The rule for
+ * days counts only those that have a full backup, so it keeps each one longer too. */
+static struct sr_config_backup with_consolidation(const struct sr_config_backup *config,
+                                                  const Strongroom__BackupCatalog *catalog)
+{
+    struct sr_config_backup result = *config;
+    uint64_t full_interval_ms = sr_config_consolidation_of(config).full_interval_ms;
+    bool is_large = false;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        is_large |= catalog->chain[i]->series != NULL;
+    }
+    if (is_large && full_interval_ms > interval_ms(config)) {
+        result.full_interval_ms = full_interval_ms;
+        result.retention.daily *= (unsigned)((full_interval_ms + SR_DAY_MS - 1) / SR_DAY_MS);
+    }
+    return result;
+}
+
 struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *config,
                                                 const Strongroom__BackupCatalog *catalog,
                                                 const Strongroom__LegacyErasure *erasure,
                                                 uint64_t now_ms)
 {
     struct sr_readable_backups *readable = sr_alloc(sizeof(*readable));
+    struct sr_config_backup effective;
+    if (config != NULL) {
+        effective = with_consolidation(config, catalog);
+        config = &effective;
+    }
     readable->count = 0;
     for (size_t i = 0; erasure != NULL && i < catalog->n_superseded; i++) {
         add_superseded(readable, config, catalog, catalog->superseded[i]);
@@ -180,8 +205,8 @@ struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *c
         add(readable, backup);
     }
     for (size_t i = 0; i < catalog->n_chain; i++) {
-        if (catalog->chain[i]->kind != SR_ARCHIVE_FULL) {
-            add_incremental(readable, config, catalog->chain[i], erasure, now_ms);
+        if (catalog->chain[i]->kind == SR_ARCHIVE_INCREMENTAL) {
+            add_incremental(readable, config, catalog, catalog->chain[i], erasure, now_ms);
         }
     }
     return readable;

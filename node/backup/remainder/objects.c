@@ -69,6 +69,11 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
     }
     entry->newest_ms =
         object->modified_ms > entry->newest_ms ? object->modified_ms : entry->newest_ms;
+    /* A consolidated backup repeats incremental ones, the last of which is never deleted early. So
+     * it is never what a takeover has missed. */
+    if (parts.type == SR_OBJECT_MANIFEST && parts.kind == SR_ARCHIVE_CONSOLIDATED) {
+        return SR_OK;
+    }
     if (parts.type == SR_OBJECT_MANIFEST) {
         sr_manifest_names_add(listing->names, &parts);
         entry->revision = parts.revision > entry->revision ? parts.revision : entry->revision;
@@ -280,10 +285,11 @@ static int add_to_batch(void *arg, const struct sr_target_object *object, struct
     return deletion->count == BATCH_MAX ? SR_LIMIT : SR_OK;
 }
 
-static int delete_incrementals(struct deletion *deletion, struct sr_err *err)
+static int delete_incrementals(struct deletion *deletion, enum sr_archive_kind kind,
+                               struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
-    sr_object_prefix(deletion->cluster_id, SR_ARCHIVE_INCREMENTAL, prefix);
+    sr_object_prefix(deletion->cluster_id, kind, prefix);
     do {
         deletion->count = 0;
         int status = sr_target_list_readable(deletion->task->target, prefix, NULL, add_to_batch,
@@ -333,6 +339,7 @@ int sr_superseded_expire(const struct sr_survey_task *task,
     /* The full backups come first, because those that stay determine which incremental ones are
      * needed. */
     SR_TRY(delete_full_backups(&deletion, catalog, superseded, err));
-    SR_TRY(delete_incrementals(&deletion, err));
+    SR_TRY(delete_incrementals(&deletion, SR_ARCHIVE_CONSOLIDATED, err));
+    SR_TRY(delete_incrementals(&deletion, SR_ARCHIVE_INCREMENTAL, err));
     return delete_segments(task, catalog, deletion.cluster_id, err);
 }

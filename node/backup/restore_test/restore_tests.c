@@ -20,15 +20,19 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "base/tree.h"
+#include "node/backup/consolidation.h"
 #include "node/backup/restore_test/restore_tests_internal.h"
 #include "node/backup/takeover/fence.h"
 #include "proto/file_names.h"
 #include "storage/encryption/archive_key.h"
+#include "storage/state/backup/series.h"
 
 #define TICK_MS 500
 /* As a multiple of claim_timeout: how long the member that made a backup has to start its test, in
  * addition to the test's duration. Also the polling interval for external results. */
 #define GRACE_FACTOR 10
+/* The longest pause before a test is repeated. The compliance report requires one in each week. */
+#define REPEAT_MS_MAX (5 * SR_DAY_MS)
 
 static uint64_t timeout_ns(const struct sr_restore_tests *tests)
 {
@@ -37,8 +41,35 @@ static uint64_t timeout_ns(const struct sr_restore_tests *tests)
 
 /* ---- Scheduling ---- */
 
-static void track_newest(struct restore_test_job *job, const Strongroom__BackupEntry *newest)
+/* Whether @newest needs a test: its first one, or another for the consolidated backups since. Each
+ * restores the whole store, so those are limited to a share of the time. */
+static bool needs_test(const Strongroom__BackupCatalog *catalog,
+                       const Strongroom__BackupEntry *newest)
 {
+    if (newest->tested_ms == 0) {
+        return true;
+    }
+    uint64_t pause_ms = newest->test_duration_ms < REPEAT_MS_MAX / SR_RESTORE_TEST_PAUSE_FACTOR
+                            ? newest->test_duration_ms * SR_RESTORE_TEST_PAUSE_FACTOR
+                            : REPEAT_MS_MAX;
+    if (!newest->test_passed || !sr_series_continues(catalog, newest->target, newest) ||
+        sr_clock_wall_ms() < newest->tested_ms + pause_ms) {
+        return false;
+    }
+    /* A backup that is dated in the future would otherwise be tested until that date. */
+    uint64_t backed_up_ms =
+        sr_backup_chain(catalog, newest->target, SR_ARCHIVE_CONSOLIDATED)->finished_ms;
+    return backed_up_ms + newest->test_duration_ms > newest->tested_ms &&
+           backed_up_ms <= sr_clock_wall_ms();
+}
+
+static void track_newest(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
+                         const Strongroom__BackupEntry *newest)
+{
+    /* The other members wait from the time at which a test becomes necessary. */
+    if (!needs_test(catalog, newest)) {
+        job->seen_ns = sr_clock_monotonic_ns();
+    }
     if (job->seen_sequence != newest->sequence) {
         job->seen_sequence = newest->sequence;
         job->seen_ns = sr_clock_monotonic_ns();
@@ -93,7 +124,7 @@ static bool is_due(const struct restore_test_job *job, const Strongroom__BackupC
     const struct sr_restore_tests *tests = job->tests;
     bool is_eligible = is_ours(job, newest) || sr_clock_monotonic_ns() - job->seen_ns >=
                                                    grace_period_ns(job, catalog, newest, rank);
-    return tests->options.config->restore_test_enabled && newest->tested_ms == 0 &&
+    return tests->options.config->restore_test_enabled && needs_test(catalog, newest) &&
            sr_backup_can_decrypt(catalog, newest) && is_eligible &&
            sr_clock_monotonic_ns() >= job->not_before_ns && has_interval_elapsed(job, catalog);
 }
@@ -118,7 +149,7 @@ static void poll_target(struct restore_test_job *job, const Strongroom__BackupCa
         return;
     }
     job->prefix_id = sr_backup_prefix_id(catalog, job->config->name, tests->options.cluster_id);
-    track_newest(job, newest);
+    track_newest(job, catalog, newest);
     if (are_results_due(job, newest)) {
         job->results_ns = sr_clock_monotonic_ns();
         restore_test_import_all(job, catalog);

@@ -4,9 +4,10 @@
  * and compares it with its manifest. The result is signed, stored at the target, and recorded in
  * the backup catalog (decision 0022). All of this runs on one low-priority thread.
  *
- * The newest full backup of each target is tested once. The member that made it also tests it; if
- * that takes too long, another member does. If two test the same backup, the later result simply
- * repeats the earlier one.
+ * The newest full backup of each target is tested once, and again for the consolidated backups
+ * after it, as far as a budget of time allows (decision 0376). The member that made it also tests
+ * it; if that takes too long, another member does. If two test the same backup, the later result
+ * simply repeats the earlier one.
  *
  * A test that could not run, because the target is unreachable or the disk is full, does not count
  * as a failure of the backup. It is retried after claim_timeout, or with exponential backoff if it

@@ -8,7 +8,8 @@
  * 1. List the target, and choose the cluster.
  * 2. Read the manifests of all full backups, and determine the signer from them.
  * 3. Choose the newest full backup within the bound as the first step.
- * 4. Read the incremental manifests after it, and add them as steps while they leave no gap.
+ * 4. Read the consolidated manifests after it, and the incremental ones that those do not replace.
+ *    Add both as steps while they leave no gap.
  * 5. Check that the steps reach the bound, or else the end of the backups.
  *
  * Every step is trusted. Any writer of the target can store a manifest, and a removed member still
@@ -145,22 +146,35 @@ static bool is_ahead(const struct sr_plan *plan, const struct sr_manifest *manif
                                                      body->index > sr_plan_last(plan)->body->index);
 }
 
+/* Appends the names of the incremental backups that the plan may need to @out. */
+static void select_incrementals(const struct sr_planner *planner, struct sr_buf *out)
+{
+    for (size_t i = 0; i < planner->incremental_count; i++) {
+        const struct sr_object_parts *parts = &planner->incrementals[i];
+        /* The last one is read even if it is replaced, because its digest shows the new cluster
+         * that it has inherited all of them. */
+        bool is_replaced = i + 1 < planner->incremental_count &&
+                           sr_plan_is_replaced(planner, parts->sequence, parts->revision);
+        /* Those that end at the full backup's own revision are read, because they may have later
+         * users, a later policy, or later audit entries. */
+        if (parts->revision >= planner->plan->revision && !is_replaced) {
+            sr_buf_append(out, parts, sizeof(*parts));
+        }
+    }
+}
+
 /* Opens the incremental backups after the full one, up to the bound. */
 static int open_incrementals(struct sr_planner *planner, struct sr_err *err)
 {
     struct sr_plan *plan = planner->plan;
-    size_t first = 0;
-    plan->incrementals = sr_calloc(planner->incremental_count + 1, sizeof(struct sr_manifest *));
-    /* Skip older backups by their names, without a download. Those that end at the full backup's
-     * own revision are read, because they may have later users, a later policy, or later audit
-     * entries. */
-    while (first < planner->incremental_count &&
-           planner->incrementals[first].revision < plan->revision) {
-        first++;
-    }
+    SR_AUTO(sr_buf_close) struct sr_buf names = {0};
+    plan->incrementals = sr_calloc(planner->incremental_count + planner->consolidated_count + 1,
+                                   sizeof(struct sr_manifest *));
+    select_incrementals(planner, &names);
     if (!is_done(planner)) {
-        SR_TRY(sr_plan_open_each(planner, planner->incrementals + first,
-                                 planner->incremental_count - first, add_incremental, err));
+        SR_TRY(sr_plan_open_each(planner, (const void *)names.data,
+                                 names.size / sizeof(struct sr_object_parts), add_incremental,
+                                 err));
     }
     if (planner->unknown_signer.status != SR_OK) {
         return sr_err_set(err, planner->unknown_signer.status, "%s", planner->unknown_signer.text);
@@ -213,6 +227,23 @@ static void add_step(struct sr_planner *planner, size_t at)
     plan->revision = plan->incrementals[at]->body->until_revision;
 }
 
+/* Whether the backup at @at does not continue the steps, but a later consolidated one does. The
+ * revisions do not show that if only the audit log or the access has changed in between. */
+static bool is_bypassed(const struct sr_plan *plan, size_t at)
+{
+    uint64_t index = sr_plan_last(plan)->body->index;
+    if (plan->incrementals[at]->body->since_index <= index) {
+        return false;
+    }
+    for (size_t i = at + 1; i < plan->incremental_count; i++) {
+        const Strongroom__Manifest *body = plan->incrementals[i]->body;
+        if (body->kind == SR_ARCHIVE_CONSOLIDATED && body->since_index <= index) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Adds incremental backups as long as they follow each other. Returns the gap at which the steps
  * end although there are later backups, or zeros. A gap is no error yet, because that depends on
  * the bound, and on whether a full backup follows it. */
@@ -222,7 +253,7 @@ static struct sr_plan_gap walk(struct sr_planner *planner)
     struct sr_plan_gap gap = {0};
     for (size_t i = 0; i < plan->incremental_count && !is_done(planner); i++) {
         const struct sr_manifest *candidate = plan->incrementals[i];
-        if (!is_ahead(plan, candidate)) {
+        if (!is_ahead(plan, candidate) || is_bypassed(plan, i)) {
             continue;
         }
         /* Backups can overlap, and are sorted by where they end. A later one may start early enough
@@ -248,6 +279,7 @@ static int choose_steps(struct sr_planner *planner, struct sr_err *err)
     SR_TRY(sr_plan_choose_base(planner, err));
     SR_TRY(open_incrementals(planner, err));
     SR_TRY(check_incrementals(planner, err));
+    sr_plan_merge_consolidated(planner);
     struct sr_plan_gap gap = walk(planner);
     /* The bound selects only the records. The policy and the erasures must not go back in time, so
      * a restore also needs the newest backup. */
@@ -282,6 +314,7 @@ int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_o
     sr_buf_close(&planner.listed);
     sr_buf_close(&planner.partial);
     sr_plan_signer_close(&planner);
+    sr_plan_consolidated_close(&planner);
     /* Even a failed plan is returned, so that the caller can print its clusters and warnings. */
     *ret = planner.plan;
     return status;

@@ -11,7 +11,8 @@
  * The newest full backup within the bound is the best start, because it needs the fewest
  * incremental backups, and no gap before it matters. The manifests of all full backups are read,
  * even beyond the bound, because the latest ones show which signing keys are retired. There are
- * many more incremental backups, and only those after the chosen full one are read.
+ * many more incremental backups, and only those after the chosen full one are read. Where a
+ * consolidated backup has their changes, the plan uses that instead.
  *
  * A manifest is trusted if the cluster's signer has signed it, or if a trusted one lists its
  * digest. A retired key is not enough, because a removed member still has it. All trusted manifests
@@ -89,6 +90,7 @@ struct sr_plan_cluster {
     uint64_t id;
     size_t full_backups; /* manifests, by their names */
     size_t incrementals;
+    size_t consolidated;
     /* Not all incremental backups before this sequence were listed and counted; 0: all were. */
     uint64_t listed_from;
     int64_t newest_revision; /* likewise */
@@ -114,7 +116,8 @@ struct sr_plan {
     bool has_unrelated_cluster;
     struct sr_manifest **full; /* full backups, by revision */
     size_t full_count;
-    struct sr_manifest **incrementals; /* incremental backups that were read, by revision */
+    /* The incremental and consolidated backups that were read, by revision. */
+    struct sr_manifest **incrementals;
     size_t incremental_count;
     int64_t newest_revision; /* the last revision that the target has */
     uint64_t newest_ms;      /* when it was written; 0: unknown */

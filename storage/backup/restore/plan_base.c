@@ -74,9 +74,11 @@ int sr_plan_choose_base(struct sr_planner *planner, struct sr_err *err)
     if (base == NULL) {
         return reject_base(planner, err);
     }
+    SR_TRY(sr_plan_open_consolidated(planner, base, err));
     SR_TRY(sr_plan_list_after_base(planner, base, err));
-    /* There is space for the base and every listed incremental backup, so the array never grows. */
-    plan->steps = sr_calloc(planner->incremental_count + 1, sizeof(struct sr_manifest *));
+    /* There is space for the base and every other listed backup, so the array never grows. */
+    plan->steps = sr_calloc(planner->incremental_count + planner->consolidated_count + 1,
+                            sizeof(struct sr_manifest *));
     plan->steps[plan->step_count++] = base;
     /* Each further step advances these two, until one of them reaches the bound. */
     plan->revision = base->body->until_revision;

@@ -11,7 +11,8 @@
  *
  * 1. The target has the revision that the operator knows to be backed up.
  * 2. No gap precedes the bound or, without one, the end of the backups.
- * 3. The steps reach the bound.
+ * 3. No backup is missing between two steps, even if it added no revision.
+ * 4. The steps reach the bound.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -170,6 +171,25 @@ static int check_gap(struct sr_planner *planner, struct sr_plan_gap gap, struct 
     return SR_OK;
 }
 
+/* Where incremental backups are deleted early, their links no longer reveal a missing backup that
+ * has only changes of access or audit entries. The records can continue without those. */
+static int check_indexes(const struct sr_planner *planner, struct sr_err *err)
+{
+    struct sr_plan *plan = planner->plan;
+    for (size_t i = 1; i < plan->step_count; i++) {
+        const Strongroom__Manifest *body = plan->steps[i]->body;
+        if (body->since_index <= plan->steps[i - 1]->body->index) {
+            continue;
+        }
+        if (!planner->options->salvage) {
+            return sr_err_set(err, SR_CORRUPT, "truncated: backups before %s are missing",
+                              body->object);
+        }
+        sr_plan_warn(plan, "backups before %s are missing, which have no records", body->object);
+    }
+    return SR_OK;
+}
+
 /* The gap up to the next full backup, when no incremental ones lead there. */
 static struct sr_plan_gap gap_to_next_full(const struct sr_plan *plan)
 {
@@ -240,5 +260,6 @@ int sr_plan_check(struct sr_planner *planner, struct sr_plan_gap gap, struct sr_
         gap = gap_to_next_full(planner->plan);
     }
     SR_TRY(check_gap(planner, gap, err));
+    SR_TRY(check_indexes(planner, err));
     return check_bound(planner, err);
 }

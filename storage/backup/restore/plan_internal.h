@@ -6,6 +6,7 @@
  *
  *   plan.c            chooses the archives
  *   plan_base.c       chooses the full backup to start with
+ *   plan_consolidated.c  uses consolidated backups instead of incremental ones
  *   plan_names.c      lists the manifests
  *   plan_list.c       chooses the cluster, and checks chains
  *   plan_manifests.c  fetches and opens manifests
@@ -55,6 +56,12 @@ struct sr_planner {
     size_t full_count;
     struct sr_object_parts *incrementals; /* likewise, by revision */
     size_t incremental_count;
+    struct sr_object_parts *consolidated; /* likewise */
+    size_t consolidated_count;
+    /* plan_consolidated.c: the trusted ones after the base, until they are merged into the plan. */
+    struct sr_manifest **opened_consolidated;
+    size_t opened_consolidated_count;
+    struct sr_buf replaced; /* likewise: the incremental backups that they replace */
     /* Why the newest unreadable manifest cannot be read; status 0: there is none. It is reported
      * only if the plan turns out to need that manifest. */
     struct sr_err unreadable;
@@ -118,7 +125,7 @@ struct sr_manifest *sr_plan_read_untrusted(const struct sr_planner *planner,
  * earlier build. SR_LIMIT: there are too many. Other errors are the target's. */
 int sr_plan_list(struct sr_planner *planner, struct sr_err *err);
 /* Lists the omitted incremental backups that may follow the trusted @base. Moves planner->full and
- * planner->incrementals. Errors as for sr_plan_list_names. */
+ * the other lists of names. Errors as for sr_plan_list_names. */
 int sr_plan_list_after_base(struct sr_planner *planner, const struct sr_manifest *base,
                             struct sr_err *err);
 /* Adds a warning if the newest manifest of @chain links to others that are missing. That is no
@@ -126,11 +133,11 @@ int sr_plan_list_after_base(struct sr_planner *planner, const struct sr_manifest
 void sr_plan_warn_missing(struct sr_plan *plan, enum sr_archive_kind kind,
                           const struct sr_manifest_chain *chain);
 /* Checks the chains of manifests of one kind. A target that was renamed has a separate chain for
- * each name. Sorts @list by revision. Fails as sr_manifest_chain_check; ret->missing counts all
- * chains. The verification of backups calls this directly, because it records a fault and
- * continues. */
-int sr_plan_check_chains(struct sr_manifest **list, size_t count, struct sr_manifest_chain *ret,
-                         struct sr_err *err);
+ * each name. A chain may lack the backups that consolidated ones replace. Sorts @list by revision.
+ * Fails as sr_manifest_chain_check; ret->missing counts all chains. The verification of backups
+ * calls this directly, because it records a fault and continues. */
+int sr_plan_check_chains(const struct sr_planner *planner, struct sr_manifest **list, size_t count,
+                         struct sr_manifest_chain *ret, struct sr_err *err);
 /* The same for a plan and a list that is not empty, with warnings. With the salvage option,
  * SR_CORRUPT is only a warning too. @has_older: older manifests exist that were not opened, so
  * links to missing ones are expected. */
@@ -140,6 +147,24 @@ int sr_plan_chain(struct sr_planner *planner, struct sr_manifest **list, size_t 
 /* plan_base.c: chooses the full backup. SR_NOT_FOUND: all are beyond the bound, or none has
  * options.sequence. */
 int sr_plan_choose_base(struct sr_planner *planner, struct sr_err *err);
+
+/* plan_consolidated.c */
+
+/* Opens the consolidated manifests that may add something to @base. Fails as sr_plan_open, or with
+ * SR_REJECTED for an unknown signer. Call sr_plan_consolidated_close in any case. */
+int sr_plan_open_consolidated(struct sr_planner *planner, const struct sr_manifest *base,
+                              struct sr_err *err);
+/* Records which incremental backups the trusted manifest @consolidated replaces. */
+void sr_plan_note_replaced(struct sr_planner *planner, const struct sr_manifest *consolidated);
+/* Whether one of those has the contents of the incremental backup that ends at @revision. */
+bool sr_plan_is_replaced(const struct sr_planner *planner, uint64_t sequence, int64_t revision);
+/* Returns the last incremental backup up to which the opened manifests replace all after @sequence,
+ * which @base contains. Returns @sequence if they replace none. */
+uint64_t sr_plan_skip_replaced(const struct sr_planner *planner, const struct sr_manifest *base,
+                               uint64_t sequence);
+/* Moves the opened manifests into plan->incrementals, which must have space for them. */
+void sr_plan_merge_consolidated(struct sr_planner *planner);
+void sr_plan_consolidated_close(struct sr_planner *planner);
 
 /* A gap between incremental backups. */
 struct sr_plan_gap {

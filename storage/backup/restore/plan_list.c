@@ -6,7 +6,7 @@
  *
  * An object's name gives its cluster, kind, sequence number, and revision, so the listing downloads
  * nothing. The names are sorted once, after which each cluster has one contiguous range: its
- * incremental backups, and then its full ones.
+ * consolidated backups, its incremental ones, and then its full ones.
  *
  * Each takeover (a restore, a recovery, or a promotion) creates a cluster that uses the same
  * target. Of several clusters, the default is the one that the target announces as current. But any
@@ -45,9 +45,14 @@ void sr_plan_warn(struct sr_plan *plan, const char *format, ...)
 
 /* ---- Names ---- */
 
-/* Sorts by cluster and kind. Incremental backups come first, by revision, which is the order in
- * which they are applied. Full ones follow by sequence, which is the order of their signing keys.
- * end_of and sr_plan_list rely on this layout. */
+static int rank_of(enum sr_archive_kind kind)
+{
+    return kind == SR_ARCHIVE_CONSOLIDATED ? 0 : kind == SR_ARCHIVE_INCREMENTAL ? 1 : 2;
+}
+
+/* Sorts by cluster and kind. Consolidated and incremental backups come first, by revision, which is
+ * the order in which they are applied. Full ones follow by sequence, which is the order of their
+ * signing keys. end_of and sr_plan_list rely on this layout. */
 static int by_cluster_and_kind(const void *a, const void *b)
 {
     const struct sr_object_parts *left = a;
@@ -56,9 +61,9 @@ static int by_cluster_and_kind(const void *a, const void *b)
         return left->cluster_id < right->cluster_id ? -1 : 1;
     }
     if (left->kind != right->kind) {
-        return left->kind < right->kind ? -1 : 1;
+        return rank_of(left->kind) - rank_of(right->kind);
     }
-    if (left->kind == SR_ARCHIVE_INCREMENTAL && left->revision != right->revision) {
+    if (left->kind != SR_ARCHIVE_FULL && left->revision != right->revision) {
         return left->revision < right->revision ? -1 : 1;
     }
     if (left->sequence != right->sequence) {
@@ -91,9 +96,12 @@ static bool count_clusters(struct sr_planner *planner)
         }
         last->full_backups += list[i].kind == SR_ARCHIVE_FULL ? 1 : 0;
         last->incrementals += list[i].kind == SR_ARCHIVE_INCREMENTAL ? 1 : 0;
+        last->consolidated += list[i].kind == SR_ARCHIVE_CONSOLIDATED ? 1 : 0;
         uint64_t *sequence =
             list[i].kind == SR_ARCHIVE_FULL ? &last->last_full : &last->last_incremental;
-        *sequence = list[i].sequence > *sequence ? list[i].sequence : *sequence;
+        if (list[i].kind != SR_ARCHIVE_CONSOLIDATED && list[i].sequence > *sequence) {
+            *sequence = list[i].sequence;
+        }
         if (list[i].revision > last->newest_revision) {
             last->newest_revision = list[i].revision;
         }
@@ -110,7 +118,7 @@ static struct sr_object_parts *end_of(const struct sr_planner *planner,
     size_t count = 0;
     struct sr_object_parts *end = sr_plan_listed(planner, &count);
     for (const struct sr_plan_cluster *at = planner->plan->clusters; at <= cluster; at++) {
-        end += at->incrementals + at->full_backups;
+        end += at->consolidated + at->incrementals + at->full_backups;
     }
     return end;
 }
@@ -284,6 +292,8 @@ static void select_names(struct sr_planner *planner, const struct sr_plan_cluste
     planner->full = end_of(planner, cluster) - cluster->full_backups;
     planner->incremental_count = cluster->incrementals;
     planner->incrementals = planner->full - cluster->incrementals;
+    planner->consolidated_count = cluster->consolidated;
+    planner->consolidated = planner->incrementals - cluster->consolidated;
 }
 
 int sr_plan_list(struct sr_planner *planner, struct sr_err *err)
@@ -311,6 +321,7 @@ int sr_plan_list_after_base(struct sr_planner *planner, const struct sr_manifest
         uint64_t later = plan->full[i]->body->incremental_sequence;
         sequence = later < sequence ? later : sequence;
     }
+    sequence = sr_plan_skip_replaced(planner, base, sequence);
     if (sequence >= sr_plan_listed_from(planner, plan->cluster_id)) {
         return SR_OK;
     }
@@ -335,8 +346,7 @@ void sr_plan_warn_missing(struct sr_plan *plan, enum sr_archive_kind kind,
         sr_plan_warn(plan,
                      "%s backups that the newest one links to were pruned or deleted: %zu, up to "
                      "sequence %" PRIu64,
-                     kind == SR_ARCHIVE_FULL ? "full" : "incremental", chain->missing,
-                     chain->missing_sequence);
+                     sr_archive_kind_text(kind), chain->missing, chain->missing_sequence);
     }
 }
 
@@ -358,23 +368,44 @@ static int by_revision(const void *a, const void *b)
                : by_target(a, b);
 }
 
-int sr_plan_check_chains(struct sr_manifest **list, size_t count, struct sr_manifest_chain *ret,
-                         struct sr_err *err)
+/* Whether the predecessor of @manifest may have been deleted early. */
+static bool follows_replaced(const struct sr_planner *planner, const struct sr_manifest *manifest)
+{
+    const Strongroom__Manifest *body = manifest->body;
+    return body->kind == SR_ARCHIVE_INCREMENTAL && body->previous != NULL &&
+           sr_plan_is_replaced(planner, body->previous->sequence, body->since_revision);
+}
+
+/* Whether @next must be checked in one chain with @manifest, which directly precedes it in the
+ * list. A target that was renamed in the policy has a separate chain, with its own sequence
+ * numbers, for each name. */
+static bool continues_chain(const struct sr_planner *planner, const struct sr_manifest *manifest,
+                            const struct sr_manifest *next)
+{
+    return strcmp(manifest->body->target, next->body->target) == 0 &&
+           (!follows_replaced(planner, next) ||
+            manifest->body->sequence >= next->body->previous->sequence);
+}
+
+int sr_plan_check_chains(const struct sr_planner *planner, struct sr_manifest **list, size_t count,
+                         struct sr_manifest_chain *ret, struct sr_err *err)
 {
     int status = SR_OK;
     *ret = (struct sr_manifest_chain){.count = count};
     if (count > 0) {
         qsort(list, count, sizeof(*list), by_target);
     }
-    /* A target that was renamed in the policy has a separate chain, with its own sequence numbers,
-     * for each name. */
     for (size_t at = 0, size = 1; status == SR_OK && at < count; at += size, size = 1) {
         struct sr_manifest_chain chain = {0};
         while (at + size < count &&
-               strcmp(list[at]->body->target, list[at + size]->body->target) == 0) {
+               continues_chain(planner, list[at + size - 1], list[at + size])) {
             size++;
         }
         status = sr_manifest_chain_check(list + at, size, &chain, err);
+        /* The check has moved the oldest manifest of the chain to the front. */
+        if (status == SR_OK && follows_replaced(planner, list[at])) {
+            continue;
+        }
         ret->missing += chain.missing;
         if (chain.missing_sequence > ret->missing_sequence) {
             ret->missing_sequence = chain.missing_sequence;
@@ -394,7 +425,7 @@ int sr_plan_chain(struct sr_planner *planner, struct sr_manifest **list, size_t 
     sr_check(count > 0);
     struct sr_manifest_chain chain = {0};
     struct sr_err local = {0};
-    int status = sr_plan_check_chains(list, count, &chain, &local);
+    int status = sr_plan_check_chains(planner, list, count, &chain, &local);
     /* With salvage, the caller accepts corruption. Each manifest is still trusted on its own. */
     if (status == SR_CORRUPT && planner->options->salvage) {
         sr_plan_warn(planner->plan, "%s: each manifest is used on its own", local.text);

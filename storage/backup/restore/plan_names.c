@@ -5,8 +5,8 @@
  * backup (decision 0375).
  *
  * 1. List the target in name order, and skip the rest of each large folder. The full backups are
- *    always listed completely, so no cluster and no signer is missed.
- * 2. For each cluster whose incremental backups were skipped, read its newest full manifest. That
+ *    always listed completely, so no cluster and no signer is missed. So are the consolidated ones.
+ * 2. For each cluster whose incremental backups were skipped, read its newest other manifest. That
  *    names an incremental backup which it contains. List those from there on.
  * 3. Once the plan has a trusted full backup, it lists what is still omitted after that one.
  *
@@ -90,6 +90,9 @@ static int list_recent(struct sr_planner *planner, struct sr_err *err)
             base = list[i].revision;
         }
     }
+    sr_object_prefix(options->cluster_id, SR_ARCHIVE_CONSOLIDATED, prefix);
+    SR_TRY(sr_target_list_readable(planner->target, prefix, NULL, add_name, planner, err));
+    (void)sr_plan_listed(planner, &count);
     uint64_t last = options->last_incremental / SR_BLOCK_SEQUENCES;
     /* The options come from the cluster's catalog of backups, and the target may be ahead of that.
      * So the first block that is listed is last + 1. */
@@ -97,7 +100,7 @@ static int list_recent(struct sr_planner *planner, struct sr_err *err)
     bool is_older = false;
     while (!is_older && block > options->oldest_incremental / SR_BLOCK_SEQUENCES) {
         size_t first = count;
-        sr_object_block_prefix(options->cluster_id, --block, prefix);
+        sr_object_block_prefix(options->cluster_id, SR_ARCHIVE_INCREMENTAL, --block, prefix);
         SR_TRY(sr_target_list_readable(planner->target, prefix, NULL, add_name, planner, err));
         list = sr_plan_listed(planner, &count);
         /* A failed upload uses up its sequence number, so an empty block shows nothing about the
@@ -156,7 +159,8 @@ static int scan_name(void *arg, const struct sr_target_object *object, struct sr
         scan->folder_names = 0;
     }
     if (length == 0 || ++scan->folder_names != FOLDER_NAMES_MAX ||
-        is_backup_folder(scan->folder, SR_ARCHIVE_FULL, &partial.cluster_id)) {
+        is_backup_folder(scan->folder, SR_ARCHIVE_FULL, &partial.cluster_id) ||
+        is_backup_folder(scan->folder, SR_ARCHIVE_CONSOLIDATED, &partial.cluster_id)) {
         return SR_OK;
     }
     if (is_backup_folder(scan->folder, SR_ARCHIVE_INCREMENTAL, &partial.cluster_id)) {
@@ -241,15 +245,15 @@ int sr_plan_list_omitted(struct sr_planner *planner, uint64_t cluster_id, uint64
     return SR_OK;
 }
 
-/* Returns the incremental backup that the newest full one of @cluster_id claims to contain. 0: it
- * is unreadable, or from a release that did not state that. */
+/* Returns the incremental backup that the newest full or consolidated one of @cluster_id claims to
+ * contain. 0: it is unreadable, or from a release that did not state that. */
 static uint64_t read_contained_sequence(const struct sr_planner *planner, uint64_t cluster_id)
 {
     size_t count = 0;
     const struct sr_object_parts *list = sr_plan_listed(planner, &count);
     const struct sr_object_parts *newest = NULL;
     for (size_t i = 0; i < count; i++) {
-        if (list[i].cluster_id == cluster_id && list[i].kind == SR_ARCHIVE_FULL &&
+        if (list[i].cluster_id == cluster_id && list[i].kind != SR_ARCHIVE_INCREMENTAL &&
             (newest == NULL || list[i].revision >= newest->revision)) {
             newest = &list[i];
         }

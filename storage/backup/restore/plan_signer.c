@@ -350,8 +350,9 @@ static void reference_renamed(struct sr_planner *planner, const struct sr_manife
 }
 
 /* Records the links of a trusted manifest: to its predecessor and, for a full backup, to the older
- * full backups that retention keeps and to the last incremental one. The predecessor alone would
- * not do, because that chain breaks where retention has deleted a backup. */
+ * full backups that retention keeps and to the last one of each other kind. The predecessor alone
+ * would not do, because that chain breaks where retention has deleted a backup. A consolidated
+ * backup links to the incremental one before those that it replaces, for the same reason. */
 static void reference_all(struct sr_planner *planner, const Strongroom__Manifest *body)
 {
     if (body->previous != NULL) {
@@ -362,6 +363,9 @@ static void reference_all(struct sr_planner *planner, const Strongroom__Manifest
     }
     if (body->incremental_sha256.len > 0) {
         add_reference(planner, body->incremental_sha256.data);
+    }
+    if (body->consolidated_sha256.len > 0) {
+        add_reference(planner, body->consolidated_sha256.data);
     }
 }
 

@@ -253,7 +253,9 @@ static void on_fetch(void *arg, const struct sr_manifest *manifest, uint64_t byt
 static int fetch_archives(struct test_run *test_run, struct sr_err *err)
 {
     SR_TRY(check_space(test_run, err));
-    for (size_t i = 0; i < test_run->plan->step_count; i++) {
+    /* The full backup comes last. It can take hours, in which the cluster deletes the incremental
+     * backups that it has consolidated. */
+    for (size_t i = test_run->plan->step_count; i-- > 0;) {
         SR_TRY(sr_fetch_archive(&test_run->fetch, test_run->plan->steps[i], err));
     }
     return SR_OK;

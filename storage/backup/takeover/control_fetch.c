@@ -153,16 +153,18 @@ static void describe_names(const struct sr_plan *plan, uint64_t cluster_id,
     }
 }
 
-/* Adds the digest of the one of @list with the highest sequence, and returns that sequence, or 0. A
- * backup without a revision of its own may lack the commit time, which another one of that revision
- * then has. */
+/* Adds the digest of the @kind in @list with the highest sequence, and returns that sequence, or 0.
+ * A backup without a revision of its own may lack the commit time, which another one of that
+ * revision then has. */
 static uint64_t describe_newest(struct sr_manifest *const *list, size_t count,
-                                struct sr_fetched_backups *fetched)
+                                enum sr_archive_kind kind, struct sr_fetched_backups *fetched)
 {
     const struct sr_manifest *newest = NULL;
     for (size_t i = 0; i < count; i++) {
         const Strongroom__Manifest *body = list[i]->body;
-        newest = newest == NULL || body->sequence > newest->body->sequence ? list[i] : newest;
+        if (body->kind == kind && (newest == NULL || body->sequence > newest->body->sequence)) {
+            newest = list[i];
+        }
         if (body->until_revision == fetched->revision && fetched->commit_ms == 0) {
             fetched->commit_ms = body->newest_change_ms;
         }
@@ -184,8 +186,9 @@ void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups
     /* The search for backups behind delete markers starts from these. They come from trusted
      * manifests, because an attacker can add a higher name. */
     ret->known.revision = ret->revision;
-    ret->known.last_full = describe_newest(plan->full, plan->full_count, ret);
-    ret->known.last_incremental = describe_newest(plan->incrementals, plan->incremental_count, ret);
+    ret->known.last_full = describe_newest(plan->full, plan->full_count, SR_ARCHIVE_FULL, ret);
+    ret->known.last_incremental =
+        describe_newest(plan->incrementals, plan->incremental_count, SR_ARCHIVE_INCREMENTAL, ret);
 }
 
 void sr_inherited_add_fetched(struct sr_inherited *inherited,
@@ -272,6 +275,7 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
 struct listing {
     uint64_t known_sequence;
     size_t count;
+    bool has_known;
     bool has_later;
 };
 
@@ -284,6 +288,7 @@ static int note_name(void *arg, const struct sr_target_object *object, struct sr
     struct sr_object_parts parts;
     if (sr_object_parse(object->name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
         listing->count++;
+        listing->has_known |= parts.sequence == listing->known_sequence;
         listing->has_later |= parts.sequence > listing->known_sequence;
     }
     return SR_OK;
@@ -297,20 +302,18 @@ static int stop_at_later(void *arg, const struct sr_target_object *object, struc
     return listing->has_later ? sr_err_set(err, SR_EXISTS, "there is a later backup") : SR_OK;
 }
 
-/* Sets names->has_later if a manifest under @prefix follows @last_incremental. */
+/* Adds the manifests under @prefix to @listing, from its known one to the first later one. */
 static int list_incremental(struct sr_target *target, uint64_t cluster_id, const char *prefix,
-                            uint64_t last_incremental, struct sr_newest_names *names,
-                            struct sr_err *err)
+                            struct listing *listing, struct sr_err *err)
 {
-    struct listing listing = {.known_sequence = last_incremental};
     struct sr_err cause = {0};
     char after[SR_OBJECT_NAME_BYTES_MAX];
-    /* This name need not exist. It sorts before every manifest of the next sequence number. */
-    sr_object_name(cluster_id, SR_ARCHIVE_INCREMENTAL, last_incremental + 1, 0, SR_OBJECT_ARCHIVE,
-                   after);
-    int status = sr_target_list_readable(target, prefix, after, stop_at_later, &listing, &cause);
-    names->has_later |= listing.has_later;
-    return status == SR_OK || listing.has_later ? SR_OK : sr_err_set(err, status, "%s", cause.text);
+    /* This name need not exist. It sorts before every manifest of that sequence number. */
+    sr_object_name(cluster_id, SR_ARCHIVE_INCREMENTAL, listing->known_sequence, 0,
+                   SR_OBJECT_ARCHIVE, after);
+    int status = sr_target_list_readable(target, prefix, after, stop_at_later, listing, &cause);
+    return status == SR_OK || listing->has_later ? SR_OK
+                                                 : sr_err_set(err, status, "%s", cause.text);
 }
 
 /* This listing does not stop early, because it also counts the full backups. A target without any
@@ -333,15 +336,18 @@ int sr_list_all_names(struct sr_target *target, uint64_t cluster_id, uint64_t la
                       uint64_t last_incremental, struct sr_newest_names *ret, struct sr_err *err)
 {
     char prefix[SR_OBJECT_NAME_BYTES_MAX];
+    struct listing listing = {.known_sequence = last_incremental};
     SR_TRY(list_full(target, cluster_id, last_full, ret, err));
     sr_object_prefix(cluster_id, SR_ARCHIVE_INCREMENTAL, prefix);
-    return list_incremental(target, cluster_id, prefix, last_incremental, ret, err);
+    SR_TRY(list_incremental(target, cluster_id, prefix, &listing, err));
+    ret->has_later |= listing.has_later;
+    return SR_OK;
 }
 
 /* A block is a range of sequence numbers with a common name prefix. Listing all blocks would be
  * slow, so only that of the last known incremental backup and the following one are listed. They
- * have the next backup, unless the sequence numbers have skipped an entire block. Retention deletes
- * that backup only after a later full one, which the first listing finds. */
+ * have the next backup, unless the sequence numbers have skipped an entire block, or it has been
+ * deleted. The cluster deletes the known one first. */
 int sr_list_newest_names(struct sr_target *target, uint64_t cluster_id, uint64_t last_full,
                          uint64_t last_incremental, struct sr_newest_names *ret, struct sr_err *err)
 {
@@ -351,10 +357,16 @@ int sr_list_newest_names(struct sr_target *target, uint64_t cluster_id, uint64_t
         return sr_list_all_names(target, cluster_id, last_full, 0, ret, err);
     }
     SR_TRY(list_full(target, cluster_id, last_full, ret, err));
-    for (uint64_t i = 0; i < 2; i++) {
+    struct listing listing = {.known_sequence = last_incremental};
+    for (uint64_t i = 0; i < 2 && !listing.has_later; i++) {
         char prefix[SR_OBJECT_NAME_BYTES_MAX];
-        sr_object_block_prefix(cluster_id, last_incremental / SR_BLOCK_SEQUENCES + i, prefix);
-        SR_TRY(list_incremental(target, cluster_id, prefix, last_incremental, ret, err));
+        sr_object_block_prefix(cluster_id, SR_ARCHIVE_INCREMENTAL,
+                               last_incremental / SR_BLOCK_SEQUENCES + i, prefix);
+        SR_TRY(list_incremental(target, cluster_id, prefix, &listing, err));
     }
-    return SR_OK;
+    ret->has_later |= listing.has_later;
+    /* Consolidated backups may have replaced both blocks, without a later full backup. */
+    return ret->has_later || listing.has_known
+               ? SR_OK
+               : sr_list_all_names(target, cluster_id, last_full, last_incremental, ret, err);
 }

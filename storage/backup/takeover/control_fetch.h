@@ -106,9 +106,9 @@ struct sr_newest_names {
  * then. */
 int sr_list_all_names(struct sr_target *target, uint64_t cluster_id, uint64_t last_full,
                       uint64_t last_incremental, struct sr_newest_names *ret, struct sr_err *err);
-/* The same for a promotion, which has only seconds. It takes at most three short listings. Unless
- * @last_incremental is 0, it misses an incremental backup beyond the block of SR_BLOCK_SEQUENCES
- * numbers that follows that of @last_incremental. */
+/* The same for a promotion, which has only seconds. If the target has @last_incremental, it takes
+ * at most three short listings, and misses an incremental backup beyond the block of
+ * SR_BLOCK_SEQUENCES numbers that follows that of @last_incremental. */
 int sr_list_newest_names(struct sr_target *target, uint64_t cluster_id, uint64_t last_full,
                          uint64_t last_incremental, struct sr_newest_names *ret,
                          struct sr_err *err);

@@ -6,6 +6,9 @@
  *   full backups:         all manifests ──► chain ──► each archive
  *   incremental backups:  newest batch ──► chain ──► each archive ──► the next older batch ...
  *
+ * Consolidated backups are checked like incremental ones, and before them, because they explain the
+ * gaps among those.
+ *
  * Each archive is read at the target, group by group, and compared with its manifest. With a key,
  * the checked groups also pass through an archive reader, which checks every record.
  */
@@ -194,6 +197,12 @@ static int verify_archive(struct sr_target *target, const struct sr_manifest *ma
     return status;
 }
 
+int sr_verify_digests(struct sr_target *target, const struct sr_manifest *manifest,
+                      const atomic_bool *stopping, struct sr_err *err)
+{
+    return verify_archive(target, manifest, NULL, stopping, err);
+}
+
 struct verifier {
     const struct sr_verify *verify;
     struct sr_verified *verified;
@@ -245,7 +254,7 @@ static void count(struct verifier *verifier, const struct sr_manifest *manifest,
         verified->faults++;
     } else {
         verified->full_backups += body->kind == SR_ARCHIVE_FULL ? 1 : 0;
-        verified->incrementals += body->kind == SR_ARCHIVE_INCREMENTAL ? 1 : 0;
+        verified->incrementals += body->kind != SR_ARCHIVE_FULL ? 1 : 0;
         verified->bytes += body->size;
         verified->versions += decrypted ? body->versions : 0;
         verified->undecryptable += decrypted || verifier->verify->key == NULL ? 0 : 1;
@@ -344,6 +353,9 @@ static int open_manifests(struct verifier *verifier, const struct sr_object_part
     for (size_t i = before; i < verifier->count; i++) {
         sr_subject_keys_require(&verifier->needed, verifier->list[i]->body->subject_keys);
         require_segments(verifier, verifier->list[i]->body);
+        if (verifier->list[i]->body->kind == SR_ARCHIVE_CONSOLIDATED) {
+            sr_plan_note_replaced(&verifier->planner, verifier->list[i]);
+        }
         int64_t max_revision = verifier->list[i]->body->until_revision;
         verifier->max_revision =
             max_revision > verifier->max_revision ? max_revision : verifier->max_revision;
@@ -364,7 +376,8 @@ static void check_chains(struct verifier *verifier, bool is_oldest)
 {
     struct sr_manifest_chain found = {0};
     struct sr_err err = {0};
-    int status = sr_plan_check_chains(verifier->list, verifier->count, &found, &err);
+    int status =
+        sr_plan_check_chains(&verifier->planner, verifier->list, verifier->count, &found, &err);
     if (status != SR_OK) {
         record_fault(verifier, err.text);
         return;
@@ -429,14 +442,14 @@ static void exclude_checked(struct verifier *verifier, const struct sr_manifest 
     }
 }
 
-static int check_incrementals(struct verifier *verifier, struct sr_planner *planner,
-                              size_t batch_max, struct sr_err *err)
+static int check_incrementals(struct verifier *verifier, const struct sr_object_parts *names,
+                              size_t count, size_t batch_max, struct sr_err *err)
 {
-    for (size_t left = planner->incremental_count; left > 0;) {
+    for (size_t left = count; left > 0;) {
         const struct sr_manifest *kept = verifier->count > 0 ? verifier->list[0] : NULL;
         size_t batch = left < batch_max ? left : batch_max;
         left -= batch;
-        SR_TRY(open_manifests(verifier, planner->incrementals + left, batch, err));
+        SR_TRY(open_manifests(verifier, names + left, batch, err));
         if (verifier->count > 0) {
             size_t fresh = verifier->count;
             check_chains(verifier, left == 0);
@@ -448,13 +461,14 @@ static int check_incrementals(struct verifier *verifier, struct sr_planner *plan
     return SR_OK;
 }
 
-static int verify_incrementals(struct verifier *verifier, struct sr_err *err)
+/* Checks the @count backups of @names, which are all incremental or all consolidated. */
+static int verify_incrementals(struct verifier *verifier, const struct sr_object_parts *names,
+                               size_t count, struct sr_err *err)
 {
-    struct sr_planner *planner = &verifier->planner;
     size_t batch_max =
         verifier->verify->batch_size == 0 ? BATCH_SIZE : verifier->verify->batch_size;
     verifier->list = sr_calloc(batch_max + 1, sizeof(struct sr_manifest *));
-    int status = check_incrementals(verifier, planner, batch_max, err);
+    int status = check_incrementals(verifier, names, count, batch_max, err);
     close_manifests(verifier, 0);
     sr_free(verifier->list);
     verifier->list = NULL;
@@ -544,7 +558,9 @@ static int verify_objects(struct verifier *verifier, struct sr_err *err)
 {
     SR_TRY(sr_plan_list(&verifier->planner, err));
     SR_TRY(verify_full_backups(verifier, err));
-    SR_TRY(verify_incrementals(verifier, err));
+    const struct sr_planner *planner = &verifier->planner;
+    SR_TRY(verify_incrementals(verifier, planner->consolidated, planner->consolidated_count, err));
+    SR_TRY(verify_incrementals(verifier, planner->incrementals, planner->incremental_count, err));
     if (verifier->planner.full_count > 0) {
         SR_TRY(check_not_emptied(&verifier->planner, err));
     }
@@ -578,6 +594,7 @@ int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struc
     }
     sr_buf_close(&verifier.planner.listed);
     sr_plan_signer_close(&verifier.planner);
+    sr_plan_consolidated_close(&verifier.planner);
     pthread_mutex_destroy(&verifier.lock);
     return status;
 }

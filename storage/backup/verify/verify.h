@@ -37,7 +37,7 @@ struct sr_verified {
      * with sr_plan_free, also after a failure. */
     struct sr_plan *plan;
     uint64_t full_backups;  /* good full backups */
-    uint64_t incrementals;  /* good incremental backups */
+    uint64_t incrementals;  /* good incremental and consolidated backups */
     uint64_t bytes;         /* of both */
     uint64_t versions;      /* in good archives that were decrypted */
     uint64_t undecryptable; /* good archives that @key does not decrypt */
@@ -50,5 +50,10 @@ struct sr_verified {
  * there are no backups. SR_INVALID: there are several clusters. SR_CLOSED. Any other status comes
  * from the target. */
 int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struct sr_err *err);
+/* Downloads the archive of @manifest, and compares it with its digests. Blocks. @stopping is as
+ * above. SR_CORRUPT: it differs. SR_NOT_FOUND, SR_CLOSED. Any other status comes from the target.
+ */
+int sr_verify_digests(struct sr_target *target, const struct sr_manifest *manifest,
+                      const atomic_bool *stopping, struct sr_err *err);
 
 #endif

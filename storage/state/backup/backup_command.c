@@ -4,9 +4,9 @@
  * bucket or a directory). Exactly one member should upload each backup, and another must continue
  * if it fails, so the members coordinate through the catalog (decision 0020).
  *
- * A claim is one member's exclusive right to upload backups of one kind, full or incremental, to
- * one target. A chain records the progress of that kind at that target. Each full backup also has
- * an entry, whereas the many incremental backups are only counted in their chain.
+ * A claim is one member's exclusive right to upload backups of one kind (full, incremental, or
+ * consolidated) to one target. A chain records the progress of that kind at that target. Each full
+ * backup also has an entry, whereas the many others are only counted in their chain.
  *
  *    claim ──► claimed ──renew──► claimed ──complete──► chain, entry    fail ──► chain
  *                  └──── claim that replaces (number, renewals) ────► claimed by another
@@ -36,6 +36,7 @@
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/interruption.h"
 #include "storage/state/backup/remainder.h"
+#include "storage/state/backup/series.h"
 #include "storage/state/backup/used_targets.h"
 
 /* The next catalog. It points into the current one and the command, copies only what changes, and
@@ -49,7 +50,8 @@ struct catalog_builder {
     struct sr_used_targets used;
     Strongroom__BackupClaim claim; /* the new version of the claim, chain or entry that changes */
     Strongroom__BackupChain chain;
-    Strongroom__BackupChain full_chain; /* a pruning can change both chains of a target */
+    Strongroom__BackupChain other_chain; /* a command can change two chains of a target */
+    Strongroom__ConsolidatedSeries series;
     Strongroom__BackupEntry entry;
     char reason[SR_BACKUP_REASON_BYTES_MAX + 1];
     /* If this stays false, the command succeeds without a new catalog or epoch. */
@@ -139,6 +141,19 @@ static bool edit_chain(struct catalog_builder *builder, const char *target, uint
     return true;
 }
 
+/* The same for builder->other_chain, which it returns; NULL: there is no such chain. */
+static Strongroom__BackupChain *edit_other_chain(struct catalog_builder *builder,
+                                                 const char *target, uint32_t kind)
+{
+    size_t at = chain_position(builder, target, kind);
+    if (!has_chain(builder, at, target, kind)) {
+        return NULL;
+    }
+    builder->other_chain = *builder->chains[at];
+    builder->chains[at] = &builder->other_chain;
+    return &builder->other_chain;
+}
+
 static size_t entry_position(const struct catalog_builder *builder, const char *target,
                              uint64_t sequence)
 {
@@ -185,12 +200,9 @@ static bool is_listed(const Strongroom__BackupPrune *prune, uint64_t sequence)
  * compliance report for a long period would otherwise omit the loss. */
 static void remember_loss(struct catalog_builder *builder, const Strongroom__BackupEntry *entry)
 {
-    size_t at = chain_position(builder, entry->target, SR_ARCHIVE_FULL);
-    if (has_chain(builder, at, entry->target, SR_ARCHIVE_FULL) &&
-        entry->missing_ms > builder->chains[at]->lost_ms) {
-        builder->full_chain = *builder->chains[at];
-        builder->full_chain.lost_ms = entry->missing_ms;
-        builder->chains[at] = &builder->full_chain;
+    Strongroom__BackupChain *chain = edit_other_chain(builder, entry->target, SR_ARCHIVE_FULL);
+    if (chain != NULL && entry->missing_ms > chain->lost_ms) {
+        chain->lost_ms = entry->missing_ms;
     }
 }
 
@@ -214,13 +226,25 @@ static uint64_t saturating_sub(uint64_t from, uint64_t by)
     return from > by ? from - by : 0;
 }
 
-/* Records that the oldest incremental backups are deleted. A repeated or outdated command has no
- * effect, because it would subtract the same objects again. */
+/* The chain of incremental backups has the span that can be restored, also where consolidated ones
+ * have replaced them. This makes it start after @revision, because one of those is gone. */
+static void shorten_replaced_span(struct catalog_builder *builder, const char *target,
+                                  int64_t revision)
+{
+    Strongroom__BackupChain *chain = edit_other_chain(builder, target, SR_ARCHIVE_INCREMENTAL);
+    if (chain != NULL && chain->since_revision != 0 && revision > chain->since_revision) {
+        chain->since_revision = revision;
+    }
+}
+
+/* Records that the oldest incremental or consolidated backups are deleted. A repeated or outdated
+ * command has no effect, because it would subtract the same objects again. */
 static void prune_incrementals(struct catalog_builder *builder,
                                const Strongroom__BackupPrune *prune)
 {
     Strongroom__BackupChain *chain = &builder->chain;
-    if (!edit_chain(builder, prune->target, SR_ARCHIVE_INCREMENTAL) ||
+    if (!edit_chain(builder, prune->target,
+                    prune->is_consolidated ? SR_ARCHIVE_CONSOLIDATED : SR_ARCHIVE_INCREMENTAL) ||
         chain->oldest_sequence == 0 || prune->incremental_before <= chain->oldest_sequence) {
         return;
     }
@@ -228,6 +252,7 @@ static void prune_incrementals(struct catalog_builder *builder,
         chain->oldest_sequence = 0; /* none is left */
         chain->objects = 0;
         chain->bytes = 0;
+        chain->series = NULL;
     } else {
         chain->oldest_sequence = prune->incremental_before;
         /* The member has counted these in a listing of the target. That can include archives whose
@@ -236,7 +261,14 @@ static void prune_incrementals(struct catalog_builder *builder,
         chain->bytes = saturating_sub(chain->bytes, prune->incremental_bytes);
     }
     /* A subject key that only the deleted backups needed can now be removed (erasure/sweep.c). */
-    chain->pruned_revision = prune->incremental_until;
+    if (!prune->is_consolidated) {
+        chain->pruned_revision = prune->incremental_until;
+    } else {
+        chain->pruned_revision = prune->consolidated_since > chain->pruned_revision
+                                     ? prune->consolidated_since
+                                     : chain->pruned_revision;
+        shorten_replaced_span(builder, prune->target, prune->incremental_until);
+    }
     /* The span that can be restored without a gap now starts after the deleted backups. The value 0
      * means that the span is unknown, and a deletion does not make it known. */
     if (chain->since_revision != 0 && prune->incremental_until > chain->since_revision) {
@@ -245,11 +277,41 @@ static void prune_incrementals(struct catalog_builder *builder,
     builder->changed = true;
 }
 
+/* Records that incremental backups are deleted before they expire. The member's catalog may be
+ * outdated, so this checks that two consolidated backups still have their contents. The last one
+ * stays, because a takeover and the next backup refer to it. */
+static enum sr_api_error prune_replaced(struct catalog_builder *builder,
+                                        const Strongroom__BackupPrune *prune)
+{
+    const Strongroom__ConsolidatedSeries *series =
+        sr_backup_series(&builder->catalog, prune->target);
+    Strongroom__BackupChain *chain = &builder->chain;
+    if (series == NULL || prune->replaced_sequence <= series->first->sequence ||
+        prune->replaced_sequence > series->next->sequence ||
+        !edit_chain(builder, prune->target, SR_ARCHIVE_INCREMENTAL) ||
+        prune->replaced_sequence >= chain->last_sequence) {
+        return SR_API_BACKUP_INVALID;
+    }
+    if (prune->replaced_sequence > chain->replaced_sequence) {
+        chain->replaced_sequence = prune->replaced_sequence;
+        chain->objects = saturating_sub(chain->objects, prune->incremental_objects);
+        chain->bytes = saturating_sub(chain->bytes, prune->incremental_bytes);
+        builder->changed = true;
+    }
+    return SR_API_NONE;
+}
+
 /* Removes expired backups from the catalog. The member deletes their objects only after this has
  * succeeded, so the rejection here protects the last backup that is known to be restorable. */
 static enum sr_api_error apply_prune(struct catalog_builder *builder,
                                      const Strongroom__BackupPrune *prune)
 {
+    if (prune->replaced_sequence != 0) {
+        return prune_replaced(builder, prune);
+    }
+    if (prune->is_consolidated && prune->n_sequence > 0) {
+        return SR_API_BACKUP_INVALID; /* that would change three chains */
+    }
     /* A newer one that is missing stays too, because it may reappear. */
     uint64_t existing = last_tested(builder, prune->target, true);
     uint64_t newest = last_tested(builder, prune->target, false);
@@ -299,9 +361,15 @@ static enum sr_api_error apply_missing_incremental(struct catalog_builder *build
                                                    const Strongroom__BackupMissing *missing)
 {
     Strongroom__BackupChain *chain = &builder->chain;
-    if (!edit_chain(builder, missing->target, SR_ARCHIVE_INCREMENTAL) ||
+    if (!edit_chain(builder, missing->target,
+                    missing->is_consolidated ? SR_ARCHIVE_CONSOLIDATED : SR_ARCHIVE_INCREMENTAL) ||
         !sr_backup_is_expected(chain, missing->incremental_sequence)) {
         return SR_API_BACKUP_NOT_FOUND;
+    }
+    /* One loss leaves no gap, but only the newest is reported, so there may be more. */
+    if (missing->is_consolidated) {
+        chain->series = NULL;
+        shorten_replaced_span(builder, missing->target, missing->incremental_until);
     }
     /* The sequence identifies the loss, because a backup with only changes of access or audit
      * entries does not advance the revision. A full backup at lost_index or later repairs it. That
@@ -407,7 +475,8 @@ static bool is_valid_target(const char *name)
 
 static bool is_valid_kind(uint32_t kind)
 {
-    return kind == SR_ARCHIVE_FULL || kind == SR_ARCHIVE_INCREMENTAL;
+    return kind == SR_ARCHIVE_FULL || kind == SR_ARCHIVE_INCREMENTAL ||
+           kind == SR_ARCHIVE_CONSOLIDATED;
 }
 
 /* Returns "" for a string field of protobuf-c, which is not const. */
@@ -668,6 +737,29 @@ static void record_witness(struct catalog_builder *builder,
     }
 }
 
+/* Call it before the chain counts the backup. */
+static void record_consolidation(struct catalog_builder *builder,
+                                 const Strongroom__BackupComplete *completion)
+{
+    Strongroom__BackupChain *chain = &builder->chain;
+    if (chain->kind == SR_ARCHIVE_CONSOLIDATED) {
+        builder->series = sr_series_advance(chain->series, completion);
+        chain->series = &builder->series;
+        chain->consolidated_bytes += completion->size;
+        if (chain->oldest_sequence == 0) {
+            chain->pruned_revision = completion->since_revision;
+        }
+    } else if (chain->kind == SR_ARCHIVE_FULL) {
+        Strongroom__BackupChain *consolidated =
+            edit_other_chain(builder, chain->target, SR_ARCHIVE_CONSOLIDATED);
+        if (consolidated != NULL) {
+            chain->consolidated_bytes = consolidated->consolidated_bytes;
+            /* A store that is no longer large makes no other, so its last failure would stay. */
+            consolidated->failure = empty_string();
+        }
+    }
+}
+
 static void advance_chain(struct catalog_builder *builder,
                           const Strongroom__BackupComplete *completion)
 {
@@ -704,7 +796,8 @@ static void advance_chain(struct catalog_builder *builder,
         (chain->since_revision == 0 || completion->since_revision > before)) {
         chain->since_revision = completion->since_revision;
     }
-    if (chain->kind == SR_ARCHIVE_INCREMENTAL) {
+    record_consolidation(builder, completion);
+    if (chain->kind != SR_ARCHIVE_FULL) {
         chain->oldest_sequence =
             chain->oldest_sequence == 0 ? chain->last_sequence : chain->oldest_sequence;
         chain->objects++;
@@ -745,7 +838,8 @@ static enum sr_api_error apply_complete(struct catalog_builder *builder,
      * stay equal, because changes of access and audit entries do not advance it. */
     if (!is_valid_completion(completion) ||
         !edit_chain(builder, builder->claim.target, builder->claim.kind) ||
-        completion->until_revision < builder->chain.until_revision) {
+        completion->until_revision < builder->chain.until_revision ||
+        (builder->claim.kind == SR_ARCHIVE_CONSOLIDATED && completion->start == NULL)) {
         return SR_API_BACKUP_INVALID;
     }
     if (is_duplicate(&builder->chain, completion)) {

@@ -19,7 +19,7 @@
 
 /* A chain records the progress of the full or the incremental backups at one target. Each has at
  * most one claim, which is a member's right to upload, so this also bounds the claims. */
-#define SR_BACKUP_CHAINS_MAX ((size_t)2 * SR_BACKUP_TARGETS_MAX) /* one for each kind */
+#define SR_BACKUP_CHAINS_MAX ((size_t)3 * SR_BACKUP_TARGETS_MAX) /* one for each kind */
 
 /* Orders claims and chains by target, then by kind. The code that inserts them and the validation
  * share it, because a catalog in another order is invalid. */

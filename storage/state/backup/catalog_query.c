@@ -15,6 +15,7 @@
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/series.h"
 #include "storage/state/backup/used_targets.h"
 
 /* ---- Validation ---- */
@@ -30,6 +31,11 @@ static bool chains_are_valid(const Strongroom__BackupCatalog *catalog)
     for (size_t i = 1; i < catalog->n_chain; i++) {
         if (sr_backup_compare(catalog->chain[i - 1]->target, catalog->chain[i - 1]->kind,
                               catalog->chain[i]->target, catalog->chain[i]->kind) >= 0) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        if (!sr_series_is_valid(catalog->chain[i]->series)) {
             return false;
         }
     }
@@ -147,11 +153,13 @@ uint64_t sr_backup_prefix_id(const Strongroom__BackupCatalog *catalog, const cha
 
 /* Whether the absence of this incremental backup would be a new loss. Those before oldest_sequence
  * were pruned, and 0 there means that none is left. Those up to lost_sequence are at or before a
- * known gap, and must not raise another alert. Those after last_sequence are not complete. */
+ * known gap, and must not raise another alert. Those up to replaced_sequence may have been deleted
+ * early. Those after last_sequence are not complete. */
 bool sr_backup_is_expected(const Strongroom__BackupChain *chain, uint64_t sequence)
 {
     return chain->oldest_sequence != 0 && sequence >= chain->oldest_sequence &&
-           sequence > chain->lost_sequence && sequence <= chain->last_sequence;
+           sequence > chain->lost_sequence && sequence > chain->replaced_sequence &&
+           sequence <= chain->last_sequence;
 }
 
 /* A restore of the newest state needs the newest full backup and the incremental ones after it, so
@@ -161,8 +169,11 @@ bool sr_backup_has_unrepaired_loss(const Strongroom__BackupCatalog *catalog, con
 {
     const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, target, false);
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupChain *consolidated =
+        sr_backup_chain(catalog, target, SR_ARCHIVE_CONSOLIDATED);
     return newest != NULL &&
-           (newest->missing_ms != 0 || (chain != NULL && chain->lost_index > newest->index));
+           (newest->missing_ms != 0 || (chain != NULL && chain->lost_index > newest->index) ||
+            (consolidated != NULL && consolidated->lost_index > newest->index));
 }
 
 /* Both kinds of backups carry the changes of access, so the later chain counts. But an incremental
@@ -208,6 +219,11 @@ int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)
         if (full->kind == SR_ARCHIVE_FULL && last->last_sequence > 0 &&
             last->finished_ms + SR_DAY_MS >= newest_ms && last->until_revision < lowest) {
             lowest = last->until_revision;
+        }
+        /* The next consolidated backup starts earlier than any incremental one. */
+        if (full->series != NULL && full->finished_ms + SR_DAY_MS >= newest_ms &&
+            full->series->next->revision < lowest) {
+            lowest = full->series->next->revision;
         }
     }
     return lowest;

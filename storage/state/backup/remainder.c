@@ -181,6 +181,10 @@ void sr_inherited_add_catalog(struct sr_inherited *inherited,
     sr_inherited_add_all(inherited, catalog->inherited, catalog->n_inherited);
     for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];
+        /* A survey ignores these, because incremental backups have the same changes first. */
+        if (chain->kind == SR_ARCHIVE_CONSOLIDATED) {
+            continue;
+        }
         /* The ID is used to find the objects, so it is the one in their names. That differs from
          * @cluster_id if another signer's backups were at the target first. */
         sr_inherited_add(inherited, sr_backup_prefix_id(catalog, chain->target, cluster_id),

@@ -139,6 +139,8 @@ static json_t *target_json(const Strongroom__BackupCatalog *catalog,
     json_object_set_new(json, "full", chain_json(catalog, name, SR_ARCHIVE_FULL, audience));
     json_object_set_new(json, "incremental",
                         chain_json(catalog, name, SR_ARCHIVE_INCREMENTAL, audience));
+    json_object_set_new(json, "consolidated",
+                        chain_json(catalog, name, SR_ARCHIVE_CONSOLIDATED, audience));
     if (audience != SR_AUDIENCE_CLIENT) {
         return json;
     }

@@ -23,6 +23,7 @@
 #include "storage/encryption/archive_key.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/series.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/subject/erasure_state.h"
 
@@ -56,9 +57,8 @@ static int64_t larger(int64_t a, int64_t b)
 static int64_t recent_at(const Strongroom__BackupCatalog *catalog, const char *target)
 {
     const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, target, false);
-    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
     return smaller(newest != NULL ? newest->revision : 0,
-                   chain != NULL ? chain->pruned_revision : INT64_MAX);
+                   sr_backup_pruned_revision(catalog, target));
 }
 
 /* Once the keys of a superseded cluster are deleted, its backups need those of this one. After a

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A large store makes consolidated backups instead of most full ones (decision 0376). Here, one of 300 KiB counts as large, and
+backups are scheduled every second."""
+
+import contextlib
+import itertools
+import json
+import os
+
+import pytest
+from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
+
+from harness.admin import admin
+from harness.backup.site import Site
+from harness.backup.takeover import accept_losses, losses
+from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.erasure.cluster import PATTERN, erase, put, records
+
+ANY_LOSS = ""
+numbers = itertools.count()
+
+
+def status(cluster):
+    return json.loads(cluster.strongroom("backup", "status", "--json", check=False).stdout)["targets"][0]
+
+
+def manifests(site, kind):
+    return sorted(site.target.glob(f"*/{kind}/*.srm"))
+
+
+def consolidate(site, times=3):
+    """Writes a record before each of that many consolidated backups. After three, the earlier incremental ones are replaced."""
+    for _ in range(times):
+        put(site.first, b"late/%d" % next(numbers), b"x")
+        site.back_up(site.cluster)
+        count = status(site.cluster)["consolidated"]["completed"]
+        wait_for(
+            lambda count=count: status(site.cluster)["consolidated"]["completed"] > count + 1, "a consolidated backup"
+        )
+
+
+@pytest.fixture
+def site(tmp_path):
+    with contextlib.closing(Site(tmp_path, claim_timeout="1s")) as made:
+        made.first.subjects = [PATTERN]
+        made.first.audit = {"enabled": True}
+        made.first.backup.update(
+            {"full_interval": "1s", "incremental_interval": "200ms", "consolidation": {"min_bytes": 300 << 10}}
+        )
+        made.run()
+        for number in range(4):
+            put(made.first, b"person/%d/scan" % number, os.urandom(1 << 19))
+        wait_for(lambda: status(made.cluster)["consolidated"]["completed"], "the first consolidated backup")
+        made.cluster.strongroom("backup", "create")
+        consolidate(made, 1)
+        yield made
+
+
+@contextlib.contextmanager
+def rehearsed(site, *options):
+    """Restores on a spare machine, and yields that with the losses that the command has listed."""
+    spare = site.spare()
+    first = done = site.restore_on(spare, "--rehearsal", *options)
+    if first.returncode != 0:
+        done = accept_losses(first, ANY_LOSS)
+    assert done.returncode == 0, done.stdout + done.stderr
+    spare.start()
+    yield spare, losses(first)
+    spare.nodes[0].kill()
+
+
+def test_any_moment_is_restored_after_its_incremental_backup_is_gone(site):
+    full_backups = status(site.cluster)["full"]["completed"]
+    site.cluster.strongroom("user", "add", "joiner", "--no-password")
+    put(site.first, b"person/1/allergy", b"none")
+    revision, earlier = site.cluster.revision(), records(site.first)
+    put(site.first, b"person/1/allergy", b"penicillin")
+    site.back_up(site.cluster)
+    replaced = manifests(site, "incremental")[-1]
+    assert erase(site.cluster, "person/2/")["complete"]
+    with site.first.channel() as channel:
+        rpc_pb2_grpc.KVStub(channel).Compact(
+            rpc_pb2.CompactionRequest(revision=site.cluster.revision()), timeout=WAIT_TIMEOUT_S
+        )
+    consolidate(site)
+    wait_for(lambda: not replaced.exists(), "the incremental backup to be deleted")
+
+    # The restore test is repeated, and so covers the consolidated backups.
+    tested_ms = status(site.cluster)["last_test_success_ms"]
+    wait_for(lambda: status(site.cluster)["last_test_success_ms"] > tested_ms, "another restore test")
+    assert status(site.cluster)["full"]["completed"] == full_backups
+    assert "  consolidated: last " in site.cluster.strongroom("backup", "status").stdout
+    assert 'last_success_timestamp_seconds{target="far",type="consolidated"} ' in admin(site.first, "/metrics")[1]
+    assert not [kind for kind, _ in site.cluster.findings([site.first]) if kind.startswith(("backup", "restore"))]
+
+    newest = records(site.first)
+    site.first.kill()
+    site.cluster.strongroom("backup", "verify", "--from", site.url, "--recovery-key", site.key)
+    with rehearsed(site) as (spare, listed):
+        assert records(spare.nodes[0]) == newest and not listed
+        assert "joiner" in spare.strongroom("user", "list").stdout
+        spare.strongroom("audit", "verify")
+    with rehearsed(site, "--at", str(revision)) as (spare, _):
+        del earlier[b"person/2/scan"]
+        assert records(spare.nodes[0]) == earlier
+
+
+@pytest.mark.parametrize("suffix", [".sra", ".srm"])
+def test_one_corrupt_consolidated_backup_loses_nothing(site, suffix):
+    site.cluster.strongroom("user", "add", "joiner", "--no-password")
+    put(site.first, b"person/1/allergy", b"penicillin")
+    revision = site.cluster.revision()
+    site.back_up(site.cluster)
+    replaced = manifests(site, "incremental")[-1]
+    consolidate(site)
+    wait_for(lambda: not replaced.exists(), "the incremental backup to be deleted")
+    newest = records(site.first)
+    site.first.kill()
+
+    later = [path for path in manifests(site, "consolidated") if int(path.stem.split("-")[1]) >= revision]
+    for path in later[0].with_suffix(suffix), later[1].with_suffix(suffix):
+        original = path.read_bytes()
+        path.write_bytes(original[:-20] + bytes([original[-20] ^ 1]) + original[-19:])
+        with rehearsed(site) as (spare, _):
+            assert records(spare.nodes[0]) == newest
+            assert "joiner" in spare.strongroom("user", "list").stdout
+        path.write_bytes(original)
+
+
+def test_a_restored_cluster_inherits_them(site):
+    consolidate(site)
+    site.first.kill()
+    restored = site.restored()
+    [old] = wait_for(lambda: status(restored)["superseded"], "the survey of the target")
+    assert old["remainder"] == "none"

@@ -1,0 +1,466 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests consolidated backups (decision 0376) with one member. Backups are scheduled every hour, and
+ * a large store makes a full one every eight.
+ */
+#include "tests/unit/node/backup/world.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "node/backup/consolidation.h"
+#include "proto/command.h"
+#include "storage/backup/restore/restore_test.h"
+#include "storage/backup/takeover/control_fetch.h"
+#include "storage/backup/verify/verify.h"
+#include "storage/encryption/aead.h"
+#include "storage/mvcc/control/control_table.h"
+#include "storage/state/backup/series.h"
+
+#define FULL_INTERVAL (8 * HOUR)
+/* Incremental backups in each hour. */
+#define INCREMENTALS 4
+/* Files are stamped with the test's time. This value marks a file as stamped. */
+#define STAMPED_NS 1
+
+static unsigned feature_level;
+
+unsigned __wrap_sr_store_feature_level(struct sr_store *store);
+unsigned __wrap_sr_store_feature_level(struct sr_store *store)
+{
+    (void)store;
+    return feature_level;
+}
+
+static struct world *world;
+static struct sr_backup_job job;
+static struct sr_config_consolidation consolidation;
+
+/* ---- The target ---- */
+
+static const char *path_of(const char *name)
+{
+    static char path[256];
+    (void)snprintf(path, sizeof(path), "%s/%s", world->dir, name);
+    return path;
+}
+
+static void stamp(enum sr_archive_kind kind)
+{
+    struct objects objects = world_objects(world, kind);
+    struct timespec moment = {.tv_sec = (time_t)(test_clock_ms() / 1000), .tv_nsec = STAMPED_NS};
+    for (size_t i = 0; i < objects.count; i++) {
+        struct stat info;
+        const char *path = path_of(objects.names[i]);
+        assert_int_equal(stat(path, &info), 0);
+        if (info.st_mtim.tv_nsec != STAMPED_NS) {
+            assert_int_equal(utimensat(AT_FDCWD, path, (struct timespec[]){moment, moment}, 0), 0);
+        }
+    }
+    sr_free(objects.names);
+}
+
+static size_t count_backups(enum sr_archive_kind kind)
+{
+    struct objects objects = world_objects(world, kind);
+    sr_free(objects.names);
+    return objects.count / 2;
+}
+
+/* Moves the manifest of the consolidated backup that has @later ones after it away, or back. */
+static void hide(size_t later, bool is_hidden)
+{
+    static char names[8][SR_OBJECT_NAME_BYTES_MAX];
+    char aside[256];
+    if (is_hidden) {
+        struct objects objects = world_objects(world, SR_ARCHIVE_CONSOLIDATED);
+        size_t archives = 0;
+        for (size_t i = objects.count; i-- > 0;) {
+            if (strstr(objects.names[i], ".sra") != NULL && archives++ == later) {
+                strcpy(names[later], objects.names[i + 1]);
+            }
+        }
+        sr_free(objects.names);
+    }
+    (void)snprintf(aside, sizeof(aside), "%s/hidden-%zu", world->dir, later);
+    const char *path = path_of(names[later]);
+    assert_int_equal(is_hidden ? rename(path, aside) : rename(aside, path), 0);
+}
+
+static Strongroom__BackupChain chain_of(enum sr_archive_kind kind)
+{
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, "far", kind);
+    return chain != NULL ? *chain : (Strongroom__BackupChain)STRONGROOM__BACKUP_CHAIN__INIT;
+}
+
+/* ---- Time ---- */
+
+static void record_test(bool success)
+{
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    const Strongroom__BackupEntry *entry = sr_backup_newest(catalog, "far", false);
+    Strongroom__BackupRestoreTest tested = STRONGROOM__BACKUP_RESTORE_TEST__INIT;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(RESTORE_TEST, restore_test, &tested);
+    tested.target = entry->target;
+    tested.sequence = entry->sequence;
+    tested.archive_id = entry->archive_id;
+    tested.now_ms = test_clock_ms();
+    tested.success = success;
+    tested.reason = sr_unconst(success ? "" : "corrupt");
+    assert_int_equal(world_apply(world, &change), SR_API_NONE);
+}
+
+/* Runs all jobs once, and does what the scheduler would. */
+static void step(uint64_t span_ms)
+{
+    uint64_t full_backups = chain_of(SR_ARCHIVE_FULL).completed;
+    world_run(world, span_ms, span_ms);
+    sr_backup_job_step(&job);
+    if (chain_of(SR_ARCHIVE_FULL).completed > full_backups) {
+        record_test(true);
+    }
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    sr_store_keep_after(world->fixture.store,
+                        sr_consolidation_needs_after(job.context, catalog, "far"));
+    stamp(SR_ARCHIVE_FULL);
+    stamp(SR_ARCHIVE_INCREMENTAL);
+    stamp(SR_ARCHIVE_CONSOLIDATED);
+}
+
+/* Writes @bytes of text that does not compress well. */
+static void write_record(const char *key, size_t bytes)
+{
+    SR_AUTO_PTR(sr_free) char *value = sr_zalloc(bytes + 1);
+    sr_random_bytes(value, bytes);
+    for (size_t i = 0; i < bytes; i++) {
+        value[i] = (char)(value[i] | 0x80);
+    }
+    applied(&world->fixture, put_text(key, value));
+    sr_arena_reset(&commands_arena);
+    fixture_flush(&world->fixture);
+}
+
+static void live(unsigned hours)
+{
+    for (unsigned i = 0; i < hours * INCREMENTALS; i++) {
+        write_record("changing", 10);
+        step(HOUR / INCREMENTALS);
+    }
+}
+
+/* Returns with a large store, after the full backup that its series continues. */
+static int open_large(void **state)
+{
+    struct sr_err err = {0};
+    (void)state;
+    feature_level = SR_LEVEL_CONSOLIDATION;
+    consolidation = (struct sr_config_consolidation){50000, FULL_INTERVAL};
+    world = world_open(HOUR);
+    world->config.consolidation = &consolidation;
+    world->leader = 2; /* so the member does not defer to the others */
+    world->members[1].dead = world->members[2].dead = true;
+    world_announce(world);
+    fixture_ok(sr_backup_job_open(&job, &world->members[0].context, &world->target,
+                                  SR_ARCHIVE_CONSOLIDATED, &err),
+               &err);
+    live(1); /* these incremental backups precede the series */
+    write_record("large", 100000);
+    live(2);
+    return 0;
+}
+
+static int close_large(void **state)
+{
+    (void)state;
+    sr_backup_job_close(&job);
+    world_close(world);
+    return 0;
+}
+
+/* ---- Reading ---- */
+
+/* Returns the status of a plan up to @revision (0: the newest), which must reach it. */
+static int plan_to(int64_t revision)
+{
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
+    int status = sr_plan_create(job.target, &(struct sr_restore_options){.revision = revision},
+                                &plan, &(struct sr_err){0});
+    if (status == SR_OK) {
+        assert_int_equal(plan->revision,
+                         revision != 0 ? revision : sr_store_revision(world->fixture.store));
+        assert_int_equal(plan->foreign, 0);
+    }
+    return status;
+}
+
+/* Restores the newest state, and compares it with the state hash. */
+static void assert_restores(void)
+{
+    struct sr_err err = {0};
+    struct sr_restore_test_result *result = NULL;
+    char work[128];
+    (void)snprintf(work, sizeof(work), "%s/work", world->dir);
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
+    fixture_ok(sr_store_backup_secret(world->fixture.store, &secret, &err), &err);
+    struct sr_restore_test_options options = {.target = job.target,
+                                              .keys = {.recovery_private = world->recovery},
+                                              .work = work,
+                                              .signing_seed = secret->signing_seed,
+                                              .tester = "test"};
+    fixture_ok(sr_restore_test(&options, &result, &err), &err);
+    assert_string_equal(result->reason, "");
+    assert_int_equal(result->body.revision, sr_store_revision(world->fixture.store));
+    sr_restore_test_result_close(result);
+}
+
+static uint64_t count_faults(void)
+{
+    struct sr_err err = {0};
+    struct sr_verified verified;
+    struct sr_verify verify = {
+        .targets = {&job.target, 1}, .key = world->recovery, .batch_size = 3};
+    fixture_ok(sr_verify_all(&verify, &verified, &err), &err);
+    assert_int_equal(verified.plan->foreign, 0);
+    sr_plan_free(verified.plan);
+    return verified.faults;
+}
+
+static void assert_each_revision_is_reached(int64_t first)
+{
+    for (int64_t revision = first; revision <= sr_store_revision(world->fixture.store);
+         revision++) {
+        assert_int_equal(plan_to(revision), SR_OK);
+    }
+}
+
+/* ---- Tests ---- */
+
+static void a_large_store_makes_few_full_backups_and_keeps_few_incremental_ones(void **state)
+{
+    (void)state;
+    uint64_t full_backups = chain_of(SR_ARCHIVE_FULL).completed;
+    uint64_t consolidated = chain_of(SR_ARCHIVE_CONSOLIDATED).completed;
+    live(1);
+    size_t incrementals = count_backups(SR_ARCHIVE_INCREMENTAL);
+    live(15);
+    assert_int_equal(chain_of(SR_ARCHIVE_FULL).completed, full_backups + 2);
+    assert_int_equal(chain_of(SR_ARCHIVE_CONSOLIDATED).completed, consolidated + 16);
+    assert_int_equal(count_backups(SR_ARCHIVE_INCREMENTAL), incrementals);
+    assert_int_equal(chain_of(SR_ARCHIVE_INCREMENTAL).objects, incrementals);
+    assert_int_equal(chain_of(SR_ARCHIVE_INCREMENTAL).lost_ms, 0);
+    assert_int_equal(count_faults(), 0);
+    assert_each_revision_is_reached(3);
+    assert_restores();
+}
+
+static void other_stores_make_only_full_backups(void **state)
+{
+    (void)state;
+    for (unsigned reason = 0; reason < 3; reason++) {
+        consolidation = (struct sr_config_consolidation){reason == 0 ? 1000000 : 1,
+                                                         reason == 1 ? 0 : FULL_INTERVAL};
+        feature_level = reason == 2 ? SR_LEVEL_CONSOLIDATION - 1 : SR_LEVEL_CONSOLIDATION;
+        uint64_t full_backups = chain_of(SR_ARCHIVE_FULL).completed;
+        uint64_t consolidated = chain_of(SR_ARCHIVE_CONSOLIDATED).completed;
+        live(2);
+        assert_int_equal(chain_of(SR_ARCHIVE_FULL).completed, full_backups + 2);
+        assert_int_equal(chain_of(SR_ARCHIVE_CONSOLIDATED).completed, consolidated);
+    }
+}
+
+static void many_changes_or_a_failed_test_bring_the_full_backup_forward(void **state)
+{
+    (void)state;
+    uint64_t full_backups = chain_of(SR_ARCHIVE_FULL).completed;
+    live(1);
+    record_test(false);
+    live(1);
+    assert_int_equal(chain_of(SR_ARCHIVE_FULL).completed, full_backups + 1);
+    write_record("large", 80000);
+    live(3);
+    assert_int_equal(chain_of(SR_ARCHIVE_FULL).completed, full_backups + 2);
+}
+
+static void one_lost_backup_leaves_no_gap(void **state)
+{
+    (void)state;
+    live(6);
+    for (size_t later = 0; later < 6; later++) {
+        hide(later, true);
+        assert_each_revision_is_reached(3);
+        assert_restores();
+        hide(later, false);
+    }
+    hide(2, true);
+    assert_int_equal(count_faults(), 1);
+    hide(3, true);
+    assert_int_equal(plan_to(0), SR_CORRUPT);
+}
+
+static void a_gap_without_revisions_fails_the_plan(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 5 * INCREMENTALS; i++) {
+        sr_control_note_change(world->fixture.store);
+        step(HOUR / INCREMENTALS);
+    }
+    assert_int_equal(plan_to(0), SR_OK);
+    hide(1, true);
+    assert_int_equal(plan_to(0), SR_OK);
+    hide(2, true);
+    assert_int_equal(plan_to(0), SR_CORRUPT);
+}
+
+static void a_loss_is_reported_and_repaired_by_a_full_backup(void **state)
+{
+    (void)state;
+    live(4);
+    uint64_t full_backups = chain_of(SR_ARCHIVE_FULL).completed;
+    hide(1, true);
+    hide(2, true);
+    live(2);
+    assert_int_not_equal(chain_of(SR_ARCHIVE_CONSOLIDATED).lost_ms, 0);
+    assert_in_range(chain_of(SR_ARCHIVE_FULL).completed, full_backups + 1, full_backups + 2);
+    assert_restores();
+    full_backups = chain_of(SR_ARCHIVE_FULL).completed;
+    live(3);
+    assert_int_equal(chain_of(SR_ARCHIVE_FULL).completed, full_backups);
+}
+
+static void compact_all(void)
+{
+    applied(&world->fixture, compact(sr_store_revision(world->fixture.store)));
+    fixture_flush(&world->fixture);
+}
+
+static void a_compaction_waits_for_backups_that_it_makes_due(void **state)
+{
+    (void)state;
+    live(1);
+    Strongroom__BackupChain before = chain_of(SR_ARCHIVE_CONSOLIDATED);
+    uint64_t full_backups = chain_of(SR_ARCHIVE_FULL).completed;
+    write_record("changing", 10);
+    step(MINUTE);
+    int64_t compacted = sr_store_revision(world->fixture.store);
+    compact_all();
+    for (unsigned i = 0; i < 30; i++) {
+        step(MINUTE);
+    }
+    assert_int_equal(chain_of(SR_ARCHIVE_CONSOLIDATED).completed, before.completed + 2);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    assert_int_equal(sr_consolidation_needs_after(job.context, catalog, "far"), compacted);
+    live(2);
+    assert_int_equal(chain_of(SR_ARCHIVE_FULL).completed, full_backups);
+    assert_restores();
+}
+
+static void a_compaction_that_does_not_wait_starts_a_new_series(void **state)
+{
+    (void)state;
+    live(3);
+    uint64_t full_backups = chain_of(SR_ARCHIVE_FULL).completed;
+    sr_store_keep_after(world->fixture.store, INT64_MAX); /* as on a full disk */
+    compact_all();
+    live(5);
+    assert_int_equal(chain_of(SR_ARCHIVE_FULL).completed, full_backups + 1);
+    assert_int_equal(chain_of(SR_ARCHIVE_CONSOLIDATED).failed, 0);
+    assert_int_equal(count_faults(), 0);
+    assert_each_revision_is_reached(3);
+    assert_restores();
+}
+
+static void backups_of_retired_keys_stay_trusted_across_the_deleted_ones(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 2; i++) {
+        live(3);
+        world_rotate_secret(world);
+        step(MINUTE);
+        assert_each_revision_is_reached(3);
+    }
+    live(3);
+    assert_int_equal(count_faults(), 0);
+    assert_each_revision_is_reached(3);
+}
+
+static int64_t pruned_revision(void)
+{
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    return sr_backup_pruned_revision(catalog, "far");
+}
+
+static void they_expire_and_release_their_subject_keys(void **state)
+{
+    (void)state;
+    struct sr_backup_window window;
+    world->config.retention.incremental_days = 0;
+    live(10);
+    int64_t revision = sr_store_revision(world->fixture.store);
+    assert_true(pruned_revision() < revision - 2 * INCREMENTALS);
+    live(16);
+    assert_in_range(count_backups(SR_ARCHIVE_CONSOLIDATED), 2, 8 + 8 + 2);
+    assert_true(pruned_revision() > revision);
+    assert_int_equal(chain_of(SR_ARCHIVE_CONSOLIDATED).lost_ms, 0);
+    assert_int_equal(count_faults(), 0);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    assert_true(sr_backup_window(catalog, "far", &window));
+    assert_true(pruned_revision() <= window.first->revision);
+    assert_each_revision_is_reached(window.first->revision);
+
+    consolidation.full_interval_ms = 0;
+    revision = sr_store_revision(world->fixture.store);
+    live(4);
+    assert_int_equal(count_backups(SR_ARCHIVE_CONSOLIDATED), 0);
+    assert_true(pruned_revision() > revision);
+}
+
+static void a_takeover_finds_backups_after_a_deleted_one(void **state)
+{
+    (void)state;
+    struct sr_err err = {0};
+    struct sr_newest_names names;
+    uint64_t last_full = chain_of(SR_ARCHIVE_FULL).last_sequence;
+    live(1);
+    uint64_t known = chain_of(SR_ARCHIVE_INCREMENTAL).last_sequence;
+    live(3);
+    /* The remaining ones get the numbers that they would have after a day. */
+    struct objects objects = world_objects(world, SR_ARCHIVE_INCREMENTAL);
+    for (size_t i = 0; i < objects.count; i++) {
+        struct sr_object_parts parts;
+        char name[SR_OBJECT_NAME_BYTES_MAX];
+        char from[256];
+        assert_true(sr_object_parse(objects.names[i], &parts));
+        assert_int_not_equal(parts.sequence, known);
+        sr_object_name(parts.cluster_id, parts.kind,
+                       parts.sequence + (parts.sequence > known) * UINT64_C(9000), parts.revision,
+                       parts.type, name);
+        strcpy(from, path_of(objects.names[i]));
+        assert_int_equal(rename(from, path_of(name)), 0);
+    }
+    sr_free(objects.names);
+    fixture_ok(sr_list_newest_names(job.target, FIXTURE_CLUSTER, last_full, known, &names, &err),
+               &err);
+    assert_int_equal(chain_of(SR_ARCHIVE_FULL).last_sequence, last_full);
+    assert_true(names.has_later);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, open_large, close_large)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_large_store_makes_few_full_backups_and_keeps_few_incremental_ones),
+        TEST(other_stores_make_only_full_backups),
+        TEST(many_changes_or_a_failed_test_bring_the_full_backup_forward),
+        TEST(one_lost_backup_leaves_no_gap),
+        TEST(a_gap_without_revisions_fails_the_plan),
+        TEST(a_loss_is_reported_and_repaired_by_a_full_backup),
+        TEST(a_compaction_waits_for_backups_that_it_makes_due),
+        TEST(a_compaction_that_does_not_wait_starts_a_new_series),
+        TEST(backups_of_retired_keys_stay_trusted_across_the_deleted_ones),
+        TEST(they_expire_and_release_their_subject_keys),
+        TEST(a_takeover_finds_backups_after_a_deleted_one),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
