@@ -16,9 +16,9 @@
 #include "proto/backup.pb-c.h"
 #include "storage/backup/takeover/control_fetch.h"
 
-/* There can be two thousand incremental backups after the last full one, so they are read over
- * several connections. */
-#define SR_READER_CONNECTIONS 8
+/* There can be two thousand incremental backups after the last scheduled one. With this many
+ * connections, their manifests take four seconds at 60 ms each. */
+#define SR_READER_CONNECTIONS 32
 
 /* What the standby has. It is borrowed, and all readers share it. */
 struct sr_standby_state {

@@ -21,7 +21,13 @@ IDLE_S = 9  # backup.claim_timeout, in which every task that is not hourly runs
 ALLOWANCES = {"memory": 48, "descriptors": 12, "threads": 4, "objects": 10, "requests": 15, "listed": 40}
 GROWTH_FACTOR = 1.25
 # These follow the retention rules, or the number of calls. check_pruned bounds the backups instead.
-RETAINED = {"objects: audit", "objects: full", "objects: incremental", "objects: restore-tests"}
+RETAINED = {
+    "objects: audit",
+    "objects: consolidated",
+    "objects: full",
+    "objects: incremental",
+    "objects: restore-tests",
+}
 
 
 def measure_process(machine):
@@ -63,7 +69,7 @@ def overdue_backups(life):
         prefix = key.partition("/")[0]
         age_days = (time.time() - stored) / DAY_S
         # The last 35 days start from the full backup of the previous season, which keeps its neighbors.
-        if folder_of(key) == "incremental" and age_days > 2.5 * SEASON_DAYS:
+        if folder_of(key) in ("incremental", "consolidated") and age_days > 2.5 * SEASON_DAYS:
             overdue.append(key)
         if folder_of(key) == "full" and age_days > YEAR_DAYS:
             year = prefix, time.gmtime(stored).tm_year

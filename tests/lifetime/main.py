@@ -56,7 +56,7 @@ def main(options):
         life = pickle.loads(saved.read_bytes())
     else:
         life = Life(options.keep, options.seed, options.years)
-        life.remaining = schedule.make(life.random, life.years)
+        life.remaining = schedule.make(life.random, life.years, is_large=life.years > 1 and life.seed % 2 == 0)
         founding.initialize(life)
     life.is_strict = options.strict
     print(f"tests/lifetime/run --seed {life.seed} --years {life.years} --keep {life.dir}")

@@ -7,7 +7,7 @@ from lifetime.scale import SEASONS_PER_YEAR
 EVENTS = {
     event.__name__.replace("_", "-"): event
     for event in (
-        founding.move_in, founding.upgrade, seasons.season, review.review, space.fill_disks,
+        founding.move_in, founding.upgrade, seasons.season, review.review, space.fill_disks, space.count_as_large,
         membership.replace_machines, membership.grow, membership.shrink, membership.wipe_disk,
         credentials.renew_certificates, credentials.change_ca, credentials.change_administrator,
         credentials.rotate_keys, credentials.change_recovery_key,
@@ -27,8 +27,8 @@ IN_EVERY_LIFE = [
 EVERY_FOUR_YEARS = [["erase"], ["change-administrator"]]
 
 
-def make(random, years):
-    """Returns the names of all events of a life."""
+def make(random, years, is_large):
+    """Returns the names of all events of a life. is_large: its store counts as large after the opening."""
     chains = IN_EVERY_LIFE + EVERY_FOUR_YEARS * (years // 4) + [["replace-machines"]] * (years > 1)
     last = years * SEASONS_PER_YEAR
     # Each event gets a time in seasons. Season 1 is in the opening.
@@ -36,4 +36,4 @@ def make(random, years):
     full = random.randint(2, last)
     timed += [(number, "fill-disks" if number == full else "season") for number in range(2, last + 1)]
     timed += [(year * SEASONS_PER_YEAR, "review") for year in range(1, years + 1)]
-    return OPENING + [name for _, name in sorted(timed, key=lambda pair: pair[0])]
+    return OPENING + ["count-as-large"] * is_large + [name for _, name in sorted(timed, key=lambda pair: pair[0])]

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The event in which the disks fill until an alert fires. Up to that point, a node must be able to maintain itself."""
+"""The events in which the store becomes large, and the disks fill until an alert fires. Up to that point, a node must be able to
+maintain itself."""
 
 import re
 
@@ -8,6 +9,15 @@ from lifetime import seasons
 
 SCAN_BYTES = 128 << 10
 STEP_BYTES = 12 << 20  # less than the retention of the Raft log, which is truncated only periodically
+
+
+def count_as_large(life):
+    """From here on, the cluster makes consolidated backups."""
+    life.operator.apply_policy({"backup.consolidation.min_bytes": 1})
+    life.wait(
+        lambda: life.operator.json("backup status", check=False)["targets"][0]["consolidated"]["completed"],
+        "a consolidated backup",
+    )
 
 
 def threshold(condition):
