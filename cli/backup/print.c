@@ -265,7 +265,7 @@ void backup_print_status(const BackupStatus *status)
     }
     char text[SR_RFC3339_CHARS];
     print_signer(status);
-    printf("next full backup: %s\n", time_text(text, status->next_ms));
+    printf("next scheduled backup: %s\n", time_text(text, status->next_ms));
     for (size_t i = 0; i < status->n_targets; i++) {
         print_target(status, status->targets[i]);
     }

@@ -59,7 +59,7 @@ struct sr_backup_scheduler_view {
         const struct sr_segment_metrics *segments;
         const struct sr_restore_test_metrics *tests; /* NULL: this node runs no restore tests */
     } targets[SR_BACKUP_TARGETS_MAX];
-    uint64_t next_ms;    /* when the next full backup is scheduled */
+    uint64_t next_ms;    /* when the next full or consolidated backup is scheduled */
     uint64_t overdue_ms; /* two scheduled full backups were missed if the last one is older */
 };
 /* Fills @ret with the scheduler's status. Any thread. @scheduler may be NULL. */
