@@ -16,6 +16,7 @@
 #include "node/backup/restore_test/restore_tests_internal.h"
 #include "storage/backup/restore/restore_test.h"
 #include "storage/mvcc/copy_space.h"
+#include "storage/state/backup/series.h"
 
 /* After attempts that download more than this, the pause grows to this multiple of claim_timeout.
  */
@@ -118,6 +119,21 @@ static void log_result(struct restore_test_job *job, const struct sr_restore_tes
 
 /* ---- Running ---- */
 
+/* Returns the sequence from which on a restore of @entry may need the backups of @chain, or 0 if
+ * that is NULL. Each thousand numbers cost a request, even if their backups are gone. */
+static uint64_t first_incremental(const Strongroom__BackupCatalog *catalog,
+                                  const Strongroom__BackupChain *chain,
+                                  const Strongroom__BackupEntry *entry)
+{
+    if (chain == NULL) {
+        return 0;
+    }
+    uint64_t replaced = sr_series_continues(catalog, entry->target, entry)
+                            ? sr_backup_series(catalog, entry->target)->next->sequence
+                            : 0;
+    return replaced > chain->oldest_sequence ? replaced : chain->oldest_sequence;
+}
+
 static int test_backup(struct restore_test_job *job, const Strongroom__BackupCatalog *catalog,
                        const Strongroom__BackupEntry *entry, const struct sr_copy_grant *grant,
                        struct sr_restore_test_result **ret, struct sr_err *err)
@@ -134,7 +150,7 @@ static int test_backup(struct restore_test_job *job, const Strongroom__BackupCat
         .target_name = job->config->name,
         .public_key = catalog->public_key.data,
         .sequence = entry->sequence,
-        .oldest_incremental = chain != NULL ? chain->oldest_sequence : 0,
+        .oldest_incremental = first_incremental(catalog, chain, entry),
         .last_incremental = chain != NULL ? chain->last_sequence : 0,
         .archive_id = entry->archive_id.data,
         .manifest_sha256 = entry->manifest_sha256.data,

@@ -140,6 +140,12 @@ static enum sr_api_error prune_replaced(struct sr_catalog_builder *builder,
     }
     if (prune->replaced_sequence > chain->replaced_sequence) {
         chain->replaced_sequence = prune->replaced_sequence;
+        /* None of a series is left to expire, so nothing else would ever advance this, and each
+         * search from the oldest backup would grow with the age of the series. */
+        if (chain->oldest_sequence > series->first->sequence &&
+            chain->oldest_sequence <= prune->replaced_sequence) {
+            chain->oldest_sequence = prune->replaced_sequence + 1;
+        }
         chain->objects = saturating_sub(chain->objects, prune->incremental_objects);
         chain->bytes = saturating_sub(chain->bytes, prune->incremental_bytes);
         builder->changed = true;

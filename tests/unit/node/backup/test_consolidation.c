@@ -401,6 +401,8 @@ static void they_expire_and_release_their_subject_keys(void **state)
     live(16);
     assert_in_range(count_backups(SR_ARCHIVE_CONSOLIDATED), 2, 8 + 8 + 2);
     assert_true(pruned_revision() > revision);
+    Strongroom__BackupChain incrementals = chain_of(SR_ARCHIVE_INCREMENTAL);
+    assert_in_range(incrementals.last_sequence - incrementals.oldest_sequence, 1, 2 * INCREMENTALS);
     assert_int_equal(chain_of(SR_ARCHIVE_CONSOLIDATED).lost_ms, 0);
     assert_int_equal(count_faults(), 0);
     SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
