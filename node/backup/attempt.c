@@ -53,7 +53,7 @@ static bool find_start(struct attempt *attempt)
     if (sr_backup_newest(attempt->catalog, name, false) == NULL) {
         return false;
     }
-    const Strongroom__ConsolidatedSeries *series = sr_backup_series(attempt->catalog, name);
+    const Strongroom__ConsolidatedSeries *series = job_series(job, attempt->catalog);
     attempt->start =
         series != NULL ? *series->next : sr_backup_last_position(attempt->catalog, name);
     attempt->since = attempt->start.revision;
@@ -133,6 +133,7 @@ static int run_stages(struct attempt *attempt, struct sr_err *err)
     /* Read, encrypt, and upload the state, block by block. */
     SR_TRY(attempt_prepare_keys(attempt, err));
     SR_TRY(attempt_stream_archive(attempt, err));
+    SR_TRY(attempt_await_incremental(attempt, err));
 
     /* Sign the manifest. Once the target has it, the backup can be restored. */
     SR_TRY(attempt_sign_manifest(attempt, err));

@@ -118,6 +118,9 @@ int attempt_prepare_keys(struct attempt *attempt, struct sr_err *err);
  * SR_REJECTED: see attempt_is_compacted. SR_CLOSED: the node is shutting down, or the claim was
  * lost. */
 int attempt_stream_archive(struct attempt *attempt, struct sr_err *err);
+/* For a consolidated backup: waits until an incremental or a full one has all of its revisions.
+ * SR_AGAIN: none has arrived in time. SR_CLOSED: as above. */
+int attempt_await_incremental(struct attempt *attempt, struct sr_err *err);
 /* For a consolidated backup: downloads the archive again, and compares it with the signed manifest.
  * SR_CORRUPT: it differs. */
 int attempt_verify_archive(struct attempt *attempt, struct sr_err *err);

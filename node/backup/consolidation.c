@@ -63,13 +63,7 @@ int64_t sr_consolidation_needs_after(const struct sr_backup_context *context,
         !sr_consolidation_is_enabled(context, catalog, target)) {
         return INT64_MAX;
     }
-    /* A target whose incremental backups fail does not advance its series either. */
-    const Strongroom__BackupChain *incremental =
-        sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
-    uint64_t now_ms = sr_clock_wall_ms();
-    bool has_stalled = chain->finished_ms + KEPT_MS_MAX < now_ms ||
-                       (incremental != NULL && incremental->failure[0] != 0 &&
-                        incremental->finished_ms + KEPT_MS_MAX < now_ms);
+    bool has_stalled = chain->finished_ms + KEPT_MS_MAX < sr_clock_wall_ms();
     int64_t revision = chain->series->next->revision;
     return has_stalled || sr_store_revision(context->store) - revision > KEPT_REVISIONS_MAX
                ? INT64_MAX

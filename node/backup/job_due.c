@@ -70,6 +70,16 @@ static bool has_our_keys(const struct sr_backup_job *job, const Strongroom__Back
            memcmp(chain->keys.data, job->context->recovery_keys_id, SR_KEY_ID_BYTES) == 0;
 }
 
+/* A backup for new recovery keys must not replace incremental ones for the old keys, which would
+ * then no longer restore the last hours before the change. */
+const Strongroom__ConsolidatedSeries *job_series(const struct sr_backup_job *job,
+                                                 const Strongroom__BackupCatalog *catalog)
+{
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_CONSOLIDATED);
+    return chain != NULL && has_our_keys(job, chain) ? chain->series : NULL;
+}
+
 /* Whether the recovery keys have changed since @newest or the incremental backups after it, which
  * the new keys alone could not restore. Each member checks once after startup, and again when
  * another member starts to use the new keys. Members whose configurations permanently differ
@@ -140,7 +150,7 @@ static bool is_consolidated_due(struct sr_backup_job *job, const Strongroom__Bac
     if (!sr_consolidation_is_enabled(context, catalog, name)) {
         return false;
     }
-    if (chain == NULL || chain->series == NULL) {
+    if (job_series(job, catalog) == NULL) {
         return true;
     }
     bool has_paused = age_ms(job, chain->last_sequence) >=
@@ -157,7 +167,14 @@ static bool is_incremental_due(struct sr_backup_job *job, const Strongroom__Back
     if (!job_since(job, catalog, &since)) {
         return false;
     }
-    uint64_t interval_ns = job->context->config->incremental_interval_ms * UINT64_C(1000000);
+    const struct sr_config_backup *config = job->context->config;
+    /* A consolidated backup waits for this one, which a long interval must not make it miss. */
+    bool is_awaited =
+        sr_backup_claim(catalog, job->config->name, SR_ARCHIVE_CONSOLIDATED) != NULL &&
+        config->claim_timeout_ms < config->incremental_interval_ms;
+    uint64_t interval_ns =
+        (is_awaited ? config->claim_timeout_ms : config->incremental_interval_ms) *
+        UINT64_C(1000000);
     bool has_changes = sr_store_revision(job->context->store) > since ||
                        sr_store_audit_span(job->context->store).head.number >
                            sr_backup_audit_since(catalog, job->config->name, since);

@@ -63,6 +63,9 @@ bool job_may_claim(struct sr_backup_job *job, const Strongroom__BackupCatalog *c
 
 /* ---- job_due.c ---- */
 
+/* Returns the series that the next consolidated backup continues; NULL: it starts one. */
+const Strongroom__ConsolidatedSeries *job_series(const struct sr_backup_job *job,
+                                                 const Strongroom__BackupCatalog *catalog);
 /* Whether a backup of this job is due according to @catalog. */
 bool job_is_due(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 

@@ -25,6 +25,7 @@
 #include "node/backup/prefix.h"
 #include "node/backup/retention.h"
 #include "proto/command.h"
+#include "storage/state/backup/protection.h"
 #include "storage/state/backup/series.h"
 
 /* Incomplete uploads older than this are considered abandoned. */
@@ -280,6 +281,25 @@ static bool is_expired(const struct prune *prune, const struct sr_target_object 
            !is_locked(prune, object);
 }
 
+/* Whether no restore within incremental_days needs the backup of @revision, which is @object. The
+ * revision does not show that in a store that is only read, but such a store still gets
+ * consolidated backups. A tested full backup that is both later and that old does. */
+static bool is_unneeded(const struct prune *prune, int64_t revision,
+                        const struct sr_target_object *object)
+{
+    uint64_t window_ms = prune->job->context->config->retention.incremental_days * SR_DAY_MS;
+    bool is_covered = revision <= prune->incremental_until;
+    for (size_t i = 0; !is_covered && prune->kind == SR_ARCHIVE_CONSOLIDATED && i < prune->count;
+         i++) {
+        const struct sr_retained *full = &prune->list[i];
+        is_covered = full->keep && full->tested && full->missing_ms == 0 &&
+                     full->revision == revision && revision == prune->incremental_until + 1 &&
+                     object->modified_ms + SR_LOCK_SKEW_MS < full->time_ms &&
+                     full->time_ms + window_ms <= prune->now_ms;
+    }
+    return is_covered;
+}
+
 /* Incremental backups are listed oldest first, and the listing stops at the first one to keep. It
  * may include backups made under another name of the target, with their own sequences and
  * revisions. */
@@ -303,7 +323,7 @@ static int each_incremental(void *arg, const struct sr_target_object *object, st
      */
     bool keeps_last = prune->kind == SR_ARCHIVE_INCREMENTAL;
     if (chain == NULL || parts.sequence + keeps_last > chain->last_sequence ||
-        parts.revision > prune->incremental_until || !is_expired(prune, object)) {
+        !is_unneeded(prune, parts.revision, object) || !is_expired(prune, object)) {
         if (prune->incremental_before > parts.sequence) { /* its other object was counted */
             prune->incremental_before = parts.sequence;
         }

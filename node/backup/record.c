@@ -9,8 +9,10 @@
 #include "base/clock.h"
 #include "node/backup/attempt.h"
 #include "proto/command.h"
+#include "proto/level.h"
 #include "storage/state/backup/series.h"
 #include "storage/state/backup/used_targets.h"
+#include "storage/state/cluster/cluster.h"
 
 #define PAUSE_MS 100
 
@@ -139,6 +141,9 @@ static int propose_completion(struct attempt *attempt, bool keep_claim, struct s
         contained = sr_backup_last_position(attempt->catalog, job->config->name);
         done.start = &attempt->start;
         done.contained = &contained;
+    }
+    if (sr_store_feature_level(job->context->store) >= SR_LEVEL_CONSOLIDATION) {
+        done.compact_revision = attempt->info.compact_revision;
     }
     memcpy(keys, job->context->recovery_keys_id, sizeof(keys));
     done.keys = (ProtobufCBinaryData){sizeof(keys), keys};

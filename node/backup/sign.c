@@ -105,6 +105,23 @@ static size_t list_renamed(const struct sr_config_backup *config,
     return count;
 }
 
+/* Links to the two latest consolidated backups in @catalog, which must outlive @builder's use. */
+static void link_consolidated(struct sr_manifest_builder *builder,
+                              const Strongroom__BackupCatalog *catalog)
+{
+    Strongroom__Manifest *manifest = &builder->manifest;
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(catalog, manifest->target, SR_ARCHIVE_CONSOLIDATED);
+    manifest->consolidated_sha256 = builder->consolidated_sha256;
+    for (size_t i = 0; chain != NULL && i < SR_CONSOLIDATED_LINKS_MAX; i++) {
+        ProtobufCBinaryData digest =
+            i == 0 ? chain->last_manifest_sha256 : chain->previous_manifest_sha256;
+        if (digest.len > 0) {
+            builder->consolidated_sha256[manifest->n_consolidated_sha256++] = digest;
+        }
+    }
+}
+
 /* Signs the manifest. The catalog is read after the secret, so it already lists the key that the
  * secret replaced. */
 static int sign(struct attempt *attempt, struct sr_manifest_builder *builder,
@@ -113,7 +130,16 @@ static int sign(struct attempt *attempt, struct sr_manifest_builder *builder,
     const struct sr_backup_context *context = attempt->job->context;
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(context->store);
     sr_signers_fill(builder, catalog, secret->public_key);
+    if (attempt->job->kind != SR_ARCHIVE_INCREMENTAL) {
+        link_consolidated(builder, catalog);
+    }
     Strongroom__Manifest manifest = builder->manifest;
+    /* The incremental backups have reached the end of the archive, so their chain has all steps. */
+    const Strongroom__BackupChain *current =
+        sr_backup_chain(catalog, manifest.target, SR_ARCHIVE_INCREMENTAL);
+    if (attempt->job->kind == SR_ARCHIVE_CONSOLIDATED && current != NULL) {
+        manifest.largest_step = current->largest_step;
+    }
     ProtobufCBinaryData renamed[SR_BACKUP_RENAMED_MAX];
     if (attempt->job->kind == SR_ARCHIVE_FULL && manifest.n_retired_keys > 0) {
         manifest.n_renamed_sha256 = list_renamed(context->config, catalog, renamed);

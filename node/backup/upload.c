@@ -14,6 +14,10 @@
 #include "storage/state/backup/series.h"
 #include "storage/target/versions.h"
 
+/* How long a consolidated backup waits for an incremental one, as a multiple of claim_timeout. */
+#define AWAIT_FACTOR   20
+#define AWAIT_PAUSE_MS 100
+
 /* ---- The sink ---- */
 
 /* The archive's name contains its revision, which is known only from its header. The upload
@@ -94,6 +98,12 @@ static int write_consolidated(struct attempt *attempt, struct sr_archive_options
     }
     SR_TRY(
         sr_archive_write_incremental(store, attempt->since, 0, options, sink, &attempt->info, err));
+    /* The manifest will claim the last incremental backup, which a slow flush may not have reached.
+     */
+    if (attempt->info.header.index <
+        sr_backup_last_position(attempt->catalog, attempt->job->config->name).index) {
+        return sr_err_set(err, SR_AGAIN, "this member has not flushed its changes");
+    }
     return attempt->info.audit.base.number > options->audit_since ? reject_moved_entries(err)
                                                                   : SR_OK;
 }
@@ -180,6 +190,36 @@ int attempt_stream_archive(struct attempt *attempt, struct sr_err *err)
         SR_TRY(attempt_at_target(attempt, sr_key_uploader_ensure(&job->keys, false, err)));
     }
     return check_claim(job, err);
+}
+
+static bool is_backed_up(const struct sr_backup_job *job, int64_t revision)
+{
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(job->context->store);
+    const Strongroom__BackupChain *incremental =
+        sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
+    const Strongroom__BackupEntry *full = sr_backup_newest(catalog, job->config->name, false);
+    return (incremental != NULL && incremental->until_revision >= revision) ||
+           (full != NULL && full->revision >= revision);
+}
+
+/* A new cluster judges by the full and the incremental backups whether it lacks records of the old
+ * one. It would delete the subject keys of records that only this backup has. */
+int attempt_await_incremental(struct attempt *attempt, struct sr_err *err)
+{
+    const struct sr_backup_job *job = attempt->job;
+    uint64_t max_ms = job->context->config->claim_timeout_ms * AWAIT_FACTOR;
+    for (uint64_t waited_ms = 0;
+         job->kind == SR_ARCHIVE_CONSOLIDATED && !is_backed_up(job, attempt->info.header.revision);
+         waited_ms += AWAIT_PAUSE_MS) {
+        SR_TRY(check_claim(job, err));
+        if (waited_ms >= max_ms) {
+            return sr_err_set(err, SR_AGAIN, "the incremental backups are behind");
+        }
+        if (!sr_clock_sleep(AWAIT_PAUSE_MS, &job->context->stopping)) {
+            return sr_err_set(err, SR_CLOSED, "node is shutting down");
+        }
+    }
+    return SR_OK;
 }
 
 /* A restore test verifies a full backup, but may not reach this one before the incremental backups

@@ -196,8 +196,11 @@ static int check_previous_keys(const Strongroom__Manifest *manifest, struct sr_e
         manifest->n_retired_keys <= SR_BACKUP_RETIRED_KEYS_MAX &&
         is_hash_or_none(&manifest->incremental_sha256) &&
         (manifest->incremental_sha256.len == 0 || manifest->kind != SR_ARCHIVE_INCREMENTAL) &&
-        is_hash_or_none(&manifest->consolidated_sha256) &&
-        (manifest->consolidated_sha256.len == 0 || manifest->kind == SR_ARCHIVE_FULL);
+        manifest->n_consolidated_sha256 <= SR_CONSOLIDATED_LINKS_MAX;
+    for (size_t i = 0; is_valid && i < manifest->n_consolidated_sha256; i++) {
+        is_valid =
+            manifest->kind != SR_ARCHIVE_INCREMENTAL && is_hash(&manifest->consolidated_sha256[i]);
+    }
     for (size_t i = 0; is_valid && i < manifest->n_retired_keys; i++) {
         is_valid = manifest->retired_keys[i]->public_key.len == SR_SIGNING_BYTES &&
                    manifest->retired_keys[i]->signature.len == SR_SIGNATURE_BYTES;

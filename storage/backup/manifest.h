@@ -30,6 +30,7 @@
 #define SR_MANIFEST_FORMAT         1
 #define SR_MANIFEST_HASH_BYTES     32
 #define SR_MANIFEST_KEPT_MAX       1024    /* links to earlier full backups */
+#define SR_CONSOLIDATED_LINKS_MAX  2       /* links to earlier consolidated backups */
 #define SR_MANIFEST_GROUPS_MAX     1048576 /* 8 TiB, the size of LMDB's map */
 #define SR_MANIFEST_TEXT_CHARS_MAX 255     /* of each name in it */
 
@@ -89,6 +90,7 @@ struct sr_manifest_builder {
     struct sr_archive_info info;
     ProtobufCBinaryData *groups; /* freed by sr_manifest_builder_close */
     struct sr_retired_keys retired_keys;
+    ProtobufCBinaryData consolidated_sha256[SR_CONSOLIDATED_LINKS_MAX];
 };
 /* Fills in the fields that come from the archive: format, kind, IDs, revisions, hashes, size,
  * digests, object name, and the key IDs of @keyring. @digests and @keyring are borrowed until

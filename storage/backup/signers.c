@@ -75,14 +75,9 @@ void sr_signers_fill(struct sr_manifest_builder *builder, const Strongroom__Back
          manifest->kind == SR_ARCHIVE_FULL && manifest->n_retired_keys > 0 && i < catalog->n_chain;
          i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];
-        if (strcmp(chain->target, manifest->target) != 0) {
-            continue;
-        }
-        /* A digest is empty if there is no such backup yet. */
-        if (chain->kind == SR_ARCHIVE_INCREMENTAL) {
-            manifest->incremental_sha256 = chain->last_manifest_sha256;
-        } else if (chain->kind == SR_ARCHIVE_CONSOLIDATED) {
-            manifest->consolidated_sha256 = chain->last_manifest_sha256;
+        if (chain->kind == SR_ARCHIVE_INCREMENTAL && strcmp(chain->target, manifest->target) == 0) {
+            manifest->incremental_sha256 =
+                chain->last_manifest_sha256; /* empty: there are none yet */
         }
     }
 }

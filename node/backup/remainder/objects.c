@@ -69,8 +69,8 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
     }
     entry->newest_ms =
         object->modified_ms > entry->newest_ms ? object->modified_ms : entry->newest_ms;
-    /* A consolidated backup repeats incremental ones, the last of which is never deleted early. So
-     * it is never what a takeover has missed. */
+    /* A consolidated backup has no revision beyond the incremental ones, the last of which is never
+     * deleted early. So it is never what a takeover has missed. */
     if (parts.type == SR_OBJECT_MANIFEST && parts.kind == SR_ARCHIVE_CONSOLIDATED) {
         return SR_OK;
     }

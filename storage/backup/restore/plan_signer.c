@@ -364,8 +364,8 @@ static void reference_all(struct sr_planner *planner, const Strongroom__Manifest
     if (body->incremental_sha256.len > 0) {
         add_reference(planner, body->incremental_sha256.data);
     }
-    if (body->consolidated_sha256.len > 0) {
-        add_reference(planner, body->consolidated_sha256.data);
+    for (size_t i = 0; i < body->n_consolidated_sha256; i++) {
+        add_reference(planner, body->consolidated_sha256[i].data);
     }
 }
 

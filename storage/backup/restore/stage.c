@@ -90,6 +90,12 @@ static int put_archive(struct staging *staging, const struct sr_manifest *manife
     SR_AUTO_PTR(sr_archive_reader_close) struct sr_archive_reader *reader = NULL;
     SR_TRY(sr_archive_reader_open(&source, &staging->keys, &reader, err));
     SR_TRY(sr_manifest_check_header(manifest, sr_archive_reader_header(reader), err));
+    const Strongroom__CompactionStep *step = manifest->body->largest_step;
+    sr_staged_set_hints(
+        staging->staged,
+        (struct sr_staged_hints){.is_consolidated = manifest->body->kind == SR_ARCHIVE_CONSOLIDATED,
+                                 .revision = step != NULL ? step->revision : 0,
+                                 .compact_revision = step != NULL ? step->compact_revision : 0});
     SR_TRY(sr_staged_put_all(staging->staged, reader, err));
     sr_archive_reader_info(reader, &staging->info);
     return sr_manifest_check_info(manifest, &staging->info, err);

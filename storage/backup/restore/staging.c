@@ -457,6 +457,7 @@ static void fill_result(const struct sr_staged *staged, struct sr_staged_result 
                                      .compact_revision = state->compact_revision,
                                      .final_revision = sr_store_revision(staged->writer->store),
                                      .erased = staged->erased,
+                                     .unknown_leases = staged->unknown_leases,
                                      .keyless = staged->keyless,
                                      .merged = staged->merged,
                                      .index = state->applied_index,

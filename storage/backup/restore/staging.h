@@ -93,8 +93,21 @@ int sr_staged_put(struct sr_staged *staged, const struct sr_snapshot_chunk *chun
                   struct sr_err *err);
 /* End the archive after its last chunk. SR_AGAIN: chunks are missing. */
 int sr_staged_end(struct sr_staged *staged, struct sr_err *err);
+/* What the manifest of an archive adds to it. A consolidated backup spans hours, so a restore that
+ * stops within it knows less about that point than within an incremental one. */
+struct sr_staged_hints {
+    bool is_consolidated;
+    /* Up to this revision, the compaction was at most compact_revision; 0: nothing is known. */
+    int64_t revision;
+    int64_t compact_revision;
+};
+/* Sets the hints for the archives that follow. Initially, they are zeros. */
+void sr_staged_set_hints(struct sr_staged *staged, struct sr_staged_hints hints);
 /* Whether the bound is reached. Then no further archive is needed. */
 bool sr_staged_is_complete(const struct sr_staged *staged);
+
+/* In seconds. */
+#define SR_LOST_LEASE_TTL 60
 
 struct sr_staged_result {
     int64_t revision; /* the last one of the old cluster that was restored */
@@ -109,6 +122,9 @@ struct sr_staged_result {
     uint64_t requests;
     uint64_t erased;  /* records that were deleted, since their subjects are erased */
     uint64_t keyless; /* likewise, since their keys are lost; includes retained versions */
+    /* Leases that may have keys, but whose TTL no consolidated backup has. They get
+     * SR_LOST_LEASE_TTL. */
+    uint64_t unknown_leases;
     struct sr_control_installed merged; /* from options.control_rows */
     uint8_t state_hash[32];
     /* The old cluster had the same hash at this revision, so it can be compared with a manifest.

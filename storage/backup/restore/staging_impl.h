@@ -87,6 +87,7 @@ struct sr_staged {
      * retained. */
     struct sr_buf hold_rows;
     size_t full_holds_end, point_holds_end;
+    uint64_t unknown_leases;            /* as in struct sr_staged_result */
     uint64_t erased, keyless;           /* as in struct sr_staged_result */
     struct sr_control_installed merged; /* likewise */
     /* A checksum over all versions as they were put. It is a GMAC, and hence a cipher context. The
@@ -98,6 +99,7 @@ struct sr_staged {
 
     /* The incremental backup that is being put. */
     struct sr_incremental_info incremental;
+    struct sr_staged_hints hints;
     /* It ends after control_index. An overlapping older archive must not replace later rows. */
     bool imports_control;
     /* Its audit entries continue the staged ones. The log is a hash chain, and can have no gap. */

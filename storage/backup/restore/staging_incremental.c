@@ -28,8 +28,10 @@
 #include "storage/state/blob/format.h"
 #include "storage/state/values/dictionaries.h"
 
-/* In seconds; see ensure_lease. */
-#define LOST_TTL 60
+void sr_staged_set_hints(struct sr_staged *staged, struct sr_staged_hints hints)
+{
+    staged->hints = hints;
+}
 
 /* ---- Versions ---- */
 
@@ -65,13 +67,17 @@ static int begin_revision(struct sr_staged *staged, int64_t revision, struct sr_
 /* A lease may have been granted after one backup and expired before the next. If the restore stops
  * in between, its keys exist, but its TTL is unknown. It gets a short one, since it was
  * short-lived. Without any lease, those keys would never expire. */
-static void ensure_lease(struct sr_store *store, const struct sr_version *version)
+static void ensure_lease(struct sr_staged *staged, const struct sr_version *version)
 {
+    struct sr_store *store = staged->writer->store;
     struct sr_lease lease = {
-        .id = version->lease, .ttl = LOST_TTL, .revision = version->mod_revision};
+        .id = version->lease, .ttl = SR_LOST_LEASE_TTL, .revision = version->mod_revision};
     struct sr_lease other;
     if (lease.id != 0 && !sr_lease_find(store, lease.id, &other)) {
         sr_lease_add(store, &lease);
+        /* Within the hours of a consolidated backup, it may also have been a long one that was
+         * revoked. */
+        staged->unknown_leases += staged->hints.is_consolidated;
     }
 }
 
@@ -85,8 +91,9 @@ static void infer_compaction(struct sr_staged *staged, struct sr_bytes key, int6
         return;
     }
     /* The exact revision is unknown, so the latest possible one is assumed. No compaction can be
-     * later than the one at the archive's end. */
-    int64_t last = staged->incremental.compact_revision;
+     * later than the one at the archive's end, or at an earlier point that its manifest names. */
+    int64_t last = revision <= staged->hints.revision ? staged->hints.compact_revision
+                                                      : staged->incremental.compact_revision;
     int64_t inferred = last < revision ? last : revision;
     if (inferred > staged->state.compact_revision) {
         staged->state.compact_revision = inferred;
@@ -116,7 +123,7 @@ static int add_version(struct sr_staged *staged, const struct sr_snapshot_versio
     }
     /* The finished state is read back from disk, and compared with this sum. */
     SR_TRY(sr_staged_sum(staged, packed.data, packed.size, err));
-    ensure_lease(staged->writer->store, header);
+    ensure_lease(staged, header);
     if (header->tombstone && sr_key_is_internal(version->key)) {
         infer_compaction(staged, version->key, header->mod_revision);
     }
@@ -360,6 +367,7 @@ static void apply_end_state(struct sr_staged *staged)
     sr_buf_clear(&staged->policy);
     sr_buf_append(&staged->policy, staged->later_policy.data, staged->later_policy.size);
     staged->point_holds_end = staged->hold_rows.size;
+    staged->unknown_leases = 0; /* they had ended by now, and so have no keys */
     state->applied_index = incremental->index;
     state->term = incremental->term;
     if (incremental->compact_revision > state->compact_revision) {

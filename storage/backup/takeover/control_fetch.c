@@ -82,11 +82,25 @@ static bool read_archive(const struct sr_control_source *source, const struct sr
 static void read_incrementals(const struct sr_control_source *source, const struct sr_plan *plan,
                               uint64_t until, struct sr_buf *out, struct sr_err *failure)
 {
+    /* Consolidated backups overlap, so the failure of one counts only if the next does not cover
+     * it. */
+    struct sr_err deferred = {0};
+    uint64_t reached = sr_plan_base(plan)->body->index; /* by the archives before that failure */
     for (size_t i = 0; i < plan->incremental_count; i++) {
-        uint64_t index = plan->incrementals[i]->body->index;
-        if (index > sr_plan_base(plan)->body->index && index <= until) {
-            (void)read_archive(source, plan->incrementals[i], out, failure);
+        const Strongroom__Manifest *body = plan->incrementals[i]->body;
+        bool is_consolidated = body->kind == SR_ARCHIVE_CONSOLIDATED;
+        if (body->index <= sr_plan_base(plan)->body->index || body->index > until ||
+            !read_archive(source, plan->incrementals[i], out,
+                          is_consolidated ? &deferred : failure)) {
+            continue;
         }
+        if (is_consolidated && body->since_index <= reached) {
+            deferred = (struct sr_err){0};
+        }
+        reached = deferred.status == SR_OK && body->since_index <= reached ? body->index : reached;
+    }
+    if (failure->status == SR_OK) {
+        *failure = deferred;
     }
 }
 

@@ -28,6 +28,7 @@ struct sr_catalog_builder {
     Strongroom__BackupChain chain;
     Strongroom__BackupChain other_chain; /* a command can change two chains of a target */
     Strongroom__ConsolidatedSeries series;
+    Strongroom__CompactionStep step;
     Strongroom__BackupEntry entry;
     char reason[SR_BACKUP_REASON_BYTES_MAX + 1];
     /* If this stays false, the command succeeds without a new catalog or epoch. */

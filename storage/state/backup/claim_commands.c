@@ -305,7 +305,29 @@ static void record_witness(struct sr_catalog_builder *builder,
     }
 }
 
-/* Call it before the chain counts the backup. */
+/* A restore that stops within a consolidated backup has to estimate the compaction at that point.
+ * The largest step keeps a mistaken compaction, which it may be meant to undo, out of that
+ * estimate. */
+static void record_compaction(struct sr_catalog_builder *builder,
+                              const Strongroom__BackupComplete *completion)
+{
+    Strongroom__BackupChain *chain = &builder->chain;
+    const Strongroom__ConsolidatedSeries *series =
+        sr_backup_series(&builder->catalog, chain->target);
+    const Strongroom__CompactionStep *largest = chain->largest_step;
+    int64_t size = completion->compact_revision - chain->compact_revision;
+    if (series != NULL && size > 0 &&
+        (largest == NULL || largest->revision <= series->next->revision || size > largest->size)) {
+        strongroom__compaction_step__init(&builder->step);
+        builder->step.revision = chain->until_revision;
+        builder->step.compact_revision = chain->compact_revision;
+        builder->step.size = size;
+        chain->largest_step = &builder->step;
+    }
+    chain->compact_revision = completion->compact_revision;
+}
+
+/* Call it while the chain still describes the previous backup. */
 static void record_consolidation(struct sr_catalog_builder *builder,
                                  const Strongroom__BackupComplete *completion)
 {
@@ -313,11 +335,14 @@ static void record_consolidation(struct sr_catalog_builder *builder,
     if (chain->kind == SR_ARCHIVE_CONSOLIDATED) {
         builder->series = sr_series_advance(chain->series, completion);
         chain->series = &builder->series;
+        chain->previous_manifest_sha256 = chain->last_manifest_sha256;
         chain->consolidated_bytes += completion->size;
         if (chain->oldest_sequence == 0) {
             chain->pruned_revision = completion->since_revision;
         }
-    } else if (chain->kind == SR_ARCHIVE_FULL) {
+    } else if (chain->kind == SR_ARCHIVE_INCREMENTAL) {
+        record_compaction(builder, completion);
+    } else {
         Strongroom__BackupChain *consolidated =
             sr_builder_edit_other_chain(builder, chain->target, SR_ARCHIVE_CONSOLIDATED);
         if (consolidated != NULL) {
@@ -332,7 +357,8 @@ static void advance_chain(struct sr_catalog_builder *builder,
                           const Strongroom__BackupComplete *completion)
 {
     Strongroom__BackupChain *chain = &builder->chain;
-    /* This needs until_revision of the previous backup, so it comes first. */
+    /* These need the previous backup, so they come first. */
+    record_consolidation(builder, completion);
     record_recovery_keys(chain, &completion->keys);
     int64_t before = chain->until_revision;
     /* Unlike since_revision, this does not advance at a gap. The backups before a gap stay
@@ -364,7 +390,6 @@ static void advance_chain(struct sr_catalog_builder *builder,
         (chain->since_revision == 0 || completion->since_revision > before)) {
         chain->since_revision = completion->since_revision;
     }
-    record_consolidation(builder, completion);
     if (chain->kind != SR_ARCHIVE_FULL) {
         chain->oldest_sequence =
             chain->oldest_sequence == 0 ? chain->last_sequence : chain->oldest_sequence;

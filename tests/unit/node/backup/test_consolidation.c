@@ -382,6 +382,50 @@ static void backups_of_retired_keys_stay_trusted_across_the_deleted_ones(void **
     live(3);
     assert_int_equal(count_faults(), 0);
     assert_each_revision_is_reached(3);
+    for (size_t later = 1; later < 8; later++) {
+        hide(later, true);
+        assert_each_revision_is_reached(3);
+        hide(later, false);
+    }
+}
+
+static void none_gets_ahead_of_the_incremental_backups(void **state)
+{
+    (void)state;
+    uint64_t completed = chain_of(SR_ARCHIVE_CONSOLIDATED).completed;
+    write_record("changing", 10);
+    test_clock_advance(HOUR);
+    world->config.claim_timeout_ms = 0; /* so that it does not wait */
+    sr_backup_job_step(&job);
+    assert_int_equal(chain_of(SR_ARCHIVE_CONSOLIDATED).completed, completed);
+    assert_int_equal(count_backups(SR_ARCHIVE_CONSOLIDATED), completed);
+    world->config.claim_timeout_ms = 30 * SECOND;
+    step(10 * MINUTE);
+    assert_int_equal(chain_of(SR_ARCHIVE_CONSOLIDATED).completed, completed + 1);
+}
+
+static void new_recovery_keys_replace_no_backup_for_the_old_ones(void **state)
+{
+    (void)state;
+    live(3);
+    uint64_t last = chain_of(SR_ARCHIVE_INCREMENTAL).last_sequence;
+    world->members[0].context.recovery_keys_id[0] ^= 1;
+    live(4);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    assert_true(sr_backup_series(catalog, "far")->first->sequence >= last);
+}
+
+static void those_of_an_idle_store_expire(void **state)
+{
+    (void)state;
+    world->config.retention.incremental_days = 0;
+    for (unsigned hour = 0; hour < 40; hour++) {
+        step(HOUR);
+    }
+    assert_in_range(count_backups(SR_ARCHIVE_CONSOLIDATED), 2, 8 + 8 + 3);
+    assert_int_equal(chain_of(SR_ARCHIVE_CONSOLIDATED).lost_ms, 0);
+    assert_int_equal(count_faults(), 0);
+    assert_restores();
 }
 
 static int64_t pruned_revision(void)
@@ -461,6 +505,9 @@ int main(void)
         TEST(a_compaction_waits_for_backups_that_it_makes_due),
         TEST(a_compaction_that_does_not_wait_starts_a_new_series),
         TEST(backups_of_retired_keys_stay_trusted_across_the_deleted_ones),
+        TEST(none_gets_ahead_of_the_incremental_backups),
+        TEST(new_recovery_keys_replace_no_backup_for_the_old_ones),
+        TEST(those_of_an_idle_store_expire),
         TEST(they_expire_and_release_their_subject_keys),
         TEST(a_takeover_finds_backups_after_a_deleted_one),
     };
