@@ -47,11 +47,6 @@ void sr_lock_task_close(struct sr_lock_task *task)
     sr_target_close(SR_TAKE(task->keys.separate_target));
 }
 
-static bool is_outage(int status)
-{
-    return status == SR_NETWORK || status == SR_TIMEOUT || status == SR_CLOSED;
-}
-
 /* ---- Subject keys ---- */
 
 struct key_renewal {
@@ -68,7 +63,7 @@ static int renew_key_object(struct key_renewal *renewal, struct sr_target *targe
 {
     struct sr_err cause = {0};
     int status = sr_target_extend_lock(target, name, renewal->until_ms, &cause);
-    if (is_outage(status)) {
+    if (sr_target_is_outage(status)) {
         return sr_err_set(err, status, "%s", cause.text);
     }
     if (status != SR_OK && !atomic_exchange(&renewal->has_failed, true)) {
@@ -140,7 +135,7 @@ static bool note_result(struct renewal *renewal, int status, const struct sr_err
     if (status != SR_OK && renewal->failure.status == SR_OK) {
         (void)sr_err_set(&renewal->failure, status, "%s", err->text);
     }
-    renewal->has_outage |= is_outage(status);
+    renewal->has_outage |= sr_target_is_outage(status);
     return status == SR_OK;
 }
 
@@ -376,7 +371,7 @@ static void renewal_close(struct renewal *renewal)
 }
 
 /* Servers store a lock in whole seconds. Returns 0 if @period_ms is. */
-static uint64_t lock_end_ms(uint64_t now_ms, uint64_t period_ms)
+static uint64_t lock_expiry_ms(uint64_t now_ms, uint64_t period_ms)
 {
     return period_ms > 0 ? (now_ms + period_ms) / 1000 * 1000 : 0;
 }
@@ -393,7 +388,7 @@ static struct renewal renewal_of(const struct sr_key_uploader *keys,
         .catalog = catalog,
         .prefix_id = sr_backup_prefix_id(catalog, keys->config->name, keys->context->cluster_id),
         .now_ms = now_ms,
-        .until_ms = lock_end_ms(now_ms, sr_config_backup_lock_ms(keys->config))};
+        .until_ms = lock_expiry_ms(now_ms, sr_config_backup_lock_ms(keys->config))};
 }
 
 /* Returns the date that stays true if a renewal fails. After the policy has shortened the period,
@@ -421,7 +416,7 @@ static void renew_if_due(struct sr_lock_task *task, const Strongroom__BackupCata
         return;
     }
     struct sr_err failure = {0};
-    uint64_t keys_until_ms = lock_end_ms(renewal.now_ms, keys_ms);
+    uint64_t keys_until_ms = lock_expiry_ms(renewal.now_ms, keys_ms);
     locks.keys_lock_bound_ms = keys_ms > 0 ? sr_key_lock_bound_ms(renewal.now_ms, keys_ms) : 0;
     if (are_keys_due && (keys_ms == 0 || renew_keys(keys, keys_until_ms, &failure) == SR_OK)) {
         locks.keys_locked_until_ms = keys_until_ms;

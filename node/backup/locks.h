@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Renews the object locks at one backup target (decision 0373). A lock that is only set at the
- * upload ends while its object is still needed. So whatever a restore needs is locked again for a
- * whole period, each time that an eighth of it has passed:
+ * upload expires while its object is still needed. So whatever a restore needs is locked again for
+ * a whole period, each time that an eighth of it has passed:
  *
  *   for backup.subject_keys.lock   the current head of the subject keys, and its pages
  *   for object_lock_days           this cluster's announcement, the full backups that the retention

@@ -149,7 +149,7 @@ int sr_subject_keys_try_all(struct sr_target *target, struct sr_subject_keys_nam
 int sr_subject_keys_put(struct sr_target *target, const struct sr_subject_keys_name *name,
                         struct sr_bytes file, uint64_t lock_until_ms, struct sr_err *err);
 /* Removes the objects of @listed, an entry of a listing; it is fine if they are gone. If that fails
- * because they are locked, the result is SR_EXISTS, and @ret_until_ms has the end of the lock.
+ * because they are locked, the result is SR_EXISTS, and @ret_until_ms has the expiry of the lock.
  * Other errors are the target's, and a legal hold is SR_REJECTED. */
 int sr_subject_keys_remove(struct sr_target *target, const struct sr_subject_keys_name *listed,
                            uint64_t *ret_until_ms, struct sr_err *err);

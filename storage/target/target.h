@@ -55,6 +55,14 @@
  * prefix from all others. */
 #define SR_TARGET_KEYS_PREFIX "subjects/"
 
+/* Returns whether @status leaves open what the server has done, or would do. It then shows nothing
+ * about an object or a setting, and further requests would probably only wait. */
+static inline bool sr_target_is_outage(int status)
+{
+    return status == SR_NETWORK || status == SR_TIMEOUT || status == SR_AGAIN ||
+           status == SR_CLOSED;
+}
+
 /* ---- Configuration ---- */
 
 enum sr_target_lock { SR_TARGET_LOCK_NONE, SR_TARGET_LOCK_GOVERNANCE, SR_TARGET_LOCK_COMPLIANCE };

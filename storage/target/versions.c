@@ -20,12 +20,6 @@
 #define READ_VERSIONS_MAX   ((size_t)100000)
 #define LOCKED_VERSIONS_MAX ((size_t)100)
 
-static bool is_outage(int status)
-{
-    return status == SR_NETWORK || status == SR_TIMEOUT || status == SR_AGAIN ||
-           status == SR_CLOSED;
-}
-
 /* The credentials lack the permission, or the server does not know the request. */
 static bool is_unsupported(int status)
 {
@@ -202,7 +196,7 @@ static bool try_version(struct search *search, const char *id)
     cause.status = search->attempt(search->arg, &cause);
     search->target->selected = (struct sr_target_selection){0};
     int known = search->failure.status;
-    bool has_ended = cause.status == SR_OK || is_outage(cause.status);
+    bool has_ended = cause.status == SR_OK || sr_target_is_outage(cause.status);
     /* SR_KEY comes from a genuine version, and makes the caller try its other keys. */
     if (has_ended || known == SR_OK || cause.status == SR_KEY ||
         (known == SR_NOT_FOUND && cause.status != SR_NOT_FOUND) ||
@@ -263,7 +257,7 @@ static int extend_selected(struct sr_target *target, const char *name, uint64_t 
     }
     struct sr_err cause = {0};
     int status = operations->set_lock(target, name, until_ms, &cause);
-    if (is_outage(status)) {
+    if (sr_target_is_outage(status)) {
         return sr_err_set(err, status, "%s", cause.text);
     }
     /* Only the lock itself shows the result. Another member may have extended it further. */
@@ -291,17 +285,18 @@ static int extend_all(struct sr_target *target, const char *name, uint64_t until
     if (versions.listed == 0 && result == SR_OK) {
         return extend_selected(target, name, until_ms, err);
     }
-    if (versions.listed == 0 && !is_outage(result)) {
+    if (versions.listed == 0 && !sr_target_is_outage(result)) {
         (void)extend_selected(target, name, until_ms, &(struct sr_err){0});
     }
-    for (size_t i = 0; i < versions.listed && i < LOCKED_VERSIONS_MAX && !is_outage(result); i++) {
+    for (size_t i = 0;
+         i < versions.listed && i < LOCKED_VERSIONS_MAX && !sr_target_is_outage(result); i++) {
         struct sr_err cause = {0};
         const char *id = version_id(&versions, i);
         target->selected = (struct sr_target_selection){name, id[0] != 0 ? id : NULL};
         int status = extend_selected(target, name, until_ms, &cause);
         target->selected = (struct sr_target_selection){0};
         /* A version that cannot be locked must not leave the later ones without their lock. */
-        if (status != SR_OK && (result == SR_OK || is_outage(status))) {
+        if (status != SR_OK && (result == SR_OK || sr_target_is_outage(status))) {
             result = sr_err_set(err, status, "%s", cause.text);
         }
     }

@@ -150,8 +150,8 @@ def test_every_version_of_the_keys_stays_locked_despite_decoys_and_holds(fleet_o
         genuine = s3.client.read(s3.bucket, key)
         for body in [b"decoy"] * 10 + [genuine]:
             plant(s3, key, body)
-    first_lock_ends = time.time() + 4
-    wait_for(lambda: protected_until(fleet) > first_lock_ends + 4, "a renewal after the first lock has expired")
+    first_expiry = time.time() + 4
+    wait_for(lambda: protected_until(fleet) > first_expiry + 4, "a renewal after the first lock has expired")
     needed, promised = current_keys(s3, r"\.srk")[-2:] + current_keys(s3, r"\.srs")[-2:], protected_until(fleet)
     fleet.destroy()
     assert len(needed) == 4
@@ -222,7 +222,7 @@ def test_a_shortened_period_raises_no_alert_and_states_the_real_date(fleet_on, p
     assert metric(node, "erasure_blocked_targets") == 0
 
 
-def test_an_erasure_completes_when_the_lock_of_the_old_keys_ends(fleet_on):
+def test_an_erasure_completes_when_the_lock_of_the_old_keys_expires(fleet_on):
     fleet = fleet_on("Minio", subject_keys={"lock": "10s"})
     [node], s3 = fleet.cluster.nodes, fleet.s3
 

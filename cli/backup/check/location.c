@@ -139,11 +139,6 @@ record(struct check_result *result, enum check_outcome outcome, const char *form
     return SR_OK;
 }
 
-static bool is_outage(int status)
-{
-    return status == SR_NETWORK || status == SR_TIMEOUT || status == SR_AGAIN;
-}
-
 /* ---- Access ---- */
 
 /* A wrong region or a lack of locks fails a probe, and would hide all other results. So each of
@@ -435,7 +430,8 @@ static int test_lock_enforced(struct check_location *location, struct check_resu
     SR_TRY(status == SR_REJECTED ? SR_OK : status);
     int listed = count_copies(location->target, name, &after, err);
     if (listed != SR_OK) {
-        return is_outage(listed) ? listed : record(result, CHECK_NOT_OBSERVED, "%s", err->text);
+        return sr_target_is_outage(listed) ? listed
+                                           : record(result, CHECK_NOT_OBSERVED, "%s", err->text);
     }
     if (after.others > 0) {
         return record(result, CHECK_OK, "a locked object survived an attempt to delete it");
@@ -509,7 +505,7 @@ static void list_left(struct check_location *location)
     if (status != SR_OK) {
         location->cleanup_err = err;
     }
-    if (location->left.count == 0 && !is_outage(status)) {
+    if (location->left.count == 0 && !sr_target_is_outage(status)) {
         (void)sr_target_list(location->target, location->folder, add_copy, &location->left, &err);
     }
 }
@@ -611,8 +607,9 @@ static void run_test(struct check_location *location, size_t test)
     progress_show("testing %s", result->name);
     int status = tests[test].run(location, result, &err);
     if (status != SR_OK) {
-        (void)record(result, is_outage(status) ? CHECK_NOT_TESTED : CHECK_FAILED, "%s", err.text);
-        location->is_incomplete = is_outage(status) || test == CHECK_ACCESS;
+        (void)record(result, sr_target_is_outage(status) ? CHECK_NOT_TESTED : CHECK_FAILED, "%s",
+                     err.text);
+        location->is_incomplete = sr_target_is_outage(status) || test == CHECK_ACCESS;
     }
 }
 

@@ -23,7 +23,7 @@ struct sr_key_round {
     uint64_t now_ms;  /* the earliest plausible time, because no lock can be taken back */
     /* The locks of an earlier policy with a longer period may last until then; 0: there are none.
      */
-    uint64_t former_locks_end_ms;
+    uint64_t former_locks_expiry_ms;
     bool thorough;
     bool is_superseded;
     bool is_last;
@@ -91,14 +91,14 @@ static inline uint64_t round_confirmed(const struct sr_key_round *round)
 /* Whether the cluster's own locks may keep old keys at the target. */
 static inline bool round_has_locks(const struct sr_key_round *round)
 {
-    return round->lock_ms > 0 || round->former_locks_end_ms != 0;
+    return round->lock_ms > 0 || round->former_locks_expiry_ms != 0;
 }
 
 /* Whether a lock until @until_ms is more than any policy has required. */
 static inline bool is_excessive(const struct sr_key_round *round, uint64_t until_ms)
 {
     uint64_t bound_ms = sr_key_lock_bound_ms(sr_clock_wall_ms(), round->lock_ms);
-    return until_ms > round->former_locks_end_ms &&
+    return until_ms > round->former_locks_expiry_ms &&
            until_ms > bound_ms + (round->lock_ms > 0 ? SR_LOCK_SKEW_MS : 0);
 }
 

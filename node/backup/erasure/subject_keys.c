@@ -64,7 +64,7 @@ static int record_location(struct sr_key_round *round, struct sr_err *err)
 
 /* ---- Starting a round ---- */
 
-static uint64_t former_locks_end(const struct sr_key_round *round)
+static uint64_t former_locks_expiry(const struct sr_key_round *round)
 {
     const Strongroom__BackupChain *chain =
         sr_backup_chain(round->catalog, round->uploader->config->name, SR_ARCHIVE_FULL);
@@ -83,7 +83,7 @@ static int start_round(struct sr_key_round *round, struct sr_err *err)
     round->uploader->has_mirrors = sr_keys_are_protected(context);
     round->lock_ms = sr_key_lock_ms(context, round->uploader->config);
     round->now_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
-    round->former_locks_end_ms = former_locks_end(round);
+    round->former_locks_expiry_ms = former_locks_expiry(round);
     round->undeletable.state = round->erasure_state;
     round->undeletable.stored = &round->uploader->stored;
     sr_fingerprint(round->secret->public_key, round->fingerprint);

@@ -114,7 +114,7 @@ static bool is_older(const struct sr_key_round *round, const struct sr_target *t
  * may. */
 static bool is_recent(const struct sr_key_round *round, const struct sr_subject_keys_name *name)
 {
-    return round->lock_ms > 0 && round->former_locks_end_ms == 0 &&
+    return round->lock_ms > 0 && round->former_locks_expiry_ms == 0 &&
            name->modified_ms + round->lock_ms > round->now_ms &&
            name->modified_ms < round->now_ms + SR_LOCK_SKEW_MS;
 }

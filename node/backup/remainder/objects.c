@@ -114,7 +114,7 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
 /* Deletes the subject keys that @cluster_id has stored. The uploader of this cluster's keys
  * verifies afterward that no version is left. @lineage identifies the keys that this cluster shares
  * with those that it was restored or recovered from, so the keys of an unrelated store are not
- * touched. A locked object is skipped, and raises @until_ms to the end of its lock. */
+ * touched. A locked object is skipped, and raises @until_ms to the expiry of its lock. */
 static int delete_keys(struct sr_target *target, uint64_t lineage, uint64_t cluster_id,
                        uint64_t *until_ms, struct sr_err *err)
 {

@@ -39,7 +39,7 @@ struct sr_survey_task {
     uint64_t survey_ns;
     /* A cheaper check between surveys, for keys whose upload was in flight during the takeover. */
     uint64_t late_keys_ns;
-    uint64_t unlocked_ms; /* the last end of a lock that has made a survey due */
+    uint64_t unlocked_ms; /* the last expiry of a lock that has made a survey due */
     /* What a deletion depends on. A change makes a survey due at once, or erasures could wait an
      * hour for the next. */
     struct sr_survey_inputs {

@@ -26,7 +26,7 @@ static int has_property(struct sr_bucket *bucket, const char *query, const char 
                                         .address = sr_bucket_address(bucket, NULL, query)};
     int status = sr_bucket_request_run(bucket, &request, err);
     *ret = strcasecmp(sr_bucket_response_header(&request, header), value) == 0;
-    return sr_bucket_is_outage(status) ? status : SR_OK;
+    return sr_target_is_outage(status) ? status : SR_OK;
 }
 
 static int azure_probe(struct sr_target *target, struct sr_err *err)

@@ -134,7 +134,7 @@ int sr_azure_check_region(struct sr_azure *azure, struct sr_err *err)
 {
     json_auto_t *account = NULL;
     int status = sr_bucket_get_json(&azure->manager, account_address(azure), &account, err);
-    if (azure->is_region_confirmed && sr_bucket_is_outage(status) && status != SR_CLOSED) {
+    if (azure->is_region_confirmed && sr_target_is_outage(status) && status != SR_CLOSED) {
         return SR_OK; /* an outage of Resource Manager does not move the account */
     }
     azure->is_region_confirmed = false;

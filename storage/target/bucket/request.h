@@ -85,11 +85,4 @@ static inline const char *sr_bucket_response_header(const struct sr_bucket_reque
 int sr_bucket_call(struct sr_bucket *bucket, enum sr_http_method method, char *address,
                    struct sr_err *err);
 
-/* Returns whether @status leaves open what the server has done, or would do. */
-static inline bool sr_bucket_is_outage(int status)
-{
-    return status == SR_NETWORK || status == SR_TIMEOUT || status == SR_AGAIN ||
-           status == SR_CLOSED;
-}
-
 #endif

@@ -51,14 +51,14 @@ int sr_upload_verify(const struct sr_upload *upload, const struct sr_target_put 
 {
     const struct sr_err *result = &upload->result;
     struct sr_stored_object stored = {0};
-    if (sr_bucket_is_outage(result->status)) {
+    if (sr_target_is_outage(result->status)) {
         return sr_err_set(err, result->status, "%s", result->text);
     }
     /* Even the failure of a first attempt can concern our own object, because libcurl repeats a
      * request by itself if a reused connection closes without a response. */
     int found = upload->describe(sr_bucket_of(put->target), put->name, &stored, err);
     bool is_ours = found == SR_OK && strcmp(stored.upload_id, upload->id) == 0;
-    if (result->status != SR_OK && !is_ours && !sr_bucket_is_outage(found)) {
+    if (result->status != SR_OK && !is_ours && !sr_target_is_outage(found)) {
         return sr_err_set(err, result->status, "%s", result->text);
     }
     SR_TRY_PREFIX(found, err, "verify the upload");

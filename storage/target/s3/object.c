@@ -118,7 +118,7 @@ static int remove_hidden(struct sr_bucket *bucket, const char *name, struct sr_e
     struct sr_err cause = {0};
     size_t count = 0;
     int status = sr_s3_remove_versions(bucket, name, &count, &cause);
-    if (count == 0 && !sr_bucket_is_outage(status)) {
+    if (count == 0 && !sr_target_is_outage(status)) {
         return SR_NOT_FOUND;
     }
     return status == SR_OK ? SR_OK : sr_err_set(err, status, "%s", cause.text);

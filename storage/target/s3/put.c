@@ -352,7 +352,7 @@ static int verify_object(struct sr_s3_put *put, struct sr_target_object *ret, st
  * intact, and with replace, because it may be the old object. */
 static void remove_bad_object(struct sr_s3_put *put, int status)
 {
-    if (!sr_bucket_is_outage(status) && !put->parts.base.options.replace) {
+    if (!sr_target_is_outage(status) && !put->parts.base.options.replace) {
         (void)sr_s3_remove(&put->parts.bucket->base, put->parts.base.name, NULL);
     }
 }
