@@ -17,6 +17,9 @@
  *
  * If the keys are missing or corrupt at every location, the caller may allow incomplete or older
  * ones. No other error leads there, because an outage must not cost records or revive a person.
+ *
+ * An attacker can add and lock a head that is corrupt, or that only they can read. Neither kind
+ * ends the search (decision 0387).
  */
 #include "storage/backup/restore/subject_keys_fetch.h"
 
@@ -31,6 +34,23 @@
  * it gets none, and ATTEMPTS_MAX ends the search even if the pages keep changing. */
 #define LISTINGS_MAX 4
 #define ATTEMPTS_MAX 256
+
+struct search {
+    struct sr_subject_source source;
+    struct sr_target *target;   /* of the backups */
+    const struct sr_plan *plan; /* NULL: the keys of a promoted successor are not preferred */
+    struct sr_subject_keys_name needed;
+    const char *fingerprint;
+    struct sr_archive_keyring keyring;
+    /* Receives the error of a head that is listed, but cannot be read, for settle_unreadable. */
+    struct sr_err *unreadable;
+};
+
+/* Any other error may be transient, or is the operator's to fix. */
+static bool is_lost(int status)
+{
+    return status == SR_NOT_FOUND || status == SR_CORRUPT;
+}
 
 /* The objects of the pages that were downloaded so far, by their numbers. */
 struct downloads {
@@ -194,114 +214,142 @@ static int get_with_any_key(const struct sr_subject_source *source, struct downl
 
 /* A later head that cannot be read may be an attacker's, or it may have an erasure that no backup
  * shows. So the earlier @keys, which may be NULL, count as stale, and need the operator's consent.
- */
-static int reject_as_stale(const struct sr_target *target,
-                           const struct sr_subject_keys_name *needed, struct sr_buf *keys,
-                           struct sr_err *err)
+ * @reason names that head. */
+static int reject_as_stale(struct sr_buf *keys, const char *reason, struct sr_err *err)
 {
     if (keys != NULL) {
         sr_buf_wipe(keys);
     }
-    return sr_err_set(err, SR_CORRUPT, "%s may have a later head than %s, but it cannot be read",
-                      sr_target_title(target), needed->text);
+    return sr_err_set(err, SR_CORRUPT, "%s", reason);
 }
 
-/* Gets the newest usable head of the cluster that @needed names, with its pages. */
-static int fetch_newest(const struct sr_subject_source *source, struct sr_target *target,
+/* The state of fetch_newest. */
+struct fetch {
+    const struct search *search;
+    struct sr_target *target;
+    const struct sr_subject_keys_name *needed;
+    const char *fingerprint;
+    struct downloads downloads;
+    uint32_t fetched_epoch;
+    uint32_t skipped_epoch; /* the latest of a head that may be intact, but was not read */
+};
+
+/* Tries the heads in @list, the newest first. */
+static int try_heads(struct fetch *fetch, const struct sr_subject_keys_list *list,
+                     struct sr_buf *ret, struct sr_err *err)
+{
+    const struct sr_subject_source *source = &fetch->search->source;
+    const struct sr_subject_keys_name *needed = fetch->needed;
+    int status = sr_err_set(err, SR_NOT_FOUND, "%s has neither %s nor a newer one",
+                            sr_target_title(fetch->target), needed->text);
+    /* Epochs start at 1, so that minimum accepts every head. */
+    uint32_t min_epoch = source->may_be_stale ? 1 : needed->point.epoch;
+    /* Newer heads sort later. One that is missing, corrupt, wrongly signed, or inaccessible must
+     * not hide a good one before it: an attacker can add and lock such a head. */
+    for (size_t i = list->count; i > 0 && (is_lost(status) || is_inaccessible(status)); i--) {
+        const struct sr_subject_keys_name *name = &list->names[i - 1];
+        struct sr_err cause = {0};
+        /* The listing also has the keys of the clusters before and after this one. Their epochs
+         * advance independently after a takeover, so a higher one need not show this cluster's
+         * erasures. */
+        if (name->page != SR_SUBJECT_HEAD || name->point.epoch < min_epoch ||
+            name->cluster_id != needed->cluster_id) {
+            continue;
+        }
+        int got = get_with_any_key(source, &fetch->downloads, fetch->target, name,
+                                   fetch->fingerprint, fetch->search->keyring, ret, &cause);
+        /* An intact object for other recovery keys is not lost, so none of an earlier epoch may
+         * replace it. */
+        min_epoch = got == SR_KEY ? name->point.epoch : min_epoch;
+        if (is_inaccessible(got) && min_epoch < needed->point.epoch) {
+            min_epoch = needed->point.epoch; /* nor may stale keys replace any inaccessible ones */
+        }
+        if (is_inaccessible(got) && name->point.epoch > fetch->skipped_epoch) {
+            fetch->skipped_epoch = name->point.epoch;
+        }
+        fetch->fetched_epoch = name->point.epoch;
+        if (got == SR_OK && source->fetched != NULL) {
+            *source->fetched = *name;
+        }
+        /* Keys that only need another recovery key, or a permission, must not be reported as lost,
+         * so that error outranks later ones. */
+        if (got == SR_OK || !is_inaccessible(status)) {
+            status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", cause.text);
+        }
+    }
+    return status;
+}
+
+/* Gets the newest usable head of the cluster that @needed names, with its pages. If the only
+ * candidates cannot be read, this sets search->unreadable, and returns SR_CORRUPT. */
+static int fetch_newest(const struct search *search, struct sr_target *target,
                         const struct sr_subject_keys_name *needed, const char *fingerprint,
-                        struct sr_archive_keyring keyring, struct sr_buf *ret, struct sr_err *err)
+                        struct sr_buf *ret, struct sr_err *err)
 {
     struct sr_subject_keys_list list = {0};
-    SR_AUTO(downloads_close)
-    struct downloads downloads = {.list = sr_calloc(SR_SUBJECT_PAGES_MAX, sizeof(struct download)),
-                                  .omits_lost = source->drops_keyless};
+    struct fetch fetch = {
+        .search = search,
+        .target = target,
+        .needed = needed,
+        .fingerprint = fingerprint,
+        .downloads = {.list = sr_calloc(SR_SUBJECT_PAGES_MAX, sizeof(struct download)),
+                      .omits_lost = search->source.drops_keyless}};
     int status = SR_NOT_FOUND;
     int attempts = LISTINGS_MAX;
-    uint32_t fetched_epoch = 0;
-    uint32_t skipped_epoch = 0; /* the latest of a head that may be intact, but was not read */
+    bool is_listed = false;
     for (int attempt = 0; status == SR_NOT_FOUND && attempt < attempts; attempt++) {
         bool is_partial = false;
         status = list_heads(target, needed, &list, &is_partial, err);
-        if (status != SR_OK) {
+        is_listed = status == SR_OK;
+        if (!is_listed) {
             break;
         }
-        skipped_epoch = is_partial ? UINT32_MAX : 0;
-        status = sr_err_set(err, SR_NOT_FOUND, "%s has neither %s nor a newer one",
-                            sr_target_title(target), needed->text);
-        /* Epochs start at 1, so that minimum accepts every head. */
-        uint32_t min_epoch = source->may_be_stale ? 1 : needed->point.epoch;
-        /* Newer heads sort later. One that is missing, corrupt, wrongly signed, or inaccessible
-         * must not hide a good one before it: an attacker can add and lock such a head. */
-        for (size_t i = list.count;
-             i > 0 && (status == SR_NOT_FOUND || status == SR_CORRUPT || is_inaccessible(status));
-             i--) {
-            const struct sr_subject_keys_name *name = &list.names[i - 1];
-            struct sr_err cause = {0};
-            /* The listing also has the keys of the clusters before and after this one. Their epochs
-             * advance independently after a takeover, so a higher one need not show this cluster's
-             * erasures. */
-            if (name->page != SR_SUBJECT_HEAD || name->point.epoch < min_epoch ||
-                name->cluster_id != needed->cluster_id) {
-                continue;
-            }
-            int got = get_with_any_key(source, &downloads, target, name, fingerprint, keyring, ret,
-                                       &cause);
-            /* An intact object for other recovery keys is not lost, so none of an earlier epoch may
-             * replace it. */
-            min_epoch = got == SR_KEY ? name->point.epoch : min_epoch;
-            if (is_inaccessible(got) && min_epoch < needed->point.epoch) {
-                min_epoch =
-                    needed->point.epoch; /* nor may stale keys replace any inaccessible ones */
-            }
-            if (is_inaccessible(got) && name->point.epoch > skipped_epoch) {
-                skipped_epoch = name->point.epoch;
-            }
-            fetched_epoch = name->point.epoch;
-            if (got == SR_OK && source->fetched != NULL) {
-                *source->fetched = *name;
-            }
-            /* Keys that only need another recovery key, or a permission, must not be reported as
-             * lost, so that error outranks later ones. */
-            if (got == SR_OK || !is_inaccessible(status)) {
-                status = got == SR_OK ? SR_OK : sr_err_set(err, got, "%s", cause.text);
-            }
-        }
-        attempts += downloads.has_progressed && attempts < ATTEMPTS_MAX;
-        downloads.has_progressed = false;
+        fetch.skipped_epoch = is_partial ? UINT32_MAX : 0;
+        status = try_heads(&fetch, &list, ret, err);
+        attempts += fetch.downloads.has_progressed && attempts < ATTEMPTS_MAX;
+        fetch.downloads.has_progressed = false;
     }
     sr_free(list.names);
+    downloads_close(&fetch.downloads);
+    /* SR_KEY shows a genuine head, for which the operator only has to pass another recovery key. */
+    if (is_listed && is_inaccessible(status) && status != SR_KEY) {
+        (void)sr_err_set(search->unreadable, status, "subject keys: %s", err->text);
+        return sr_err_set(err, SR_CORRUPT, "%s", search->unreadable->text);
+    }
     SR_TRY_PREFIX(status, err, "subject keys");
-    if (skipped_epoch > fetched_epoch && !source->may_be_stale) {
-        SR_TRY_PREFIX(reject_as_stale(target, needed, ret, err), err, "subject keys");
+    if (fetch.skipped_epoch > fetch.fetched_epoch && !search->source.may_be_stale) {
+        struct sr_err reason = {0};
+        (void)sr_err_set(&reason, SR_CORRUPT,
+                         "subject keys: %s may have a later head than %s, but it cannot be read",
+                         sr_target_title(target), needed->text);
+        return reject_as_stale(ret, reason.text, err);
     }
     return SR_OK;
 }
 
-/* Falls back to the current cluster's keys only if the cluster's own are missing, as they are once
- * the current cluster has deleted them. Corruption is no sign of that, and is returned. */
-static int fetch_own_or_inherited(const struct sr_subject_source *source, struct sr_target *target,
-                                  const struct sr_subject_keys_name *needed,
-                                  const char *fingerprint, struct sr_archive_keyring keyring,
+/* Falls back to the current cluster's keys if the cluster's own are lost, as they are once the
+ * current cluster has deleted them. They then look corrupt if an attacker has left a decoy. */
+static int fetch_own_or_inherited(const struct search *search, struct sr_target *target,
                                   struct sr_buf *ret, struct sr_err *err)
 {
-    int status = fetch_newest(source, target, needed, fingerprint, keyring, ret, err);
-    if (status != SR_NOT_FOUND || source->current_id == 0 ||
-        source->current_id == needed->cluster_id) {
-        return status;
+    const struct sr_subject_source *source = &search->source;
+    int own = fetch_newest(search, target, &search->needed, search->fingerprint, ret, err);
+    if (!is_lost(own) || source->current_id == 0 ||
+        source->current_id == search->needed.cluster_id) {
+        return own;
     }
-    /* The signer of a promoted cluster succeeds @fingerprint. That of a restored one does not. A
-     * wrong signer gives SR_CORRUPT, so both are tried. */
-    struct sr_subject_keys_name inherited = *needed;
+    /* The signer of a promoted cluster succeeds that of the backups. That of a restored one does
+     * not. A wrong signer gives SR_CORRUPT, so both are tried. */
+    struct sr_subject_keys_name inherited = search->needed;
     struct sr_err cause = {0};
     inherited.cluster_id = source->current_id;
-    status = fetch_newest(source, target, &inherited, fingerprint, keyring, ret, &cause);
+    int status = fetch_newest(search, target, &inherited, search->fingerprint, ret, &cause);
     if (status == SR_CORRUPT && source->current_signer != NULL) {
-        status =
-            fetch_newest(source, target, &inherited, source->current_signer, keyring, ret, &cause);
+        status = fetch_newest(search, target, &inherited, source->current_signer, ret, &cause);
     }
     /* @err keeps the first error, which names the keys that the backups need. */
-    if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
-        return SR_NOT_FOUND;
+    if (is_lost(status)) {
+        return own;
     }
     *err = cause;
     return status;
@@ -310,11 +358,12 @@ static int fetch_own_or_inherited(const struct sr_subject_source *source, struct
 /* Gets the keys of a promoted successor, which show its later erasures and cancellations.
  * SR_NOT_FOUND: there are none, or the promotion may have lost subjects or erasures that the
  * restore needs. */
-static int fetch_successors(const struct sr_plan *plan, const struct sr_subject_source *source,
-                            struct sr_target *target, struct sr_subject_keys_name needed,
-                            struct sr_archive_keyring keyring, struct sr_buf *ret,
-                            struct sr_err *err)
+static int fetch_successors(const struct search *search, struct sr_target *target,
+                            struct sr_buf *ret, struct sr_err *err)
 {
+    const struct sr_plan *plan = search->plan;
+    const struct sr_subject_source *source = &search->source;
+    struct sr_subject_keys_name needed = search->needed;
     const Strongroom__Promotion *promotion =
         sr_lineage_successor(source->lineage, needed.cluster_id);
     /* The successor may lack the subjects that were first written after the promotion's
@@ -334,37 +383,35 @@ static int fetch_successors(const struct sr_plan *plan, const struct sr_subject_
         }
     }
     needed.cluster_id = source->current_id;
-    return fetch_newest(source, target, &needed, plan->fingerprint, keyring, ret, err);
+    return fetch_newest(search, target, &needed, plan->fingerprint, ret, err);
 }
 
 /* ---- Locations ---- */
-
-struct search {
-    struct sr_subject_source source;
-    struct sr_target *target;   /* of the backups */
-    const struct sr_plan *plan; /* NULL: the keys of a promoted successor are not preferred */
-    struct sr_subject_keys_name needed;
-    const char *fingerprint;
-    struct sr_archive_keyring keyring;
-};
-
-/* Any other error may be transient, or is the operator's to fix. */
-static bool is_lost(int status)
-{
-    return status == SR_NOT_FOUND || status == SR_CORRUPT;
-}
 
 static int search_location(const struct search *search, struct sr_target *location,
                            struct sr_buf *ret, struct sr_err *err)
 {
     int status = SR_NOT_FOUND;
     if (search->plan != NULL) {
-        status = fetch_successors(search->plan, &search->source, location, search->needed,
-                                  search->keyring, ret, err);
+        status = fetch_successors(search, location, ret, err);
     }
-    return is_lost(status) ? fetch_own_or_inherited(&search->source, location, &search->needed,
-                                                    search->fingerprint, search->keyring, ret, err)
-                           : status;
+    return is_lost(status) ? fetch_own_or_inherited(search, location, ret, err) : status;
+}
+
+/* Corrects the @status of a search that has passed an unreadable head. That head may be genuine, so
+ * the keys are not lost if no others were found, and any others may be stale. */
+static int settle_unreadable(const struct search *search, int status, struct sr_buf *ret,
+                             struct sr_err *err)
+{
+    struct sr_err cause = *search->unreadable;
+    *search->unreadable = (struct sr_err){0};
+    bool has_passed_one = cause.status != SR_OK;
+    if (has_passed_one && is_lost(status)) {
+        return sr_err_set(err, cause.status, "%s", cause.text);
+    }
+    return has_passed_one && status == SR_OK && !search->source.may_be_stale
+               ? reject_as_stale(ret, cause.text, err)
+               : status;
 }
 
 /* Reads @peer, and keeps the newer keys in @ret and @head. @status is the result so far. The
@@ -394,7 +441,9 @@ static int search_peer(struct search search, struct sr_target *peer, int status,
 static int search_locations(const struct search *given, struct sr_buf *ret, struct sr_err *err)
 {
     struct sr_subject_keys_name unused = {0};
+    struct sr_err unreadable = {0};
     struct search search = *given;
+    search.unreadable = &unreadable;
     struct sr_subject_source *source = &search.source;
     /* search_peer compares heads, so the name is needed even if the caller does not request it. */
     source->fetched = source->fetched != NULL ? source->fetched : &unused;
@@ -403,15 +452,18 @@ static int search_locations(const struct search *given, struct sr_buf *ret, stru
     for (size_t i = 0; (status == SR_OK || is_lost(status)) && i < source->peers.count; i++) {
         status = search_peer(search, source->peers.list[i], status, source->fetched, ret, err);
     }
+    bool is_found = status == SR_OK;
+    status = settle_unreadable(&search, status, ret, err);
     /* The fallbacks come from the configuration and the policies, and not from the operator. They
      * are read only after a failure, so one that was lost with its region does not fail a
      * restore. */
-    for (size_t i = 0; status != SR_OK && i < source->fallbacks.count; i++) {
+    for (size_t i = 0; !is_found && i < source->fallbacks.count; i++) {
         struct sr_err cause = {0};
         int got = search_location(&search, source->fallbacks.list[i], ret, &cause);
         if (got == SR_OK) {
-            return SR_OK;
+            return settle_unreadable(&search, got, ret, err);
         }
+        got = settle_unreadable(&search, got, ret, &cause);
         /* This location may still have the keys, so they must not be reported as lost. */
         if (is_lost(status) && !is_lost(got)) {
             status = sr_err_set(err, got, "%s", cause.text);
