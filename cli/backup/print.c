@@ -167,6 +167,13 @@ static void print_protection(const Strongroom__BackupChain *chain)
     } else if (chain->backups_locked_until_ms != 0) {
         printf("  locked: until at least %s, but NOT the subject keys\n",
                time_text(text, chain->backups_locked_until_ms));
+        puts("    without them, no subject's records can be restored: see Exceptions in "
+             "docs/operations/object-lock.md");
+    }
+    if (chain->unshared_member[0] != 0) {
+        printf("  NOT SHARED: %s does not see backups that other members see, so a restore may "
+               "fail\n    %s\n",
+               chain->unshared_member, SR_UNSHARED_REMEDY);
     }
     if (chain->lock_failure[0] != 0) {
         printf("  WARNING: the locks are not renewed: %s\n", chain->lock_failure);

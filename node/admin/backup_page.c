@@ -73,6 +73,7 @@ SR_FINDING_KIND(backup_missing, SR_WARNING,
 SR_FINDING_KIND(subject_keys_repaired, SR_NOTICE,
                 "find out what deletes or changes objects there; see StrongroomBackupMissing in "
                 "docs/operations/alerts.md");
+SR_FINDING_KIND(target_not_shared, SR_WARNING, SR_UNSHARED_REMEDY);
 SR_FINDING_KIND(lock_renewal_failing, SR_NOTICE, SEE_STATUS);
 SR_FINDING_KIND(
     restore_test_failed, SR_WARNING,
@@ -154,6 +155,12 @@ static void check_protection(const Strongroom__BackupCatalog *catalog, const cha
                              struct sr_findings *findings)
 {
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, SR_ARCHIVE_FULL);
+    if (chain != NULL && chain->unshared_member[0] != 0) {
+        sr_findings_add(findings, &target_not_shared, name,
+                        "target %s is not shared: %s does not see backups that other members see, "
+                        "so a restore may fail",
+                        name, chain->unshared_member);
+    }
     if (chain != NULL && chain->keys_lost_ms + SR_DAY_MS > sr_clock_wall_ms()) {
         sr_findings_add(findings, &subject_keys_repaired, name,
                         "subject keys at target %s were missing or corrupt in the last 24 hours",

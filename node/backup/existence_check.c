@@ -86,6 +86,12 @@ static void check_full_backups(struct sr_backup_job *job, const Strongroom__Back
         if (strcmp(entry->target, seen.target) == 0 && missing != (entry->missing_ms != 0)) {
             report_full(job, entry, missing);
         }
+        if (strcmp(entry->target, seen.target) == 0 && missing) {
+            sr_shared_check_add_missing(&job->shared, entry);
+        }
+    }
+    if (is_listed) {
+        sr_shared_check_finish(&job->shared, job->context, seen.target);
     }
     sr_free(seen.types);
 }

@@ -29,6 +29,7 @@
 #include "node/backup/context.h"
 #include "node/backup/erasure/subject_keys.h"
 #include "node/backup/metrics.h"
+#include "node/backup/protection/shared_check.h"
 #include "storage/backup/manifest.h"
 
 struct sr_backup_job {
@@ -56,7 +57,8 @@ struct sr_backup_job {
     /* Only for the job's thread. */
     uint64_t token; /* identifies this job's claims */
     struct sr_backup_watch watch;
-    uint64_t failed_sequence; /* a backup with this sequence failed; never use it again */
+    struct sr_shared_check shared; /* full */
+    uint64_t failed_sequence;      /* a backup with this sequence failed; never use it again */
     bool probed;
     atomic_bool compacted;        /* incremental: the next revisions have been compacted */
     uint64_t pause_ms;            /* after the last attempt; 0: it succeeded */

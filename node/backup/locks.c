@@ -13,13 +13,13 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/backup/protection/key_locks.h"
+#include "node/backup/protection/segment_locks.h"
 #include "node/backup/retention.h"
 #include "node/backup/takeover/fence.h"
 #include "proto/command.h"
-#include "storage/backup/audit_segment.h"
 #include "storage/backup/restore/original.h"
 #include "storage/backup/takeover/announcement.h"
-#include "storage/state/audit/audit.h"
 #include "storage/state/backup/protection.h"
 
 /* Each attempt makes requests for all objects, so a failing one is repeated this often in a period.
@@ -36,7 +36,10 @@ int sr_lock_task_open(struct sr_lock_task *task, const struct sr_backup_context 
 
 void sr_lock_task_cancel(struct sr_lock_task *task)
 {
-    sr_target_cancel(task->keys.target); /* a separate location of the keys has no locks */
+    sr_target_cancel(task->keys.target);
+    if (task->keys.separate_target != NULL) {
+        sr_target_cancel(task->keys.separate_target);
+    }
     sr_key_connections_cancel(&task->keys.connections);
 }
 
@@ -45,73 +48,6 @@ void sr_lock_task_close(struct sr_lock_task *task)
     sr_key_uploader_close(&task->keys);
     sr_target_close(SR_TAKE(task->keys.target));
     sr_target_close(SR_TAKE(task->keys.separate_target));
-}
-
-/* ---- Subject keys ---- */
-
-struct key_renewal {
-    const struct sr_key_uploader *keys;
-    uint64_t until_ms;
-    atomic_bool has_failed;
-    struct sr_err failure; /* written by the thread that has set has_failed */
-};
-
-/* Returns an error only for an outage, so that one bad object does not cost the others their locks.
- */
-static int renew_key_object(struct key_renewal *renewal, struct sr_target *target, const char *name,
-                            struct sr_err *err)
-{
-    struct sr_err cause = {0};
-    int status = sr_target_extend_lock(target, name, renewal->until_ms, &cause);
-    if (sr_target_is_outage(status)) {
-        return sr_err_set(err, status, "%s", cause.text);
-    }
-    if (status != SR_OK && !atomic_exchange(&renewal->has_failed, true)) {
-        (void)sr_err_set(&renewal->failure, status, "%s", cause.text);
-    }
-    return SR_OK;
-}
-
-/* @number is that of a page, or SR_SUBJECT_HEAD. */
-static int renew_key_objects(void *arg, struct sr_target *target, size_t number, struct sr_err *err)
-{
-    struct key_renewal *renewal = arg;
-    const struct sr_key_uploader *keys = renewal->keys;
-    char object[SR_TARGET_NAME_MAX];
-    struct sr_subject_keys_name name = number == SR_SUBJECT_HEAD
-                                           ? keys->stored
-                                           : sr_key_page_name(&keys->stored, (uint32_t)number,
-                                                              &keys->stored_pages.list[number - 1]);
-    SR_TRY(renew_key_object(renewal, target, name.text, err));
-    name.is_mirror = true;
-    return renew_key_object(renewal, target, sr_subject_keys_object(&name, object), err);
-}
-
-/* All is read back first, so that the locks cover an intact version of each object. */
-static int renew_keys(struct sr_key_uploader *keys, uint64_t until_ms, struct sr_err *err)
-{
-    struct key_renewal renewal = {.keys = keys, .until_ms = until_ms};
-    SR_AUTO(sr_buf_close) struct sr_buf numbers = {0};
-    sr_key_uploader_close(keys); /* it forgets what it has verified */
-    SR_TRY(sr_key_uploader_ensure(keys, false, err));
-    if (keys->is_crowded) {
-        return sr_err_set(
-            err, SR_LIMIT,
-            "too many old subject keys wait for their locks, so new ones are not locked");
-    }
-    if (keys->stored.text[0] == 0) {
-        return SR_OK; /* there are no subjects */
-    }
-    for (uint32_t number = 1; number <= keys->stored_pages.count; number++) {
-        sr_buf_append_u32(&numbers, number);
-    }
-    sr_buf_append_u32(&numbers, SR_SUBJECT_HEAD);
-    struct sr_key_target to =
-        sr_key_target_of(keys->context, keys->config, keys->target, &keys->connections);
-    SR_TRY(sr_key_target_each(&to, &numbers, renew_key_objects, &renewal, err));
-    return renewal.failure.status == SR_OK
-               ? SR_OK
-               : sr_err_set(err, renewal.failure.status, "%s", renewal.failure.text);
 }
 
 /* ---- One object ---- */
@@ -126,7 +62,9 @@ struct renewal {
     uint64_t until_ms;
     struct sr_buf sequences; /* uint64_t, of the full backups that are renewed */
     struct sr_err failure;   /* the first one */
-    bool has_outage;         /* further requests would only wait */
+    Strongroom__BackupSegmentLocks segment_locks;
+    bool has_segment_locks; /* all segments were renewed, so that field is set */
+    bool has_outage;        /* further requests would only wait */
 };
 
 /* Returns whether @status is SR_OK. */
@@ -294,20 +232,11 @@ static void renew_incrementals(struct renewal *renewal)
 
 static void renew_segments(struct renewal *renewal)
 {
-    struct sr_audit_span moved = sr_store_audit_moved(renewal->context->store);
-    SR_AUTO(sr_audit_segments_close)
-    struct sr_audit_segment_reader reader = {
-        .targets = {renewal->target}, .target_count = 1, .prefix_id = renewal->prefix_id};
     struct sr_err err = {0};
-    if (!note_result(renewal, sr_audit_segments_find(&reader, moved.base.number, &moved.head, &err),
-                     &err)) {
-        return;
-    }
-    const struct sr_audit_segment *segments = (const void *)reader.queue.data;
-    for (size_t i = 0; i < reader.queue.size / sizeof(*segments); i++) {
-        char name[SR_TARGET_NAME_MAX];
-        sr_audit_segment_name(&segments[i], name);
-        (void)renew_object(renewal, name); /* its index only speeds up searches */
+    if (!renewal->has_outage) {
+        int status = sr_segment_locks_renew(renewal->context, renewal->config, renewal->target,
+                                            renewal->until_ms, &renewal->segment_locks, &err);
+        renewal->has_segment_locks = note_result(renewal, status, &err);
     }
 }
 
@@ -410,15 +339,23 @@ static void renew_if_due(struct sr_lock_task *task, const Strongroom__BackupCata
         date_without_renewal(chain->backups_locked_until_ms, backups_ms, renewal.now_ms);
     locks.keys_locked_until_ms =
         date_without_renewal(chain->keys_locked_until_ms, keys_ms, renewal.now_ms);
+    locks.keys_lock_withdrawals = chain->keys_lock_withdrawals;
     bool are_keys_due = is_due(chain->keys_locked_until_ms, keys_ms, renewal.now_ms, rank);
     bool are_backups_due = is_due(chain->backups_locked_until_ms, backups_ms, renewal.now_ms, rank);
-    if (!are_keys_due && !are_backups_due && (backups_ms > 0 || chain->lock_failure[0] == 0)) {
+    /* A failed renewal stays due, at least for the leader, unless the policy has turned that lock
+     * off. The failure must then be cleared. */
+    bool is_failure_obsolete =
+        chain->lock_failure[0] != 0 &&
+        !is_due(chain->keys_locked_until_ms, keys_ms, renewal.now_ms, SR_RANK_LEADER) &&
+        !is_due(chain->backups_locked_until_ms, backups_ms, renewal.now_ms, SR_RANK_LEADER);
+    if (!are_keys_due && !are_backups_due && !is_failure_obsolete) {
         return;
     }
     struct sr_err failure = {0};
     uint64_t keys_until_ms = lock_expiry_ms(renewal.now_ms, keys_ms);
     locks.keys_lock_bound_ms = keys_ms > 0 ? sr_key_lock_bound_ms(renewal.now_ms, keys_ms) : 0;
-    if (are_keys_due && (keys_ms == 0 || renew_keys(keys, keys_until_ms, &failure) == SR_OK)) {
+    if (are_keys_due &&
+        (keys_ms == 0 || sr_key_locks_renew(keys, keys_until_ms, &failure) == SR_OK)) {
         locks.keys_locked_until_ms = keys_until_ms;
         failure = (struct sr_err){0};
     }
@@ -431,6 +368,7 @@ static void renew_if_due(struct sr_lock_task *task, const Strongroom__BackupCata
     locks.sequence = (void *)renewal.sequences.data;
     locks.n_sequence = renewal.sequences.size / sizeof(uint64_t);
     locks.renewed_until_ms = renewal.until_ms;
+    locks.segment_locks = renewal.has_segment_locks ? &renewal.segment_locks : NULL;
     if (!atomic_load(&keys->context->stopping)) {
         record(task, locks, failure.status != SR_OK ? &failure : &renewal.failure,
                keys_ms > 0 ? keys_ms : backups_ms);

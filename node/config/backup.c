@@ -101,6 +101,11 @@ int sr_config_open_subject_keys(const struct sr_config_target *from, struct sr_t
     }
     struct sr_target_config config =
         sr_target_config_for_url(from->settings, from->subject_keys_url);
+    /* A bucket for the keys may be without locks, and that must not stop the backups. */
+    if (!sr_config_keys_are_in_directory(from)) {
+        config.object_lock_mode = from->settings.object_lock_mode;
+        config.is_lock_optional = true;
+    }
     return sr_target_open(&config, ret, err) == SR_OK ? SR_OK
                                                       : sr_err_prefix(err, "subject_keys_url");
 }

@@ -130,6 +130,12 @@ static void check_protection(struct report *report, const Strongroom__BackupChai
                         "destroying the backups at %s.",
                         chain->target);
     }
+    if (chain->unshared_member[0] != 0) {
+        report_not_met(
+            report, "Give all members the same storage; see `strongroom backup status`.",
+            "The target %s is not shared: %s does not see backups that other members see.",
+            chain->target, chain->unshared_member);
+    }
     if (chain->lock_failure[0] != 0) {
         report_not_met(report, "Repair the target; see `strongroom backup status`.",
                        "The locks at %s are not renewed: %s", chain->target, chain->lock_failure);

@@ -133,9 +133,9 @@ uint64_t sr_config_key_lock_ms(const struct sr_config_backup *backup,
     uint64_t wanted_ms = backup != NULL && backup->subject_keys != NULL
                              ? backup->subject_keys->lock_ms
                              : SR_KEY_LOCK_MS_DEFAULT;
-    /* A separate location exists to be without locks. And keys that outlast the lock of the backups
-     * would only delay erasures. */
-    uint64_t max_ms = target->subject_keys_url == NULL ? sr_config_backup_lock_ms(target) : 0;
+    /* Keys that outlast the lock of the backups would only delay erasures. */
+    uint64_t max_ms =
+        sr_config_keys_are_in_directory(target) ? 0 : sr_config_backup_lock_ms(target);
     return wanted_ms < max_ms ? wanted_ms : max_ms;
 }
 

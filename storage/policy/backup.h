@@ -64,7 +64,14 @@ static inline uint64_t sr_config_backup_lock_ms(const struct sr_config_target *t
     return target->object_lock_days * SR_DAY_MS;
 }
 
-/* Likewise for its subject keys, at a feature level that locks them. @backup may be NULL. */
+/* Returns whether the subject keys of @target have a separate directory, which has no locks. */
+static inline bool sr_config_keys_are_in_directory(const struct sr_config_target *target)
+{
+    return target->subject_keys_url != NULL && sr_target_is_local(target->subject_keys_url);
+}
+
+/* As sr_config_backup_lock_ms for the subject keys, at a feature level that locks them, and if
+ * their bucket supports locks. @backup may be NULL. */
 uint64_t sr_config_key_lock_ms(const struct sr_config_backup *backup,
                                const struct sr_config_target *target);
 

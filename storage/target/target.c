@@ -101,6 +101,7 @@ int sr_target_open(const struct sr_target_config *config, struct sr_target **ret
                   config->url);
     snprintf(target->title, sizeof(target->title), "%.*s", (int)size, config->url);
     target->lock_mode = config->object_lock_mode;
+    target->is_lock_optional = config->is_lock_optional;
     *ret = target;
     return SR_OK;
 }
@@ -443,11 +444,32 @@ static int probe_by_writing(struct sr_target *target, struct sr_err *err)
 int sr_target_probe(struct sr_target *target, bool writing, struct sr_err *err)
 {
     SR_TRY_PREFIX(target->operations->probe(target, err), err, "%s", target->title);
+    if (target->lock_mode != SR_TARGET_LOCK_NONE && !target->is_lock_optional &&
+        target->operations->probe_locks != NULL) {
+        bool is_known = false; /* that is not required, because each upload verifies its own lock */
+        SR_TRY_PREFIX(target->operations->probe_locks(target, &is_known, err), err, "%s",
+                      target->title);
+    }
     if (!writing) {
         return SR_OK;
     }
     SR_TRY_PREFIX(check_guard(target, err), err, "%s", target->title);
     return probe_by_writing(target, err);
+}
+
+int sr_target_probe_locks(struct sr_target *target, struct sr_err *err)
+{
+    bool is_known = false;
+    if (target->operations->probe_locks == NULL) {
+        return sr_err_set(err, SR_REJECTED, "%s: a directory has no object lock", target->title);
+    }
+    SR_TRY_PREFIX(target->operations->probe_locks(target, &is_known, err), err, "%s",
+                  target->title);
+    return is_known ? SR_OK
+                    : sr_err_set(err, SR_REJECTED,
+                                 "%s: the server does not show these credentials whether it "
+                                 "supports object lock",
+                                 target->title);
 }
 
 bool sr_target_same_url(const char *url, const char *other)

@@ -103,6 +103,7 @@ struct sr_target_config {
     enum sr_target_sse sse;
     const char *sse_kms_key;              /* with SR_TARGET_SSE_KMS; NULL: the bucket's own */
     enum sr_target_lock object_lock_mode; /* for puts that set retain_until_ms */
+    bool is_lock_optional;       /* a probe does not require the bucket to support that mode */
     bool checksum_sha256;        /* also send x-amz-checksum-sha256, which the target then stores */
     const char *proxy;           /* http://, https:// or socks5h://HOST:PORT */
     const char *ca_file;         /* PEM; default: the system's */
@@ -182,6 +183,9 @@ unsigned long long sr_target_moved_bytes(const struct sr_target *target);
  * remove an object "probe-..."; it is fine if removing is forbidden. Call this before the first
  * put. */
 int sr_target_probe(struct sr_target *target, bool writing, struct sr_err *err);
+/* Checks that the bucket's settings show that it supports locks. Unlike sr_target_probe, this also
+ * fails if the credentials may not read them. SR_REJECTED, or another error of the request. */
+int sr_target_probe_locks(struct sr_target *target, struct sr_err *err);
 
 /* ---- Objects ----
  *

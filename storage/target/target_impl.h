@@ -38,6 +38,9 @@ struct sr_target_operations {
     void (*close)(struct sr_target *target);
     void (*wake)(struct sr_target *target); /* any thread: canceled is set */
     int (*probe)(struct sr_target *target, struct sr_err *err);
+    /* SR_REJECTED: the bucket supports no locks. Otherwise sets @ret_is_known to whether the server
+     * has stated that it does. NULL: this kind has no locks. */
+    int (*probe_locks)(struct sr_target *target, bool *ret_is_known, struct sr_err *err);
     int (*put_begin)(struct sr_target *target, const char *name,
                      const struct sr_target_put_options *options, struct sr_target_put **ret,
                      struct sr_err *err);
@@ -80,6 +83,7 @@ struct sr_target {
     char title[SR_TARGET_TITLE_MAX];
     char region[64];
     enum sr_target_lock lock_mode;
+    bool is_lock_optional;
     bool putting;
     struct sr_target_guard guard;
     struct sr_target_selection selected; /* during sr_target_try_versions */

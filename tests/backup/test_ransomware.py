@@ -6,21 +6,30 @@ import base64
 import datetime
 import hashlib
 import itertools
+import os
 import re
 import time
 
 import pytest
 
+from harness import messages
 from harness.admin import metric
+from harness.audit import cluster as audit
 from harness.backup.fleet import Fleet
 from harness.backup.proxy import Faults, error
 from harness.backup.takeover import STALE_KEYS, digest_of, losses
 from harness.backup.target import S3Target
 from harness.cluster import wait_for
-from harness.erasure.cluster import erase, put, records, start_with_subjects, status, wait_complete
+from harness.erasure.cluster import call, erase, put, records, start_with_subjects, status, wait_complete
 from harness.erasure.investigator import Investigator
 
 PEOPLE = {b"person/%d/a" % number: b"%d" % number for number in range(1, 21)}
+# With these headers, an object is encrypted with a key that only the thief has.
+UNREADABLE = {
+    "x-amz-server-side-encryption-customer-algorithm": "AES256",
+    "x-amz-server-side-encryption-customer-key": base64.b64encode(bytes(range(32))).decode(),
+    "x-amz-server-side-encryption-customer-key-md5": base64.b64encode(hashlib.md5(bytes(range(32))).digest()).decode(),
+}
 
 bucket_numbers = itertools.count(1)
 
@@ -69,10 +78,10 @@ def attack(s3, cover):
             assert s3.client.call("DELETE", f"/{s3.bucket}/{key}").status == 204
 
 
-def restore(fleet, *more):
+def restore(fleet, *more, source=("--target", "far")):
     """Returns the people's records after a restore, and the losses that it has listed."""
     [node] = fleet.cluster.nodes
-    options = "--target", "far", "--recovery-key", fleet.recovery_key, "--config", node.config_path, "--new-policy"
+    options = *source, "--recovery-key", fleet.recovery_key, "--config", node.config_path, "--new-policy"
     done = fleet.cluster.strongroom("backup", "restore", *options, *more, check=False)
     for _ in range(2):  # a loss of keys shows only after the losses of the plan were accepted
         if done.returncode != 0 and losses(done):
@@ -188,21 +197,16 @@ def test_decoys_under_the_name_of_the_next_backup_do_not_displace_it(fleet_on, s
 
 def test_locked_objects_that_only_the_thief_can_read_do_not_prevent_a_restore(fleet_on):
     fleet = fleet_on("Minio")
-    s3, key, header = fleet.s3, bytes(range(32)), "x-amz-server-side-encryption-customer-"
+    s3 = fleet.s3
     start_with_people(fleet)
     revision = fleet.cluster.revision()
     fleet.destroy()
-    encrypted = {
-        header + "algorithm": "AES256",
-        header + "key": base64.b64encode(key).decode(),
-        header + "key-md5": base64.b64encode(hashlib.md5(key).digest()).decode(),
-    }
     folder = current_keys(s3, r"full/.*\.srm")[-1].rsplit("/", 2)[0]
     for name in (
         current_keys(s3, r"\.srk$")[-1].replace("-00000001-", "-00000009-"),
         *(f"{folder}/{kind}/0000000099-999.srm" for kind in ("full", "incremental")),
     ):
-        plant(s3, name, **encrypted, **lock_headers())
+        plant(s3, name, **UNREADABLE, **lock_headers())
     found, listed = restore(fleet, "--at", str(revision))
     assert found == PEOPLE
     assert any(STALE_KEYS in loss for loss in listed)  # a genuine later head could have an erasure
@@ -273,3 +277,135 @@ def test_a_failing_renewal_is_reported_until_it_works_again(fleet_on):
         assert "the locks are not renewed" in fleet.cluster.strongroom("backup", "status", check=False).stdout
         denied.clear()
         wait_for(lambda: not has_failed() and protected_until(fleet) > time.time(), "a renewal")
+
+
+# ---- Decoys of the subject keys (decision 0387) ----
+
+
+@pytest.mark.parametrize("headers", [{}, UNREADABLE], ids=["corrupt", "unreadable"])
+def test_a_decoy_in_place_of_inherited_keys_does_not_hide_those_of_the_successor(fleet_on, headers):
+    fleet = fleet_on("Minio", subject_keys={"lock": "0"})
+    [node], s3 = fleet.cluster.nodes, fleet.s3
+    start_with_people(fleet)
+    old_id, head = node.stored_cluster_id(), current_keys(s3, r"\.srk$")[-1]
+    fleet.destroy()
+    options = "--target", "far", "--recovery-key", fleet.recovery_key, "--config", node.config_path
+    fleet.cluster.strongroom("backup", "restore", *options)
+    fleet.cluster.start()
+    wait_for(lambda: not current_keys(s3, rf"/{old_id}-.*\.sr[ks]"), "the old cluster's keys to be deleted")
+    fleet.destroy()
+    plant(s3, head, **headers, **lock_headers())
+    found, listed = restore(fleet, "--cluster", old_id)
+    assert found == PEOPLE
+    assert any(STALE_KEYS in loss for loss in listed) == bool(headers)
+
+
+@pytest.mark.parametrize("decoy_at", ["the target", "the other location"])
+def test_an_unreadable_decoy_at_one_location_does_not_hide_the_keys_at_another(fleet_on, decoy_at):
+    fleet = fleet_on("Minio", subject_keys={"lock": "0"})
+    s3, other = fleet.s3, f"s3://{fleet.s3.bucket}/other"
+    start_with_people(fleet)
+    fleet.destroy()
+    head, folder = current_keys(s3, r"\.srk$")[-1], s3.key("")
+    if decoy_at == "the target":
+        for key, version in versions(s3):
+            if "/subjects/" in key:
+                plant(s3, key.replace(folder, "other/"), s3.client.read(s3.bucket, key))
+                s3.client.call("DELETE", f"/{s3.bucket}/{key}", {"versionId": version})
+    plant(s3, head if decoy_at == "the target" else head.replace(folder, "other/"), **UNREADABLE, **lock_headers())
+    found, listed = restore(fleet, "--from", other, source=("--from", s3.url))
+    assert found == PEOPLE
+    assert any(STALE_KEYS in loss for loss in listed)
+
+
+def test_an_unreadable_version_on_top_of_the_head_is_repaired(fleet_on):
+    fleet = fleet_on("Minio", subject_keys={"lock": "4s"})
+    [node], s3 = fleet.cluster.nodes, fleet.s3
+    start_with_people(fleet)
+    fleet.cluster.strongroom("backup", "create")
+    for key in current_keys(s3, r"\.srk")[-2:]:
+        plant(s3, key, **UNREADABLE, **lock_headers())
+    wait_for(lambda: metric(node, 'backup_keys_lost_timestamp_seconds{target="far"}'), "the loss to be reported")
+    fleet.cluster.strongroom("backup", "create")
+    fleet.wait_backed_up(put(node, b"person/new/a", b"x"))
+    fleet.destroy()
+    assert restore(fleet)[0] == {**PEOPLE, b"person/new/a": b"x"}
+
+
+@pytest.mark.parametrize("covered", [r"\.srk", r"\.srs", "location-id"])
+def test_the_keys_stay_locked_below_an_unreadable_version(fleet_on, covered):
+    fleet = fleet_on("Minio", subject_keys={"lock": "4s"})
+    s3 = fleet.s3
+    start_with_people(fleet)
+    fleet.cluster.strongroom("backup", "create")
+    for key in current_keys(s3, covered)[-2:]:
+        plant(s3, key, **UNREADABLE, **lock_headers())
+    first_expiry = time.time() + 4
+
+    def is_renewed(suffix):
+        """Whether a readable version of some such object was locked after the first locks have expired."""
+        for key, version in versions(s3):
+            response = s3.client.call("HEAD", f"/{s3.bucket}/{key}", {"versionId": version})
+            if key.endswith(suffix) and response.status == 200:
+                until = response.headers["x-amz-object-lock-retain-until-date"]
+                if datetime.datetime.fromisoformat(until).timestamp() > first_expiry + 4:
+                    return True
+        return False
+
+    wait_for(lambda: is_renewed(".srk") and is_renewed(".srs"), "a renewal of a head and a page")
+
+
+# ---- A separate location of the subject keys (decision 0385) ----
+
+
+def separate_keys(fleet, lock):
+    keys = S3Target(fleet.s3.ceph, f"{fleet.s3.bucket}-keys", fleet.path)
+    keys.client.make_bucket(keys.bucket, lock=lock)
+    fleet.cluster.nodes[0].backup["targets"][0]["subject_keys_url"] = keys.url
+    return keys
+
+
+def test_keys_in_a_separate_bucket_survive_the_attack(fleet_on):
+    fleet = fleet_on("Minio")
+    keys = separate_keys(fleet, lock=True)
+    start_with_people(fleet)
+    wait_for(lambda: protected_until(fleet) > time.time() + 20 * 3600, "the date of the protection")
+    fleet.destroy()
+    for bucket in fleet.s3, keys:
+        attack(bucket, "hide")
+    assert restore(fleet)[0] == PEOPLE
+
+
+def test_a_separate_bucket_without_locks_is_reported_and_stops_nothing(fleet_on):
+    fleet = fleet_on("Minio")
+    separate_keys(fleet, lock=False)
+    start_with_people(fleet)
+    wait_for(lambda: metric(fleet.cluster.nodes[0], 'backup_lock_renewal_failed{target="far"}'), "the report")
+    printed = fleet.cluster.strongroom("backup", "status", check=False).stdout
+    assert "NOT the subject keys" in printed and "the keys at subject_keys_url cannot be locked" in printed
+    assert protected_until(fleet) == 0
+    assert erase(fleet.cluster, "person/1/")["complete"]
+    fleet.cluster.apply_policy({"backup.subject_keys.lock": "0"})
+    wait_for(
+        lambda: not metric(fleet.cluster.nodes[0], 'backup_lock_renewal_failed{target="far"}'), "the accepted risk"
+    )
+
+
+def test_moved_audit_entries_are_locked_until_the_stated_date(fleet_on):
+    """tests/unit/node/backup/protection/test_segment_locks.c covers the renewals of years (decision 0386)."""
+    fleet = fleet_on("Minio")
+    [node], s3 = fleet.cluster.nodes, fleet.s3
+    audit.configure([node], budget_bytes=512 * 1024)
+    fleet.start()
+    with node.channel() as channel:
+        for _ in range(600):
+            call(channel, messages.DeleteRangeRequest(key=os.urandom(500).hex().encode()))
+    wait_for(lambda: audit.status(fleet.cluster)["log"]["moved"], "a move")
+    for days in 3, 9:  # a longer period stands in for the passing of time
+        node.backup["targets"][0]["object_lock_days"] = days
+        node.write_config()
+        segments = current_keys(s3, r"\.srl$")[:1]
+        fleet.cluster.apply_policy()
+        wait_for(lambda days=days: protected_until(fleet) > time.time() + (days - 1) * 86400, "the renewal")
+        locks = [locked_until(s3, key, version) for key, version in versions(s3) if key in segments]
+        assert locks and min(locks) >= protected_until(fleet)

@@ -55,7 +55,9 @@ int sr_key_head_read(const struct sr_key_target *to, const struct sr_subject_key
     }
     for (unsigned i = 0; i < (to->is_mirrored ? 2 : 1); i++) {
         name.is_mirror = i > 0;
-        SR_TRY(sr_subject_keys_get(to->target, &name, fingerprint, keyring, &keys, ret_pages, err));
+        int status =
+            sr_subject_keys_get(to->target, &name, fingerprint, keyring, &keys, ret_pages, err);
+        SR_TRY(sr_key_read_status(status, err));
         sr_buf_wipe(&keys); /* before the next request, which may be slow */
     }
     return SR_OK;

@@ -19,7 +19,7 @@ void sr_subject_keys_url(const struct sr_target *target, const char *head,
 void sr_subject_keys_needed(const struct sr_key_target *to, char out[SR_TARGET_NAME_MAX]);
 
 /* As sr_subject_keys_get, for the primary and, if @to has them, the mirror. SR_CORRUPT: only one of
- * them exists. */
+ * them exists, or the server rejects the read of one. */
 int sr_key_head_read(const struct sr_key_target *to, const struct sr_subject_keys_name *head,
                      const char *fingerprint, const struct sr_archive_keyring *keyring,
                      struct sr_key_pages *ret_pages, struct sr_err *err);

@@ -45,13 +45,13 @@ static bool is_verified(const struct transfer *transfer, size_t number)
                   transfer->pages->list[number - 1].sha256, SR_SHA256_BYTES) == 0;
 }
 
-/* SR_CORRUPT: the object that @name selects is missing, or is not @page. */
+/* SR_CORRUPT: the object that @name selects is missing, unreadable, or not @page. */
 static int verify_object(struct sr_target *target, const struct sr_subject_keys_name *name,
                          const struct sr_key_page *page, uint64_t *ret_size, struct sr_err *err)
 {
     SR_AUTO(sr_buf_close) struct sr_buf file = {0};
     char object[SR_TARGET_NAME_MAX];
-    int status = sr_key_page_get(target, name, page, &file, err);
+    int status = sr_key_read_status(sr_key_page_get(target, name, page, &file, err), err);
     *ret_size = file.size;
     return status == SR_NOT_FOUND
                ? sr_err_set(err, SR_CORRUPT, "%s is missing", sr_subject_keys_object(name, object))

@@ -16,6 +16,18 @@ struct sr_page_cache {
     uint64_t newest_ms;           /* the latest modification in the last listing */
 };
 
+/* Returns the @status of a read of a listed head or page, but SR_CORRUPT if the server has rejected
+ * it. An attacker can store a version that only they can read, and that needs the same repair. If
+ * the credentials may read nothing, a round fails before, at the ID of the location. */
+static inline int sr_key_read_status(int status, struct sr_err *err)
+{
+    if (status == SR_REJECTED) {
+        err->status = SR_CORRUPT;
+        return SR_CORRUPT;
+    }
+    return status;
+}
+
 void sr_page_cache_close(struct sr_page_cache *cache);
 /* Forgets the verified pages that @list, a listing of @to, lacks or shows as modified. */
 void sr_page_cache_keep_listed(struct sr_page_cache *cache, const struct sr_key_target *to,

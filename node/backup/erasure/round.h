@@ -24,6 +24,7 @@ struct sr_key_round {
     /* The locks of an earlier policy with a longer period may last until then; 0: there are none.
      */
     uint64_t former_locks_expiry_ms;
+    bool lacks_lock_support; /* the policy requires a lock, but the location has none */
     bool thorough;
     bool is_superseded;
     bool is_last;

@@ -72,6 +72,27 @@ static uint64_t former_locks_expiry(const struct sr_key_round *round)
     return chain != NULL && chain->keys_lock_bound_ms > own_ms ? chain->keys_lock_bound_ms : 0;
 }
 
+int sr_key_uploader_probe_locks(struct sr_key_uploader *uploader, struct sr_err *err)
+{
+    if (uploader->separate_target != NULL && !uploader->has_lock_support) {
+        SR_TRY(sr_target_probe_locks(uploader->separate_target, err));
+        uploader->has_lock_support = true;
+    }
+    return SR_OK;
+}
+
+/* Sets round->lock_ms. Keys without a lock are better than no backups, so only an outage is an
+ * error. The renewal of the locks reports any other result. */
+static int choose_lock(struct sr_key_round *round, struct sr_err *err)
+{
+    uint64_t wanted_ms = sr_key_lock_ms(round->uploader->context, round->uploader->config);
+    struct sr_err cause = {0};
+    int status = wanted_ms > 0 ? sr_key_uploader_probe_locks(round->uploader, &cause) : SR_OK;
+    round->lacks_lock_support = status != SR_OK;
+    round->lock_ms = status == SR_OK ? wanted_ms : 0;
+    return sr_target_is_outage(status) ? sr_err_set(err, status, "%s", cause.text) : SR_OK;
+}
+
 /* Computes the name of the head that this node would write. It depends on the tag of the epoch,
  * because after a rollback of all disks an epoch can recur with other keys. */
 static int start_round(struct sr_key_round *round, struct sr_err *err)
@@ -81,7 +102,7 @@ static int start_round(struct sr_key_round *round, struct sr_err *err)
     SR_TRY(sr_store_backup_secret(context->store, &round->secret, err));
     round->catalog = sr_store_catalog(context->store);
     round->uploader->has_mirrors = sr_keys_are_protected(context);
-    round->lock_ms = sr_key_lock_ms(context, round->uploader->config);
+    SR_TRY(choose_lock(round, err));
     round->now_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
     round->former_locks_expiry_ms = former_locks_expiry(round);
     round->undeletable.state = round->erasure_state;
@@ -175,19 +196,20 @@ static bool is_up_to_date(const struct sr_key_round *round)
             stored->point.version >= round->desired.point.version);
 }
 
-/* Keys without a lock make the catalog's date untrue, so that must go before they are stored. */
+/* Keys without a lock make the catalog's date untrue, so that must go before they are stored.
+ * That is also needed if there is no date, because a running renewal may be about to record one. */
 static int withdraw_lock_date(const struct sr_key_round *round, struct sr_err *err)
 {
     const struct sr_key_uploader *uploader = round->uploader;
     const Strongroom__BackupChain *chain =
         sr_backup_chain(round->catalog, uploader->config->name, SR_ARCHIVE_FULL);
-    if (!uploader->is_crowded || chain == NULL || chain->keys_locked_until_ms == 0) {
+    bool is_unlocked = round->lacks_lock_support || (round->lock_ms > 0 && uploader->is_crowded);
+    if (!is_unlocked || chain == NULL) {
         return SR_OK;
     }
     Strongroom__BackupLocks locks = STRONGROOM__BACKUP_LOCKS__INIT;
     locks.target = chain->target;
-    locks.backups_locked_until_ms = chain->backups_locked_until_ms;
-    locks.failure = chain->lock_failure;
+    locks.withdraws_keys_lock = true;
     Strongroom__BackupChange change = SR_BACKUP_CHANGE(LOCKS, locks, &locks);
     enum sr_api_error error = uploader->context->env.change(uploader->context->env.arg, &change);
     return error == SR_API_NONE ? SR_OK : sr_err_set(err, SR_AGAIN, "%s", sr_api_error_text(error));

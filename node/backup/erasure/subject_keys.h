@@ -46,9 +46,10 @@ struct sr_key_uploader {
     bool is_crowded;  /* the target has so many locked objects that new ones get no lock */
     uint64_t pages_due_ms; /* wall clock: old pages were locked, and are left alone until then */
     bool probed;
-    bool history_checked; /* for backups that are ahead of this cluster */
-    uint32_t seen_epoch;  /* of the last successful round */
-    uint64_t due_ns;      /* when this member starts a pending upload; 0: none is pending */
+    bool has_lock_support; /* separate_target has shown that it supports locks */
+    bool history_checked;  /* for backups that are ahead of this cluster */
+    uint32_t seen_epoch;   /* of the last successful round */
+    uint64_t due_ns;       /* when this member starts a pending upload; 0: none is pending */
     struct sr_purge_backoff backoff;
 };
 
@@ -59,6 +60,10 @@ void sr_key_uploader_close(struct sr_key_uploader *uploader);
  * subjects. Failing to delete old objects is not an error. Returns SR_AGAIN or the target's
  * error. */
 int sr_key_uploader_ensure(struct sr_key_uploader *uploader, bool thorough, struct sr_err *err);
+/* Checks that the location of the keys can lock them (decision 0385). Beside the backups, that
+ * needs no request, because no backup is made without its lock. Errors as for
+ * sr_target_probe_locks. */
+int sr_key_uploader_probe_locks(struct sr_key_uploader *uploader, struct sr_err *err);
 /* Whether a backup at the Raft @index may need newer keys than the last call stored. */
 bool sr_key_uploader_is_stale(const struct sr_key_uploader *uploader, uint64_t index);
 /* Calls sr_key_uploader_ensure if an erasure is waiting for this target: immediately on the leader,

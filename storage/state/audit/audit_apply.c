@@ -127,6 +127,7 @@ static bool is_routine_backup(const Strongroom__BackupChange *command)
         return command->survey->n_deleted_keys_of == 0;
     case STRONGROOM__BACKUP_CHANGE__CHANGE_CONFIRM_KEY:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_LOCKS:
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_UNSHARED:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_CLAIM:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_RENEW:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_FAIL:

@@ -215,6 +215,8 @@ static enum sr_api_error execute(const Strongroom__BackupCatalog *catalog,
         return sr_backup_record_locks(catalog, command->locks, ret_packed);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_KEYS_LOST:
         return sr_backup_record_keys_lost(catalog, command->keys_lost, ret_packed);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_UNSHARED:
+        return sr_backup_record_unshared(catalog, command->unshared, ret_packed);
     default:
         return sr_backup_execute(catalog, command, ret_packed);
     }

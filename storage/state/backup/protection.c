@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Both commands edit the chain of a target's full backups. Other threads share the current catalog,
- * so they copy whatever changes.
+ * These commands edit the chain of a target's full backups. Other threads share the current
+ * catalog, so they copy whatever changes.
  */
 #include "storage/state/backup/protection.h"
 
@@ -60,8 +60,20 @@ enum sr_api_error sr_backup_record_locks(const Strongroom__BackupCatalog *catalo
     if (!edit_chain(&edit, catalog, locks->target)) {
         return SR_API_BACKUP_NOT_FOUND;
     }
+    if (locks->withdraws_keys_lock) {
+        edit.chain.keys_locked_until_ms = 0;
+        edit.chain.keys_lock_withdrawals++;
+        sr_message_append(ret_packed, &edit.catalog.base);
+        return SR_API_NONE;
+    }
+    /* A renewal that began before a withdrawal does not cover the keys that were stored then. */
+    if (locks->keys_lock_withdrawals == edit.chain.keys_lock_withdrawals) {
+        edit.chain.keys_locked_until_ms = locks->keys_locked_until_ms;
+    }
+    if (locks->segment_locks != NULL) {
+        edit.chain.segment_locks = locks->segment_locks;
+    }
     edit.chain.backups_locked_until_ms = locks->backups_locked_until_ms;
-    edit.chain.keys_locked_until_ms = locks->keys_locked_until_ms;
     edit.chain.lock_failure = locks->failure;
     if (locks->keys_lock_bound_ms > edit.chain.keys_lock_bound_ms) {
         edit.chain.keys_lock_bound_ms = locks->keys_lock_bound_ms;
@@ -93,6 +105,23 @@ enum sr_api_error sr_backup_record_keys_lost(const Strongroom__BackupCatalog *ca
         return SR_API_BACKUP_NOT_FOUND;
     }
     edit.chain.keys_lost_ms = loss->now_ms;
+    sr_message_append(ret_packed, &edit.catalog.base);
+    return SR_API_NONE;
+}
+
+enum sr_api_error sr_backup_record_unshared(const Strongroom__BackupCatalog *catalog,
+                                            const Strongroom__BackupUnshared *report,
+                                            struct sr_buf *ret_packed)
+{
+    struct edit edit;
+    if (strlen(report->member) > SR_BACKUP_REASON_BYTES_MAX) {
+        return SR_API_BACKUP_INVALID;
+    }
+    if (!edit_chain(&edit, catalog, report->target)) {
+        return SR_API_BACKUP_NOT_FOUND;
+    }
+    edit.chain.unshared_member = report->member;
+    edit.chain.unshared_ms = report->now_ms;
     sr_message_append(ret_packed, &edit.catalog.base);
     return SR_API_NONE;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Records in the backup catalog how well each target is protected: until when its objects are
- * locked (decision 0373), and when its subject keys were last found lost (decision 0374). Pure
- * functions.
+ * locked (decision 0373), when its subject keys were last found lost (decision 0374), and whether
+ * the members see different objects there (decision 0384). Pure functions.
  */
 #ifndef SR_STORAGE_STATE_BACKUP_PROTECTION_H
 #define SR_STORAGE_STATE_BACKUP_PROTECTION_H
@@ -16,6 +16,11 @@
 
 /* How far the clocks of the members, which set the locks, and of the target may differ. */
 #define SR_LOCK_SKEW_MS UINT64_C(3600000)
+
+/* What an operator does if the members see different objects at a target. */
+#define SR_UNSHARED_REMEDY                                                                         \
+    "mount the same storage at the target's path on every member, or make its endpoint lead to "   \
+    "one server; see \"A target that is not shared\" in docs/operations/targets.md"
 
 /* Returns the time that is left of a lock of @period_ms when its renewal is due. */
 static inline uint64_t sr_lock_guaranteed_ms(uint64_t period_ms)
@@ -38,6 +43,9 @@ enum sr_api_error sr_backup_record_locks(const Strongroom__BackupCatalog *catalo
 enum sr_api_error sr_backup_record_keys_lost(const Strongroom__BackupCatalog *catalog,
                                              const Strongroom__BackupKeysLost *loss,
                                              struct sr_buf *ret_packed);
+enum sr_api_error sr_backup_record_unshared(const Strongroom__BackupCatalog *catalog,
+                                            const Strongroom__BackupUnshared *report,
+                                            struct sr_buf *ret_packed);
 
 /* Returns until when no holder of the nodes' credentials can destroy the newest state in the full
  * @chain, subject keys included, in milliseconds since 1970. 0: that is not known. Accepts NULL. */

@@ -17,42 +17,46 @@
 
 /* ---- Probe ---- */
 
-/* Sets *@ret if the response to @query has @header with @value. Only an outage is an error. */
-static int has_property(struct sr_bucket *bucket, const char *query, const char *header,
-                        const char *value, bool *ret, struct sr_err *err)
+#define PROPERTY_CHARS 16
+
+/* Writes the @header of the response to @query to @out, or "". Only an outage is an error. */
+static int get_property(struct sr_bucket *bucket, const char *query, const char *header,
+                        char out[PROPERTY_CHARS], struct sr_err *err)
 {
     SR_AUTO(sr_bucket_request_close)
     struct sr_bucket_request request = {.method = SR_HTTP_GET,
                                         .address = sr_bucket_address(bucket, NULL, query)};
     int status = sr_bucket_request_run(bucket, &request, err);
-    *ret = strcasecmp(sr_bucket_response_header(&request, header), value) == 0;
+    (void)snprintf(out, PROPERTY_CHARS, "%s", sr_bucket_response_header(&request, header));
     return sr_target_is_outage(status) ? status : SR_OK;
 }
 
 static int azure_probe(struct sr_target *target, struct sr_err *err)
 {
     struct sr_bucket *bucket = sr_bucket_of(target);
-    bool is_hierarchical = false;
-    bool lacks_locks = false;
+    char is_hierarchical[PROPERTY_CHARS];
     SR_TRY(sr_listing_probe(sr_azure_listing(bucket, "", NULL), err));
-    SR_TRY(has_property(bucket, "comp=properties&restype=account", "x-ms-is-hns-enabled", "true",
-                        &is_hierarchical, err));
+    SR_TRY(get_property(bucket, "comp=properties&restype=account", "x-ms-is-hns-enabled",
+                        is_hierarchical, err));
     /* The roles for data do not allow that request. The first listing with a blob then shows it. */
-    sr_azure_of(bucket)->is_hierarchical |= is_hierarchical;
+    sr_azure_of(bucket)->is_hierarchical |= strcasecmp(is_hierarchical, "true") == 0;
     SR_TRY(sr_azure_check_namespace(sr_azure_of(bucket), err));
-    if (bucket->config.object_lock_mode != SR_TARGET_LOCK_NONE) {
-        SR_TRY(has_property(bucket, "restype=container",
-                            "x-ms-immutable-storage-with-versioning-enabled", "false", &lacks_locks,
-                            err));
-    }
-    if (lacks_locks) {
-        return sr_err_set(err, SR_REJECTED,
-                          "object lock is configured, but the container lacks version-level "
-                          "immutability support");
-    }
     return bucket->config.allowed_regions_count > 0
                ? sr_azure_check_region(sr_azure_of(bucket), err)
                : SR_OK;
+}
+
+static int azure_probe_locks(struct sr_target *target, bool *ret_is_known, struct sr_err *err)
+{
+    char has_locks[PROPERTY_CHARS];
+    SR_TRY(get_property(sr_bucket_of(target), "restype=container",
+                        "x-ms-immutable-storage-with-versioning-enabled", has_locks, err));
+    *ret_is_known = strcasecmp(has_locks, "true") == 0;
+    return strcasecmp(has_locks, "false") != 0
+               ? SR_OK
+               : sr_err_set(err, SR_REJECTED,
+                            "object lock is configured, but the container lacks version-level "
+                            "immutability support");
 }
 
 /* ---- Open ---- */
@@ -77,6 +81,7 @@ static const struct sr_target_operations azure_operations = {
     .close = azure_close,
     .wake = azure_wake,
     .probe = azure_probe,
+    .probe_locks = azure_probe_locks,
     .put_begin = sr_azure_put_begin,
     .put_write = sr_parts_write,
     .put_finish = sr_azure_put_finish,

@@ -27,26 +27,30 @@ static int check_location(const struct sr_bucket *bucket, const json_t *resource
 static int gcs_probe(struct sr_target *target, struct sr_err *err)
 {
     struct sr_bucket *bucket = sr_bucket_of(target);
-    bool has_residency = bucket->config.allowed_regions_count > 0;
-    bool needs_locks = bucket->config.object_lock_mode != SR_TARGET_LOCK_NONE;
     json_auto_t *resource = NULL;
     uint64_t now_ms = 0;
     SR_TRY(sr_listing_probe(sr_gcs_listing(bucket, "", NULL), err));
-    if (!has_residency && !needs_locks) {
+    if (bucket->config.allowed_regions_count == 0) {
         return SR_OK;
     }
-    int status = sr_gcs_get_bucket(bucket, &resource, &now_ms, err);
-    if (has_residency) {
-        SR_TRY_PREFIX(status, err, "residency: failed to determine the bucket's region");
-        SR_TRY(check_location(bucket, resource, err));
-    }
+    SR_TRY_PREFIX(sr_gcs_get_bucket(bucket, &resource, &now_ms, err), err,
+                  "residency: failed to determine the bucket's region");
+    return check_location(bucket, resource, err);
+}
+
+static int gcs_probe_locks(struct sr_target *target, bool *ret_is_known, struct sr_err *err)
+{
+    json_auto_t *resource = NULL;
+    uint64_t now_ms = 0;
+    int status = sr_gcs_get_bucket(sr_bucket_of(target), &resource, &now_ms, err);
     const char *mode = sr_bucket_json_text(json_object_get(resource, "objectRetention"), "mode");
-    if (status == SR_OK && needs_locks && strcmp(mode, "Enabled") != 0) {
+    *ret_is_known = status == SR_OK;
+    if (status == SR_OK && strcmp(mode, "Enabled") != 0) {
         return sr_err_set(
             err, SR_REJECTED,
             "object lock is configured, but the bucket does not have object retention enabled");
     }
-    return status == SR_REJECTED ? SR_OK : status; /* each upload verifies its own lock */
+    return status == SR_REJECTED ? SR_OK : status; /* the credentials may lack the permission */
 }
 
 /* Soft delete also keeps an object that is replaced. */
@@ -70,6 +74,7 @@ static const struct sr_target_operations gcs_operations = {
     .close = sr_bucket_free,
     .wake = sr_bucket_wake,
     .probe = gcs_probe,
+    .probe_locks = gcs_probe_locks,
     .put_begin = gcs_put_begin,
     .put_write = sr_gcs_put_write,
     .put_finish = sr_gcs_put_finish,

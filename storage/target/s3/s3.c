@@ -115,7 +115,6 @@ static int s3_probe(struct sr_target *target, struct sr_err *err)
     struct sr_bucket_request request = {.method = SR_HTTP_HEAD,
                                         .address = sr_bucket_address(bucket, NULL, "")};
     char region[64];
-    bool locks = false;
     int status = sr_bucket_request_run(bucket, &request, err);
     long http_status = request.exchange.response.status;
     snprintf(region, sizeof(region), "%s", request.error.region);
@@ -127,10 +126,14 @@ static int s3_probe(struct sr_target *target, struct sr_err *err)
     if (bucket->config.allowed_regions_count > 0) {
         SR_TRY(check_location(bucket, region, err));
     }
-    if (bucket->config.object_lock_mode == SR_TARGET_LOCK_NONE) {
-        return SR_OK;
-    }
-    status = query_bucket(bucket, "object-lock=", on_lock, &locks, err);
+    return SR_OK;
+}
+
+static int s3_probe_locks(struct sr_target *target, bool *ret_is_known, struct sr_err *err)
+{
+    bool locks = false;
+    int status = query_bucket(sr_bucket_of(target), "object-lock=", on_lock, &locks, err);
+    *ret_is_known = status == SR_OK;
     if (status == SR_NOT_FOUND || (status == SR_OK && !locks)) {
         return sr_err_set(
             err, SR_REJECTED,
@@ -145,6 +148,7 @@ static const struct sr_target_operations s3_operations = {
     .close = sr_bucket_free,
     .wake = sr_bucket_wake,
     .probe = s3_probe,
+    .probe_locks = s3_probe_locks,
     .put_begin = sr_s3_put_begin,
     .put_write = sr_parts_write,
     .put_finish = sr_s3_put_finish,

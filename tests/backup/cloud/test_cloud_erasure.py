@@ -185,6 +185,17 @@ def test_a_former_location_holds_keys_until_its_copies_expire(site):
     assert erase(site.cluster, "person/2/")["complete"]
 
 
+def test_keys_in_a_separate_bucket_are_locked(site):
+    keys = site.make_bucket()
+    keys.configure(object_lock=True)
+    site.settings.update(subject_keys_url=keys.url, object_lock_mode="compliance", object_lock_days=1)
+    site.run(object_lock=True)
+    wait_for(
+        lambda: "locked: with the subject keys" in site.cluster.strongroom("backup", "status").stdout, "the renewal"
+    )
+    site.erase(1, waits_for="object lock keeps old subject keys until")
+
+
 def test_a_restored_cluster_waits_for_the_soft_deleted_keys_of_its_predecessor(site):
     site.run(soft_delete_days=7)
     site.erase(1)

@@ -2,6 +2,7 @@ strongroom_test(backup_schedule test_schedule.c sr_backup_policy LABELS single-t
 strongroom_test(backup_retention test_retention.c sr_backup_policy LABELS single-threaded)
 strongroom_test(backup_readable erasure/test_readable.c sr_backup_policy LABELS single-threaded)
 strongroom_test(backup_undeletable erasure/test_undeletable.c sr_backup_jobs LABELS single-threaded)
+strongroom_test(backup_segment_locks protection/test_segment_locks.c sr_backup_jobs LABELS single-threaded)
 strongroom_test(backup_job test_job.c sr_backup_jobs LABELS bulky)
 strongroom_test(backup_prune test_prune.c sr_backup_jobs LABELS bulky)
 strongroom_test(backup_prefix test_prefix.c sr_backup_jobs sr_restore)

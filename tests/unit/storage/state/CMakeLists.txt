@@ -29,6 +29,7 @@ strongroom_test(state_cluster cluster/test_cluster.c sr_archive LABELS single-th
 strongroom_test(state_repairs cluster/test_repairs.c sr_archive LABELS single-threaded)
 strongroom_test(membership_check cluster/test_membership_check.c sr_archive LABELS single-threaded)
 strongroom_test(state_backups backup/test_backups.c sr_archive LABELS single-threaded)
+strongroom_test(backup_protection backup/test_protection.c sr_archive LABELS single-threaded)
 strongroom_test(used_targets backup/test_used_targets.c sr_archive LABELS single-threaded)
 strongroom_test(key_ranges auth/test_key_ranges.c sr_archive LABELS single-threaded)
 strongroom_test(state_users auth/test_users.c sr_archive LABELS single-threaded)
