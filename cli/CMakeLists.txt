@@ -8,7 +8,7 @@ add_executable(strongroom
     auth/auth.c auth/role.c auth/user.c
     backup/backup.c backup/discard_losses.c backup/print.c backup/rehearsal.c backup/restore_print.c backup/restore_test.c
     backup/restore_estimate.c backup/source.c backup/verify.c
-    backup/check/check_target.c backup/check/guarantees.c backup/check/location.c
+    backup/check/check_target.c backup/check/guarantees.c backup/check/location.c backup/check/shared.c
     cluster/busiest.c cluster/drain.c cluster/init.c cluster/init_files.c cluster/member.c
     cluster/machine.c cluster/member_files.c cluster/promote.c cluster/promote_dry_run.c
     cluster/promote_losses.c cluster/survey.c cluster/switchover.c

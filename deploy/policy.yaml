@@ -292,7 +292,8 @@ erasure:
 #       object_lock_mode: governance
 #       object_lock_days: 30 # the period of a lock, which is renewed as needed, 1 to 36500; only with a mode
 #       # If the bucket locks objects by default, or has soft delete, the subject keys need another location: a directory,
-#       # or a bucket of the same kind. They are not locked there. The other settings of this target apply to it too.
+#       # or a bucket of the same kind. The other settings of this target apply to it too, and so does the lock if that
+#       # bucket supports it.
 #       # subject_keys_url: s3://records-keys/strongroom
 #       checksum_sha256: true # make the server store a checksum too
 #       # Only for s3:// on Cloud Storage, where no erasure is complete without it: states that soft delete is off

@@ -26,6 +26,7 @@ struct check {
     const char *regions[REGIONS_MAX];
     struct check_location locations[2]; /* of the backups, and then of the subject keys */
     size_t count;
+    struct check_cluster cluster;
 };
 
 /* ---- Settings ---- */
@@ -97,7 +98,7 @@ static uint64_t key_lock_ms(struct command_context *ctx, const struct check *che
                             const struct sr_config_target *target)
 {
     if (target->name == NULL) {
-        return target->subject_keys_url == NULL ? SR_KEY_LOCK_MS_DEFAULT : 0;
+        return sr_config_keys_are_in_directory(target) ? 0 : SR_KEY_LOCK_MS_DEFAULT;
     }
     return sr_config_key_lock_ms(option_is_set(ctx, "--policy") ? check->policy.backup
                                                                 : command_config(ctx)->backup,
@@ -113,11 +114,20 @@ static int prepare(struct command_context *ctx, const struct source *source, str
     target.subject_keys_url = sr_unconst(keys_url);
     SR_TRY(validate(&target, &ctx->err));
     add_location(ctx, check, target.settings);
+    uint64_t keys_ms = key_lock_ms(ctx, check, &target);
     if (keys_url != NULL) {
-        add_location(ctx, check, sr_target_config_for_url(target.settings, keys_url));
+        struct sr_target_config keys = sr_target_config_for_url(target.settings, keys_url);
+        keys.object_lock_mode =
+            keys_ms > 0 ? target.settings.object_lock_mode : SR_TARGET_LOCK_NONE;
+        add_location(ctx, check, keys);
+    }
+    /* A bucket's address usually means the same everywhere, so it gets no advice to test that. */
+    if (option_is_set(ctx, "--config") || sr_target_is_local(target.settings.url)) {
+        check_cluster_fetch(ctx, target.settings.url, &check->cluster);
+        check->locations[0].cluster = &check->cluster;
     }
     check->locations[0].backup_lock_ms = sr_config_backup_lock_ms(&target);
-    check->locations[0].key_lock_ms = key_lock_ms(ctx, check, &target);
+    check->locations[0].key_lock_ms = check->locations[check->count - 1].key_lock_ms = keys_ms;
     check->locations[0].has_backups = true;
     check->locations[check->count - 1].has_keys = true;
     return SR_OK;
@@ -269,7 +279,8 @@ const struct command check_target_commands[] = {
         "Needs no cluster, and is safe beside a running one: it uploads at most 16 MiB to a new "
         "folder, and lists whatever it cannot delete again. "
         "With object lock, it locks one byte for 15 seconds. Use the same credentials as the "
-        "nodes.\n"
+        "nodes. With --config, it also checks that this machine sees the backups of a running "
+        "cluster.\n"
         "Exits with 8 if a guarantee that the target's settings call for is not shown, and with 1 "
         "if the check could not be completed.\n"
         "    strongroom backup check-target --policy policy.yaml --target paris",

@@ -43,7 +43,7 @@ static void require_storage(struct guarantee *guarantee, const struct check_loca
     if (has_failed(location, CHECK_REGION)) {
         require(guarantee, location, CHECK_REGION);
     }
-    if (has_failed(location, CHECK_LOCK_STORED)) {
+    if (location->has_backups && has_failed(location, CHECK_LOCK_STORED)) {
         require(guarantee, location, CHECK_LOCK_STORED);
     }
 }
@@ -65,6 +65,10 @@ static struct guarantee conclude_backups(const struct check_location *backups,
     require_storage(&result, keys);
     if (result.conclusion == GUARANTEE_UNKNOWN && has_failed(backups, CHECK_DELETION)) {
         result.text = "no large object was tested, because it could not have been deleted";
+    }
+    if (result.conclusion != GUARANTEE_NO && has_failed(backups, CHECK_SHARED)) {
+        require(&result, backups, CHECK_SHARED);
+        result.remedy = SR_UNSHARED_REMEDY;
     }
     result.needs_attention = result.conclusion != GUARANTEE_YES;
     return result;
@@ -104,13 +108,22 @@ static struct guarantee conclude_erasure(const struct check_location *backups,
 }
 
 /* States for how long the newest state outlasts a thief who has stopped all nodes. */
-static void state_duration(struct guarantee *result, const struct check_location *backups)
+static void state_duration(struct guarantee *result, const struct check_location *backups,
+                           const struct check_location *keys)
 {
     char period[SR_DURATION_CHARS];
     if (backups->key_lock_ms == 0) {
         result->text = "locked backups cannot be deleted, but the subject keys that they need can";
-        result->remedy = "if you use subjects, lock their keys: set neither subject_keys_url nor "
-                         "backup.subject_keys.lock: 0";
+        result->remedy = "if you use subjects, lock their keys: keep them in a bucket, and do not "
+                         "set backup.subject_keys.lock: 0";
+    } else if (keys->results[CHECK_LOCK_ENFORCED].outcome != CHECK_OK) {
+        result->conclusion = GUARANTEE_LIMITED;
+        result->needs_attention = true;
+        result->text = "locked backups cannot be deleted, but no lock was shown to protect the "
+                       "subject keys that they need";
+        result->remedy =
+            "set subject_keys_url to a bucket with object lock, or accept the risk with "
+            "backup.subject_keys.lock: 0";
     } else if (backups->backup_lock_ms == 0) {
         result->remedy = "pass --policy to see for how long";
     } else {
@@ -121,7 +134,8 @@ static void state_duration(struct guarantee *result, const struct check_location
     }
 }
 
-static struct guarantee conclude_immutability(const struct check_location *backups)
+static struct guarantee conclude_immutability(const struct check_location *backups,
+                                              const struct check_location *keys)
 {
     struct guarantee result = {.name = "immutability",
                                .text = "locked backups and subject keys cannot be deleted"};
@@ -141,7 +155,7 @@ static struct guarantee conclude_immutability(const struct check_location *backu
         result.text = "privileged credentials, possibly these, can remove a governance lock";
         result.remedy = "use the mode compliance";
     } else if (result.conclusion == GUARANTEE_YES) {
-        state_duration(&result, backups);
+        state_duration(&result, backups, keys);
     }
     return result;
 }
@@ -175,6 +189,6 @@ void guarantees_conclude(const struct check_location *backups, const struct chec
     ret[0] = conclude_backups(backups, keys);
     ret[1] = conclude_pruning(backups);
     ret[2] = conclude_erasure(backups, keys);
-    ret[3] = conclude_immutability(backups);
+    ret[3] = conclude_immutability(backups, keys);
     ret[4] = conclude_residency(backups, keys);
 }

@@ -173,6 +173,17 @@ static int probe_with(const struct sr_target_config *settings, struct sr_err *er
     return status;
 }
 
+static int test_shared(struct check_location *location, struct check_result *result,
+                       struct sr_err *err)
+{
+    if (location->cluster->target == NULL) {
+        return record(result, CHECK_NOT_TESTED, "%s", location->cluster->obstacle.text);
+    }
+    SR_TRY(check_cluster_compare(location->cluster, location->target, err));
+    return record(result, CHECK_OK,
+                  "this machine sees the full backups of the cluster; check the other members too");
+}
+
 static int test_region(struct check_location *location, struct check_result *result,
                        struct sr_err *err)
 {
@@ -388,7 +399,9 @@ static int put_locked(struct check_location *location, struct sr_target *target,
 {
     const char *name = NAME(location, "locked");
     struct sr_target_object object;
-    SR_TRY(sr_target_probe(target, false, err));
+    /* A node locks the keys at a separate location only if its settings show that it can. */
+    SR_TRY(location->has_backups ? sr_target_probe(target, false, err)
+                                 : sr_target_probe_locks(target, err));
     location->lock_until_ms = (server_time_ms(location) + LOCK_MS) / 1000 * 1000;
     SR_TRY(put_object(target, name, 1,
                       (struct sr_target_put_options){.retain_until_ms = location->lock_until_ms},
@@ -554,7 +567,7 @@ static void clean_up(struct check_location *location)
 
 /* ---- All tests ---- */
 
-enum { FOR_BACKUPS = 1, FOR_S3 = 2, NEEDS_DELETION = 4 };
+enum { FOR_BACKUPS = 1, FOR_S3 = 2, NEEDS_DELETION = 4, FOR_LOCKS = 8, FOR_CLUSTER = 16 };
 
 static const struct {
     const char *name;
@@ -563,6 +576,7 @@ static const struct {
 } tests[CHECK_TEST_COUNT] = {
     [CHECK_ACCESS] = {"access", test_access, 0},
     [CHECK_REGION] = {"region", test_region, 0},
+    [CHECK_SHARED] = {"shared", test_shared, FOR_CLUSTER},
     [CHECK_WRITE] = {"write and read", test_write, 0},
     [CHECK_RANGES] = {"ranges", test_ranges, 0},
     [CHECK_NO_OVERWRITE] = {"no overwrite", test_no_overwrite, 0},
@@ -571,8 +585,8 @@ static const struct {
     [CHECK_REPLACEMENT] = {"versions", test_replacement, NEEDS_DELETION},
     [CHECK_STORED_KEYS] = {"stored keys", test_stored_keys, 0},
     [CHECK_KEY_LOCKS] = {"keys unlocked", test_key_locks, 0},
-    [CHECK_LOCK_STORED] = {"lock stored", test_lock_stored, FOR_BACKUPS},
-    [CHECK_LOCK_ENFORCED] = {"lock enforced", test_lock_enforced, FOR_BACKUPS | NEEDS_DELETION},
+    [CHECK_LOCK_STORED] = {"lock stored", test_lock_stored, FOR_LOCKS},
+    [CHECK_LOCK_ENFORCED] = {"lock enforced", test_lock_enforced, FOR_LOCKS | NEEDS_DELETION},
     [CHECK_MULTIPART] = {"large upload", test_multipart, FOR_BACKUPS | NEEDS_DELETION},
     [CHECK_ABORT] = {"aborted upload", test_abort, FOR_BACKUPS | NEEDS_DELETION},
     [CHECK_UNFINISHED] = {"upload cleanup", test_unfinished, FOR_S3},
@@ -615,7 +629,10 @@ static void run_test(struct check_location *location, size_t test)
 
 void check_location_run(struct check_location *location)
 {
-    unsigned excluded = (location->has_backups ? 0u : FOR_BACKUPS) |
+    bool has_locks =
+        location->has_backups || location->settings.object_lock_mode != SR_TARGET_LOCK_NONE;
+    unsigned excluded = (location->has_backups ? 0u : FOR_BACKUPS) | (has_locks ? 0u : FOR_LOCKS) |
+                        (location->cluster != NULL ? 0u : FOR_CLUSTER) |
                         (sr_target_cloud(location->settings.url) == SR_CLOUD_AWS ? 0u : FOR_S3);
     (void)snprintf(location->folder, sizeof(location->folder), "check-%016" PRIx64 "/",
                    sr_random_id());

@@ -8,6 +8,7 @@
 
 #include <stdatomic.h>
 
+#include "cli/backup/check/shared.h"
 #include "storage/target/target.h"
 
 #define CHECK_TEXT_BYTES 1024
@@ -18,6 +19,7 @@
 enum check_test {
     CHECK_ACCESS,
     CHECK_REGION,
+    CHECK_SHARED,
     CHECK_WRITE,
     CHECK_RANGES,
     CHECK_NO_OVERWRITE,
@@ -61,6 +63,7 @@ struct check_location {
     uint64_t backup_lock_ms; /* for how long the policy locks a backup; 0: not at all, or unknown */
     uint64_t key_lock_ms;    /* likewise for the subject keys, but with the default if unknown */
     bool waits_for_lock;     /* so that the locked test object can be deleted */
+    const struct check_cluster *cluster; /* NULL: do not test whether the members share it */
     const atomic_bool *interrupted;
 
     /* The results. */

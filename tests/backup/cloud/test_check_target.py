@@ -251,7 +251,7 @@ def test_the_policy_and_the_output_in_the_guide(service, identity, tmp_path):
     page = ROOT / "docs/operations" / ("azure.md" if isinstance(service, AzureModel) else "cloud-storage.md")
     policy = yaml.safe_load(blocks_of(page, "yaml")[0])
     [target] = policy["backup"]["targets"]
-    bucket, keys = service.make_bucket(object_lock=True, soft_delete_days=7), service.make_bucket()
+    bucket, keys = service.make_bucket(object_lock=True, soft_delete_days=7), service.make_bucket(object_lock=True)
     target.update(url=bucket.url, subject_keys_url=keys.url, endpoint=service.endpoint)
     subprocess.run(
         [STRONGROOM, "key", "generate", "recovery", "--out", tmp_path / "key"], check=True, capture_output=True
@@ -260,8 +260,13 @@ def test_the_policy_and_the_output_in_the_guide(service, identity, tmp_path):
     (tmp_path / "policy.yaml").write_text(yaml.safe_dump(policy))
     output = run("--policy", tmp_path / "policy.yaml", "--target", target["name"], "--no-wait").stdout
     assert blocks_of(page, "console")[0].split("...")[1] in output
-    assert f"{keys.url} (subject keys)" in output and keys.copies() == []
+    assert f"{keys.url} (subject keys)" in output and len(keys.copies()) == 1  # the locked test object
     assert "soft delete keeps deleted backups for a time\n" in output  # with no advice to turn it off
+
+    target["subject_keys_url"] = service.make_bucket().url
+    (tmp_path / "policy.yaml").write_text(yaml.safe_dump(policy))
+    check = Check("--policy", tmp_path / "policy.yaml", "--target", target["name"], "--no-wait", code=UNMET)
+    assert (check.guarantees["backups"], check.guarantees["immutability"]) == ("yes", "limited")
 
 
 def test_azurite_has_neither_versions_nor_locks(tmp_path):
