@@ -405,13 +405,12 @@ static int settle_unreadable(const struct search *search, int status, struct sr_
 {
     struct sr_err cause = *search->unreadable;
     *search->unreadable = (struct sr_err){0};
-    bool has_passed_one = cause.status != SR_OK;
-    if (has_passed_one && is_lost(status)) {
+    if (cause.status != SR_OK && is_lost(status)) {
         return sr_err_set(err, cause.status, "%s", cause.text);
     }
-    return has_passed_one && status == SR_OK && !search->source.may_be_stale
-               ? reject_as_stale(ret, cause.text, err)
-               : status;
+    SR_TRY(status);
+    bool needs_consent = cause.status != SR_OK && !search->source.may_be_stale;
+    return needs_consent ? reject_as_stale(ret, cause.text, err) : SR_OK;
 }
 
 /* Reads @peer, and keeps the newer keys in @ret and @head. @status is the result so far. The
