@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Renews the object locks at one backup target (decision 0373). A lock that is only set at the
- * upload ends while its object is still needed. So whatever a restore needs is locked again for a
- * whole period, each time that an eighth of it has passed:
+ * upload expires while its object is still needed. So whatever a restore needs is locked again for
+ * a whole period, each time that an eighth of it has passed:
  *
  *   for backup.subject_keys.lock   the current head of the subject keys, and its pages
  *   for object_lock_days           this cluster's announcement, the full backups that the retention
  *                                  keeps, the incremental ones since the newest tested one, and the
- *                                  audit entries that were moved to the target
+ *                                  audit entries that were moved to the target, most of which get
+ *                                  a longer lock (protection/segment_locks.h)
  *
  * An object that is no longer needed is not renewed, and is deleted when its lock expires. The
  * catalog records until when each of the two sets is locked. Private to node/backup.
