@@ -24,6 +24,7 @@
 
 #include "base/dir.h"
 #include "base/file.h"
+#include "node/datadir/lock.h"
 #include "proto/file_names.h"
 
 /* On a mounted disk, directories with this prefix hold what was moved aside. */
@@ -127,7 +128,8 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
     SR_TRY_PREFIX(follow(ret->path, err), err, "data_dir");
     ret->is_mount = is_mounted(ret->path) || is_parent_read_only(ret->path);
     find_owner(ret, master_key_file);
-    return name_work(ret->path, ret->is_mount, operation, ret->work)
+    return name_work(ret->path, ret->is_mount, operation, ret->work) &&
+                   name_work(ret->path, ret->is_mount, "silence", ret->silence)
                ? SR_OK
                : sr_err_set(err, SR_INVALID, "data_dir: path is too long");
 }
@@ -135,12 +137,13 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
 /* ---- Contents ---- */
 
 /* Whether @name is no part of a data directory. A mount point also has the file system's own entry,
- * earlier contents, and the work directory, and would otherwise never count as empty. */
+ * earlier contents, and the files of the command, and would otherwise never count as empty. */
 static bool is_ignored(const struct sr_destination *dest, const char *name)
 {
     return dest->is_mount && (strcmp(name, "lost+found") == 0 ||
                               strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 ||
-                              strcmp(name, strrchr(dest->work, '/') + 1) == 0);
+                              strcmp(name, strrchr(dest->work, '/') + 1) == 0 ||
+                              strcmp(name, strrchr(dest->silence, '/') + 1) == 0);
 }
 
 /* Calls @call for each entry of @dir that is not ignored. A missing @dir has none. */
@@ -161,34 +164,72 @@ static int for_each_entry(const struct sr_destination *dest, const char *dir,
     return SR_OK;
 }
 
-static int reject_entry(const struct sr_destination *dest, const char *dir, const char *name,
-                        void *arg, struct sr_err *err)
+/* The files of a node that has started on an empty directory, and has only waited for a cluster. It
+ * has no vote, no log, and no keys yet, so nothing is lost with them. A crash can leave the
+ * temporary ones. The lock is last, because it is removed last. */
+static const char *const empty_node_files[] = {SR_FILE_BOOTSTRAP, SR_FILE_BOOTSTRAP ".new",
+                                               SR_FILE_BOOTSTRAP_PERMISSION,
+                                               SR_FILE_BOOTSTRAP_PERMISSION ".new", SR_FILE_LOCK};
+#define EMPTY_NODE_FILES (sizeof(empty_node_files) / sizeof(empty_node_files[0]))
+
+static int reject_data(const struct sr_destination *dest, const char *dir, const char *name,
+                       void *arg, struct sr_err *err)
 {
+    struct stat info;
     (void)arg;
-    (void)dir;
+    for (size_t i = 0; i < EMPTY_NODE_FILES; i++) {
+        /* A node creates only regular files, and root must not open a planted link as the lock. */
+        if (strcmp(name, empty_node_files[i]) == 0 && lstat(SR_PATH(dir, name), &info) == 0 &&
+            S_ISREG(info.st_mode)) {
+            return SR_OK;
+        }
+    }
     return sr_err_set(err, SR_EXISTS,
                       "data_dir %s is not empty: it contains %s; use an empty directory",
                       dest->path, name);
 }
 
+static int check_no_data(const struct sr_destination *dest, struct sr_err *err)
+{
+    return for_each_entry(dest, dest->path, reject_data, NULL, err);
+}
+
 int sr_destination_check(const struct sr_destination *dest, struct sr_err *err)
 {
-    return for_each_entry(dest, dest->path, reject_entry, NULL, err);
+    /* This comes first, so that the error never advises stopping a node that has data. */
+    SR_TRY(check_no_data(dest, err));
+    if (sr_datadir_is_locked(dest->path)) {
+        return sr_err_set(err, SR_REJECTED,
+                          "data_dir %s is in use by a running node, which has no data yet: stop "
+                          "that node",
+                          dest->path);
+    }
+    return SR_OK;
+}
+
+/* Only an empty directory with an unfinished @operation is rejected, because a node would bootstrap
+ * an empty cluster there, or keep the command from installing its result. Other problems are left
+ * to the opening of the directory. */
+static int check_not_unfinished(const char *data_dir, const char *operation, const char *noun,
+                                const char *command, struct sr_err *err)
+{
+    struct sr_destination dest;
+    if (sr_destination_resolve(data_dir, NULL, operation, &dest, NULL) != SR_OK ||
+        access(dest.work, F_OK) != 0 || check_no_data(&dest, NULL) != SR_OK) {
+        return SR_OK;
+    }
+    return sr_err_set(err, SR_REJECTED,
+                      "data_dir is empty, because its %s is not complete: finish strongroom %s, or "
+                      "delete %s to abandon it",
+                      noun, command, dest.work);
 }
 
 int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err)
 {
-    struct sr_destination dest;
-    /* Only an empty directory with an unfinished restore is rejected, because a node would
-     * bootstrap an empty cluster there. Other problems are left to the opening of the directory. */
-    if (sr_destination_resolve(data_dir, NULL, SR_DESTINATION_RESTORING, &dest, NULL) != SR_OK ||
-        access(dest.work, F_OK) != 0 || sr_destination_check(&dest, NULL) != SR_OK) {
-        return SR_OK;
-    }
-    return sr_err_set(err, SR_REJECTED,
-                      "data_dir is empty, because its restore is not complete: finish strongroom "
-                      "backup restore, or delete %s to abandon it",
-                      dest.work);
+    SR_TRY(
+        check_not_unfinished(data_dir, SR_DESTINATION_RESTORING, "restore", "backup restore", err));
+    return check_not_unfinished(data_dir, SR_DESTINATION_RECOVERING, "recovery", "cluster recover",
+                                err);
 }
 
 /* A work directory can have subject keys, so a failed lookup does not count as its absence. */
@@ -333,11 +374,31 @@ static int move_entries_out(const struct sr_destination *dest, const char *to, s
     return move_group(dest, GROUP_DATA, dest->path, to, err);
 }
 
+/* Removes the files of an empty node. Its lock is held meanwhile, so that they are never taken from
+ * a node that has just started. */
+static int remove_empty_node(const struct sr_destination *dest, struct sr_err *err)
+{
+    SR_AUTO(sr_fd_close) int lock_fd = -1;
+    if (sr_file_exists(dest->path, SR_FILE_LOCK)) {
+        SR_TRY(sr_datadir_lock(dest->path, &lock_fd, err));
+        SR_TRY(check_no_data(dest, err));
+    }
+    for (size_t i = 0; i < EMPTY_NODE_FILES; i++) {
+        const char *path = SR_PATH(dest->path, empty_node_files[i]);
+        if (unlink(path) != 0 && errno != ENOENT) {
+            return sr_err_errno(err, SR_IO, errno, "remove %s", path);
+        }
+    }
+    return SR_OK;
+}
+
 int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err)
 {
     /* Building the directory can take hours, so the destination is checked again. */
     SR_TRY(sr_destination_check(dest, err));
     SR_TRY(sr_destination_chown(dest, from, err));
+    SR_TRY(remove_empty_node(dest, err));
+    (void)unlink(dest->silence);
     if (dest->is_mount) {
         return fill_mount(dest, from, err);
     }
