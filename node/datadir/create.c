@@ -243,6 +243,9 @@ static int take_over(struct sr_create *create, struct sr_store *store, struct sr
     const struct sr_create_takeover *takeover = &create->takeover;
     struct sr_create_history history = {store, create->old_revision, create->old_commit_ms};
     struct sr_create_inheritance inheritance;
+    /* If a node has started on the destination during the build, the installation would fail after
+     * the old cluster was stopped. */
+    SR_TRY(sr_destination_check(create->dest, err));
     SR_TRY(takeover->announce(takeover->arg, &history, &inheritance, err));
     SR_TRY(sr_create_check_level(create->config, 0, inheritance.later_rows, err));
     SR_TRY_PREFIX(install_control_rows(create, store, inheritance.later_rows, err), err,
@@ -273,7 +276,8 @@ static int finish_state(struct sr_create *create, struct sr_store_point *ret, st
     /* Clients use revisions as fencing tokens, so none that the old cluster may have issued is
      * reused (decision 0147). */
     if (create->skips_revisions) {
-        SR_TRY(sr_store_skip_offline(store, create->origin.time_ms, err));
+        SR_TRY(sr_store_skip_offline(store, create->origin.time_ms, create->takeover.shown_revision,
+                                     err));
     }
     SR_TRY(sr_audit_record_origin(store, &create->origin, err));
     SR_TRY_PREFIX(install_control_rows(create, store, create->control_rows, err), err,

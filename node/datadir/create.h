@@ -66,6 +66,9 @@ struct sr_create_takeover {
     /* Later clusters that this takeover gives up. Their disks still have subject keys. */
     uint64_t *abandoned_clusters;
     size_t abandoned_count;
+    /* The highest revision that any source shows. The new cluster continues above it, even if the
+     * clock is wrong (decision 0382). It is below INT64_MAX / 2. */
+    int64_t shown_revision;
     /* Called once the state is complete, and before the directory is installed. So a takeover that
      * fails in the long part stops no cluster, and none serves before it is announced. Set together
      * with the generation. */
@@ -112,7 +115,7 @@ int sr_create_check_level(const struct sr_config *config, unsigned level, struct
 
 /* Starts building in dest->work/new, which must not exist. The IDs and members of @config are
  * replaced by those of the new cluster. @dest must outlive @create. Always close @create, also
- * after an error. Returns SR_EXISTS if the destination is not empty, and the errors of
+ * after an error. Returns the errors of sr_destination_check and of
  * sr_datadir_open. */
 int sr_create_begin(struct sr_create *create, struct sr_config *config,
                     const struct sr_destination *dest, struct sr_create_source from,

@@ -225,6 +225,11 @@ static int check_rows(const struct search *search, struct sr_bytes rows, struct 
 static void take_rows(struct search *search, struct sr_target_reader *reader)
 {
     struct sr_err err = {0};
+    for (size_t i = 0; i < reader->fetched_count; i++) {
+        if (reader->fetched[i].revision > search->result->shown_revision) {
+            search->result->shown_revision = reader->fetched[i].revision;
+        }
+    }
     if (check_rows(search, sr_buf_bytes(&reader->rows), &err) == SR_OK) {
         sr_buf_reserve_wiping(&search->rows, reader->rows.size); /* they have password hashes */
         sr_buf_append(&search->rows, reader->rows.data, reader->rows.size);

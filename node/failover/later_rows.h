@@ -51,6 +51,9 @@ struct sr_later_rows {
      * has later backups than these, because they could have a legal hold. The list is empty if the
      * rows were too many. */
     struct sr_inherited inherited;
+    /* The highest revision in those backups, even if the rows were too many; 0: none was read. The
+     * new cluster must continue above it. */
+    int64_t shown_revision;
     /* The revocation IDs (node/net/tls_revoked.h) in the rows, each a u64. They are listed even if
      * the rows were too many, because a revoked certificate must not promote the standbys. */
     struct sr_buf revoked;

@@ -23,9 +23,14 @@
 #include "proto/lineage.h"
 #include "proto/message.h"
 #include "storage/encryption/aead.h"
+#include "storage/mvcc/timeline.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/entry.h"
 #include "storage/state/takeover/promotion.h"
+
+/* If the backups are ahead of the clock, the first revision is that of this much later. It is the
+ * billion revisions that other takeovers then skip for the writes that were not backed up. */
+#define LOST_WRITES_MS 1000000
 
 static int append(const struct sr_failover_storage *storage, uint64_t term, enum sr_entry_type type,
                   const struct sr_buf *data, struct sr_err *err)
@@ -84,6 +89,22 @@ static void add_install(struct sr_later_rows *later, const Strongroom__Promotion
     add_command(SR_COMMAND(CONTROL_INSTALL, control_install, &install), promotion, client, batch);
 }
 
+/* Returns the time from which apply derives the first revision of the new cluster. That is the time
+ * of @promotion, unless the result would not be above @shown_revision, the end of the backups. The
+ * floor is expressed as a time because members of 0.9.0 must compute the same revision, and know no
+ * other input (decision 0382). */
+static uint64_t choose_time(struct sr_store *store, const Strongroom__Promotion *promotion,
+                            int64_t shown_revision)
+{
+    struct sr_store_point point;
+    sr_store_point(store, &point);
+    sr_buf_close(&point.configuration);
+    struct sr_timeline timeline = {.commit_ms = point.commit_ms};
+    return sr_first_revision(&timeline, point.revision, promotion->time_ms) > shown_revision
+               ? promotion->time_ms
+               : (uint64_t)shown_revision / 1000 + 1 + LOST_WRITES_MS;
+}
+
 int sr_source_begin(const struct sr_failover_storage *storage, Strongroom__Lineage *lineage,
                     ProtobufCBinaryData client, struct sr_later_rows *later, struct sr_err *err)
 {
@@ -93,7 +114,12 @@ int sr_source_begin(const struct sr_failover_storage *storage, Strongroom__Linea
     SR_AUTO(sr_buf_wipe) struct sr_buf batch = {0};
     /* The term is stored first, so that a crash leaves no entry above the node's current term. */
     SR_TRY(sr_log_raise_term(storage->log, storage->log_state, promotion->term, err));
-    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(PROMOTION, promotion, lineage);
+    /* Only the copy in the command gets that time. Commit times and the audit log keep the real
+     * one. */
+    SR_AUTO_PTR(sr_lineage_free) Strongroom__Lineage *copy = sr_lineage_copy(lineage);
+    sr_lineage_last(copy)->time_ms =
+        choose_time(storage->store, promotion, later != NULL ? later->shown_revision : 0);
+    Strongroom__ClusterChange change = SR_CLUSTER_CHANGE(PROMOTION, promotion, copy);
     /* The audit log shows every override as forced. That includes a promotion by a minority, which
      * only its approver reveals. */
     change.forced = promotion->forced || promotion->approved_by[0] != 0;

@@ -30,10 +30,10 @@ struct sr_failover_storage {
 /* Appends and syncs the last promotion of @lineage, the list of promotions that lead to the new
  * cluster. The log must end at that promotion's last_index, because apply would reject it at any
  * other position. The same entry installs the changes of access in @later, unless that is NULL, so
- * the new cluster never serves without them. @client describes the operator's connection for the
- * audit log, as in a Command. Returns the errors of the log. After an error, the entry may or may
- * not be stored, and log_state may count it anyway, so the log must be reopened before another
- * attempt. */
+ * the new cluster never serves without them, and it continues above later->shown_revision. The
+ * store must have applied the log. @client describes the operator's connection for the audit log,
+ * as in a Command. Returns the errors of the log. After an error, the entry may or may not be
+ * stored, and log_state may count it anyway, so the log must be reopened before another attempt. */
 int sr_source_begin(const struct sr_failover_storage *storage, Strongroom__Lineage *lineage,
                     ProtobufCBinaryData client, struct sr_later_rows *later, struct sr_err *err);
 /* If the log ends with a promotion of the cluster @cluster_id by the member @self, adds its Raft

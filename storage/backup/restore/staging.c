@@ -366,8 +366,10 @@ static void build_final_header(struct sr_staged *staged, struct sr_snapshot_head
     /* Clients may have seen later revisions than the backups have, and use them as fencing tokens.
      * So the new cluster continues at a revision that is derived from the time (decision 0147). */
     if (staged->options.skips_revisions) {
-        ret->state.revision = sr_first_revision(&staged->state.timeline, staged->state.revision,
-                                                staged->options.origin.time_ms);
+        int64_t shown = staged->options.shown_revision;
+        int64_t highest = shown > staged->state.revision ? shown : staged->state.revision;
+        ret->state.revision =
+            sr_first_revision(&staged->state.timeline, highest, staged->options.origin.time_ms);
     }
     /* An import from etcd passes on the compaction of its snapshot this way. */
     if (staged->options.compact_revision > ret->state.compact_revision) {

@@ -46,6 +46,9 @@ struct sr_staged_options {
     /* Continue at sr_first_revision for origin.time_ms. Clients may have seen later revisions than
      * the backups have, and those must not be reused (decision 0147). */
     bool skips_revisions;
+    /* With skips_revisions: continue above this revision too, which another source shows. It must
+     * be below INT64_MAX / 2. */
+    int64_t shown_revision;
     /* Drop the settings of the restored policy, so that the new cluster takes its initial policy.
      * The old one may name only administrators whose keys are lost, or targets that no longer
      * exist. */

@@ -65,13 +65,14 @@ int sr_store_flush_if_full(struct sr_store *store, struct sr_err *err)
                : sr_err_set(err, SR_NO_SPACE, "free disk space is below the reserve");
 }
 
-int sr_store_skip_offline(struct sr_store *store, uint64_t time_ms, struct sr_err *err)
+int sr_store_skip_offline(struct sr_store *store, uint64_t time_ms, int64_t shown_revision,
+                          struct sr_err *err)
 {
     struct sr_state *state = &store->apply;
     /* The previous cluster may have used later revisions than this state has. Continuing far above
      * them keeps a client from seeing one revision with two meanings (decision 0147). */
-    struct sr_gap gap = {state->revision,
-                         sr_first_revision(&state->timeline, state->revision, time_ms)};
+    int64_t highest = shown_revision > state->revision ? shown_revision : state->revision;
+    struct sr_gap gap = {state->revision, sr_first_revision(&state->timeline, highest, time_ms)};
     /* The timeline holds only the latest gaps. If it forgets one, it raises the compact revision
      * past it, so that those revisions stay unreadable. */
     sr_timeline_add_gap(&state->timeline, gap, &state->compact_revision);

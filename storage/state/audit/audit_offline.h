@@ -41,8 +41,10 @@ int sr_store_flush_offline(struct sr_store *store, struct sr_err *err);
 int sr_store_flush_if_full(struct sr_store *store, struct sr_err *err);
 /* Skips to the first revision of a cluster that is created at @time_ms, and flushes. The skipped
  * revisions count as compacted (decision 0089). This avoids reusing revisions that the previous
- * cluster has shown to clients. */
-int sr_store_skip_offline(struct sr_store *store, uint64_t time_ms, struct sr_err *err);
+ * cluster has shown to clients. The result is also above @shown_revision, which another source
+ * shows, and which must be below INT64_MAX / 2. */
+int sr_store_skip_offline(struct sr_store *store, uint64_t time_ms, int64_t shown_revision,
+                          struct sr_err *err);
 
 /* Records that @origin wrote all keys, so that a search for any record finds the entry, and flushes
  * the store. Does nothing if that is recorded already, or if the state has no audit log and

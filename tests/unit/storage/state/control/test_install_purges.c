@@ -87,7 +87,7 @@ static void a_purge_keeps_what_another_cluster_has_written_at_lower_revisions(vo
     int64_t diverged = applied(&own, put_text(PURGED, "v"));
     applied(&own, put_text(PURGED, "v"));
     fixture_flush(&other);
-    OK(sr_store_skip_offline(other.store, 1000, &failure));
+    OK(sr_store_skip_offline(other.store, 1000, 0, &failure));
     applied(&other, put_text(PURGED, "v"));
     purge_when_due(&other, PURGED);
     merge_other();
