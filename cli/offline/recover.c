@@ -177,6 +177,20 @@ static int read_control_rows(struct sr_store *store, struct sr_buf *out, struct 
     return sr_control_read(view, 0, out, err);
 }
 
+static int survey_and_plan(struct recover *recover, const struct takeover_parent *parent)
+{
+    struct takeover *takeover = &recover->takeover;
+    /* The most recent disk can lack revisions that another has, if the two have diverged. */
+    for (size_t i = 0; i < recover->opened; i++) {
+        takeover_note_verified_revision(&takeover->shown_revision,
+                                        sr_store_revision(recover->sources[i].store));
+    }
+    SR_TRY(
+        takeover_survey(takeover, recover->config, &recover->destination, parent, &recover->err));
+    takeover_start_watch(takeover, &recover->destination, parent);
+    return takeover_plan(takeover, recover->ctx, recover->config, parent, &recover->err);
+}
+
 /* Describes the old cluster, the parent, and plans the takeover from it. @best has applied its log,
  * so it has the last policy and signing key. */
 static int plan_takeover(struct recover *recover, const struct sr_recovery_source *best)
@@ -240,8 +254,7 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
      * directly. */
     sr_recover_detect_live_members(recover->config, recover->sources, recover->opened,
                                    add_sign_of_life, &takeover->losses);
-    return takeover_plan(takeover, recover->ctx, recover->config, recover->destination.owner,
-                         &parent, &recover->err);
+    return survey_and_plan(recover, &parent);
 }
 
 static int make_cluster(struct recover *recover)
@@ -362,7 +375,7 @@ const struct command recover_commands[] = {
             "they learn of it, and can "
             "join it only as new members. This also undoes a takeover that was a mistake.",
             OPTIONS(OPTION("--config FILE",
-                           "the configuration of the new node; its data_dir must not exist, and "
+                           "the configuration of the new node; its data_dir must have no data, and "
                            "needs space beside it for a copy of each source",
                            .is_required = true),
                     OPTION("--from-dir DIR=KEY_FILE",

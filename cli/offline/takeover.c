@@ -39,7 +39,6 @@
 #include "storage/encryption/aead.h"
 #include "storage/state/control/values.h"
 
-#define WATCH_INTERVAL_MS 500
 #define FORGED_HEARTBEATS                                                                          \
     "If it is down, its heartbeats are forged: revoke all other write access to %s"
 
@@ -209,47 +208,6 @@ void takeover_list_locations(const struct takeover *takeover, struct takeover_lo
     }
 }
 
-/* Returns a target that shows a running cluster, or NULL. */
-static const struct takeover_target *watch_targets(struct takeover *takeover, uint64_t store_id)
-{
-    const struct takeover_target *live = NULL;
-    for (size_t i = 0; i < takeover->target_count; i++) {
-        takeover_target_watch(&takeover->targets[i], store_id);
-        live = takeover->targets[i].is_live ? &takeover->targets[i] : live;
-    }
-    return live;
-}
-
-/* Watches the targets for the longest time within which a running cluster would store its next
- * heartbeat. The age of a heartbeat would be quicker to get, but a wrong clock on this machine
- * would then stop production. Returns a target that shows a running cluster, or NULL. */
-static const struct takeover_target *await_silence(struct takeover *takeover, uint64_t store_id)
-{
-    const struct takeover_target *live = NULL;
-    uint32_t timeout_ms = 0;
-    for (size_t i = 0; i < takeover->target_count; i++) {
-        uint32_t own_ms = takeover->targets[i].heartbeat.timeout_ms;
-        timeout_ms = own_ms > timeout_ms ? own_ms : timeout_ms;
-    }
-    uint64_t deadline_ms = sr_clock_monotonic_ms() + timeout_ms;
-    if (timeout_ms > 0) {
-        progress_clear();
-        fprintf(stderr,
-                "watching the heartbeats for %u s, to make sure that no cluster is running\n",
-                (timeout_ms + 999) / 1000);
-    }
-    /* list_later_backups needs to know whether the running cluster uses the source too. So the wait
-     * continues for the source, even once another target has shown a heartbeat. */
-    const struct takeover_target *source =
-        takeover->targets[0].is_source ? takeover->targets : NULL;
-    while ((live == NULL || (source != NULL && !source->is_live)) &&
-           sr_clock_monotonic_ms() < deadline_ms) {
-        (void)sr_clock_sleep(WATCH_INTERVAL_MS, NULL);
-        live = watch_targets(takeover, store_id);
-    }
-    return live;
-}
-
 /* ---- The plan ---- */
 
 static void list_later_backups(struct takeover *takeover, const struct takeover_target *target,
@@ -410,7 +368,7 @@ static int list_running_cluster(struct takeover *takeover, const struct takeover
 static int list_losses(struct takeover *takeover, const struct takeover_parent *parent,
                        const struct sr_policy *policy, struct sr_err *err)
 {
-    const struct takeover_target *live = await_silence(takeover, parent->generation.store_id);
+    const struct takeover_target *live = takeover_watch_finish(&takeover->watch);
     if (live != NULL) {
         SR_TRY(list_running_cluster(takeover, live, parent, policy, err));
     }
@@ -535,34 +493,66 @@ void takeover_rehearse(struct takeover *takeover, const struct sr_config *config
     }
 }
 
+int takeover_survey(struct takeover *takeover, const struct sr_config *config,
+                    const struct sr_destination *dest, const struct takeover_parent *parent,
+                    struct sr_err *err)
+{
+    /* The disks can know of a takeover that no reachable target shows. The new one must be above
+     * it. */
+    takeover->highest_number = parent->superseded_by.number > parent->generation.number
+                                   ? parent->superseded_by.number
+                                   : parent->generation.number;
+    read_sources(takeover, config, parent,
+                 &(struct takeover_target){.settings.file_owner = dest->owner},
+                 &takeover->highest_number);
+    return takeover_check_distrusted(takeover, err);
+}
+
+void takeover_start_watch(struct takeover *takeover, const struct sr_destination *dest,
+                          const struct takeover_parent *parent)
+{
+    takeover->watch.targets = takeover->targets;
+    takeover->watch.target_count = takeover->target_count;
+    takeover->watch.store_id = parent->generation.store_id;
+    takeover->watch.silence_path = dest->silence;
+    takeover_watch_start(&takeover->watch);
+}
+
+static int get_consent(struct takeover *takeover, const char *accepted, struct sr_err *err)
+{
+    if (!takeover->defers_consent) {
+        return losses_get_consent(&takeover->losses, accepted, err);
+    }
+    /* A restore can find further losses while it builds the state, and --accept may cover those. So
+     * its digest is checked later. */
+    if (!takeover->expects_losses) {
+        return losses_get_early_consent(&takeover->losses, accepted, err);
+    }
+    if (takeover->losses.count > 0 && accepted == NULL) {
+        output_result(
+            NULL, "some records may have no key, so the database is built before the consent\n");
+    }
+    return SR_OK;
+}
+
 int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
-                  const struct sr_config *config, uid_t node_user,
-                  const struct takeover_parent *parent, struct sr_err *err)
+                  const struct sr_config *config, const struct takeover_parent *parent,
+                  struct sr_err *err)
 {
     sr_check(takeover->generation == NULL);
+    sr_check(takeover->watch.targets != NULL); /* without a watch, every cluster would seem down */
     const struct sr_policy *policy = parent->policy != NULL ? parent->policy : &config->policy;
     Strongroom__Generation generation = parent->generation;
     char text[SR_GENERATION_TEXT_BYTES];
-    /* The disks can know of a takeover that no reachable target shows. The new one must be above
-     * it. */
-    if (parent->superseded_by.number > generation.number) {
-        generation.number = parent->superseded_by.number;
-    }
-    read_sources(takeover, config, parent,
-                 &(struct takeover_target){.settings.file_owner = node_user}, &generation.number);
-    SR_TRY(takeover_check_distrusted(takeover, err));
     SR_TRY(list_losses(takeover, parent, policy, err));
     list_abandoned_clusters(takeover, parent);
-    const char *accepted = option_text(ctx, "--accept", NULL);
-    /* A restore can find further losses while it builds the state, and --accept may cover those. So
-     * its digest is checked later. */
-    SR_TRY(takeover->defers_consent ? losses_get_early_consent(&takeover->losses, accepted, err)
-                                    : losses_get_consent(&takeover->losses, accepted, err));
+    SR_TRY(get_consent(takeover, option_text(ctx, "--accept", NULL), err));
+    takeover->shown_revision = takeover_shown_revision(takeover, parent);
 
     /* The number is rounded up to the next multiple of 100, whereas a promotion adds only 1. So
      * this cluster also supersedes a later promotion of the old standbys, which it may have no CA
      * to verify (decision 0212). */
-    generation.number = sr_generation_restored_number(generation.number);
+    generation.number = sr_generation_restored_number(takeover->highest_number);
     generation.start_ms = sr_clock_wall_ms();
     generation.cluster_id = sr_random_id();
     output_result(json_pack("{ss so sI}", "type", "generation", "cluster",
@@ -602,7 +592,7 @@ static int announce(struct takeover *takeover, struct sr_err *err)
         usable[count] = &takeover->targets[i];
         count += takeover_target_is_usable(usable[count]);
     }
-    const struct takeover_target *live = watch_targets(takeover, store_id);
+    const struct takeover_target *live = takeover_watch_again(&takeover->watch);
     /* A cluster has come back during the build, and the operator has not consented to stopping
      * it. */
     if (live != NULL && takeover->running_cluster_id == 0) {
@@ -656,12 +646,14 @@ struct sr_create_takeover takeover_for_create(struct takeover *takeover)
                                        .backup_secret = takeover->backup_secret,
                                        .abandoned_clusters = takeover->abandoned_clusters,
                                        .abandoned_count = takeover->abandoned_count,
+                                       .shown_revision = takeover->shown_revision,
                                        .announce = announce_and_read,
                                        .arg = takeover};
 }
 
 void takeover_close(struct takeover *takeover)
 {
+    takeover_watch_close(&takeover->watch);
     for (size_t i = 0; i < takeover->target_count; i++) {
         takeover_target_close(&takeover->targets[i]);
     }

@@ -12,6 +12,7 @@
  * 2. Read the control rows that the parent and all later clusters have backed up there. If they
  *    have a later policy, repeat both steps for its targets.
  * 3. Watch the heartbeats at the targets for one timeout, to find out whether a cluster is running.
+ *    The caller can work meanwhile (takeover_watch.h).
  * 4. Print each loss, and get the operator's consent to exactly those (consent.h).
  * 5. Sign a generation above all that were seen.
  * 6. Once the caller has built the state with those rows, announce the generation. Then read the
@@ -32,6 +33,7 @@
 
 #include "cli/core/command.h"
 #include "cli/offline/takeover_target.h"
+#include "cli/offline/takeover_watch.h"
 #include "cli/util/consent.h"
 #include "node/datadir/create.h"
 #include "storage/backup/takeover/control_fetch.h"
@@ -79,7 +81,7 @@ struct takeover_parent {
 /* Zero it first, and close it. */
 struct takeover {
     struct losses losses;       /* the caller may add its own before takeover_plan */
-    struct sr_buf control_rows; /* likewise; a merged list after takeover_plan */
+    struct sr_buf control_rows; /* likewise; a merged list after takeover_survey */
     const struct sr_recovery_private
         *keys[SR_TAKEOVER_SIGNATURES_MAX]; /* from takeover_read_options */
     size_t key_count;
@@ -100,6 +102,14 @@ struct takeover {
      * losses_get_consent before step 6, even if it has found none. Step 6 aborts if a loss has not
      * been accepted. */
     bool defers_consent;
+    /* With defers_consent: such losses are likely. Step 4 then only prints the list, so that the
+     * operator does not have to consent twice. */
+    bool expects_losses;
+    /* The highest revision of any source so far. The caller adds those of its own names or disks,
+     * with the functions of takeover_revision.c. */
+    int64_t shown_revision;
+    /* Step 3. The caller may read is_over, and may finish it early. */
+    struct takeover_watch watch;
     /* A restore sets it if nothing has authenticated the backups yet. Tokens are then sent only to
      * endpoints that the operator has named. */
     bool has_unverified_policy;
@@ -120,6 +130,7 @@ struct takeover {
     struct takeover_target targets[TAKEOVER_TARGETS_MAX];
     size_t target_count;
     struct takeover_clusters clusters;
+    uint64_t highest_number; /* of all generations that the survey has seen */
     struct sr_policy later_policies[SR_LATER_POLICIES_MAX]; /* the targets borrow from them */
     size_t later_policy_count;
     struct sr_recovery_private *owned_keys[SR_TAKEOVER_SIGNATURES_MAX]; /* NULL: it is borrowed */
@@ -140,20 +151,29 @@ struct takeover {
  * borrowed, signs too. SR_INVALID, or as sr_recovery_private_read. */
 int takeover_read_options(struct takeover *takeover, const struct command_context *ctx,
                           const struct sr_recovery_private *recovery_key, struct sr_err *err);
-/* Adds the target that a restore reads from, before takeover_plan. Its strings are borrowed. It
+/* Adds the target that a restore reads from, before takeover_survey. Its strings are borrowed. It
  * must be the first target. The plan looks for it there, to find out whether a running cluster uses
  * it. */
 void takeover_add_source(struct takeover *takeover, struct sr_target_config settings,
                          const char *keys_url);
-/* Runs steps 1 to 5, once. @config and the policy of @parent must outlive @takeover. @node_user
- * gets the files at a target that is a directory. SR_REJECTED: consent is missing, or a cluster is
- * running and fewer than two of its takeover keys sign. Two are required because that cluster is
- * probably production, and the command may be an exercise that lacks --rehearsal. SR_INVALID:
- * --distrust names a cluster that is not read. SR_CRYPTO. */
+/* Runs steps 1 and 2, once. @config and the policy of @parent must outlive @takeover. The owner of
+ * @dest gets the files at a target that is a directory. SR_INVALID: --distrust names a cluster that
+ * is not read. */
+int takeover_survey(struct takeover *takeover, const struct sr_config *config,
+                    const struct sr_destination *dest, const struct takeover_parent *parent,
+                    struct sr_err *err);
+/* Starts step 3 after the survey, and returns at once. @dest must outlive @takeover. Until
+ * takeover_plan, the caller may use no target, apart from takeover_locations.backups. */
+void takeover_start_watch(struct takeover *takeover, const struct sr_destination *dest,
+                          const struct takeover_parent *parent);
+/* Waits for the end of step 3, and runs steps 4 and 5, once. SR_REJECTED: consent is missing, or a
+ * cluster is running and fewer than two of its takeover keys sign. Two are required because that
+ * cluster is probably production, and the command may be an exercise that lacks --rehearsal.
+ * SR_CRYPTO. */
 int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
-                  const struct sr_config *config, uid_t node_user,
-                  const struct takeover_parent *parent, struct sr_err *err);
-/* Instead of that, for a rehearsal: runs steps 1 and 2, and prints what it could not read. */
+                  const struct sr_config *config, const struct takeover_parent *parent,
+                  struct sr_err *err);
+/* Instead of these, for a rehearsal: runs steps 1 and 2, and prints what it could not read. */
 void takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
                        const struct takeover_parent *parent);
 /* The locations of the targets that were readable in step 1, other than the source's backups. They
@@ -180,7 +200,7 @@ void takeover_read_source(struct takeover *takeover, const struct sr_control_sou
                           const char *url, const struct sr_plan *plan);
 /* Whether --distrust names @cluster_id. */
 bool takeover_distrusts(const struct takeover *takeover, uint64_t cluster_id);
-/* For takeover_plan, once all sources are read. SR_INVALID: one of the clusters of --distrust is
+/* For takeover_survey, once all sources are read. SR_INVALID: one of the clusters of --distrust is
  * not among them. A mistyped ID would otherwise leave the forged rows in the new cluster. */
 int takeover_check_distrusted(const struct takeover *takeover, struct sr_err *err);
 /* Whether a key of the operator, or a takeover key of @policy, has signed @restored. The operator's
@@ -219,6 +239,16 @@ void takeover_print_merged(const struct sr_control_installed *merged);
  * because an attacker can add a higher name. */
 const struct sr_known_backups *takeover_next_known(const struct takeover *takeover, const char *url,
                                                    const struct takeover_read **read);
+
+/* ---- takeover_revision.c ---- */
+
+/* Raises *@highest to @revision, which may be forged, unless that is implausibly high. */
+void takeover_note_claimed_revision(int64_t *highest, int64_t revision);
+/* The same for a revision of a disk, or of a verified backup. */
+void takeover_note_verified_revision(int64_t *highest, int64_t revision);
+/* After step 3: returns the highest revision that any source shows, of any cluster. */
+int64_t takeover_shown_revision(const struct takeover *takeover,
+                                const struct takeover_parent *parent);
 
 /* ---- takeover_hidden.c ---- */
 

@@ -195,6 +195,7 @@ static void fetch(struct takeover *takeover, struct takeover_read *read, struct 
     progress_show("reading the users, holds, and erasures at %s", read->url);
     size_t start = rows->size;
     int status = sr_control_fetch(&read->source, rows, &read->fetched, &err);
+    takeover_note_verified_revision(&takeover->shown_revision, read->fetched.revision);
     list_conflicts(takeover, read, rows, start);
     /* Even a failed fetch returns the authentic rows that it could read. */
     note_erasures(read, rows, start);

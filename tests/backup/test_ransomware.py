@@ -74,10 +74,9 @@ def restore(fleet, *more):
     [node] = fleet.cluster.nodes
     options = "--target", "far", "--recovery-key", fleet.recovery_key, "--config", node.config_path, "--new-policy"
     done = fleet.cluster.strongroom("backup", "restore", *options, *more, check=False)
-    for _ in range(2):  # a loss of keys shows only after the losses of the plan were accepted
-        if done.returncode != 0 and losses(done):
-            consent = "--accept", digest_of(done, "")
-            done = fleet.cluster.strongroom("backup", "restore", *options, *more, *consent, check=False)
+    if done.returncode != 0 and losses(done):
+        consent = "--accept", digest_of(done, "")
+        done = fleet.cluster.strongroom("backup", "restore", *options, *more, *consent, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     node.backup = None
     start_with_subjects(fleet.cluster)

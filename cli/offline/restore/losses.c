@@ -11,7 +11,7 @@
  * and an erasure destroys one. They are stored more often than backups, so they can be the only
  * evidence of an erasure. A cluster is distrusted if the operator has named it as compromised.
  */
-#include "cli/offline/restore_losses.h"
+#include "cli/offline/restore/losses.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -156,22 +156,25 @@ void restore_list_unsigned_cluster(struct takeover *takeover, const struct sourc
 }
 
 /* Subject keys are stored as pages, and a head that lists them. A restore may have to use an older
- * head, and that may lack pages too, so both losses can apply. Returns whether either does. */
-static bool list_corruption(struct losses *losses, const struct sr_stage_result *result)
+ * head, and that may lack pages too, so both losses can apply. */
+bool restore_list_corrupt_keys(struct losses *losses,
+                               const struct sr_subject_keys_corruption *corruption,
+                               const struct sr_subject_keys_name *head)
 {
-    const struct sr_subject_keys_corruption *corruption = &result->keys_corruption;
-    if (corruption->is_stale) {
-        losses_add(losses, corruption->cause.text,
+    char text[2 * SR_ERR_TEXT_MAX];
+    (void)snprintf(text, sizeof(text),
                    "the newest subject keys are lost, so the older %s is used. An erasure that "
-                   "only the lost keys had, "
-                   "and no readable backup, is not included",
-                   result->keys_head.text);
+                   "only the lost keys had, and no readable backup, is not included",
+                   head->text);
+    if (corruption->is_stale && !losses_include(losses, text)) {
+        losses_add(losses, corruption->cause.text, "%s", text);
     }
-    if (corruption->lacks_pages || corruption->is_total) {
-        losses_add(losses, corruption->cause.text,
+    (void)snprintf(text, sizeof(text),
                    "%s subject keys are lost. They may have shown an erasure that no backup has, "
                    "which is then not included",
                    corruption->is_total ? "all" : "some");
+    if ((corruption->lacks_pages || corruption->is_total) && !losses_include(losses, text)) {
+        losses_add(losses, corruption->cause.text, "%s", text);
     }
     return corruption->is_stale || corruption->lacks_pages || corruption->is_total;
 }
@@ -181,7 +184,8 @@ static bool list_corruption(struct losses *losses, const struct sr_stage_result 
  * deleting the old keys at the targets. They may be the only copy. */
 bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result *result)
 {
-    bool is_corrupt = list_corruption(losses, result);
+    bool is_corrupt =
+        restore_list_corrupt_keys(losses, &result->keys_corruption, &result->keys_head);
     if (result->staged.keyless > 0) {
         losses_add(losses, "if their keys are elsewhere, add that location as another --from",
                    "%" PRIu64 " records or retained versions have no key, and are not restored",

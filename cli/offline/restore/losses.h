@@ -45,6 +45,11 @@ void restore_list_skipped_signer(struct losses *losses, const struct sr_plan *pl
  * because an honest takeover may be unsigned too. */
 void restore_list_unsigned_cluster(struct takeover *takeover, const struct source *source,
                                    const struct sr_plan *plan);
+/* Adds the losses of the subject keys @head that have this @corruption, unless they are listed
+ * already. Returns whether they have any. */
+bool restore_list_corrupt_keys(struct losses *losses,
+                               const struct sr_subject_keys_corruption *corruption,
+                               const struct sr_subject_keys_name *head);
 /* Adds the losses of the subject keys with which @result was built. Returns whether it has any. The
  * new cluster must then not delete the old keys at other targets, which may be the only copy. */
 bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result *result);

@@ -83,16 +83,33 @@ def test_one_digest_covers_early_and_late_losses(site):
     shutil.rmtree(site.target / "subjects")
     truncate_newest(site.target, "sra")
     new = site.spare()
-    early = site.restore_on(new)
-    assert "restore: downloaded" not in early.stderr
-    late = accept_losses(early, UNREACHABLE_TARGET)
+    rejected = site.restore_on(new)
     expected = UNREACHABLE_TARGET, SKIPPED_BACKUPS, LOST_KEYS, KEYLESS
-    digest = digest_of(late, *expected)
-    assert all(any(text in loss for loss in losses(late)) for text in expected)
+    digest = digest_of(rejected, *expected)
+    assert all(any(text in loss for loss in losses(rejected)) for text in expected)
+    assert rejected.stderr.count("watching the heartbeats") == 1, "the second plan must not watch again"
     assert_unchanged(site, new)
     assert_restored(site.restore_on(new, "--accept", digest))
     new.start()
     assert (new.get("bed/7"), new.get("person/1/notes")) == ("free", "")
+
+
+def test_a_corrupt_archive_of_a_small_store_is_in_the_first_list(site):
+    second = site.add_target("second")
+    write_and_fail(site)
+    shutil.rmtree(second)
+    truncate_newest(site.target, "sra")
+    assert_restored(accept_losses(site.restore_on(site.spare()), UNREACHABLE_TARGET, SKIPPED_BACKUPS))
+
+
+def test_lost_keys_are_listed_before_the_download(site):
+    write_and_fail(site)
+    shutil.rmtree(site.target / "subjects")
+    new = site.spare()
+    (site.path / "file").touch()
+    failed = site.restore_on(new, "--work", site.path / "file/work")
+    assert failed.returncode == 1 and "Not a directory" in failed.stderr
+    assert [LOST_KEYS in loss for loss in losses(failed)] == [True]
 
 
 def test_a_rehearsal_needs_consent_too(site):
@@ -101,7 +118,7 @@ def test_a_rehearsal_needs_consent_too(site):
     truncate_newest(site.target, "sra")
     new = site.spare()
     rejected = site.restore_on(new, "--rehearsal")
-    assert len(losses(rejected)) == 3 and "this rehearsal has the losses" in rejected.stderr
+    assert len(set(losses(rejected))) == 3 and "this rehearsal has the losses" in rejected.stderr
     assert_unchanged(site, new)
     assert_restored(accept_losses(rejected, SKIPPED_BACKUPS, LOST_KEYS, KEYLESS))
 

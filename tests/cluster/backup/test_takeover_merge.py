@@ -24,7 +24,6 @@ from harness.backup.takeover import (
     STALE_KEYS,
     UNREADABLE_BACKUPS,
     accept_losses,
-    digest_of,
     losses,
     wait_announced,
 )
@@ -278,8 +277,6 @@ def restore_with_keys_of_successor(site, lagging, original, point):
     third = site.spare()
     options = "--cluster", original, "--at", str(point)
     done = accept_losses(site.restore_on(third, *options), SERVED_SINCE, STALE_KEYS)
-    if done.returncode != 0:  # that the keys are older appears only during the download
-        done = site.restore_on(third, *options, "--accept", digest_of(done, SERVED_SINCE, STALE_KEYS))
     assert done.returncode == 0, done.stdout + done.stderr
     third.start()
     return third

@@ -95,9 +95,8 @@ def restore(site, *options):
     """Returns the new cluster, and the number of records whose loss had to be accepted."""
     new = site.spare()
     done = site.restore_on(new, *options)
-    for _ in range(2):  # missing keys appear only after the other losses are accepted
-        if done.returncode != 0:
-            done = site.restore_on(new, *options, "--accept", digest_of(done, SERVED_SINCE, KEYLESS))
+    if done.returncode != 0:
+        done = site.restore_on(new, *options, "--accept", digest_of(done, SERVED_SINCE, KEYLESS))
     assert done.returncode == 0 and "may lack a second erasure" not in done.stderr, done.stdout + done.stderr
     new.pki.client("root")
     new.start()

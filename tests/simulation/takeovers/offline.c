@@ -83,14 +83,14 @@ void *offline_run(void *arg)
 /* Only notes the parent, which a restore without --cluster chooses itself. */
 WRAP_CHECKED(int, takeover_plan,
              (struct takeover * takeover, const struct command_context *ctx,
-              const struct sr_config *config, uid_t node_user, const struct takeover_parent *parent,
+              const struct sr_config *config, const struct takeover_parent *parent,
               struct sr_err *err))
 {
     struct takeover_run *run = process_current()->run;
     run->parent = history_find(parent->generation.cluster_id);
     sr_check(run->parent != NULL);
     run->parent_revision = run->at_revision != 0 ? run->at_revision : parent->revision;
-    return __real_takeover_plan(takeover, ctx, config, node_user, parent, err);
+    return __real_takeover_plan(takeover, ctx, config, parent, err);
 }
 
 /* As if the operator typed yes on a terminal. */
