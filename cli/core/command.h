@@ -67,13 +67,13 @@ extern const struct command kv_commands[], blob_commands[], history_commands[], 
     init_commands[], reload_commands[], seal_commands[], switchover_commands[], promote_commands[],
     export_lost_commands[], recover_commands[], import_etcd_commands[], check_commands[],
     rebuild_commands[], permit_bootstrap_commands[], unseal_commands[], rotate_key_commands[],
-    debug_commands[], backup_commands[], rehearsal_commands[], verify_commands[],
-    restore_test_commands[], restore_commands[], profile_commands[], proxy_commands[],
-    dev_commands[], completion_commands[], manual_commands[], dictionary_commands[],
-    find_commands[], index_commands[], hold_commands[], default_policy_commands[],
-    access_commands[], access_merge_commands[], emergency_commands[], identity_commands[],
-    revert_commands[], retention_commands[], changes_commands[], login_commands[],
-    check_target_commands[];
+    debug_commands[], backup_commands[], rehearsal_commands[], takeover_commands[],
+    verify_commands[], restore_test_commands[], restore_commands[], profile_commands[],
+    proxy_commands[], dev_commands[], completion_commands[], manual_commands[],
+    dictionary_commands[], find_commands[], index_commands[], hold_commands[],
+    default_policy_commands[], access_commands[], access_merge_commands[], emergency_commands[],
+    identity_commands[], revert_commands[], retention_commands[], changes_commands[],
+    login_commands[], check_target_commands[];
 
 /* ---- Running a command ---- */
 
