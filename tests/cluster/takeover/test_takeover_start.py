@@ -22,6 +22,8 @@ both_commands = pytest.mark.parametrize("command", ["restore", "recover"])
 def site(tmp_path):
     """A cluster with backups that is down."""
     made = Site(tmp_path)
+    # A restore with a fast clock makes a data key from the future, whose rotation would restart the node.
+    made.first.encryption = {"data_key.max_age": "0"}
     made.run()
     made.first.kill()
     backdate(made.first.data_dir)
