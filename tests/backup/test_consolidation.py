@@ -10,6 +10,7 @@ import os
 import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
+from harness import failover
 from harness.admin import admin
 from harness.backup.site import Site
 from harness.backup.takeover import accept_losses, losses
@@ -39,21 +40,44 @@ def consolidate(site, times=3):
         )
 
 
-@pytest.fixture
-def site(tmp_path):
-    with contextlib.closing(Site(tmp_path, claim_timeout="1s")) as made:
-        made.first.subjects = [PATTERN]
-        made.first.audit = {"enabled": True}
+@contextlib.contextmanager
+def large_site(path, standbys=0):
+    with contextlib.closing(Site(path, standbys=standbys, claim_timeout="1s")) as made:
+        for node in made.nodes:
+            node.subjects = [PATTERN]
+            node.audit = {"enabled": True}
         made.first.backup.update(
             {"full_interval": "1s", "incremental_interval": "200ms", "consolidation": {"min_bytes": 300 << 10}}
         )
         made.run()
         for number in range(4):
             put(made.first, b"person/%d/scan" % number, os.urandom(1 << 19))
+        made.cluster.strongroom("backup", "create")
         wait_for(lambda: status(made.cluster)["consolidated"]["completed"], "the first consolidated backup")
         made.cluster.strongroom("backup", "create")
+        yield made
+
+
+@pytest.fixture
+def site(tmp_path):
+    with large_site(tmp_path) as made:
         consolidate(made, 1)
         yield made
+
+
+def compact(site, revision):
+    with site.first.channel() as channel:
+        rpc_pb2_grpc.KVStub(channel).Compact(rpc_pb2.CompactionRequest(revision=revision), timeout=WAIT_TIMEOUT_S)
+
+
+def flip(path):
+    content = path.read_bytes()
+    path.write_bytes(content[:-20] + bytes([content[-20] ^ 1]) + content[-19:])
+
+
+def consolidated_from(site, revision):
+    """Returns the manifests of the consolidated backups that have the revision, the oldest first."""
+    return [path for path in manifests(site, "consolidated") if int(path.stem.split("-")[1]) >= revision]
 
 
 @contextlib.contextmanager
@@ -78,10 +102,7 @@ def test_any_moment_is_restored_after_its_incremental_backup_is_gone(site):
     site.back_up(site.cluster)
     replaced = manifests(site, "incremental")[-1]
     assert erase(site.cluster, "person/2/")["complete"]
-    with site.first.channel() as channel:
-        rpc_pb2_grpc.KVStub(channel).Compact(
-            rpc_pb2.CompactionRequest(revision=site.cluster.revision()), timeout=WAIT_TIMEOUT_S
-        )
+    compact(site, site.cluster.revision())
     consolidate(site)
     wait_for(lambda: not replaced.exists(), "the incremental backup to be deleted")
 
@@ -117,10 +138,10 @@ def test_one_corrupt_consolidated_backup_loses_nothing(site, suffix):
     newest = records(site.first)
     site.first.kill()
 
-    later = [path for path in manifests(site, "consolidated") if int(path.stem.split("-")[1]) >= revision]
+    later = consolidated_from(site, revision)
     for path in later[0].with_suffix(suffix), later[1].with_suffix(suffix):
         original = path.read_bytes()
-        path.write_bytes(original[:-20] + bytes([original[-20] ^ 1]) + original[-19:])
+        flip(path)
         with rehearsed(site) as (spare, _):
             assert records(spare.nodes[0]) == newest
             assert "joiner" in spare.strongroom("user", "list").stdout
@@ -133,3 +154,23 @@ def test_a_restored_cluster_inherits_them(site):
     restored = site.restored()
     [old] = wait_for(lambda: status(restored)["superseded"], "the survey of the target")
     assert old["remainder"] == "none"
+
+
+def test_a_promotion_loses_no_hold_with_one_corrupt_archive(tmp_path):
+    with large_site(tmp_path, standbys=1) as site:
+        cluster, [standby] = site.cluster, site.cluster.secondary
+        failover.replicate(cluster)
+        standby.kill()
+        cluster.strongroom(
+            "hold", "place", "person/1/", "--case", "claim", "--reason", "claim", "--timeout", "1", check=False
+        )
+        revision = cluster.revision()
+        consolidate(site)
+        site.first.kill()
+        flip(consolidated_from(site, revision + 1)[0].with_suffix(".sra"))
+        standby.start()
+        cluster.nodes = [standby]
+        failover.wait_leaderless([standby])
+        done = cluster.strongroom("cluster", "promote", client="failover", check=False)
+        assert done.returncode == 0 and not losses(done), done.stdout + done.stderr
+        assert "claim" in cluster.strongroom("hold", "list").stdout

@@ -194,6 +194,17 @@ bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result 
     return is_corrupt || result->staged.keyless > 0;
 }
 
+void restore_list_unknown_leases(struct losses *losses, const struct sr_stage_result *result)
+{
+    if (result->staged.unknown_leases > 0) {
+        losses_add(losses, "to keep their records, export those as soon as the cluster has started",
+                   "%" PRIu64
+                   " leases have ended later, and their TTL is in no backup: their records "
+                   "expire %d s after the start, unless they are renewed",
+                   result->staged.unknown_leases, SR_LOST_LEASE_TTL);
+    }
+}
+
 /* A compromised member can store keys that show any subject as erased. The restore cannot decrypt
  * those records, but it must not present that as a regular erasure. */
 void restore_list_distrusted_erasures(struct losses *losses, const struct takeover *takeover,

@@ -53,8 +53,12 @@ bool restore_list_corrupt_keys(struct losses *losses,
 /* Adds the losses of the subject keys with which @result was built. Returns whether it has any. The
  * new cluster must then not delete the old keys at other targets, which may be the only copy. */
 bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result *result);
-/* Adds a loss if those keys are of a distrusted cluster, and have erased any record of @result.
- * Those erasures may be forged, but the restore cannot decrypt the records without their keys. */
+/* Adds a loss if @result has leases whose TTL is unknown, because their records will expire soon.
+ */
+void restore_list_unknown_leases(struct losses *losses, const struct sr_stage_result *result);
+/* Adds a loss if the subject keys are of a distrusted cluster, and have erased any record of
+ * @result. Those erasures may be forged, but the restore cannot decrypt the records without their
+ * keys. */
 void restore_list_distrusted_erasures(struct losses *losses, const struct takeover *takeover,
                                       const struct sr_stage_result *result);
 /* Adds a loss for each prefix whose reads @old_policy audits, and @new_policy does not. Such a

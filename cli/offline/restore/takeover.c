@@ -306,6 +306,7 @@ int restore_confirm_losses(void *arg, const struct sr_stage_result *result, stru
      * ones. */
     restore->takeover.may_lack_keys = restore_list_lost_keys(losses, result);
     restore_list_distrusted_erasures(losses, &restore->takeover, result);
+    restore_list_unknown_leases(losses, result);
     return restore->rehearsal_ms != 0
                ? losses_get_consent_as(losses, &rehearsal, restore->accepted, err)
                : losses_get_consent(losses, restore->accepted, err);

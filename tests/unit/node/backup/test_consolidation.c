@@ -355,6 +355,36 @@ static void a_compaction_waits_for_backups_that_it_makes_due(void **state)
     assert_restores();
 }
 
+/* Returns the plan's last step, which has @revision. */
+static Strongroom__CompactionStep step_in_backup_of(int64_t revision)
+{
+    struct sr_err err = {0};
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
+    fixture_ok(
+        sr_plan_create(job.target, &(struct sr_restore_options){.revision = revision}, &plan, &err),
+        &err);
+    assert_int_equal(sr_plan_last(plan)->body->kind, SR_ARCHIVE_CONSOLIDATED);
+    assert_non_null(sr_plan_last(plan)->body->largest_step);
+    return *sr_plan_last(plan)->body->largest_step;
+}
+
+static void the_manifest_shows_the_compaction_before_a_mistaken_one(void **state)
+{
+    (void)state;
+    live(1);
+    applied(&world->fixture, compact(2));
+    write_record("changing", 10);
+    step(MINUTE);
+    int64_t before = sr_store_revision(world->fixture.store);
+    compact_all();
+    write_record("changing", 10);
+    for (unsigned i = 0; i < 30; i++) {
+        step(MINUTE);
+    }
+    assert_int_equal(step_in_backup_of(before).revision, before);
+    assert_int_equal(step_in_backup_of(before).compact_revision, 2);
+}
+
 static void a_compaction_that_does_not_wait_starts_a_new_series(void **state)
 {
     (void)state;
@@ -503,6 +533,7 @@ int main(void)
         TEST(a_gap_without_revisions_fails_the_plan),
         TEST(a_loss_is_reported_and_repaired_by_a_full_backup),
         TEST(a_compaction_waits_for_backups_that_it_makes_due),
+        TEST(the_manifest_shows_the_compaction_before_a_mistaken_one),
         TEST(a_compaction_that_does_not_wait_starts_a_new_series),
         TEST(backups_of_retired_keys_stay_trusted_across_the_deleted_ones),
         TEST(none_gets_ahead_of_the_incremental_backups),
