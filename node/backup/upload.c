@@ -202,8 +202,8 @@ static bool is_backed_up(const struct sr_backup_job *job, int64_t revision)
            (full != NULL && full->revision >= revision);
 }
 
-/* A new cluster judges by the full and the incremental backups whether it lacks records of the old
- * one. It would delete the subject keys of records that only this backup has. */
+/* A new cluster determines from the full and the incremental backups whether it lacks records of
+ * the old one. It would delete the subject keys of records that only this backup has. */
 int attempt_await_incremental(struct attempt *attempt, struct sr_err *err)
 {
     const struct sr_backup_job *job = attempt->job;
