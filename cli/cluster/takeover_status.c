@@ -155,10 +155,13 @@ static void print_holder(struct leftovers *left, const Strongroom__KeyCopy *copy
 {
     char text[TEXT_BYTES];
     char command[TEXT_BYTES];
-    (void)snprintf(text, sizeof(text),
-                   "%s %s%s%016" PRIx64 " is a former key holder: wipe it, or no erasure completes",
-                   erase_copy_kind(copy), copy->name, copy->name[0] != 0 ? " with the ID " : "",
-                   copy->id);
+    (void)snprintf(
+        text, sizeof(text),
+        "%s %s%s%016" PRIx64 " is a former key holder: wipe it, or no erasure completes%s",
+        erase_copy_kind(copy), copy->name, copy->name[0] != 0 ? " with the ID " : "", copy->id,
+        strcmp(erase_copy_kind(copy), "location") == 0
+            ? "; but DELETE NOTHING if a target still uses that storage under another address"
+            : "");
     (void)snprintf(command, sizeof(command), "strongroom erase wiped %016" PRIx64 " --reason TEXT",
                    copy->id);
     print_item(left, "former_key_holder",

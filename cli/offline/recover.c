@@ -187,7 +187,7 @@ static int survey_and_plan(struct recover *recover, const struct takeover_parent
     }
     SR_TRY(
         takeover_survey(takeover, recover->config, &recover->destination, parent, &recover->err));
-    takeover_start_watch(takeover, &recover->destination, parent);
+    takeover_start_watch(takeover, parent);
     return takeover_plan(takeover, recover->ctx, recover->config, parent, &recover->err);
 }
 

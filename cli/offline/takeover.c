@@ -508,13 +508,11 @@ int takeover_survey(struct takeover *takeover, const struct sr_config *config,
     return takeover_check_distrusted(takeover, err);
 }
 
-void takeover_start_watch(struct takeover *takeover, const struct sr_destination *dest,
-                          const struct takeover_parent *parent)
+void takeover_start_watch(struct takeover *takeover, const struct takeover_parent *parent)
 {
     takeover->watch.targets = takeover->targets;
     takeover->watch.target_count = takeover->target_count;
     takeover->watch.store_id = parent->generation.store_id;
-    takeover->watch.silence_path = dest->silence;
     takeover_watch_start(&takeover->watch);
 }
 

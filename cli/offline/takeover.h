@@ -162,10 +162,9 @@ void takeover_add_source(struct takeover *takeover, struct sr_target_config sett
 int takeover_survey(struct takeover *takeover, const struct sr_config *config,
                     const struct sr_destination *dest, const struct takeover_parent *parent,
                     struct sr_err *err);
-/* Starts step 3 after the survey, and returns at once. @dest must outlive @takeover. Until
+/* Starts step 3 after the survey, and returns at once. Until
  * takeover_plan, the caller may use no target, apart from takeover_locations.backups. */
-void takeover_start_watch(struct takeover *takeover, const struct sr_destination *dest,
-                          const struct takeover_parent *parent);
+void takeover_start_watch(struct takeover *takeover, const struct takeover_parent *parent);
 /* Waits for the end of step 3, and runs steps 4 and 5, once. SR_REJECTED: consent is missing, or a
  * cluster is running and fewer than two of its takeover keys sign. Two are required because that
  * cluster is probably production, and the command may be an exercise that lacks --rehearsal.

@@ -4,104 +4,19 @@
  * heartbeat with a new name at each target within a timeout. So the watch lists them for that long.
  * The age of a heartbeat would be quicker to get, but a wrong clock would then stop production.
  *
- * A watch that has seen no new heartbeat records that *silence* in a file, as a digest of what each
- * target showed. If a later run finds the same at all targets, no heartbeat has been stored since
- * the start of that watch. That is the evidence that a new watch would give, for a longer time.
- *
- *   - Only a complete watch is recorded, and only for the targets that responded throughout. The
- *     time between two runs never counts, because a target may have been down then, which silences
- *     a running cluster too. So the file has no time, and no clock is trusted.
- *   - A file that is missing, corrupt, or another user's only causes a new watch.
- *   - The takeover reads the heartbeats once more before its announcement, in either case.
+ * Each run of the command watches for itself. Unchanged heartbeats since an earlier run would not
+ * do, because a cluster that has just returned, or regained its target, serves before its next one.
  */
 #include "cli/offline/takeover_watch.h"
 
-#include <fcntl.h>
 #include <stdio.h>
-#include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/thread.h"
 #include "cli/util/progress.h"
-#include "storage/encryption/curves.h"
 
 #define INTERVAL_MS 500
-/* The file has one digest for each target, which is far less. */
-#define SILENCE_BYTES_MAX ((size_t)65536)
-
-/* ---- The record of a silence ---- */
-
-static void append_text(struct sr_buf *out, const char *text)
-{
-    text = text != NULL ? text : "";
-    sr_buf_append(out, text, strlen(text) + 1);
-}
-
-/* Computes a digest of the location of @target, its heartbeats, and the length of the watch. The
- * time in the newest heartbeat is only compared with itself. It reveals a target that was rolled
- * back, at which a cluster has reached the same count again. */
-static void describe_silence(const struct takeover_watch *watch,
-                             const struct takeover_target *target, uint8_t ret[SR_SHA256_BYTES])
-{
-    SR_AUTO(sr_buf_close) struct sr_buf facts = {0};
-    append_text(&facts, takeover_target_heartbeats_url(target));
-    append_text(&facts, target->settings.endpoint);
-    sr_buf_append_u64(&facts, watch->store_id);
-    sr_buf_append_u64(&facts, watch->timeout_ms);
-    sr_buf_append_u64(&facts, target->heartbeats);
-    sr_buf_append_u64(&facts, target->heartbeat.cluster_id);
-    sr_buf_append_u64(&facts, target->heartbeat.time_ms);
-    sr_check(sr_sha256(sr_buf_bytes(&facts), ret, NULL) == SR_OK);
-}
-
-/* The command often runs as root, in a directory of the node's user. That user must not be able to
- * make it skip the watch, or block it with a FIFO. */
-static bool read_silence(const char *path, struct sr_buf *out)
-{
-    struct stat info;
-    SR_AUTO(sr_fd_close) int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    return fd >= 0 && fstat(fd, &info) == 0 && S_ISREG(info.st_mode) && info.st_uid == geteuid() &&
-           sr_file_read_fd(fd, SILENCE_BYTES_MAX, out, &(struct sr_err){0}) == SR_OK;
-}
-
-/* Whether an earlier watch has seen what each readable target still shows. Any other target is a
- * loss, with or without a watch. */
-static bool is_known_silence(const struct takeover_watch *watch)
-{
-    SR_AUTO(sr_buf_close) struct sr_buf digests = {0};
-    bool is_known = read_silence(watch->silence_path, &digests);
-    for (size_t i = 0; is_known && i < watch->target_count; i++) {
-        uint8_t digest[SR_SHA256_BYTES];
-        describe_silence(watch, &watch->targets[i], digest);
-        is_known = !watch->targets[i].is_readable ||
-                   memmem(digests.data, digests.size, digest, sizeof(digest)) != NULL;
-    }
-    return is_known;
-}
-
-/* Errors are ignored, and nothing is synced, because a lost record only costs another watch. */
-static void record_silence(const struct takeover_watch *watch)
-{
-    SR_AUTO(sr_buf_close) struct sr_buf digests = {0};
-    for (size_t i = 0; i < watch->target_count; i++) {
-        if (watch->targets[i].is_readable) {
-            describe_silence(watch, &watch->targets[i], sr_buf_extend(&digests, SR_SHA256_BYTES));
-        }
-    }
-    /* The file is always a new one, so that root never writes through a planted link. */
-    (void)unlink(watch->silence_path);
-    SR_AUTO(sr_fd_close)
-    int fd = open(watch->silence_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd >= 0) {
-        (void)sr_file_pwrite(fd, digests.data, digests.size, 0);
-    }
-}
-
-/* ---- The watch ---- */
 
 static const struct takeover_target *find_live(const struct takeover_watch *watch)
 {
@@ -136,9 +51,6 @@ static void *run(void *arg)
         is_complete = sr_clock_monotonic_ms() >= deadline_ms;
         read_heartbeats(watch);
     }
-    if (is_complete && find_live(watch) == NULL) {
-        record_silence(watch);
-    }
     watch->is_over = true;
     return NULL;
 }
@@ -152,10 +64,6 @@ void takeover_watch_start(struct takeover_watch *watch)
     }
     progress_clear();
     if (watch->timeout_ms == 0) {
-        watch->is_over = true;
-    } else if (is_known_silence(watch)) {
-        fprintf(stderr, "the heartbeats are unchanged since an earlier watch, so no cluster is "
-                        "running\n");
         watch->is_over = true;
     } else {
         fprintf(stderr,

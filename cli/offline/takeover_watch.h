@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Watches the heartbeats at the targets of a takeover, to find out whether a cluster is running
- * (decision 0380). That takes up to 30 seconds, so it runs on its own thread, and a later run of
- * the command does not repeat it unless a heartbeat has changed.
+ * (decision 0380). That takes up to 30 seconds, so it runs on its own thread.
  */
 #ifndef SR_CLI_OFFLINE_TAKEOVER_WATCH_H
 #define SR_CLI_OFFLINE_TAKEOVER_WATCH_H
@@ -18,7 +17,6 @@ struct takeover_watch {
     struct takeover_target *targets;
     size_t target_count;
     uint64_t store_id;
-    const char *silence_path; /* the file that records a complete watch without a heartbeat */
 
     /* takeover_watch_finish would not wait any longer. Any thread may read it. */
     atomic_bool is_over;
@@ -39,7 +37,7 @@ void takeover_watch_start(struct takeover_watch *watch);
 const struct takeover_target *takeover_watch_finish(struct takeover_watch *watch);
 /* After takeover_watch_finish: reads the heartbeats once more, and returns the same. */
 const struct takeover_target *takeover_watch_again(struct takeover_watch *watch);
-/* Cancels an unfinished watch, which then records nothing. Blocks until its last read has ended. */
+/* Cancels an unfinished watch. Blocks until its last read has ended. */
 void takeover_watch_close(struct takeover_watch *watch);
 
 #endif

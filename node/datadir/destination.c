@@ -128,8 +128,7 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
     SR_TRY_PREFIX(follow(ret->path, err), err, "data_dir");
     ret->is_mount = is_mounted(ret->path) || is_parent_read_only(ret->path);
     find_owner(ret, master_key_file);
-    return name_work(ret->path, ret->is_mount, operation, ret->work) &&
-                   name_work(ret->path, ret->is_mount, "silence", ret->silence)
+    return name_work(ret->path, ret->is_mount, operation, ret->work)
                ? SR_OK
                : sr_err_set(err, SR_INVALID, "data_dir: path is too long");
 }
@@ -137,13 +136,12 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
 /* ---- Contents ---- */
 
 /* Whether @name is no part of a data directory. A mount point also has the file system's own entry,
- * earlier contents, and the files of the command, and would otherwise never count as empty. */
+ * earlier contents, and the work directory, and would otherwise never count as empty. */
 static bool is_ignored(const struct sr_destination *dest, const char *name)
 {
     return dest->is_mount && (strcmp(name, "lost+found") == 0 ||
                               strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 ||
-                              strcmp(name, strrchr(dest->work, '/') + 1) == 0 ||
-                              strcmp(name, strrchr(dest->silence, '/') + 1) == 0);
+                              strcmp(name, strrchr(dest->work, '/') + 1) == 0);
 }
 
 /* Calls @call for each entry of @dir that is not ignored. A missing @dir has none. */
@@ -214,14 +212,21 @@ static int check_not_unfinished(const char *data_dir, const char *operation, con
                                 const char *command, struct sr_err *err)
 {
     struct sr_destination dest;
+    char work[PATH_MAX];
     if (sr_destination_resolve(data_dir, NULL, operation, &dest, NULL) != SR_OK ||
-        access(dest.work, F_OK) != 0 || check_no_data(&dest, NULL) != SR_OK) {
+        check_no_data(&dest, NULL) != SR_OK) {
+        return SR_OK;
+    }
+    /* Root may have run the command, and can write to a parent that the node's user cannot. */
+    if (access(dest.work, F_OK) == 0) {
+        memcpy(work, dest.work, sizeof(work));
+    } else if (!name_work(dest.path, false, operation, work) || access(work, F_OK) != 0) {
         return SR_OK;
     }
     return sr_err_set(err, SR_REJECTED,
                       "data_dir is empty, because its %s is not complete: finish strongroom %s, or "
                       "delete %s to abandon it",
-                      noun, command, dest.work);
+                      noun, command, work);
 }
 
 int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err)
@@ -398,7 +403,6 @@ int sr_destination_install(const struct sr_destination *dest, const char *from, 
     SR_TRY(sr_destination_check(dest, err));
     SR_TRY(sr_destination_chown(dest, from, err));
     SR_TRY(remove_empty_node(dest, err));
-    (void)unlink(dest->silence);
     if (dest->is_mount) {
         return fill_mount(dest, from, err);
     }

@@ -28,9 +28,6 @@ struct sr_destination {
     /* A directory for unfinished files. It is on the same file system, so that a rename can move
      * them into place. */
     char work[PATH_MAX];
-    /* The file in which a takeover records that it has seen no heartbeats (decision 0380). It has
-     * no secret, and is outside the work directory, which a failed command may have to remove. */
-    char silence[PATH_MAX];
     /* The destination cannot be renamed, because it is a mount point, or its parent is not
      * writable. The work directory is then inside it. */
     bool is_mount;
@@ -45,7 +42,7 @@ int sr_destination_resolve(const char *data_dir, const char *master_key_file, co
                            struct sr_destination *ret, struct sr_err *err);
 /* Checks that the destination is missing or empty, so that no data is overwritten, and that no node
  * is running on it. The files of a node that has only waited for a cluster do not count (decision
- * 0381). In a mount point, neither do dest->work, dest->silence, lost+found, and contents that were
+ * 0381). In a mount point, neither do dest->work, lost+found, and contents that were
  * moved aside. SR_EXISTS: it is not empty. SR_REJECTED: a node is running. SR_IO. */
 int sr_destination_check(const struct sr_destination *dest, struct sr_err *err);
 /* Returns SR_REJECTED if @data_dir is empty only because its restore or recovery is not finished. A
@@ -56,7 +53,7 @@ int sr_destination_check_not_restoring(const char *data_dir, struct sr_err *err)
 bool sr_destination_find_work(const char *data_dir, char ret[PATH_MAX]);
 /* Moves @from, a data directory under dest->work, to the destination. A mount point is filled entry
  * by entry. After a crash that leaves it partly filled, no node starts on it. The files of
- * an empty node are removed, and so is dest->silence. Fails as sr_destination_check. */
+ * an empty node are removed. Fails as sr_destination_check. */
 int sr_destination_install(const struct sr_destination *dest, const char *from, struct sr_err *err);
 /* Moves the existing contents aside, on the same file system. @ret is their new path; "": there
  * were none. The seal and the audit spool stay in place, so no interruption loses them. SR_EXISTS,

@@ -272,7 +272,7 @@ int restore_survey(const struct command_context *ctx, struct restore *restore)
     /* This precedes the watch, which uses the same connections to the keys. */
     SR_TRY(list_key_losses(restore));
     if (restore->rehearsal_ms == 0) {
-        takeover_start_watch(&restore->takeover, &restore->destination, &restore->parent);
+        takeover_start_watch(&restore->takeover, &restore->parent);
     }
     return SR_OK;
 }

@@ -199,7 +199,7 @@ struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *c
         backup.target = entry->target;
         backup.sequence = entry->sequence;
         backup.revision = entry->revision;
-        if (find_target(config, entry->target) != NULL) {
+        if (config != NULL && find_target(config, entry->target) != NULL) {
             backup.expires_ms = expiry(config, entry, successor_of(catalog, i));
         }
         add(readable, backup);

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that a takeover watches the heartbeats while it downloads, and only once, but never takes a running cluster
+"""Tests that a takeover watches the heartbeats while it downloads, and never takes a running cluster
 for a lost one (decision 0380)."""
 
 import os
@@ -12,7 +12,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness.backup.recover import RecoverySource, backdate, recover
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import UNREACHABLE_TARGET, accept_losses, digest_of
-from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
 
 WATCHES = "watching the heartbeats"
 DOWNLOADED = "restore: downloaded"
@@ -34,17 +34,13 @@ def fail_with_a_target(site, write=lambda: None):
     shutil.rmtree(second)
 
 
-def silence_of(spare):
-    return spare.nodes[0].data_dir.with_suffix(".silence")
-
-
 def leftovers(spare):
     data_dir = spare.nodes[0].data_dir
     return [path.suffix for path in data_dir.parent.glob(f"{data_dir.name}.*")]
 
 
 @pytest.mark.parametrize("command", ["restore", "recover"])
-def test_the_run_with_accept_does_not_watch_again(site, command):
+def test_the_run_with_accept_watches_again(site, command):
     fail_with_a_target(site)
     backdate(site.first.data_dir)
     spare = site.spare()
@@ -53,9 +49,9 @@ def test_the_run_with_accept_does_not_watch_again(site, command):
     else:
         rejected = recover(spare, spare.nodes[0], [RecoverySource(site.first)], "--takeover-key", site.key)
     assert WATCHES in rejected.stderr
-    assert leftovers(spare) == [".silence"], "a work directory would keep a node from joining"
+    assert leftovers(spare) == [], "a work directory would keep a node from joining"
     done = accept_losses(rejected, UNREACHABLE_TARGET)
-    assert done.returncode == 0 and WATCHES not in done.stderr, done.stderr
+    assert done.returncode == 0 and WATCHES in done.stderr, done.stderr
     assert leftovers(spare) == []
     spare.start()
     assert spare.get("bed/7") == "free"
@@ -70,45 +66,11 @@ def test_an_earlier_silence_does_not_hide_a_cluster_that_has_returned(site):
     spare = site.spare()
     with unreachable(second):
         rejected = site.restore_on(spare)
-        assert silence_of(spare).exists()
-        last = max(site.target.glob("heartbeats/*"))
         site.first.start()
-        wait_for(lambda: max(site.target.glob("heartbeats/*")) > last, "a new heartbeat")
+        site.cluster.wait_ready()
         again = accept_losses(rejected, UNREACHABLE_TARGET)
     assert again.returncode == 1 and WATCHES in again.stderr and "is running" in again.stderr, again.stderr
     site.cluster.still_serves()
-
-
-def test_a_target_that_was_not_watched_needs_a_new_watch(site):
-    second = site.add_target("second")
-    site.run()
-    site.first.kill()
-    spare = site.spare()
-    with unreachable(second):
-        digest_of(site.restore_on(spare), UNREACHABLE_TARGET)
-    done = site.restore_on(spare)
-    assert done.returncode == 0 and WATCHES in done.stderr, done.stderr
-
-
-@pytest.mark.parametrize("defect", ["truncated", "link", "foreign"])
-def test_a_doubtful_record_needs_a_new_watch(site, defect):
-    if defect == "foreign" and os.geteuid() != 0:
-        pytest.skip("needs root, to change file owners")
-    fail_with_a_target(site)
-    spare = site.spare()
-    site.restore_on(spare)
-    silence, other = silence_of(spare), site.path / "other"
-    other.write_bytes(silence.read_bytes() + b"kept")
-    if defect == "truncated":
-        silence.write_bytes(silence.read_bytes()[:-1])
-    elif defect == "link":
-        silence.unlink()
-        silence.symlink_to(other)
-    else:
-        os.chown(silence, 65534, 65534)
-    assert WATCHES in site.restore_on(spare).stderr
-    assert WATCHES not in site.restore_on(spare).stderr
-    assert other.read_bytes().endswith(b"kept")
 
 
 @pytest.mark.parametrize("site", [{"claim_timeout": "30s"}], indirect=True)
@@ -136,10 +98,10 @@ def test_a_large_download_pauses_for_the_consent(site):
 
     fail_with_a_target(site, write)
     spare = site.spare()
-    digest = digest_of(site.restore_on(spare), UNREACHABLE_TARGET)
-    # The watch is over at once now, so the download cannot finish before it.
+    # Without a heartbeat, the watch is over at once, so the download cannot finish before it.
+    shutil.rmtree(site.target / "heartbeats")
     rejected = site.restore_on(spare)
-    assert digest_of(rejected, UNREACHABLE_TARGET) == digest and DOWNLOADED not in rejected.stderr
+    assert digest_of(rejected, UNREACHABLE_TARGET) and DOWNLOADED not in rejected.stderr
     done = accept_losses(rejected, UNREACHABLE_TARGET)
     assert done.returncode == 0 and DOWNLOADED in done.stderr, done.stderr
     spare.start()
