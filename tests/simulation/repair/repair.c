@@ -167,11 +167,18 @@ static bool has_lost_quorum(struct world *world)
 static void check_recoverable(struct world *world)
 {
     uint64_t longest = 0;
+    bool are_all_running = true;
     for (size_t i = 0; i < world->count; i++) {
         struct sr_consensus_info info;
         if (member_info(&world->members[i], &info) && info.last_index > longest) {
             longest = info.last_index;
         }
+        are_all_running = are_all_running && world->members[i].alive;
+    }
+    /* The log of a member that is restarting is not visible. If it never starts, the run does not
+     * end, which is a violation too. */
+    if (longest < world->check.last && !are_all_running) {
+        return;
     }
     world_trace(world, "operator must recover the cluster");
     world->repairs.counts.recoveries = 1;
