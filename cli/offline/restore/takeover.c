@@ -280,8 +280,6 @@ int restore_survey(const struct command_context *ctx, struct restore *restore)
 int restore_plan_takeover(const struct command_context *ctx, struct restore *restore)
 {
     if (restore->lost_archives > restore->surveyed_lost_archives) {
-        /* Only a complete watch is recorded, and so saves the next survey another one. */
-        (void)takeover_watch_finish(&restore->takeover.watch);
         output_result(NULL, "planning the takeover again, without the corrupt archives\n");
         SR_TRY(restore_survey(ctx, restore));
     }

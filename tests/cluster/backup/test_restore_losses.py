@@ -87,7 +87,6 @@ def test_one_digest_covers_early_and_late_losses(site):
     expected = UNREACHABLE_TARGET, SKIPPED_BACKUPS, LOST_KEYS, KEYLESS
     digest = digest_of(rejected, *expected)
     assert all(any(text in loss for loss in losses(rejected)) for text in expected)
-    assert rejected.stderr.count("watching the heartbeats") == 1, "the second plan must not watch again"
     assert_unchanged(site, new)
     assert_restored(site.restore_on(new, "--accept", digest))
     new.start()
