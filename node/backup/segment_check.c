@@ -3,6 +3,9 @@
  * Checks the audit segments at a target. A listing shows those that are missing or have the wrong
  * size. Some checks also read the next few segments and verify their signatures, which needs no
  * key.
+ *
+ * The listing grows by about 50 requests for each 100 GB of entries. So the pause after a check is
+ * proportional to its listing, and an old log causes no more requests than a young one.
  */
 #include "node/backup/segment_check.h"
 
@@ -16,9 +19,17 @@
 
 /* The check interval, as a multiple of claim_timeout. */
 #define CHECK_INTERVAL_FACTOR 10
+/* The pause is one interval for each this many segments, whose listing takes five requests. */
+#define SEGMENTS_PER_INTERVAL 2500
 /* One of this many checks reads segments, until it has read READ_BYTES. */
 #define CHECKS_PER_READ 12
 #define READ_BYTES      ((uint64_t)4 * 1024 * 1024)
+
+/* Returns for how many check intervals the listing in @reader counts. */
+static uint64_t count_intervals(const struct sr_audit_segment_reader *reader)
+{
+    return 1 + reader->queue.size / sizeof(struct sr_audit_segment) / SEGMENTS_PER_INTERVAL;
+}
 
 /* Reads the next segments, from newer to older ones. It stops at one that fails, so that every
  * check reads that one again until it is repaired. */
@@ -38,7 +49,7 @@ static int read_some(struct sr_segment_check *check, struct sr_audit_segment_rea
     for (uint64_t i = 0, bytes = 0; i < count; i++) {
         const struct sr_audit_segment *segment = &list[(at + i) % count];
         check->read_next = segment->last;
-        if (bytes >= READ_BYTES) {
+        if (bytes >= READ_BYTES * (1 + count_intervals(reader) / CHECKS_PER_READ)) {
             break;
         }
         int status = sr_audit_segment_download(reader, segment, err);
@@ -48,7 +59,8 @@ static int read_some(struct sr_segment_check *check, struct sr_audit_segment_rea
         SR_TRY(status);
         bytes += segment->size;
     }
-    check->until_read = CHECKS_PER_READ - 1;
+    /* With longer pauses, more of the checks read, so that about as much is verified each day. */
+    check->until_read = (unsigned)((CHECKS_PER_READ - 1) / count_intervals(reader));
     return SR_OK;
 }
 
@@ -73,6 +85,12 @@ static int run_check(struct sr_segment_check *check, struct sr_audit_segment_rea
     }
     check->until_read--;
     return SR_OK;
+}
+
+/* Returns the pause after the check that has used @reader, as a multiple of claim_timeout. */
+static uint64_t pause_factor(const struct sr_audit_segment_reader *reader, bool has_failed)
+{
+    return count_intervals(reader) * (has_failed ? 1 : CHECK_INTERVAL_FACTOR);
 }
 
 void sr_segment_check_step(struct sr_segment_check *check, const struct sr_backup_context *context,
@@ -109,6 +127,6 @@ void sr_segment_check_step(struct sr_segment_check *check, const struct sr_backu
     sr_gauge_set(&check->metrics.failed, status != SR_OK);
     check->due_ns = sr_clock_monotonic_ns() + context->config->claim_timeout_ms *
                                                   UINT64_C(1000000) *
-                                                  (status == SR_OK ? CHECK_INTERVAL_FACTOR : 1);
+                                                  pause_factor(&reader, status != SR_OK);
     sr_audit_segments_close(&reader);
 }

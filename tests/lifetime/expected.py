@@ -15,8 +15,6 @@ FAULTS = {
     "moved-audit-entries": r"the audit log lacks calls.*were moved to the backup targets",
     # A certificate is derived from the audit entries on the nodes, and from the state of the current cluster.
     "erasure-certificate": r"the certificate of \S+ has changed",
-    # Each check of the moved audit entries lists all of their segments.
-    "audit-segment-check": r"this grows with age: \w+ while idle: audit:",
 }
 
 

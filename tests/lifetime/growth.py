@@ -12,7 +12,6 @@ import pathlib
 import re
 import time
 
-from lifetime import expected
 from lifetime.scale import DAY_S, SEASON_DAYS, YEAR_DAYS
 from lifetime.storage import folder_of
 
@@ -20,6 +19,9 @@ IDLE_S = 9  # backup.claim_timeout, in which every task that is not hourly runs
 # By the start of a measurement's name: how much events may add to it, such as two more members, or a takeover.
 ALLOWANCES = {"memory": 48, "descriptors": 12, "threads": 4, "objects": 10, "requests": 15, "listed": 40}
 GROWTH_FACTOR = 1.25
+# The check of audit segments lists more names up to this budget, and then pauses longer. No life gets that far, so
+# tests/unit/node/backup/test_segment_check.c covers the pauses. The requests for that folder have no such exception.
+BUDGETS = {"listed while idle: audit": 5000}
 # These follow the retention rules, or the number of calls. check_pruned bounds the backups instead.
 RETAINED = {
     "objects: audit",
@@ -98,8 +100,7 @@ def check_trends(life):
     for name in rows[-1].keys() - RETAINED:
         values = [row[name] for row in rows]
         limit = GROWTH_FACTOR * max(values[: len(rows) // 2]) + ALLOWANCES[re.match(r"\w+", name)[0]]
-        with expected.fault(life, "audit-segment-check"):
-            assert min(values[-2:]) <= limit, f"this grows with age: {name}: {values}"
+        assert min(values[-2:]) <= max(limit, BUDGETS.get(name, 0)), f"this grows with age: {name}: {values}"
 
 
 def print_table(life):

@@ -3,6 +3,9 @@ strongroom_test(backup_retention test_retention.c sr_backup_policy LABELS single
 strongroom_test(backup_readable erasure/test_readable.c sr_backup_policy LABELS single-threaded)
 strongroom_test(backup_undeletable erasure/test_undeletable.c sr_backup_jobs LABELS single-threaded)
 strongroom_test(backup_segment_locks protection/test_segment_locks.c sr_backup_jobs LABELS single-threaded)
+strongroom_test(backup_segment_check test_segment_check.c sr_backup_jobs LABELS single-threaded)
+target_link_options(test_backup_segment_check PRIVATE
+    LINKER:--wrap=sr_store_audit_moved,--wrap=sr_audit_segments_find,--wrap=sr_audit_segment_download)
 strongroom_test(backup_job test_job.c sr_backup_jobs LABELS bulky)
 strongroom_test(backup_prune test_prune.c sr_backup_jobs LABELS bulky)
 strongroom_test(backup_prefix test_prefix.c sr_backup_jobs sr_restore)
