@@ -170,6 +170,16 @@ int witness_await(struct sr_remote *remote)
     return await_and_print((struct wait){.remote = remote, .tolerates_denial = true});
 }
 
+int witness_check(struct sr_remote *remote)
+{
+    struct sr_err err = {0};
+    if (!run_wait((struct wait){.remote = remote, .done = "an earlier change is in effect"},
+                  &err)) {
+        output_warning("%s; `strongroom access wait` waits for it", err.text);
+    }
+    return EXIT_DONE;
+}
+
 /* A takeover learns of targets only from the policies in the backups, so a dropped target should
  * get the policy that names its successors. A lost target must be removable, so this only warns
  * (decision 0210). The wait for the witnesses, which follows, reports a failure of the call. */

@@ -36,6 +36,10 @@ int witness_await(struct sr_remote *remote);
 /* The same for only the target @name. `access merge` uses it before it reads the cluster's own
  * backups there. Those could be stale without the wait, so a denied query is an error. */
 int witness_await_target(struct sr_remote *remote, const char *name);
+/* For a command that has changed nothing, and so must neither wait nor fail for the changes of
+ * others. It warns if a witness lacks any, because one can be that of an earlier run of the same
+ * command. Returns EXIT_DONE. */
+int witness_check(struct sr_remote *remote);
 /* Call it once the node follows a changed policy. It warns of each target that the policy has
  * dropped, and that has not received that policy. A restore from there would not learn of the newer
  * targets, and would miss their changes. */

@@ -25,7 +25,7 @@
 #include "cli/util/output.h"
 #include "cli/util/progress.h"
 #include "cli/util/text.h"
-#include "proto/erasure.pb-c.h"
+#include "proto/erasure_delay.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 
@@ -46,6 +46,7 @@ struct erase {
     bool is_rewritten;   /* since its erasure, whose progress Erasure.Query then no longer shows */
     int64_t wait_seconds;
     const Strongroom__V1__ErasureStatusResponse *status; /* the latest */
+    Strongroom__V1__ErasureDelay delay;                  /* at the last poll */
     struct sr_err err;
 };
 
@@ -107,17 +108,6 @@ static const Strongroom__V1__ErasureQueryResponse *query(struct erase *erase, co
                                         &request.base, NULL, &erase->err);
 }
 
-/* Returns the number of the incomplete erasure of @subject, or the highest if @state omits it. */
-static uint64_t number_of(const Strongroom__ErasureState *state, const char *subject)
-{
-    for (size_t i = state->n_pending; i-- > 0;) {
-        if (sr_bytes_equal(sr_bytes_from(state->pending[i]->subject), sr_bytes_of(subject))) {
-            return state->pending[i]->number;
-        }
-    }
-    return state->erasures;
-}
-
 static int print_subject_status(struct command_context *ctx, const char *subject)
 {
     struct erase erase = {.remote = command_remote(ctx)};
@@ -141,7 +131,7 @@ static int print_subject_status(struct command_context *ctx, const char *subject
         json_object_set_new(result, "readable_backups", erase_print_readable(erase.status));
     }
     if (is_destroying && erase.status != NULL) {
-        uint64_t number = number_of(erase.status->state, subject);
+        uint64_t number = sr_erasure_number_of(erase.status->state, sr_bytes_of(subject));
         json_object_set_new(result, "holders", erase_print_holders(erase.status, number));
         json_object_set_new(result, "former_holders", erase_print_former(erase.status, number));
     }
@@ -199,55 +189,53 @@ static int await_witnesses(struct erase *erase, json_t *result)
                                                     : witness_fail(erase->remote, &erase->err);
 }
 
-/* Whether erasure @number waits for former key holders, and for nothing that the cluster can do. */
-static bool needs_wipe(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
-{
-    for (size_t i = 0; status != NULL && i < status->n_former_holders; i++) {
-        if (status->former_holders[i]->destroyed < number) {
-            return status->destroyed >= number;
-        }
-    }
-    return false;
-}
-
-static bool is_target_locked(const Strongroom__ErasureState *state, const char *name)
-{
-    for (size_t i = 0; i < state->n_targets; i++) {
-        if (strcmp(state->targets[i]->name, name) == 0) {
-            return state->targets[i]->waits_for_lock;
-        }
-    }
-    return false;
-}
-
-/* Whether erasure @number waits for object locks, which last for days, and for no other holder. */
-static bool waits_for_locks(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
-{
-    bool has_lock = false;
-    for (size_t i = 0; status != NULL && i < status->n_holders; i++) {
-        const Strongroom__V1__KeyHolder *holder = status->holders[i];
-        if (holder->destroyed >= number) {
-            continue;
-        }
-        if (!holder->is_target || !is_target_locked(status->state, holder->name)) {
-            return false;
-        }
-        has_lock = true;
-    }
-    return has_lock;
-}
-
 /* Whether erasure @number, which is that of @subject, is complete. False if the call fails. */
 static bool poll_completion(struct erase *erase, uint64_t number, const char *subject)
 {
     if (erase->may_read_status) {
-        return fetch_status(erase) && erase->status->state->completed >= number;
+        if (!fetch_status(erase)) {
+            return false;
+        }
+        erase->delay = sr_erasure_delay(erase->status, number);
+        return erase->status->state->completed >= number;
     }
     const Strongroom__V1__ErasureQueryResponse *found =
         subject != NULL ? query(erase, subject) : NULL;
+    erase->delay = found != NULL ? found->delay : SR_ERASURE_DELAY(NONE);
     erase->is_rewritten =
         found != NULL && found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE;
     return found != NULL && found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
+}
+
+/* Explains why the wait has ended before the erasure, and returns the exit code. */
+static int report_incomplete(struct erase *erase)
+{
+    if (erase->delay == SR_ERASURE_DELAY(WIPE)) {
+        output_warning("the erasure is not complete until the former key holders are wiped");
+    }
+    if (erase->wait_seconds == 0) {
+        return EXIT_DONE;
+    }
+    if (erase->is_rewritten) {
+        return output_failure(erase->command, EXIT_UNKNOWN, "stop its writer, and erase it again",
+                              "the records were deleted, but the subject has been written again");
+    }
+    /* A delay can be known before the targets have the erasure, which a takeover would undo. */
+    int code = erase->delay != SR_ERASURE_DELAY(NONE) ? witness_await(erase->remote) : EXIT_DONE;
+    if (code != EXIT_DONE || erase->delay == SR_ERASURE_DELAY(WIPE)) {
+        return code;
+    }
+    if (erase->delay == SR_ERASURE_DELAY(LOCK)) {
+        output_warning("the erasure completes by itself when the object locks of its key expire");
+        return EXIT_DONE;
+    }
+    return output_failure(
+        erase->command, EXIT_UNKNOWN,
+        erase->delay == SR_ERASURE_DELAY(REMAINDER)
+            ? "a superseded cluster's backups keep the key until an administrator runs "
+              "`strongroom takeover finish`"
+            : "see docs/operations/erasure.md, and follow it with `" NAME " status`",
+        "the records are deleted, but their key is not destroyed everywhere yet");
 }
 
 static int await_completion(struct erase *erase, uint64_t number, const char *subject,
@@ -257,8 +245,7 @@ static int await_completion(struct erase *erase, uint64_t number, const char *su
         sr_clock_monotonic_ns() + (uint64_t)erase->wait_seconds * UINT64_C(1000000000);
     bool is_complete = false;
     while (!(is_complete = poll_completion(erase, number, subject)) && !erase->is_rewritten &&
-           !needs_wipe(erase->status, number) && !waits_for_locks(erase->status, number) &&
-           sr_clock_monotonic_ns() < deadline_ns) {
+           erase->delay == SR_ERASURE_DELAY(NONE) && sr_clock_monotonic_ns() < deadline_ns) {
         progress_show("waiting until all members and targets have destroyed the key");
         (void)usleep(POLL_MS * 1000);
     }
@@ -273,26 +260,7 @@ static int await_completion(struct erase *erase, uint64_t number, const char *su
                   erase->omits_subjects ? "not complete"
                   : is_complete         ? "complete"
                                         : "not complete yet");
-    if (needs_wipe(erase->status, number)) {
-        output_warning("the erasure is not complete until the former key holders are wiped");
-        return EXIT_DONE;
-    }
-    if (is_complete || erase->wait_seconds == 0) {
-        return EXIT_DONE;
-    }
-    if (waits_for_locks(erase->status, number)) {
-        output_warning("the erasure completes by itself when the object locks of its key expire");
-        /* The status may be that of an earlier erasure, so it does not show that a target has this
-         * one. */
-        return witness_await(erase->remote);
-    }
-    if (erase->is_rewritten) {
-        return output_failure(erase->command, EXIT_UNKNOWN, "stop its writer, and erase it again",
-                              "the records were deleted, but the subject has been written again");
-    }
-    return output_failure(erase->command, EXIT_UNKNOWN,
-                          "see docs/operations/erasure.md, and follow it with `" NAME " status`",
-                          "the records are deleted, but their key is not destroyed everywhere yet");
+    return is_complete ? EXIT_DONE : report_incomplete(erase);
 }
 
 /* Waits for the erasure of @count large @subjects, whose records the leader deletes in steps. */

@@ -222,6 +222,9 @@ static int apply(struct command_context *ctx, const struct sr_policy *policy, js
     if (earlier_id != 0 && response->pending_id != earlier_id) {
         output_warning("this file has canceled the pending policy %" PRIu64, earlier_id);
     }
+    /* The response alone does not show this, because it can be that of a retry. */
+    bool had_no_effect = !response->changed && response->pending_id == earlier_id &&
+                         (earlier_id != 0 || json_array_size(changes) == 0);
     json_t *result = json_pack("{sI sb so}", "version", (json_int_t)response->version, "changed",
                                response->changed, "changes", changes);
     if (response->pending_id != 0) {
@@ -230,13 +233,13 @@ static int apply(struct command_context *ctx, const struct sr_policy *policy, js
                       "not in effect yet: it waits for the grace period, or until a second "
                       "administrator runs `strongroom pending confirm %" PRIu64 "`\n",
                       response->pending_id);
-        return witness_await(&ctx->remote);
+        return had_no_effect ? witness_check(&ctx->remote) : witness_await(&ctx->remote);
     }
     policy_await_version(&ctx->remote, response->version);
     output_result(result, "%s: version %" PRIu64 "\n", response->changed ? "applied" : "no changes",
                   response->version);
     witness_warn_of_dropped_targets(&ctx->remote);
-    return witness_await(&ctx->remote);
+    return had_no_effect ? witness_check(&ctx->remote) : witness_await(&ctx->remote);
 }
 
 static int compare_with(struct command_context *ctx, const struct sr_policy *policy)

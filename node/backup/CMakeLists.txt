@@ -1,6 +1,6 @@
 # Schedule and retention rules: pure functions.
 strongroom_library(sr_backup_policy
-    SOURCES consolidation.c erasure/location.c erasure/readable.c last_backup.c retention.c schedule.c witnesses.c
+    SOURCES consolidation.c erasure/location.c erasure/readable.c erasure/undeletable.c last_backup.c retention.c schedule.c witnesses.c
     LINK sr_config sr_state)
 # Backup metrics, which the admin port links without the jobs.
 strongroom_library(sr_backup_metrics
@@ -14,7 +14,7 @@ strongroom_library(sr_heartbeat_lookup
 strongroom_library(sr_backup_jobs
     SOURCES attempt.c audit_mover.c chain_check.c claim.c deletion_warning.c existence_check.c history_check.c job.c job_due.c locks.c
         prefix.c prefix_select.c prune.c record.c scheduler.c segment_check.c sign.c upload.c
-        erasure/key_check.c erasure/page_cache.c erasure/connections.c erasure/undeletable.c
+        erasure/key_check.c erasure/page_cache.c erasure/connections.c
         erasure/history.c erasure/sweep.c erasure/subject_keys.c
         protection/key_locks.c protection/segment_locks.c protection/shared_check.c
         remainder/newest.c remainder/objects.c remainder/survey.c takeover/announcer.c takeover/empty_target.c

@@ -17,9 +17,11 @@
 #include "node/api/erasure/query.h"
 #include "node/api/policy/retention.h"
 #include "node/backup/erasure/readable.h"
+#include "node/backup/erasure/undeletable.h"
 #include "node/config/config.h"
 #include "proto/author.h"
 #include "proto/command.h"
+#include "proto/erasure_delay.h"
 #include "proto/level.h"
 #include "proto/message.h"
 #include "proto/subject.h"
@@ -29,6 +31,7 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/mvcc/shares/shares.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/due.h"
 #include "storage/state/erasure/grace_period.h"
@@ -230,6 +233,67 @@ static void explain_kept_keys(const struct sr_api *api, const Strongroom__Erasur
     }
 }
 
+/* The subject keys of all superseded clusters stay at @target while it has any remainder. */
+static bool keeps_keys_for_remainder(const Strongroom__BackupCatalog *catalog, const char *target)
+{
+    bool has_keys = false;
+    bool has_remainder = false;
+    for (size_t i = 0; i < catalog->n_superseded; i++) {
+        const Strongroom__SupersededBackups *backups = catalog->superseded[i];
+        if (strcmp(backups->target, target) == 0) {
+            has_keys |= backups->has_keys;
+            has_remainder |= sr_backup_remainder(catalog, backups) != SR_REMAINDER_NONE;
+        }
+    }
+    return has_keys && has_remainder;
+}
+
+static Strongroom__V1__ErasureDelay
+delay_at(struct sr_store *store, const Strongroom__ErasureState *state, const char *name)
+{
+    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(store);
+    const Strongroom__ErasureTarget *target = sr_erasure_target(state, name);
+    return keeps_keys_for_remainder(catalog, name)   ? SR_ERASURE_DELAY(REMAINDER)
+           : target->waits_for_lock                  ? SR_ERASURE_DELAY(LOCK)
+           : sr_undeletable_is_reason(target->error) ? SR_ERASURE_DELAY(UNDELETABLE)
+                                                     : SR_ERASURE_DELAY(NONE);
+}
+
+/* The memory of the key holders in a response. */
+struct holder_list {
+    struct sr_key_holders current;
+    Strongroom__V1__KeyHolder items[SR_KEY_HOLDERS_MAX];
+    Strongroom__V1__KeyHolder *pointers[SR_KEY_HOLDERS_MAX];
+    Strongroom__KeyCopy *former[SR_KEY_COPIES_MAX];
+    char kept[SR_ERR_TEXT_MAX];
+};
+
+/* Sets `holders`, `former_holders`, and `destroyed` of @response, from its `state`. */
+static void list_holders(struct sr_api *api, struct holder_list *list,
+                         Strongroom__V1__ErasureStatusResponse *response)
+{
+    const Strongroom__ErasureState *state = response->state;
+    sr_erasure_holders(api->env->store, state, &list->current);
+    list->kept[0] = 0;
+    explain_kept_keys(api, state, list->kept);
+    for (size_t i = 0; i < list->current.count; i++) {
+        Strongroom__V1__KeyHolder *item = list->pointers[i] = &list->items[i];
+        strongroom__v1__key_holder__init(item);
+        item->name = list->current.list[i].name;
+        item->is_target = list->current.list[i].member == 0;
+        item->destroyed = list->current.list[i].destroyed;
+        if (item->is_target) {
+            char *error = sr_erasure_target(state, item->name)->error;
+            item->error = error[0] == 0 && item->destroyed < state->erasures ? list->kept : error;
+            item->delay = delay_at(api->env->store, state, item->name);
+        }
+    }
+    response->former_holders = list->former;
+    list_former(config_of(api)->backup, &list->current, response);
+    response->holders = list->pointers;
+    response->n_holders = state->epoch > 0 ? list->current.count : 0;
+}
+
 static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
                                   ProtobufCMessage *message)
 {
@@ -237,10 +301,7 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
         ((const Strongroom__V1__ErasureStatusRequest *)message)->hidden_after;
     struct sr_store *store = api->env->store;
     Strongroom__V1__ErasureStatusResponse response = STRONGROOM__V1__ERASURE_STATUS_RESPONSE__INIT;
-    Strongroom__V1__KeyHolder list[SR_KEY_HOLDERS_MAX];
-    Strongroom__V1__KeyHolder *pointers[SR_KEY_HOLDERS_MAX];
-    Strongroom__KeyCopy *former[SR_KEY_COPIES_MAX];
-    struct sr_key_holders holders;
+    struct holder_list holders;
     SR_AUTO_PTR(sr_hidden_set_unref) struct sr_hidden_set *hidden = NULL;
     SR_SHARED const Strongroom__ErasureState *current = sr_store_erasure_with(store, &hidden);
     SR_SHARED Strongroom__ErasureState *state = sr_shared_copy(&current->base);
@@ -255,24 +316,7 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
         return;
     }
     response.subjects = sr_subjects_count(sr_store_subjects(store));
-    sr_erasure_holders(store, response.state, &holders);
-    char kept[SR_ERR_TEXT_MAX] = "";
-    explain_kept_keys(api, state, kept);
-    for (size_t i = 0; i < holders.count; i++) {
-        strongroom__v1__key_holder__init(&list[i]);
-        list[i].name = holders.list[i].name;
-        list[i].is_target = holders.list[i].member == 0;
-        list[i].destroyed = holders.list[i].destroyed;
-        if (list[i].is_target) {
-            char *error = sr_erasure_target(response.state, list[i].name)->error;
-            list[i].error = error[0] == 0 && list[i].destroyed < state->erasures ? kept : error;
-        }
-        pointers[i] = &list[i];
-    }
-    response.former_holders = former;
-    list_former(config_of(api)->backup, &holders, &response);
-    response.holders = pointers;
-    response.n_holders = response.state->epoch > 0 ? holders.count : 0;
+    list_holders(api, &holders, &response);
     response.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(store);
     SR_AUTO_PTR(sr_free)
@@ -315,6 +359,16 @@ static void query(struct sr_store *store, const Strongroom__ErasureState *state,
                               : STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
 }
 
+static Strongroom__V1__ErasureDelay
+delay_of(struct sr_api *api, const Strongroom__ErasureState *state, struct sr_bytes subject)
+{
+    Strongroom__V1__ErasureStatusResponse status = STRONGROOM__V1__ERASURE_STATUS_RESPONSE__INIT;
+    struct holder_list holders;
+    status.state = sr_unconst(state);
+    list_holders(api, &holders, &status);
+    return sr_erasure_delay(&status, sr_erasure_number_of(state, subject));
+}
+
 enum sr_api_error api_erasure_query(struct sr_api *api, const struct sr_call *call,
                                     struct sr_bytes name, struct api_erasure_query *ret)
 {
@@ -342,6 +396,9 @@ enum sr_api_error api_erasure_query(struct sr_api *api, const struct sr_call *ca
         ret->response.state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
         ret->response.due_ms = ret->request.due_ms;
         ret->response.request = &ret->request;
+    }
+    if (ret->response.state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING) {
+        ret->response.delay = delay_of(api, state, name);
     }
     ret->response.legacy_revision = pattern->is_late ? pattern->revision : 0;
     /* A client could try Status instead, but each denial is logged and audited. */

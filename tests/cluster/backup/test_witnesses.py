@@ -60,6 +60,12 @@ def test_a_command_names_the_target_that_lacks_its_change(site):
         assert "not yet at the target far" in unwitnessed(site.cluster, "user delete leaver").stderr
         assert users(site.cluster) == ["stayer"]
         assert_wait_fails(site.cluster, "the target far")
+        # A command that changes nothing does not fail for the change of another.
+        policy = site.target.parent / "unchanged.yaml"
+        policy.write_text(site.cluster.strongroom("policy", "show").stdout)
+        assert (
+            "an earlier change is in effect, but not yet" in site.cluster.strongroom("policy", "apply", policy).stderr
+        )
     wait_witnessed(site.cluster)
     assert restored_users(site) == ["stayer"]
 
