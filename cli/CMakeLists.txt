@@ -11,7 +11,7 @@ add_executable(strongroom
     backup/check/check_target.c backup/check/guarantees.c backup/check/location.c backup/check/shared.c
     cluster/busiest.c cluster/drain.c cluster/init.c cluster/init_files.c cluster/member.c
     cluster/machine.c cluster/member_files.c cluster/promote.c cluster/promote_dry_run.c
-    cluster/promote_losses.c cluster/survey.c cluster/switchover.c cluster/takeover_status.c
+    cluster/promote_losses.c cluster/survey.c cluster/switchover.c cluster/takeover_finish.c cluster/takeover_status.c
     cluster/reload.c cluster/seal.c cluster/status.c cluster/wait.c
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c

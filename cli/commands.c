@@ -37,7 +37,7 @@ static const struct {
     {"Operations",
      {status_commands, member_commands, wait_commands, init_commands, reload_commands,
       seal_commands, drain_commands, switchover_commands, promote_commands, rehearsal_commands,
-      recover_commands, takeover_commands, import_etcd_commands}},
+      recover_commands, takeover_commands, takeover_finish_commands, import_etcd_commands}},
     {"Operations",
      {check_commands, permit_bootstrap_commands, rebuild_commands, export_lost_commands,
       unseal_commands, rotate_key_commands, debug_commands, backup_commands, check_target_commands,

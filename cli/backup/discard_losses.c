@@ -16,7 +16,6 @@
 
 #include "cli/erasure/hold.h"
 #include "cli/policy/policy.h"
-#include "cli/util/consent.h"
 #include "cli/util/progress.h"
 #include "proto/backup_service.pb-c.h"
 #include "proto/erasure.pb-c.h"
@@ -193,12 +192,10 @@ static bool is_unread(struct command_context *ctx, uint64_t cluster_id)
     return false;
 }
 
-int discard_get_consent(struct command_context *ctx, uint64_t cluster_id, uint64_t *ret_hold_digest)
+int discard_list_losses(struct command_context *ctx, uint64_t cluster_id, struct losses *losses,
+                        uint64_t *ret_hold_digest)
 {
-    static const struct consent_wording wording = {
-        .action = "discard", .noun = "losses", .advice = "To give up those records, add"};
     SR_AUTO(held_subjects_close) struct held_subjects held = {0};
-    SR_AUTO(losses_close) struct losses losses = {0};
     /* The digest is read first, so the server rejects it if the list below lacks a hold. */
     const Strongroom__V1__PolicyGetResponse *policy =
         policy_fetch(command_remote(ctx), false, &ctx->err);
@@ -212,20 +209,32 @@ int discard_get_consent(struct command_context *ctx, uint64_t cluster_id, uint64
                       held.count - first < BATCH_HOLDS ? held.count : first + BATCH_HOLDS);
     }
     progress_clear();
-    list_losses(&held, cluster_id, &losses);
-    if (losses.count > 0) {
+    list_losses(&held, cluster_id, losses);
+    if (held.count + held.prefixes > 0) {
         char digest[2 * sizeof(*ret_hold_digest) + 1];
         (void)snprintf(digest, sizeof(digest), "%016" PRIx64, *ret_hold_digest);
-        losses_add_unprinted(&losses, digest); /* so the consent is to exactly these holds */
+        losses_add_unprinted(losses, digest); /* so the consent is to exactly these holds */
         output_warning("first copy the records of these subjects from a rehearsal: `strongroom "
                        "backup restore --rehearsal --cluster %016" PRIx64 "`",
                        cluster_id);
     }
     if (is_unread(ctx, cluster_id)) {
-        losses_add(&losses, "to keep them, first run `strongroom access merge`",
+        losses_add(losses, "to keep them, first run `strongroom access merge`",
                    "the backups of cluster %016" PRIx64
                    " are unread: their legal holds and other changes of access are lost",
                    cluster_id);
+    }
+    return EXIT_DONE;
+}
+
+int discard_get_consent(struct command_context *ctx, uint64_t cluster_id, uint64_t *ret_hold_digest)
+{
+    static const struct consent_wording wording = {
+        .action = "discard", .noun = "losses", .advice = "To give up those records, add"};
+    SR_AUTO(losses_close) struct losses losses = {0};
+    int code = discard_list_losses(ctx, cluster_id, &losses, ret_hold_digest);
+    if (code != EXIT_DONE) {
+        return code;
     }
     if (losses_get_consent_as(&losses, &wording, option_text(ctx, "--accept", NULL), &ctx->err) !=
         SR_OK) {

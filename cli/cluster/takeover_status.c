@@ -8,11 +8,12 @@
  * erasure state has the former key holders. This command only reads and joins them. It lists them
  * in the order in which an operator should resolve them, so a wipe follows the merges and discards.
  */
+#include "cli/cluster/takeover_status.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/backup/backup.h"
 #include "cli/policy/policy.h"
 #include "node/report/statuses.h"
 #include "proto/pending_action.h"
@@ -125,21 +126,26 @@ static void list_backups(struct leftovers *left)
     }
 }
 
+bool takeover_awaits_survey(const BackupStatus *status, const char *target)
+{
+    /* A first cluster has superseded none, and a rehearsal never surveys. */
+    if (status->generation == NULL || status->generation->number <= 1 ||
+        status->rehearsal != NULL) {
+        return false;
+    }
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(status->catalog, target, SR_ARCHIVE_FULL);
+    return chain == NULL || !chain->is_surveyed;
+}
+
 /* The catalog has no remainder of a target before its survey, so an empty list would mislead. */
 static void list_unsurveyed_targets(struct leftovers *left)
 {
     const BackupStatus *status = left->backups;
     char text[TEXT_BYTES];
-    /* A first cluster has superseded none, and a rehearsal never surveys. */
-    if (status->generation == NULL || status->generation->number <= 1 ||
-        status->rehearsal != NULL) {
-        return;
-    }
     for (size_t i = 0; i < status->n_targets; i++) {
         const char *name = status->targets[i]->name;
-        const Strongroom__BackupChain *chain =
-            sr_backup_chain(status->catalog, name, SR_ARCHIVE_FULL);
-        if (chain == NULL || !chain->is_surveyed) {
+        if (takeover_awaits_survey(status, name)) {
             (void)snprintf(text, sizeof(text),
                            "%s has not been checked for remainders yet; `strongroom backup status` "
                            "shows whether it is failing",
@@ -190,7 +196,11 @@ static int run_status(struct command_context *ctx)
     for (size_t i = 0; i < erasure->n_former_holders; i++) {
         print_holder(&left, erasure->former_holders[i]);
     }
-    output_result(NULL, "%s", left.count == 0 ? "nothing is left of a superseded cluster\n" : "");
+    output_result(
+        NULL, "%s",
+        left.count == 0
+            ? "nothing is left of a superseded cluster\n"
+            : "`strongroom takeover finish` makes all discards and records all wipes at once\n");
     return EXIT_DONE;
 }
 

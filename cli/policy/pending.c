@@ -239,16 +239,8 @@ static bool is_number(const char *id)
     return id[0] != 0 && id[strspn(id, "0123456789")] == 0;
 }
 
-static int decide(struct command_context *ctx, bool confirms)
+static int decide_action(struct command_context *ctx, const char *id, bool confirms)
 {
-    const char *id = ctx->args[0];
-    if (id == NULL || !is_number(id)) {
-        return erase_decide(ctx, confirms);
-    }
-    if (option_is_set(ctx, "--from") || option_is_set(ctx, "--wait")) {
-        return command_usage(ctx,
-                             "--from and --wait are only for erasures, whose IDs are subjects");
-    }
     Strongroom__V1__PendingActionRequest request = STRONGROOM__V1__PENDING_ACTION_REQUEST__INIT;
     request.id = strtoull(id, NULL, 10);
     request.reason = (char *)(uintptr_t)option_text(ctx, "--reason", "");
@@ -268,6 +260,29 @@ static int decide(struct command_context *ctx, bool confirms)
     output_result(json_pack("{ss sI sI}", "done", done, "id", (json_int_t)request.id, "version",
                             (json_int_t)version),
                   "%s: %s\n", id, done);
+    return EXIT_DONE;
+}
+
+static int decide(struct command_context *ctx, bool confirms)
+{
+    for (int i = 0; ctx->arg_count > 1 && i < ctx->arg_count; i++) {
+        if (!is_number(ctx->args[i])) {
+            return command_usage(ctx, "for the erasures of several subjects, use --from");
+        }
+    }
+    if (ctx->arg_count == 0 || !is_number(ctx->args[0])) {
+        return erase_decide(ctx, confirms);
+    }
+    if (option_is_set(ctx, "--from") || option_is_set(ctx, "--wait")) {
+        return command_usage(ctx,
+                             "--from and --wait are only for erasures, whose IDs are subjects");
+    }
+    for (int i = 0; i < ctx->arg_count; i++) {
+        int code = decide_action(ctx, ctx->args[i], confirms);
+        if (code != EXIT_DONE) {
+            return code;
+        }
+    }
     if (confirms) {
         witness_warn_of_dropped_targets(&ctx->remote);
     }
@@ -304,13 +319,14 @@ const struct command pending_commands[] = {
         "cluster.confirmed_actions in a voter's configuration.",
         REMOTE_OPTIONS),
     COMMAND(
-        "pending confirm", "[ID]", confirm, "carry out a pending action now",
+        "pending confirm", "[ID]...", confirm, "carry out a pending action now",
         "The client certificate must be in cluster.administrators, and must not be the "
         "requester's. For an erasure, a purge, or the release of a hold, that of a user with the "
         "role privacy-officer works too. A purge is carried out once every witness has the "
         "confirmation, and the "
         "command waits for that. For an erasure, it destroys the subject's key, and waits "
-        "until no member or target has it, as `strongroom erase` describes.",
+        "until no member or target has it, as `strongroom erase` describes. Several actions are "
+        "confirmed in the given order, up to the first that fails.",
         OPTIONS(REASON_OPTION, FROM_OPTION,
                 OPTION("--yes", "do not prompt before a key is destroyed"), ERASE_WAIT_OPTION),
         REMOTE_OPTIONS),

@@ -53,6 +53,7 @@ def _load():
     for file in descriptor_pb2.FileDescriptorSet.FromString(described.stdout).file:
         pool.Add(file)
         SERVICES.extend((file.package, service) for service in file.service)
+        globals().update((value.name, value.number) for enum in file.enum_type for value in enum.value)
         for message in file.message_type:
             name = f"{file.package}.{message.name}"
             globals()[message.name] = factory.GetPrototype(pool.FindMessageTypeByName(name))
