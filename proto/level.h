@@ -26,6 +26,8 @@
 #define SR_LEVEL_LISTING_HINTS 2
 /* It also added consolidated backups. */
 #define SR_LEVEL_CONSOLIDATION 2
+/* It also lets the first incremental backups of a new cluster continue its predecessor's. */
+#define SR_LEVEL_CONTINUED_BACKUPS 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

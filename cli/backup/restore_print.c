@@ -69,9 +69,8 @@ static void print_steps(const struct sr_plan *plan)
 void restore_print_plan(const struct sr_plan *plan)
 {
     print_clusters(plan);
-    if (plan->full_count > 0) {
-        output_result(NULL, "name         %s\n",
-                      plan->full[plan->full_count - 1]->body->cluster_name);
+    if (sr_plan_identity(plan) != NULL) {
+        output_result(NULL, "name         %s\n", sr_plan_identity(plan)->body->cluster_name);
         output_result(json_pack("{ss ss}", "type", "signer", "fingerprint", plan->fingerprint),
                       "signed by    %s\n", plan->fingerprint);
         print_full_backups(plan);

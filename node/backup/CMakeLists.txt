@@ -18,7 +18,7 @@ strongroom_library(sr_backup_jobs
         erasure/history.c erasure/sweep.c erasure/subject_keys.c
         protection/key_locks.c protection/segment_locks.c protection/shared_check.c
         remainder/newest.c remainder/objects.c remainder/survey.c takeover/announcer.c takeover/empty_target.c
-        takeover/fence.c takeover/gate.c
+        takeover/continuation.c takeover/fence.c takeover/gate.c
     LINK sr_backup_policy sr_backup_metrics sr_heartbeat_lookup)
 # Restore tests.
 strongroom_library(sr_restore_tests

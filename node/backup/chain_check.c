@@ -251,6 +251,11 @@ struct chain_loss job_find_chain_loss(struct sr_backup_job *job,
                                    .revision = chain->until_revision,
                                    .index = chain->last_index};
     }
+    /* A restore needs the entire chain while that continues the predecessor's backups. */
+    static const Strongroom__BackupEntry before_all = STRONGROOM__BACKUP_ENTRY__INIT;
+    if (sr_backup_predecessor(catalog, name) != NULL) {
+        walk.full = &before_all;
+    }
     if (walk.full != NULL) {
         walk_newest(job, &walk);
         walk_older(job, &walk);

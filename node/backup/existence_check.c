@@ -12,10 +12,14 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "node/backup/job_internal.h"
+#include "node/backup/takeover/continuation.h"
 #include "proto/command.h"
 
 /* The check interval, as a multiple of claim_timeout. */
 #define CHECK_INTERVAL_FACTOR 10
+/* A first full backup gets this long, before incremental ones continue the predecessor's instead.
+ * A small store thus rarely has backups that depend on those of another cluster. */
+#define FIRST_FULL_WAIT_MS 5000
 
 struct seen {
     const Strongroom__BackupCatalog *catalog;
@@ -96,12 +100,61 @@ static void check_full_backups(struct sr_backup_job *job, const Strongroom__Back
     sr_free(seen.types);
 }
 
+static int check_continuation(const struct sr_backup_job *job,
+                              const Strongroom__BackupCatalog *catalog,
+                              const Strongroom__PredecessorBackups *predecessor, struct sr_err *err)
+{
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
+    SR_TRY(sr_continuation_check_target(job->target, predecessor, err));
+    /* Only the first backup needs the history from there on. */
+    bool is_first = chain == NULL || chain->last_sequence == 0;
+    return is_first ? sr_continuation_check_store(job->context->store, predecessor, err) : SR_OK;
+}
+
+/* Sets job->continues_predecessor, and returns it. */
+static bool update_continuation(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
+                                const Strongroom__PredecessorBackups *predecessor)
+{
+    struct sr_err err = {0};
+    int status = check_continuation(job, catalog, predecessor, &err);
+    if (status != SR_OK && status != SR_CLOSED && !job->has_predecessor_failed) {
+        sr_log(SR_LOG_WARN, "backup",
+               "cannot continue the backups of the predecessor; waiting for a full backup",
+               "target=%s cluster=%016" PRIx64 " reason=\"%s\"", job->config->name,
+               predecessor->cluster_id, err.text);
+    }
+    job->has_predecessor_failed = status != SR_OK;
+    atomic_store(&job->continues_predecessor, status == SR_OK);
+    return status == SR_OK;
+}
+
+void job_check_predecessor(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
+{
+    const char *name = job->config->name;
+    const Strongroom__PredecessorBackups *predecessor = sr_backup_predecessor(catalog, name);
+    const Strongroom__BackupChain *full = sr_backup_chain(catalog, name, SR_ARCHIVE_FULL);
+    uint64_t now_ns = sr_clock_monotonic_ns();
+    /* The start of the full backup selects the prefix, which the incremental ones need too. */
+    if (predecessor == NULL || full == NULL || full->prefix_id == 0) {
+        job->predecessor_check_ns = 0;
+    } else if (job->predecessor_check_ns == 0) {
+        job->predecessor_check_ns = now_ns + FIRST_FULL_WAIT_MS * UINT64_C(1000000);
+    } else if (now_ns >= job->predecessor_check_ns) {
+        job->predecessor_check_ns =
+            now_ns + job->context->config->claim_timeout_ms * UINT64_C(1000000);
+        (void)update_continuation(job, catalog, predecessor);
+    }
+}
+
 bool job_check_base(struct sr_backup_job *job)
 {
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(job->context->store);
     const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, job->config->name, false);
     if (newest == NULL) {
-        return false;
+        const Strongroom__PredecessorBackups *predecessor =
+            sr_backup_predecessor(catalog, job->config->name);
+        return predecessor != NULL && update_continuation(job, catalog, predecessor);
     }
     struct sr_target_object object;
     struct sr_err err = {0};

@@ -47,6 +47,9 @@ static void check_catalog(struct sr_backup_job *job, const Strongroom__BackupCat
         return;
     }
     job_check_existence(job, catalog);
+    if (job->kind == SR_ARCHIVE_INCREMENTAL) {
+        job_check_predecessor(job, catalog);
+    }
     /* The pause after a failure can be minutes. A change of access ends it once. */
     uint64_t control_index = sr_store_control_index(context->store);
     bool is_urgent = job->kind == SR_ARCHIVE_INCREMENTAL && control_index > job->tried_index;
@@ -99,7 +102,10 @@ static void measure_lag(struct sr_backup_job *job, const Strongroom__BackupCatal
 {
     const struct sr_backup_context *context = job->context;
     int64_t since = 0;
-    if (!job_since(job, catalog, &since)) {
+    /* Before the first backup, the lag would include the revisions that a takeover has skipped. */
+    bool is_first = sr_backup_predecessor(catalog, job->config->name) != NULL &&
+                    chain_end(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL) == 0;
+    if (is_first || !job_since(job, catalog, &since)) {
         sr_gauge_set(&job->metrics.lag_ms, -1);
         sr_gauge_set(&job->metrics.lag_revisions, -1);
         return;

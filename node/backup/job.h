@@ -42,10 +42,11 @@ struct sr_backup_job {
 
     /* Any thread. */
     struct sr_backup_job_metrics metrics;
-    atomic_ullong claim_number; /* our claim, which has to be renewed; 0: none */
-    atomic_bool claim_lost;     /* another member has taken it over */
-    atomic_bool requested;      /* full: make a backup now, due or not */
-    atomic_llong needed_after;  /* full: make one unless there is one of a later revision */
+    atomic_ullong claim_number;        /* our claim, which has to be renewed; 0: none */
+    atomic_bool claim_lost;            /* another member has taken it over */
+    atomic_bool requested;             /* full: make a backup now, due or not */
+    atomic_llong needed_after;         /* full: make one unless there is one of a later revision */
+    atomic_bool continues_predecessor; /* incremental: it need not wait for the first full backup */
 
     /* Only for the renewer thread. */
     unsigned long long progress_bytes; /* bytes transferred at the last progress */
@@ -60,17 +61,19 @@ struct sr_backup_job {
     struct sr_shared_check shared; /* full */
     uint64_t failed_sequence;      /* a backup with this sequence failed; never use it again */
     bool probed;
-    atomic_bool compacted;        /* incremental: the next revisions have been compacted */
-    uint64_t pause_ms;            /* after the last attempt; 0: it succeeded */
-    uint64_t not_before_ns;       /* after a failure */
-    uint64_t tried_index;         /* sr_store_control_index at the last attempt */
-    uint64_t due_since_ns;        /* 0: nothing is due */
-    uint64_t last_attempt_ns;     /* incremental only */
-    uint64_t checked_ns;          /* when we last checked that the backups still exist */
-    uint64_t resume_sequence;     /* incremental: where that check continues; 0: at the last */
-    uint64_t older_sequence;      /* likewise, before the newest full backup; 0: not started */
-    uint64_t seen_sequence;       /* unless incremental: the newest in the catalog */
-    uint64_t seen_ns;             /* when this node first saw it */
+    atomic_bool compacted;         /* incremental: the next revisions have been compacted */
+    uint64_t pause_ms;             /* after the last attempt; 0: it succeeded */
+    uint64_t not_before_ns;        /* after a failure */
+    uint64_t tried_index;          /* sr_store_control_index at the last attempt */
+    uint64_t due_since_ns;         /* 0: nothing is due */
+    uint64_t last_attempt_ns;      /* incremental only */
+    uint64_t checked_ns;           /* when we last checked that the backups still exist */
+    uint64_t resume_sequence;      /* incremental: where that check continues; 0: at the last */
+    uint64_t older_sequence;       /* likewise, before the newest full backup; 0: not started */
+    uint64_t seen_sequence;        /* unless incremental: the newest in the catalog */
+    uint64_t seen_ns;              /* when this node first saw it */
+    uint64_t predecessor_check_ns; /* incremental: when continues_predecessor is next updated */
+    bool has_predecessor_failed;  /* incremental: the last such check has failed, and logged that */
     bool keys_checked;            /* full: the newest one's recovery keys have been checked */
     uint64_t stale_keys_sequence; /* full: up to this sequence they are encrypted for other keys */
 };

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Decides whether a backup is due. A full one is due by the schedule, after a change of the
- * recovery keys, or when the newest is lost. An incremental one needs a full one to build on. A
- * consolidated one follows the schedule of the full ones, most of which it replaces.
+ * recovery keys, or when the newest is lost. An incremental one needs a full one to build on,
+ * which may be the predecessor's. A consolidated one follows the schedule of the full ones, most of
+ * which it replaces.
  */
 #include <string.h>
 
@@ -25,7 +26,13 @@ bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog 
     const Strongroom__BackupEntry *newest = sr_backup_newest(catalog, name, false);
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
     if (newest == NULL) {
-        return false;
+        const Strongroom__PredecessorBackups *predecessor = sr_backup_predecessor(catalog, name);
+        if (predecessor == NULL || !atomic_load(&job->continues_predecessor)) {
+            return false;
+        }
+        *ret_since = chain != NULL && chain->last_sequence > 0 ? chain->until_revision
+                                                               : predecessor->revision;
+        return true;
     }
     bool continues = chain != NULL && chain->last_sequence > 0 &&
                      !(atomic_load(&job->compacted) && newest->revision > chain->until_revision);

@@ -15,10 +15,12 @@
 
 #include "node/backup/job.h"
 #include "storage/backup/manifest.h"
+#include "storage/state/backup/predecessor.h"
 
 /* Finds the revision after which the next incremental backup starts, normally the last revision of
  * the previous one. It is the revision of the newest full backup if there are no incremental ones
- * yet, or if the next revisions have been compacted. Returns false if there is no full backup. */
+ * yet, or if the next revisions have been compacted. Before the first full backup, the
+ * predecessor's backups may stand in for it. Returns false if there is nothing to build on. */
 bool job_since(const struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog,
                int64_t *ret_since);
 /* Whether a control row has changed since the last backup that the target has witnessed. */
@@ -33,9 +35,11 @@ static inline enum sr_api_error job_propose(const struct sr_backup_job *job,
 /* Whether an object of @size bytes can be the @type of the full backup @entry. A truncated one
  * counts as missing. The catalog has the size of the archive, but not that of the manifest. */
 bool job_is_whole(const Strongroom__BackupEntry *entry, enum sr_object_type type, uint64_t size);
-/* Whether the target has the newest full backup. A missing one is reported to the catalog. Blocks.
- */
+/* Whether the target has the newest full backup, or else the predecessor's backups. A missing full
+ * backup is reported to the catalog. Blocks. */
 bool job_check_base(struct sr_backup_job *job);
+/* For an incremental job: updates job->continues_predecessor periodically. Blocks. */
+void job_check_predecessor(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 /* Checks periodically that the backups still exist. */
 void job_check_existence(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog);
 

@@ -20,6 +20,7 @@
 #include "node/backup/locks.h"
 #include "node/backup/remainder/survey.h"
 #include "storage/snapshot/incremental.h"
+#include "storage/state/backup/predecessor.h"
 #include "storage/state/history/time_search.h"
 
 /* The jobs of a target are adjacent, in this order. */
@@ -89,11 +90,16 @@ static int64_t needed_after(const struct sr_backup_scheduler *scheduler,
         const Strongroom__BackupChain *chain =
             sr_backup_chain(catalog, name, SR_ARCHIVE_INCREMENTAL);
         bool chained = chain != NULL && chain->last_sequence > 0;
-        if (newest == NULL) {
+        const Strongroom__PredecessorBackups *predecessor = sr_backup_predecessor(catalog, name);
+        if (newest == NULL && predecessor == NULL) {
             continue;
         }
-        int64_t revision = chained ? chain->until_revision : newest->revision;
-        uint64_t finished_ms = chained ? chain->finished_ms : newest->finished_ms;
+        int64_t revision = chained          ? chain->until_revision
+                           : newest != NULL ? newest->revision
+                                            : predecessor->revision;
+        uint64_t finished_ms = chained          ? chain->finished_ms
+                               : newest != NULL ? newest->finished_ms
+                                                : predecessor->finished_ms;
         uint64_t written_ms = sr_commit_time_of(context->store, revision + 1);
         uint64_t lag_since_ms =
             written_ms > finished_ms && written_ms <= now_ms ? written_ms : finished_ms;

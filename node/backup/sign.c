@@ -51,6 +51,18 @@ static const Strongroom__BackupEntry *base_of(const struct attempt *attempt)
     return found;
 }
 
+static void fill_base(const struct attempt *attempt, Strongroom__Manifest *manifest)
+{
+    const Strongroom__BackupEntry *base = base_of(attempt);
+    if (base != NULL) {
+        manifest->base_archive_id = base->archive_id;
+    } else {
+        manifest->predecessor =
+            sr_unconst(sr_backup_predecessor(attempt->catalog, manifest->target));
+        sr_check(manifest->predecessor != NULL); /* job_since has found one of the two */
+    }
+}
+
 static void fill_times(struct attempt *attempt, Strongroom__Manifest *manifest)
 {
     attempt->newest_change_ms = attempt->info.newest_time_ms;
@@ -146,7 +158,8 @@ static int sign(struct attempt *attempt, struct sr_manifest_builder *builder,
         manifest.renamed_sha256 = renamed;
     }
     Strongroom__Generation generation = sr_backup_generation(context);
-    manifest.generation = attempt->job->kind == SR_ARCHIVE_FULL ? &generation : NULL;
+    manifest.generation =
+        attempt->job->kind == SR_ARCHIVE_FULL || manifest.predecessor != NULL ? &generation : NULL;
     manifest.inherited = catalog->inherited;
     manifest.n_inherited = catalog->n_inherited;
     manifest.has_missed_sources = sr_backup_has_missed_sources(catalog);
@@ -213,10 +226,8 @@ int attempt_sign_manifest(struct attempt *attempt, struct sr_err *err)
     if (attempt->job->kind == SR_ARCHIVE_FULL) {
         fill_kept(attempt, has_previous ? chain->last_sequence : 0, links, pointers, manifest);
     } else {
-        const Strongroom__BackupEntry *base = base_of(attempt);
-        sr_check(base != NULL);
+        fill_base(attempt, manifest);
         fill_start(attempt, chain, &builder);
-        manifest->base_archive_id = base->archive_id;
         manifest->oldest_sequence = has_previous && chain->oldest_sequence > 0
                                         ? chain->oldest_sequence
                                         : attempt->claim->sequence;

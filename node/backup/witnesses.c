@@ -17,6 +17,7 @@
 
 #include "storage/state/backup/backups.h"
 #include "storage/state/backup/interruption.h"
+#include "storage/state/backup/predecessor.h"
 #include "storage/state/cluster/cluster.h"
 
 static struct sr_witness *add_witness(struct sr_witnesses *witnesses, const char *name)
@@ -29,12 +30,14 @@ static struct sr_witness *add_witness(struct sr_witnesses *witnesses, const char
 
 /* ---- Targets ---- */
 
-/* Changes reach a target in incremental backups, except before its first full one. */
+/* Changes reach a target in incremental backups, once they have something to build on. */
 bool sr_witness_target_is_failing(const Strongroom__BackupCatalog *catalog, const char *name)
 {
-    bool has_full = sr_backup_newest(catalog, name, false) != NULL;
+    bool has_base = sr_backup_newest(catalog, name, false) != NULL ||
+                    (sr_backup_predecessor(catalog, name) != NULL &&
+                     sr_backup_witnessed_index(catalog, name) > 0);
     const Strongroom__BackupChain *chain =
-        sr_backup_chain(catalog, name, has_full ? SR_ARCHIVE_INCREMENTAL : SR_ARCHIVE_FULL);
+        sr_backup_chain(catalog, name, has_base ? SR_ARCHIVE_INCREMENTAL : SR_ARCHIVE_FULL);
     /* After an interruption, a command must wait for the next attempt, however long that takes. */
     return chain != NULL && chain->failure[0] != 0 &&
            !sr_backup_failure_is_interruption(chain->failure);

@@ -257,6 +257,7 @@ static int take_over(struct sr_create *create, struct sr_store *store, struct sr
      * also records the old targets, so that an unmounted one does not pass for a new one. */
     SR_TRY(sr_backup_inherit(store, inheritance.inherited, inheritance.has_missed_sources, err));
     SR_TRY(sr_backup_inherit_targets(store, inheritance.backup, err));
+    SR_TRY(sr_backup_set_predecessors(store, &create->predecessors, err));
     return sr_store_flush_offline(store, err);
 }
 

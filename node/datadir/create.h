@@ -27,6 +27,7 @@
 #include "storage/mvcc/store.h"
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/audit/audit_offline.h"
+#include "storage/state/backup/predecessor.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/takeover/install.h"
 
@@ -101,6 +102,8 @@ struct sr_create {
     /* As in struct sr_create_history; the caller of a takeover sets them. */
     int64_t old_revision;
     uint64_t old_commit_ms;
+    /* The backups that are part of that history, which the caller may add. It borrows from them. */
+    struct sr_predecessors predecessors;
     struct sr_control_installed merged; /* finish adds what it installs */
     struct sr_datadir dir;
     struct sr_buf configuration; /* with this member as the only voter, as libraft encodes it */

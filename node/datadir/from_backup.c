@@ -20,6 +20,7 @@
 #include "base/tree.h"
 #include "node/datadir/create.h"
 #include "storage/backup/restore/fetch_all.h"
+#include "storage/backup/restore/restored_steps.h"
 
 /* Fails at once if the downloads do not fit, and not hours later. The state that is built from them
  * is not counted. */
@@ -101,6 +102,7 @@ static int make_state(struct sr_restore *restore, struct sr_create *create,
     create->old_revision = ret->staged.revision;
     create->old_commit_ms = ret->staged.time_ms;
     create->merged = ret->staged.merged;
+    sr_predecessors_add_plan(&create->predecessors, restore->plan, ret->staged.index);
     return SR_OK;
 }
 

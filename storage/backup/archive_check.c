@@ -69,6 +69,8 @@ static int check_incremental_header(struct sr_archive_check *check, struct sr_by
         return header_mismatch(err);
     }
     check->request_revision = info->since;
+    check->timeline = info->timeline;
+    check->position.revision = sr_timeline_pass_gaps(&info->timeline, info->since) + 1;
     check->has_leases = header.has_leases;
     check->info.audit = info->audit;
     check->audit = info->audit.base;
@@ -84,7 +86,8 @@ static int out_of_order(const char *what, int64_t revision, struct sr_err *err)
     return sr_err_set(err, SR_CORRUPT, "%s %lld is out of order", what, (long long)revision);
 }
 
-/* An incremental backup has every revision. A full one omits those that were compacted. */
+/* An incremental backup has every revision that no takeover has skipped. A full one omits those
+ * that were compacted. */
 static int check_version(struct sr_archive_check *check, const struct sr_version *version,
                          struct sr_err *err)
 {
@@ -97,7 +100,9 @@ static int check_version(struct sr_archive_check *check, const struct sr_version
         return out_of_order("revision", revision, err);
     }
     if (is_incremental) {
-        bool next = revision == position->revision + (is_first ? 0 : 1);
+        bool next = revision ==
+                    (is_first ? position->revision
+                              : sr_timeline_pass_gaps(&check->timeline, position->revision) + 1);
         bool same = !is_first && revision == position->revision;
         if ((!next && !same) || version->sub != (same ? position->sub : 0)) {
             return out_of_order("revision", revision, err);
@@ -228,8 +233,8 @@ static int check_trailer(struct sr_archive_check *check, struct sr_bytes data, s
     if (!sr_audit_link_equal(&check->audit, &check->info.audit.head)) {
         return sr_err_set(err, SR_CORRUPT, "the audit log does not end at its head");
     }
-    if (!full && check->info.header.since < check->info.header.revision &&
-        (position->versions == 0 || position->revision != check->info.header.revision)) {
+    int64_t last = position->versions > 0 ? position->revision : check->info.header.since;
+    if (!full && sr_timeline_pass_gaps(&check->timeline, last) != check->info.header.revision) {
         return sr_err_set(err, SR_CORRUPT, "the last revisions are missing");
     }
     check->ended = true;

@@ -8,18 +8,20 @@
 #define SR_STORAGE_BACKUP_ARCHIVE_CHECK_H
 
 #include "storage/backup/archive.h"
+#include "storage/mvcc/timeline.h"
 
 /* Plain data: keep a copy to return to an earlier chunk. */
 struct sr_archive_check {
     struct sr_archive_info info; /* of the chunks so far */
     struct sr_snapshot_position
-        position;               /* of the next chunk; revision and sub: the lowest for a version */
-    uint64_t request_count;     /* full: how many requests the archive has */
-    uint64_t lease_count;       /* full: how many leases it has; incremental: 0, any number */
-    uint64_t leases;            /* so far */
-    bool has_leases;            /* incremental */
-    int64_t request_revision;   /* incremental: the revision of the last request */
-    struct sr_audit_link audit; /* so far */
+        position;                /* of the next chunk; revision and sub: the lowest for a version */
+    uint64_t request_count;      /* full: how many requests the archive has */
+    uint64_t lease_count;        /* full: how many leases it has; incremental: 0, any number */
+    uint64_t leases;             /* so far */
+    bool has_leases;             /* incremental */
+    struct sr_timeline timeline; /* incremental: as in its header */
+    int64_t request_revision;    /* incremental: the revision of the last request */
+    struct sr_audit_link audit;  /* so far */
     bool ended;
 };
 

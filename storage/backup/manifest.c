@@ -18,6 +18,7 @@
 #include "proto/message.h"
 #include "storage/encryption/curves.h"
 #include "storage/encryption/signed.h"
+#include "storage/state/backup/predecessor.h"
 
 #define MANIFEST_LABEL    "strongroom manifest 1"
 #define TEST_RESULT_LABEL "strongroom proof 1"
@@ -212,6 +213,16 @@ static int check_previous_keys(const Strongroom__Manifest *manifest, struct sr_e
     return is_valid ? SR_OK : invalid(err, "invalid retired keys or hashes of earlier backups");
 }
 
+static int check_predecessor(const Strongroom__Manifest *manifest, struct sr_err *err)
+{
+    const Strongroom__PredecessorBackups *predecessor = manifest->predecessor;
+    bool is_valid =
+        predecessor == NULL ||
+        (manifest->kind == SR_ARCHIVE_INCREMENTAL && manifest->generation != NULL &&
+         predecessor->cluster_id != manifest->cluster_id && sr_predecessor_is_valid(predecessor));
+    return is_valid ? SR_OK : invalid(err, "invalid link to the backups of its predecessor");
+}
+
 /* SR_INVALID, with what is wrong. */
 static int validate_manifest(const Strongroom__Manifest *manifest, struct sr_err *err)
 {
@@ -220,6 +231,7 @@ static int validate_manifest(const Strongroom__Manifest *manifest, struct sr_err
     SR_TRY(check_object(manifest, err));
     SR_TRY(check_hashes(manifest, err));
     SR_TRY(check_links(manifest, err));
+    SR_TRY(check_predecessor(manifest, err));
     return check_previous_keys(manifest, err);
 }
 

@@ -61,6 +61,17 @@ bool sr_timeline_skips(const struct sr_timeline *timeline, int64_t revision)
     return false;
 }
 
+/* The oldest gap comes first, because two are adjacent if a cluster has had no write. */
+int64_t sr_timeline_pass_gaps(const struct sr_timeline *timeline, int64_t revision)
+{
+    for (size_t i = SR_GAPS_MAX; i-- > 0;) {
+        if (timeline->gaps[i].after == revision) {
+            revision = timeline->gaps[i].until;
+        }
+    }
+    return revision;
+}
+
 /* A watch may not start before this revision, because its client may have seen changes that the
  * restore lost. Callers combine it with the compact revision, for which -1 also means none. */
 int64_t sr_timeline_restored_at(const struct sr_timeline *timeline)

@@ -59,6 +59,9 @@ void sr_timeline_add_gap(struct sr_timeline *timeline, struct sr_gap gap,
                          int64_t *compact_revision);
 /* Whether @revision is in a gap. */
 bool sr_timeline_skips(const struct sr_timeline *timeline, int64_t revision);
+/* Returns the last revision that has the same records as @revision: the end of the gaps that
+ * directly follow it, or else itself. The next write has the revision after that. */
+int64_t sr_timeline_pass_gaps(const struct sr_timeline *timeline, int64_t revision);
 /* The revision at which the last restore continued; -1: there was none. A watch may not start
  * before it, because its client may have seen changes that the restore lost. */
 int64_t sr_timeline_restored_at(const struct sr_timeline *timeline);

@@ -15,6 +15,7 @@
 #define SR_STORAGE_SNAPSHOT_INCREMENTAL_H
 
 #include "storage/audit/block.h"
+#include "storage/mvcc/timeline.h"
 #include "storage/snapshot/snapshot.h"
 
 struct sr_incremental_reader;
@@ -28,6 +29,8 @@ struct sr_incremental_info {
     bool at_point;            /* @until is the last revision of that flush, and the hash is known */
     uint8_t state_hash[32];   /* zeros unless @at_point */
     struct sr_audit_span audit; /* the entries that the stream has; zeros: there is no audit log */
+    /* As of that flush, if the stream passes the gap of a takeover; otherwise zeros. */
+    struct sr_timeline timeline;
 };
 
 struct sr_incremental_bounds {

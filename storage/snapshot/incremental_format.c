@@ -9,7 +9,7 @@
 #define MAGIC_BYTES 8
 #define FLAGS_KNOWN                                                                                \
     (SR_INCREMENTAL_FLAG_LEASES | SR_INCREMENTAL_FLAG_USERS | SR_INCREMENTAL_FLAG_AUDIT |          \
-     SR_INCREMENTAL_FLAG_POLICY | SR_INCREMENTAL_FLAG_DICTIONARIES)
+     SR_INCREMENTAL_FLAG_POLICY | SR_INCREMENTAL_FLAG_DICTIONARIES | SR_INCREMENTAL_FLAG_TIMELINE)
 
 void sr_incremental_header_pack(const struct sr_incremental_header *header, struct sr_buf *out)
 {
@@ -23,6 +23,7 @@ void sr_incremental_header_pack(const struct sr_incremental_header *header, stru
                                (header->has_users ? SR_INCREMENTAL_FLAG_USERS : 0) |
                                (header->has_policy ? SR_INCREMENTAL_FLAG_POLICY : 0) |
                                (header->has_dictionaries ? SR_INCREMENTAL_FLAG_DICTIONARIES : 0) |
+                               (header->has_timeline ? SR_INCREMENTAL_FLAG_TIMELINE : 0) |
                                (header->has_audit ? SR_INCREMENTAL_FLAG_AUDIT : 0));
     sr_buf_append_u64(out, header->cluster_id);
     sr_buf_append_u64(out, (uint64_t)info->since);
@@ -50,6 +51,9 @@ void sr_incremental_header_pack(const struct sr_incremental_header *header, stru
         sr_buf_append_u32(out, (uint32_t)header->dictionaries.size);
         sr_buf_append(out, header->dictionaries.data, header->dictionaries.size);
     }
+    if (header->has_timeline) {
+        sr_timeline_pack(&info->timeline, sr_buf_extend(out, SR_TIMELINE_BYTES));
+    }
 }
 
 /* Magic, format and flags. */
@@ -75,8 +79,18 @@ static int check_start(struct sr_reader *reader, struct sr_incremental_header *r
     ret->has_users = (incompatible & SR_INCREMENTAL_FLAG_USERS) != 0;
     ret->has_policy = (incompatible & SR_INCREMENTAL_FLAG_POLICY) != 0;
     ret->has_dictionaries = (incompatible & SR_INCREMENTAL_FLAG_DICTIONARIES) != 0;
+    ret->has_timeline = (incompatible & SR_INCREMENTAL_FLAG_TIMELINE) != 0;
     ret->has_leases = (incompatible & SR_INCREMENTAL_FLAG_LEASES) != 0;
     return SR_OK;
+}
+
+static int read_timeline(struct sr_reader *reader, struct sr_incremental_info *info,
+                         struct sr_err *err)
+{
+    struct sr_bytes packed = sr_read_bytes(reader, SR_TIMELINE_BYTES);
+    return !reader->failed && sr_timeline_unpack(packed.data, info->until, &info->timeline)
+               ? SR_OK
+               : sr_err_set(err, SR_CORRUPT, "invalid timeline in an incremental backup header");
 }
 
 int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_header *ret,
@@ -109,6 +123,9 @@ int sr_incremental_header_unpack(struct sr_bytes chunk, struct sr_incremental_he
     }
     if (header.has_dictionaries) {
         header.dictionaries = sr_read_bytes(&reader, sr_read_u32(&reader));
+    }
+    if (header.has_timeline) {
+        SR_TRY(read_timeline(&reader, info, err));
     }
     if (reader.failed || sr_reader_left(&reader) > 0 || at_point > 1 || info->since < 0 ||
         info->since > info->until || info->until == INT64_MAX || info->index == 0 ||

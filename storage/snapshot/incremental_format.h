@@ -11,7 +11,8 @@
  *                entire log, size u32 and audit state. Then until may equal since;
  *                with incompatible flag 8: size u32 and the users and roles;
  *                with incompatible flag 512: size u32 and the policy state;
- *                with incompatible flag 1024: size u32 and the dictionary state
+ *                with incompatible flag 1024: size u32 and the dictionary state;
+ *                with incompatible flag 4096: the timeline, whose gaps have no versions
  *   'L' leases   those granted at since or later that still exist (leases.h); only with
  *                incompatible flag 2
  *   'K' control  the control rows that were changed at since or later
@@ -36,6 +37,7 @@
 #define SR_INCREMENTAL_FLAG_AUDIT        64u
 #define SR_INCREMENTAL_FLAG_POLICY       512u
 #define SR_INCREMENTAL_FLAG_DICTIONARIES 1024u
+#define SR_INCREMENTAL_FLAG_TIMELINE     4096u
 
 enum sr_incremental_kind { SR_INCREMENTAL_HEADER = 'C' };
 
@@ -45,6 +47,7 @@ struct sr_incremental_header {
     bool has_audit;
     bool has_users;
     bool has_policy;
+    bool has_timeline;
     bool has_dictionaries;          /* they changed at info.since or later */
     struct sr_audit_span audit_log; /* the entire log */
     struct sr_bytes audit_record;   /* not owned */

@@ -110,6 +110,12 @@ static int load_state(struct sr_incremental_reader *reader, struct sr_view *view
     if (info->at_point) {
         memcpy(info->state_hash, state.hash, sizeof(info->state_hash));
     }
+    /* Only the first backup after a takeover passes a gap. The others omit the timeline, which
+     * feature level 1 does not allow here. */
+    int64_t takeover_revision = sr_timeline_restored_at(&state.timeline);
+    if (takeover_revision > info->since && takeover_revision <= info->until) {
+        info->timeline = state.timeline;
+    }
     /* Most backups follow no change of a row, and then need no scan of the table. */
     return state.control.revision >= info->since
                ? sr_control_chunks_load(&reader->control, view, info->since,
@@ -148,7 +154,7 @@ int sr_incremental_reader_open(struct sr_store *store, struct sr_incremental_bou
                                (long long)bounds.since);
         return sr_store_fail_if_corrupt(store, status, err);
     }
-    reader->stream.position.revision = info->since + 1;
+    reader->stream.position.revision = sr_timeline_pass_gaps(&info->timeline, info->since) + 1;
     *ret = reader;
     return SR_OK;
 }
@@ -180,10 +186,11 @@ void sr_incremental_reader_info(const struct sr_incremental_reader *reader,
 }
 
 /* Whether @version comes directly after @position, with no revision missing in between. */
-static bool follows(const struct sr_snapshot_position *position, const struct sr_version *version)
+static bool follows(const struct sr_timeline *timeline, const struct sr_snapshot_position *position,
+                    const struct sr_version *version)
 {
-    if (version->sub == 0) {
-        return version->mod_revision == position->revision + (position->sub > 0);
+    if (version->sub == 0 && position->sub > 0) {
+        return version->mod_revision == sr_timeline_pass_gaps(timeline, position->revision) + 1;
     }
     return version->mod_revision == position->revision && version->sub == position->sub;
 }
@@ -197,7 +204,7 @@ static int add_event(struct sr_incremental_reader *reader, const struct sr_event
                                           .value = event->value,
                                           .author = event->author};
 
-    if (!follows(after, &event->version)) {
+    if (!follows(&reader->info.timeline, after, &event->version)) {
         return sr_err_set(err, SR_REJECTED,
                           "events are missing after revision %lld, sub-revision %u",
                           (long long)after->revision, (unsigned)after->sub);
@@ -232,7 +239,8 @@ static int fill_versions(struct sr_incremental_reader *reader, struct sr_view *v
         reader->exhausted =
             status == SR_NOT_FOUND || (status == SR_OK && event.version.mod_revision > last);
         if (reader->exhausted) {
-            return after->revision == last && after->sub > 0
+            return sr_timeline_pass_gaps(&reader->info.timeline, after->revision) == last &&
+                           after->sub > 0
                        ? SR_OK
                        : sr_err_set(err, SR_REJECTED, "revision %lld is missing", (long long)last);
         }
@@ -267,6 +275,7 @@ static void fill_header(struct sr_incremental_reader *reader)
         .audit_log = reader->audit_log,
         .audit_record = {reader->audit_record.data, reader->audit_record.size},
         .has_users = reader->users_record.size > 0,
+        .has_timeline = sr_timeline_restored_at(&reader->info.timeline) > 0,
         .has_policy = reader->policy_record.size > 0,
         .users_record = {reader->users_record.data, reader->users_record.size},
         .policy_record = {reader->policy_record.data, reader->policy_record.size},
@@ -333,7 +342,7 @@ static void advance_step(struct sr_incremental_reader *reader,
         reader->step = STEP_AUDIT;
     }
     if (reader->step == STEP_AUDIT && reader->audit_after == reader->info.audit.head.number) {
-        reader->step = reader->info.until > reader->info.since ? STEP_VERSIONS : STEP_REQUESTS;
+        reader->step = reader->info.until >= position->revision ? STEP_VERSIONS : STEP_REQUESTS;
     }
     if (reader->step == STEP_REQUESTS && position->request == reader->request_end) {
         reader->step = STEP_TRAILER;

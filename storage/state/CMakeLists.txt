@@ -16,7 +16,7 @@ strongroom_library(sr_state
         cluster/cluster_command.c cluster/cluster_response.c cluster/membership.c cluster/membership_check.c
         backup/backup_command.c backup/backup_secret.c backup/backup_window.c backup/catalog.c backup/catalog_query.c
         backup/catalog_builder.c backup/claim_commands.c backup/series.c backup/stored_commands.c
-        backup/protection.c backup/remainder.c backup/successor.c backup/summary.c backup/used_targets.c
+        backup/predecessor.c backup/protection.c backup/remainder.c backup/successor.c backup/summary.c backup/used_targets.c
         audit/audit_apply.c audit/audit_erasure.c audit/audit_offline.c audit/audit_sign.c audit/audit_state.c
         index/build.c index/conflicts.c index/extract.c index/find.c index/spans.c index/tuples.c
         index/update.c index/value.c index/derive.c index/rebuild.c

@@ -99,8 +99,10 @@ static int skip_archive(struct restore *restore, const struct sr_manifest *manif
     }
     restore_print_error(cause.text);
     restore->corruption = options->salvage ? restore->corruption : cause;
-    restore->excluded[options->excluded_count++] = (struct sr_plan_exclusion){
-        .kind = (enum sr_archive_kind)manifest->body->kind, .sequence = manifest->body->sequence};
+    restore->excluded[options->excluded_count++] =
+        (struct sr_plan_exclusion){.kind = (enum sr_archive_kind)manifest->body->kind,
+                                   .sequence = manifest->body->sequence,
+                                   .cluster_id = manifest->body->cluster_id};
     options->excluded = restore->excluded;
     options->salvage = true;
     restore->lost_archives++;

@@ -94,7 +94,7 @@ static void read_later_backups(struct restore *restore)
     struct sr_archive_keyring keyrings[TAKEOVER_KEYRINGS_MAX];
     struct sr_control_source source = {.targets = restore_targets_of(restore),
                                        .cluster_id = plan->cluster_id,
-                                       .signers = {plan->full[plan->full_count - 1]->public_key},
+                                       .signers = {sr_plan_identity(plan)->public_key},
                                        .signed_by = restore->source.signed_by,
                                        .keyrings = keyrings,
                                        .keyring_count = list_keyrings(restore, keyrings),
@@ -137,8 +137,8 @@ static void check_successor_keys(struct restore *restore, struct losses *losses)
 static void describe_parent(struct restore *restore)
 {
     const struct sr_plan *plan = restore->plan;
-    /* Only full backups have the generation. If it is absent, the cluster has replaced no other. */
-    const Strongroom__Generation *generation = plan->full[plan->full_count - 1]->body->generation;
+    /* If the generation is absent, the cluster has replaced no other. */
+    const Strongroom__Generation *generation = sr_plan_identity(plan)->body->generation;
     bool is_salvaged = restore->plan_options.salvage;
     struct takeover_parent parent = {
         .generation = generation != NULL ? *generation : sr_generation_first(plan->cluster_id),

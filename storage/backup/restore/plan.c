@@ -12,6 +12,8 @@
  *    Add both as steps while they leave no gap.
  * 5. Check that the steps reach the bound, or else the end of the backups.
  *
+ * For a cluster without a full backup, plan_continued.c replaces the steps 2 and 3.
+ *
  * Every step is trusted. Any writer of the target can store a manifest, and a removed member still
  * has a retired signing key. So a manifest counts only if the latest signer of a full backup or one
  * of its successors has signed it, or if a later trusted manifest links to it by its digest
@@ -67,7 +69,11 @@ static int open_full(struct sr_planner *planner, struct sr_err *err)
     struct sr_plan *plan = planner->plan;
     plan->full = sr_calloc(planner->full_count + 1, sizeof(struct sr_manifest *));
     SR_TRY(sr_plan_open_each(planner, planner->full, planner->full_count, add_full, err));
-    SR_TRY(sr_plan_choose_signer(planner, plan->full, plan->full_count, err));
+    if (planner->linked != NULL) {
+        sr_plan_trust_links(planner);
+    } else {
+        SR_TRY(sr_plan_choose_signer(planner, plan->full, plan->full_count, err));
+    }
     plan->full_count = sr_plan_filter_trusted(planner, plan->full, plan->full_count);
     if (plan->full_count == 0) {
         return reject_all(planner, err);
@@ -272,12 +278,9 @@ static struct sr_plan_gap walk(struct sr_planner *planner)
 
 /* ---- The plan ---- */
 
-static int choose_steps(struct sr_planner *planner, struct sr_err *err)
+/* Adds the incremental backups that were read to the first steps, and checks the result. */
+static int complete_steps(struct sr_planner *planner, struct sr_err *err)
 {
-    SR_TRY(sr_plan_list(planner, err));
-    SR_TRY(open_full(planner, err));
-    SR_TRY(sr_plan_choose_base(planner, err));
-    SR_TRY(open_incrementals(planner, err));
     SR_TRY(check_incrementals(planner, err));
     sr_plan_merge_consolidated(planner);
     struct sr_plan_gap gap = walk(planner);
@@ -285,6 +288,68 @@ static int choose_steps(struct sr_planner *planner, struct sr_err *err)
      * a restore also needs the newest backup. */
     SR_TRY(sr_plan_find_newest(planner, err));
     return sr_plan_check(planner, gap, err);
+}
+
+static int choose_from_full(struct sr_planner *planner, struct sr_err *err)
+{
+    SR_TRY(open_full(planner, err));
+    SR_TRY(sr_plan_choose_base(planner, err));
+    SR_TRY(open_incrementals(planner, err));
+    return complete_steps(planner, err);
+}
+
+/* The caller gets the plan in @ret at once, because even a failed one has clusters and warnings to
+ * print. */
+static struct sr_planner planner_of(struct sr_targets targets,
+                                    const struct sr_restore_options *options, struct sr_plan **ret)
+{
+    struct sr_plan *plan = sr_zalloc(sizeof(*plan));
+    plan->until_revision = options->revision;
+    plan->until_ms = options->time_ms;
+    plan->is_salvaged = options->salvage;
+    *ret = plan;
+    return (struct sr_planner){.targets = targets,
+                               .target = targets.list[0],
+                               .options = options,
+                               .may_omit_old = true,
+                               .plan = plan};
+}
+
+static void planner_close(struct sr_planner *planner)
+{
+    sr_buf_close(&planner->listed);
+    sr_buf_close(&planner->partial);
+    sr_plan_signer_close(planner);
+    sr_plan_consolidated_close(planner);
+}
+
+/* Sets successor->plan->predecessor. It has no bound, because that lies after the takeover. */
+static int plan_predecessor(const struct sr_planner *successor, struct sr_err *err)
+{
+    const Strongroom__PredecessorBackups *linked = successor->plan->continuation->body->predecessor;
+    struct sr_restore_options options = {.cluster_id = linked->cluster_id,
+                                         .salvage = successor->options->salvage,
+                                         .excluded = successor->options->excluded,
+                                         .excluded_count = successor->options->excluded_count};
+    SR_AUTO(planner_close)
+    struct sr_planner planner =
+        planner_of(successor->targets, &options, &successor->plan->predecessor);
+    planner.linked = linked;
+    SR_TRY(sr_plan_list(&planner, err));
+    return sr_plan_explain_unreadable(&planner, choose_from_full(&planner, err), err);
+}
+
+static int choose_steps(struct sr_planner *planner, struct sr_err *err)
+{
+    SR_TRY(sr_plan_list(planner, err));
+    if (!planner->is_continuing) {
+        return choose_from_full(planner, err);
+    }
+    SR_TRY(sr_plan_open_continuation(planner, err));
+    SR_TRY(planner->options->omits_predecessor
+               ? sr_plan_start_without_predecessor(planner, err)
+               : sr_plan_start_with_predecessor(planner, plan_predecessor(planner, err), err));
+    return complete_steps(planner, err);
 }
 
 static int build_plan(struct sr_planner *planner, struct sr_err *err)
@@ -303,21 +368,18 @@ int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_o
                             struct sr_plan **ret, struct sr_err *err)
 {
     sr_check(options->revision == 0 || options->time_ms == 0);
-    struct sr_planner planner = {.targets = targets,
-                                 .target = targets.list[0],
-                                 .options = options,
-                                 .may_omit_old = true,
-                                 .plan = sr_zalloc(sizeof(struct sr_plan))};
-    planner.plan->until_revision = options->revision;
-    planner.plan->until_ms = options->time_ms;
+    SR_AUTO(planner_close) struct sr_planner planner = planner_of(targets, options, ret);
+    planner.may_continue = options->sequence == 0;
     int status = build_plan(&planner, err);
-    sr_buf_close(&planner.listed);
-    sr_buf_close(&planner.partial);
-    sr_plan_signer_close(&planner);
-    sr_plan_consolidated_close(&planner);
-    /* Even a failed plan is returned, so that the caller can print its clusters and warnings. */
-    *ret = planner.plan;
-    return status;
+    if (!planner.should_fall_back || planner.plan->cluster_count == 1) {
+        return status;
+    }
+    /* The first backups of a new cluster must not prevent a restore that works without them. The
+     * plan warns of their writes, and a takeover lists them as a loss. */
+    sr_plan_free(planner.plan);
+    SR_AUTO(planner_close) struct sr_planner fallback = planner_of(targets, options, ret);
+    sr_plan_warn(fallback.plan, "skipped the current cluster: %s", err->text);
+    return build_plan(&fallback, err);
 }
 
 int sr_plan_create(struct sr_target *target, const struct sr_restore_options *options,
@@ -326,7 +388,7 @@ int sr_plan_create(struct sr_target *target, const struct sr_restore_options *op
     return sr_plan_create_parallel((struct sr_targets){&target, 1}, options, ret, err);
 }
 
-void sr_plan_free(struct sr_plan *plan)
+static void free_one(struct sr_plan *plan)
 {
     if (plan == NULL) {
         return;
@@ -346,6 +408,19 @@ void sr_plan_free(struct sr_plan *plan)
     /* The steps only borrow manifests from the two lists. */
     sr_free(plan->steps);
     sr_free(plan);
+}
+
+void sr_plan_free(struct sr_plan *plan)
+{
+    if (plan != NULL) {
+        free_one(plan->predecessor); /* which has no predecessor itself */
+        free_one(plan);
+    }
+}
+
+const struct sr_manifest *sr_plan_identity(const struct sr_plan *plan)
+{
+    return plan->full_count > 0 ? plan->full[plan->full_count - 1] : plan->continuation;
 }
 
 const struct sr_manifest *sr_plan_base(const struct sr_plan *plan)
@@ -373,18 +448,27 @@ bool sr_plan_stops_within(const struct sr_plan *plan)
            (plan->until_ms != 0 && last_ms > plan->until_ms);
 }
 
+static bool is_signed_by_descendant(const struct sr_manifest *manifest,
+                                    const uint8_t key[SR_SIGNING_BYTES])
+{
+    return memcmp(manifest->public_key, key, SR_SIGNING_BYTES) == 0 ||
+           sr_signers_include(sr_signers_of(manifest), key);
+}
+
 /* Only the signers of full backups count. The newest full backup could be signed by a retired key
  * that a removed member still has, and a plan trusts all of its signer's own manifests. So a
  * genuine incremental backup by @key would not show that the rest of the plan is genuine. */
 bool sr_plan_descends_from(const struct sr_plan *plan, const uint8_t key[SR_SIGNING_BYTES])
 {
     for (size_t i = 0; i < plan->full_count; i++) {
-        if (memcmp(plan->full[i]->public_key, key, SR_SIGNING_BYTES) == 0 ||
-            sr_signers_include(sr_signers_of(plan->full[i]), key)) {
+        if (is_signed_by_descendant(plan->full[i], key)) {
             return true;
         }
     }
-    return false;
+    /* Without a full backup, only the last signer is trusted, so that forgery is not possible. */
+    return plan->continuation != NULL &&
+           (is_signed_by_descendant(plan->continuation, key) ||
+            is_signed_by_descendant(plan->incrementals[plan->incremental_count - 1], key));
 }
 
 bool sr_plan_can_decrypt(const struct sr_manifest *manifest, const struct sr_recovery_public *key)

@@ -49,6 +49,7 @@
 struct sr_plan_exclusion {
     enum sr_archive_kind kind;
     uint64_t sequence;
+    uint64_t cluster_id; /* 0: any */
 };
 
 /* What to restore. Zero or NULL: unspecified. Strings are borrowed for the call. Set at most one of
@@ -82,6 +83,9 @@ struct sr_restore_options {
     bool salvage;
     const struct sr_plan_exclusion *excluded; /* with salvage: treated as if they were not there */
     size_t excluded_count;
+    /* For a caller that needs only the cluster's own changes of access. If the cluster has no full
+     * backup yet, the steps then start with an incremental one, and cannot be restored. */
+    bool omits_predecessor;
 };
 
 /* What the names show of one cluster. This lets the operator choose among clusters, and a takeover
@@ -131,14 +135,20 @@ struct sr_plan {
     const struct sr_manifest *newest;
     struct sr_manifest *opened; /* owned; read only to find that one; may be NULL */
 
+    /* Only if the cluster has no full backup yet, and continues the backups of its predecessor
+     * (decision 0388): its first incremental backup, and the plan of the steps before that. */
+    const struct sr_manifest *continuation;
+    struct sr_plan *predecessor; /* owned; NULL with options.omits_predecessor */
+
     /* The archives to restore: steps[0] is a full backup, then incremental ones, in order. They
-     * point into the lists above. */
+     * point into the lists above, or into those of the predecessor's plan. */
     const struct sr_manifest **steps;
     size_t step_count;
     uint64_t bytes;         /* of all steps */
     int64_t revision;       /* the last one that the steps reach; with a time bound: at most */
     int64_t until_revision; /* as requested */
     uint64_t until_ms;      /* likewise */
+    bool is_salvaged;       /* likewise: the steps may have skipped backups */
 
     /* Messages about what is missing, and what was skipped and why. */
     char *warnings[SR_PLAN_WARNINGS_MAX];
@@ -176,6 +186,9 @@ SR_DEFINE_AUTO_PTR(sr_plan_free, struct sr_plan *);
 
 /* The full backup that the plan starts with. NULL: the plan failed before it chose one. */
 const struct sr_manifest *sr_plan_base(const struct sr_plan *plan);
+/* The manifest that states the cluster's name and generation: that of its newest full backup, or
+ * else plan->continuation. NULL: the plan failed before it found one. */
+const struct sr_manifest *sr_plan_identity(const struct sr_plan *plan);
 /* The last archive to restore, or likewise NULL. */
 const struct sr_manifest *sr_plan_last(const struct sr_plan *plan);
 /* Whether the plan stops inside its last archive. The manifest has the state hash only for the
@@ -184,7 +197,8 @@ const struct sr_manifest *sr_plan_last(const struct sr_plan *plan);
 bool sr_plan_stops_within(const struct sr_plan *plan);
 /* Whether the signer of one of its full backups is @key, or succeeds it through key rotations. This
  * shows that the backups come from a holder of @key. Incremental backups do not count, because a
- * genuine one could follow a full backup that was forged with a retired key. */
+ * genuine one could follow a full backup that was forged with a retired key. In a cluster
+ * without a full backup, they have determined the signer, and so do count. */
 bool sr_plan_descends_from(const struct sr_plan *plan, const uint8_t key[SR_SIGNING_BYTES]);
 
 /* The commit time of the last revision of an archive, or else the end of the backup. All of its

@@ -79,7 +79,7 @@ int sr_plan_find_newest(struct sr_planner *planner, struct sr_err *err)
     bool has_bound = plan->until_revision != 0 || plan->until_ms != 0;
     int status = open_newest(planner, last->body->until_revision - has_bound, &plan->opened, err);
     last = later_of(last, plan->opened);
-    plan->newest = later_of(last, plan->full[plan->full_count - 1]);
+    plan->newest = later_of(last, sr_plan_identity(plan));
     /* The error is returned only now, so plan->newest is set even in a failed plan, which the
      * caller still receives. */
     SR_TRY(status);

@@ -7,6 +7,7 @@
  *   plan.c            chooses the archives
  *   plan_base.c       chooses the full backup to start with
  *   plan_consolidated.c  uses consolidated backups instead of incremental ones
+ *   plan_continued.c  handles a cluster that has no full backup yet
  *   plan_names.c      lists the manifests
  *   plan_list.c       chooses the cluster, and checks chains
  *   plan_manifests.c  fetches and opens manifests
@@ -49,6 +50,14 @@ struct sr_planner {
     bool has_old_versions; /* the plan has warned of a manifest that was deleted or overwritten */
     /* Whether the listing may omit the incremental backups before the first step. */
     bool may_omit_old;
+    /* Whether it may choose a current cluster that has no full backup, but continues the backups of
+     * its predecessor; and whether the chosen cluster is such a one. */
+    bool may_continue;
+    bool is_continuing;
+    /* That cluster cannot supply the requested state, but its predecessor alone may. */
+    bool should_fall_back;
+    /* For the plan of that predecessor: the backups at which it ends. NULL for any other plan. */
+    const Strongroom__PredecessorBackups *linked;
     struct sr_buf partial; /* plan_names.c: the clusters of which it has omitted some */
     /* The orders differ because the signing keys are traced through the full backups as they were
      * made, whereas incremental ones are applied by revision. */
@@ -166,6 +175,19 @@ uint64_t sr_plan_skip_replaced(const struct sr_planner *planner, const struct sr
 void sr_plan_merge_consolidated(struct sr_planner *planner);
 void sr_plan_consolidated_close(struct sr_planner *planner);
 
+/* plan_continued.c */
+
+/* Opens all incremental manifests, determines their signer, and sets plan->continuation. Fails as
+ * sr_plan_open and sr_plan_choose_signer. SR_REJECTED or SR_CORRUPT: no trusted one names the
+ * predecessor. SR_NOT_FOUND: the bound precedes the takeover. */
+int sr_plan_open_continuation(struct sr_planner *planner, struct sr_err *err);
+/* Starts the steps with those of plan->predecessor, whose planning has returned @status and set
+ * @err. SR_CORRUPT: they do not lead to this cluster. Any other failure is passed on. */
+int sr_plan_start_with_predecessor(struct sr_planner *planner, int status, struct sr_err *err);
+/* Starts the steps with plan->continuation instead. SR_CORRUPT: it is not the cluster's first
+ * backup, unless the salvage option is set. */
+int sr_plan_start_without_predecessor(struct sr_planner *planner, struct sr_err *err);
+
 /* A gap between incremental backups. */
 struct sr_plan_gap {
     int64_t after;
@@ -195,6 +217,8 @@ int sr_plan_explain_unreadable(const struct sr_planner *planner, int status, str
  * unknown. */
 int sr_plan_choose_signer(struct sr_planner *planner, struct sr_manifest *const *list, size_t count,
                           struct sr_err *err);
+/* Instead, trusts no signer, but only planner->linked and the manifests that it leads to. */
+void sr_plan_trust_links(struct sr_planner *planner);
 /* Classifies the signer of @manifest. Unless a signer is pinned, this also adopts a successor of
  * the last known key. A cluster that was lost just after a rotation has signed only incremental
  * backups with that key. */

@@ -146,7 +146,7 @@ static bool precedes(const struct sr_planner *planner, const struct sr_plan_clus
     return is_earlier;
 }
 
-/* Adds warnings that name the earlier signers, if @last, which has a full backup, has succeeded all
+/* Adds warnings that name the earlier signers, if @last has succeeded all
  * other clusters. The operator may have recorded only such an earlier fingerprint. Only a promotion
  * continues a key rotation chain under another cluster ID. */
 static void note_predecessors(const struct sr_planner *planner, const struct sr_plan_cluster *last)
@@ -195,7 +195,7 @@ static bool shares_key_chain(const struct sr_manifest *own, const struct sr_mani
     return false;
 }
 
-/* Whether any full backup of another cluster shares no key with @last, which has a full backup. One
+/* Whether any full backup of another cluster shares no key with @last. One
  * related backup is not enough, because the forger of @last can add that too. A manifest that
  * cannot be read counts as unrelated. */
 static bool has_unrelated_cluster(const struct sr_planner *planner,
@@ -218,15 +218,33 @@ static bool has_unrelated_cluster(const struct sr_planner *planner,
     return plan->cluster_count == SR_PLAN_CLUSTERS_MAX; /* there may be more */
 }
 
-/* Returns the cluster of the current generation, if it has a full backup at the target. Without one
- * it cannot be restored. The operator must then choose, because any other cluster lacks its
- * writes. */
+static bool names_predecessor(const struct sr_planner *planner, const struct sr_object_parts *parts)
+{
+    SR_AUTO_PTR(sr_manifest_free)
+    struct sr_manifest *manifest = sr_plan_read_untrusted(planner, parts);
+    return manifest != NULL && manifest->body->predecessor != NULL;
+}
+
+/* Whether @cluster has only incremental backups, which claim to continue those of its predecessor.
+ * Two are tried, so that one corrupt manifest does not hide the others. */
+static bool is_continuing(const struct sr_planner *planner, const struct sr_plan_cluster *cluster)
+{
+    const struct sr_object_parts *end = end_of(planner, cluster);
+    return cluster->full_backups + cluster->consolidated == 0 &&
+           (names_predecessor(planner, end - cluster->incrementals) ||
+            names_predecessor(planner, end - 1));
+}
+
+/* Returns the cluster of the current generation, if it has a full backup at the target, or
+ * continues its predecessor's. Otherwise it cannot be restored. The operator must then choose,
+ * because any other cluster lacks its writes. */
 static const struct sr_plan_cluster *find_current(const struct sr_planner *planner)
 {
     const struct sr_plan *plan = planner->plan;
     const Strongroom__Generation *current = planner->options->current;
     for (size_t i = 0; current != NULL && i < plan->cluster_count; i++) {
-        if (plan->clusters[i].id == current->cluster_id && plan->clusters[i].full_backups > 0) {
+        if (plan->clusters[i].id == current->cluster_id &&
+            (plan->clusters[i].full_backups > 0 || is_continuing(planner, &plan->clusters[i]))) {
             return &plan->clusters[i];
         }
     }
@@ -273,12 +291,20 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
     /* Revisions and signers do not show which cluster was used last. A promotion that was undone
      * has the highest revisions and the latest signer. */
     *ret = plan->cluster_count == 1 ? &plan->clusters[0] : find_current(planner);
+    bool is_announced = plan->cluster_count > 1;
+    if (is_announced && *ret != NULL && (*ret)->full_backups == 0 && !planner->may_continue) {
+        /* The choice is then the same as before that cluster had any backup. */
+        *ret =
+            plan->cluster_count == 2 ? &plan->clusters[*ret == &plan->clusters[0] ? 1 : 0] : NULL;
+        is_announced = false;
+    }
     if (*ret == NULL) {
         return sr_err_set(err, SR_INVALID, "%s: there are %zu clusters: specify which one", title,
                           plan->cluster_count);
     }
     plan->cluster_id = (*ret)->id;
-    if (plan->cluster_count > 1) {
+    planner->is_continuing = planner->may_continue && is_continuing(planner, *ret);
+    if (is_announced) {
         note_predecessors(planner, *ret);
         plan->has_unrelated_cluster = has_unrelated_cluster(planner, *ret);
     }

@@ -71,7 +71,9 @@ static bool is_excluded(const struct sr_restore_options *options,
                         const struct sr_object_parts *parts)
 {
     for (size_t i = 0; options->salvage && i < options->excluded_count; i++) {
+        uint64_t cluster_id = options->excluded[i].cluster_id;
         if (options->excluded[i].kind == parts->kind &&
+            (cluster_id == 0 || cluster_id == parts->cluster_id) &&
             options->excluded[i].sequence == parts->sequence) {
             return true;
         }

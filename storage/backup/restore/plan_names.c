@@ -41,8 +41,11 @@ static int add_name(void *arg, const struct sr_target_object *object, struct sr_
         return sr_err_set(err, SR_LIMIT, "%s: there are more than %zu manifests",
                           sr_target_title(planner->target), LISTED_MAX);
     }
+    /* What a predecessor has stored after the backups that its successor continues is of no use. */
+    int64_t revision_max = planner->linked != NULL ? planner->linked->revision : INT64_MAX;
     /* A manifest is uploaded last, so an archive without one is not a complete backup. */
-    if (sr_object_parse_listed(object, &parts) && parts.type == SR_OBJECT_MANIFEST) {
+    if (sr_object_parse_listed(object, &parts) && parts.type == SR_OBJECT_MANIFEST &&
+        parts.revision <= revision_max) {
         sr_buf_append(&planner->listed, &parts, sizeof(parts));
     }
     /* Earlier builds used this name. Their backups are reported as an old format, not as

@@ -287,6 +287,11 @@ static void note_skipped_successor(struct sr_planner *planner, const struct sr_m
 
 void sr_plan_skip(struct sr_planner *planner, struct sr_manifest *manifest)
 {
+    /* A predecessor routinely has backups that its successor does not know. */
+    if (planner->linked != NULL) {
+        sr_manifest_free(manifest);
+        return;
+    }
     struct sr_err cause = {0};
     (void)explain_skip(planner, manifest, &cause);
     /* There can be thousands, which would displace all other warnings. */
@@ -333,6 +338,20 @@ static void add_reference(struct sr_planner *planner, const uint8_t *sha256)
         (void)sr_buf_extend(referenced, SR_MANIFEST_HASH_BYTES);
         memmove(referenced->data + at + SR_MANIFEST_HASH_BYTES, referenced->data + at, tail_bytes);
         memcpy(referenced->data + at, sha256, SR_MANIFEST_HASH_BYTES);
+    }
+}
+
+void sr_plan_trust_links(struct sr_planner *planner)
+{
+    const Strongroom__PredecessorBackups *linked = planner->linked;
+    /* Every key then counts as retired. */
+    planner->has_retired = planner->has_unlisted_keys = true;
+    add_reference(planner, linked->full->sha256.data);
+    if (linked->incremental != NULL) {
+        add_reference(planner, linked->incremental->sha256.data);
+    }
+    for (size_t i = 0; i < linked->n_consolidated_sha256; i++) {
+        add_reference(planner, linked->consolidated_sha256[i].data);
     }
 }
 

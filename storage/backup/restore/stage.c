@@ -215,7 +215,8 @@ int sr_stage_run(struct sr_stage *stage, struct sr_stage_result *ret, struct sr_
     struct sr_stage_result result = {0};
     struct staging staging = {.stage = stage, .fd = -1};
     sr_check(stage->plan->step_count > 0);
-    stage->staged.from_cluster_id = stage->plan->cluster_id;
+    stage->staged.from_cluster_id = sr_plan_base(stage->plan)->body->cluster_id;
+    stage->staged.successor_id = stage->plan->predecessor != NULL ? stage->plan->cluster_id : 0;
     stage->staged.until_revision = stage->plan->until_revision;
     stage->staged.until_ms = stage->plan->until_ms;
     stage->staged.until_index = until_index(stage->plan);

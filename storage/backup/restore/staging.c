@@ -136,7 +136,9 @@ static int check_continuity(const struct sr_staged *staged, const struct sr_arch
     int64_t bound = staged->options.until_revision;
     int64_t reached = staged->state.revision;
 
-    if (header->cluster_id != staged->options.from_cluster_id) {
+    bool is_of_successor = !full && staged->options.successor_id != 0 &&
+                           header->cluster_id == staged->options.successor_id;
+    if (header->cluster_id != staged->options.from_cluster_id && !is_of_successor) {
         return sr_err_set(err, SR_REJECTED, "it belongs to cluster %016llx, not to %016llx",
                           (unsigned long long)header->cluster_id,
                           (unsigned long long)staged->options.from_cluster_id);

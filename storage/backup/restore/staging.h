@@ -35,6 +35,7 @@ struct sr_staged;
 struct sr_staged_options {
     struct sr_snapshot_writer_options writer; /* dir, keyring, ids of the NEW cluster and so on */
     uint64_t from_cluster_id;                 /* of the archives */
+    uint64_t successor_id; /* of the later archives, if another cluster has made those; or 0 */
     /* These two replace the archive's, which name the members of the old cluster. */
     struct sr_bytes configuration; /* of the new cluster, as libraft packs it; copied */
     struct sr_bytes membership;    /* packed; empty: the leader creates it */

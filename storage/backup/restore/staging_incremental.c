@@ -64,6 +64,27 @@ static int begin_revision(struct sr_staged *staged, int64_t revision, struct sr_
     return SR_OK;
 }
 
+/* Repeats the jump of each takeover that directly follows the staged revision, which must be
+ * complete. Reads at the revisions that it has skipped would otherwise succeed. */
+static void pass_gaps(struct sr_staged *staged)
+{
+    struct sr_state *state = &staged->state;
+    int64_t bound = staged->options.until_revision;
+    for (size_t i = SR_GAPS_MAX; !staged->stopped && i-- > 0;) {
+        struct sr_gap gap = staged->incremental.timeline.gaps[i];
+        if (gap.after != state->revision) {
+            continue;
+        }
+        staged->stopped = bound > 0 && gap.until > bound;
+        if (!staged->stopped) {
+            sr_timeline_add_gap(&state->timeline, gap, &state->compact_revision);
+            state->revision = staged->writer->store->apply.revision = gap.until;
+            staged->added = true;
+            staged->original = false;
+        }
+    }
+}
+
 /* A lease may have been granted after one backup and expired before the next. If the restore stops
  * in between, its keys exist, but its TTL is unknown. It gets a short one, since it was
  * short-lived. Without any lease, those keys would never expire. */
@@ -172,6 +193,9 @@ static int put_versions(struct sr_staged *staged, struct sr_bytes data, struct s
         if (is_staged(staged, &version.version)) {
             continue;
         }
+        if (version.version.sub == 0) {
+            pass_gaps(staged);
+        }
         if (is_beyond_bound(&staged->options, &version.version)) {
             staged->stopped = true;
         }
@@ -215,6 +239,7 @@ static int put_leases(struct sr_staged *staged, struct sr_bytes data, struct sr_
 static int put_requests(struct sr_staged *staged, struct sr_bytes data, struct sr_err *err)
 {
     struct sr_reader reader = sr_reader_of(data.data, data.size);
+    pass_gaps(staged);
     SR_TRY(end_link(staged, err));
     SR_TRY(sr_snapshot_writer_flush(staged->writer, false, err));
     (void)sr_read_u8(&reader); /* its kind */
@@ -384,6 +409,7 @@ int sr_staged_end_incremental(struct sr_staged *staged, struct sr_err *err)
 {
     sr_check(staged->phase == SR_STAGED_INCREMENTAL && staged->check.ended);
     SR_TRY(end_link(staged, err));
+    pass_gaps(staged);
     /* The end state of an archive that added nothing may be older than the staged one. That of an
      * archive in which the restore has stopped is too new. */
     if (staged->added && !staged->stopped) {

@@ -228,8 +228,10 @@ static bool omits_last_backup(const struct sr_plan *plan)
 int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
                      struct sr_fetched_backups *ret, struct sr_err *err)
 {
+    /* A takeover has the rows of a predecessor already, or fetches them separately. */
     struct sr_restore_options options = {.cluster_id = source->cluster_id,
-                                         .signed_by = source->signed_by};
+                                         .signed_by = source->signed_by,
+                                         .omits_predecessor = true};
     SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
     struct sr_err failure = {0};
     /* The first plan is strict, because salvage would turn the error that the caller must report

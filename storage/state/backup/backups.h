@@ -64,6 +64,11 @@ int sr_backup_inherit(struct sr_store *store, const struct sr_inherited *added,
 struct sr_config_backup;
 int sr_backup_inherit_targets(struct sr_store *store, const struct sr_config_backup *backup,
                               struct sr_err *err);
+struct sr_predecessors;
+/* For a store without threads that has a catalog, and has skipped ahead: records the backups that
+ * the new cluster can continue, if its feature level allows that. Fails only if the store fails. */
+int sr_backup_set_predecessors(struct sr_store *store, struct sr_predecessors *predecessors,
+                               struct sr_err *err);
 struct sr_policy;
 /* Apply thread: records which targets are dropped or added again when the policy @to, of @version,
  * replaces @from. A dropped target then gets a last backup. That backup has the new policy, and so

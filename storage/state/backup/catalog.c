@@ -16,12 +16,14 @@
 
 #include "base/check.h"
 #include "base/secret.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "storage/encryption/curves.h"
 #include "storage/encryption/rotation_chain.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/backup/backup_command.h"
+#include "storage/state/backup/predecessor.h"
 #include "storage/state/backup/protection.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/backup/successor.h"
@@ -246,7 +248,8 @@ int sr_backup_apply_promotion(struct sr_store *store, struct sr_statehash *hash,
     }
     SR_SHARED const Strongroom__BackupCatalog *before =
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
-    sr_backup_execute_promotion(before, promotion, &packed);
+    sr_backup_execute_promotion(before, promotion, store->apply.revision,
+                                sr_apply_feature_level(store), &packed);
     return replace_catalog(store, hash, &packed, err);
 }
 
@@ -279,6 +282,23 @@ int sr_backup_inherit_targets(struct sr_store *store, const struct sr_config_bac
     SR_SHARED const Strongroom__BackupCatalog *before =
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
     sr_used_targets_inherit(before, backup, &packed);
+    return replace_catalog(store, store->apply_context->hash, &packed, err);
+}
+
+int sr_backup_set_predecessors(struct sr_store *store, struct sr_predecessors *predecessors,
+                               struct sr_err *err)
+{
+    struct sr_buf packed = {0};
+    sr_check(store->system_records[SR_SYSTEM_CATALOG] != NULL);
+    if (predecessors->count == 0 || sr_apply_feature_level(store) < SR_LEVEL_CONTINUED_BACKUPS) {
+        return SR_OK;
+    }
+    SR_SHARED const Strongroom__BackupCatalog *before =
+        sr_system_record_current(store, SR_SYSTEM_CATALOG);
+    Strongroom__BackupCatalog next = *before;
+    next.epoch++;
+    sr_predecessors_attach(predecessors, sr_timeline_restored_at(&store->apply.timeline), &next);
+    sr_message_append(&packed, &next.base);
     return replace_catalog(store, store->apply_context->hash, &packed, err);
 }
 

@@ -15,6 +15,7 @@
 #include "storage/encryption/curves.h"
 #include "storage/state/backup/backup_command.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/backup/predecessor.h"
 #include "storage/state/backup/series.h"
 #include "storage/state/backup/used_targets.h"
 
@@ -91,6 +92,15 @@ static bool previous_keys_are_valid(const Strongroom__BackupCatalog *catalog)
     return is_valid;
 }
 
+static bool predecessors_are_valid(const Strongroom__BackupCatalog *catalog)
+{
+    bool is_valid = catalog->n_predecessor <= SR_BACKUP_TARGETS_MAX;
+    for (size_t i = 0; is_valid && i < catalog->n_predecessor; i++) {
+        is_valid = sr_predecessor_is_valid(catalog->predecessor[i]);
+    }
+    return is_valid;
+}
+
 bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog)
 {
     /* Epoch 0 stands for "no catalog yet", and is never stored. */
@@ -99,7 +109,7 @@ bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog)
            catalog->secret_sha256.len == SR_SHA256_BYTES && previous_keys_are_valid(catalog) &&
            chains_are_valid(catalog) && claims_are_valid(catalog) && entries_are_valid(catalog) &&
            catalog->n_superseded <= SR_SUPERSEDED_MAX && catalog->n_inherited <= SR_INHERITED_MAX &&
-           catalog->n_used <= SR_USED_TARGETS_MAX;
+           catalog->n_used <= SR_USED_TARGETS_MAX && predecessors_are_valid(catalog);
 }
 
 /* ---- Queries ---- */
@@ -171,6 +181,9 @@ bool sr_backup_has_unrepaired_loss(const Strongroom__BackupCatalog *catalog, con
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
     const Strongroom__BackupChain *consolidated =
         sr_backup_chain(catalog, target, SR_ARCHIVE_CONSOLIDATED);
+    if (sr_backup_predecessor(catalog, target) != NULL) {
+        return chain != NULL && chain->lost_index > 0;
+    }
     return newest != NULL &&
            (newest->missing_ms != 0 || (chain != NULL && chain->lost_index > newest->index) ||
             (consolidated != NULL && consolidated->lost_index > newest->index));
@@ -193,6 +206,25 @@ uint64_t sr_backup_witnessed_index(const Strongroom__BackupCatalog *catalog, con
         }
     }
     return index;
+}
+
+/* As below, for the targets whose first incremental backup will continue a predecessor's. */
+static int64_t predecessor_revision(const Strongroom__BackupCatalog *catalog, uint64_t newest_ms)
+{
+    int64_t lowest = INT64_MAX;
+    for (size_t i = 0; i < catalog->n_predecessor; i++) {
+        const Strongroom__PredecessorBackups *predecessor = catalog->predecessor[i];
+        const Strongroom__BackupChain *chain =
+            sr_backup_chain(catalog, predecessor->target, SR_ARCHIVE_INCREMENTAL);
+        /* A restored cluster may have no targets, and so no job that would release the versions. */
+        bool is_used = sr_backup_chain(catalog, predecessor->target, SR_ARCHIVE_FULL) != NULL;
+        if (sr_backup_predecessor(catalog, predecessor->target) != NULL && is_used &&
+            (chain == NULL || chain->last_sequence == 0) &&
+            predecessor->finished_ms + SR_DAY_MS >= newest_ms && predecessor->revision < lowest) {
+            lowest = predecessor->revision;
+        }
+    }
+    return lowest;
 }
 
 /* Returns the revision after which compaction must keep all versions, because some target still
@@ -226,7 +258,8 @@ int64_t sr_backup_uploaded_revision(const Strongroom__BackupCatalog *catalog)
             lowest = full->series->next->revision;
         }
     }
-    return lowest;
+    int64_t continued = predecessor_revision(catalog, newest_ms);
+    return continued < lowest ? continued : lowest;
 }
 
 /* A target's entries are sorted by sequence, so the last match is the newest. With @tested, only a
@@ -272,6 +305,10 @@ uint64_t sr_backup_audit_since(const Strongroom__BackupCatalog *catalog, const c
 {
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_INCREMENTAL);
     if (chain == NULL || chain->last_sequence == 0 || chain->until_revision != since) {
+        const Strongroom__PredecessorBackups *predecessor = sr_backup_predecessor(catalog, target);
+        if (predecessor != NULL && predecessor->revision == since) {
+            return predecessor->audit_until;
+        }
         chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
     }
     return chain == NULL ? 0 : chain->audit_until;

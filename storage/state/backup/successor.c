@@ -16,10 +16,12 @@
 
 #include <string.h>
 
+#include "proto/level.h"
 #include "proto/lineage.h"
 #include "proto/message.h"
 #include "storage/mvcc/store_internal.h"
 #include "storage/state/backup/backup_command.h"
+#include "storage/state/backup/predecessor.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
 
@@ -97,7 +99,8 @@ static Strongroom__BackupChain restart_chain(const Strongroom__BackupChain *old)
 }
 
 void sr_backup_execute_promotion(const Strongroom__BackupCatalog *catalog,
-                                 const Strongroom__Promotion *promotion, struct sr_buf *ret_packed)
+                                 const Strongroom__Promotion *promotion, int64_t takeover_revision,
+                                 unsigned level, struct sr_buf *ret_packed)
 {
     Strongroom__BackupCatalog next = *catalog;
     Strongroom__BackupChain chains[SR_BACKUP_CHAINS_MAX];
@@ -118,6 +121,11 @@ void sr_backup_execute_promotion(const Strongroom__BackupCatalog *catalog,
     next.n_entry = 0;
     next.inherited = inherited->list;
     next.n_inherited = inherited->count;
+    struct sr_predecessors predecessors = {0};
+    if (level >= SR_LEVEL_CONTINUED_BACKUPS) {
+        sr_predecessors_add_catalog(&predecessors, catalog, promotion->from_cluster_id);
+    }
+    sr_predecessors_attach(&predecessors, takeover_revision, &next);
     /* The old cluster's members have the backup secret too, so the new leader must replace it. */
     next.awaits_rotation = true;
     sr_message_append(ret_packed, &next.base);

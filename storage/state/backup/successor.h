@@ -44,8 +44,10 @@ enum sr_api_error sr_backup_confirm_key(const Strongroom__BackupCatalog *catalog
  * recorded backups become inherited, because the log has their contents, and they would otherwise
  * block erasures as unread. Each target keeps empty chains, so that erasures and the audit log
  * still wait for it. The catalog awaits a rotation, because the predecessor has the backup secret
- * too. Pure. */
+ * too. @takeover_revision is the first revision of the successor, and @level its feature level,
+ * which determines whether it may continue those backups (predecessor.h). Pure. */
 void sr_backup_execute_promotion(const Strongroom__BackupCatalog *catalog,
-                                 const Strongroom__Promotion *promotion, struct sr_buf *ret_packed);
+                                 const Strongroom__Promotion *promotion, int64_t takeover_revision,
+                                 unsigned level, struct sr_buf *ret_packed);
 
 #endif

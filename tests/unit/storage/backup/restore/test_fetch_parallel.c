@@ -257,8 +257,8 @@ static void test_corrupt_archives_are_excluded(void **state)
 {
     struct remote *remote = *state;
     struct sr_plan_exclusion without[] = {
-        {SR_ARCHIVE_FULL, remote->all->full[1]->body->sequence},
-        {SR_ARCHIVE_INCREMENTAL, remote->all->steps[30]->body->sequence},
+        {.kind = SR_ARCHIVE_FULL, .sequence = remote->all->full[1]->body->sequence},
+        {.kind = SR_ARCHIVE_INCREMENTAL, .sequence = remote->all->steps[30]->body->sequence},
     };
     struct sr_restore_options salvage = {.salvage = true, .excluded = without, .excluded_count = 2};
     assert_int_equal(check_same(remote, &salvage, ""), SR_OK);

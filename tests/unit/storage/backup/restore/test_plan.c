@@ -388,8 +388,8 @@ static void test_salvage_skips_corrupt_archives(void **state)
     struct world *world = backup_world();
     struct sr_plan *all = uploaded_plan_ok(world, &anything);
     struct sr_plan_exclusion without[] = {
-        {SR_ARCHIVE_FULL, all->full[1]->body->sequence},
-        {SR_ARCHIVE_INCREMENTAL, sr_plan_last(all)->body->sequence},
+        {.kind = SR_ARCHIVE_FULL, .sequence = all->full[1]->body->sequence},
+        {.kind = SR_ARCHIVE_INCREMENTAL, .sequence = sr_plan_last(all)->body->sequence},
     };
     struct sr_restore_options salvage = {.salvage = true, .excluded = without, .excluded_count = 1};
     (void)state;

@@ -6,6 +6,7 @@
  */
 #include "storage/backup/restore/staging_impl.h"
 #include "storage/mvcc/dedup/request_ids.h"
+#include "storage/state/audit/audit_offline.h"
 #include "storage/state/state.h"
 #include "tests/unit/storage/archive_fixture.h"
 #include "tests/unit/storage/cluster_commands.h"
@@ -94,6 +95,52 @@ static void a_full_archive_restores_the_state(void **state)
     assert_memory_equal(point.configuration.data, "one alone", 9);
     sr_buf_close(&point.configuration);
     fixture_close(&target);
+    chain_close(&chain);
+}
+
+/* Skips ahead as a takeover does, and returns the new revision. */
+static int64_t take_over(struct fixture *source)
+{
+    struct sr_err err = {0};
+    fixture_ok(sr_store_skip_offline(source->store, 0, 0, &err), &err);
+    return sr_store_revision(source->store);
+}
+
+/* The first archive has a gap in its middle and at its end, and the second has only a gap. The
+ * third overlaps both. */
+static void incrementals_pass_the_gaps_of_takeovers(void **state)
+{
+    struct fixture *source = *state;
+    struct chain chain = {0};
+    archive_fill(source, 2, 20);
+    int64_t start = sr_store_revision(source->store);
+    chain_add_full(&chain, source);
+    archive_fill(source, 3, 20);
+    int64_t fork = sr_store_revision(source->store);
+    int64_t first = take_over(source);
+    archive_fill(source, 4, 20);
+    int64_t second = take_over(source);
+    chain_add_incremental(&chain, source, start);
+    int64_t third = take_over(source);
+    chain_add_incremental(&chain, source, second);
+    archive_fill(source, 5, 20);
+    chain_add_incremental(&chain, source, start);
+
+    const int64_t bounds[] = {fork,   first, first + 1,
+                              second, third, sr_store_revision(source->store)};
+    for (size_t i = 0; i < sizeof(bounds) / sizeof(bounds[0]); i++) {
+        struct fixture target;
+        fixture_init(&target);
+        struct sr_staged_options options = archive_staged_options(&target);
+        options.until_revision = bounds[i];
+        struct sr_staged_result result = restore(&chain, &target, &options);
+        assert_int_equal(result.revision, bounds[i]);
+        assert_int_equal(result.state_hash_is_original, bounds[i] >= second);
+        assert_int_equal(sr_timeline_skips(&target.store->apply.timeline, fork + 1),
+                         bounds[i] > fork);
+        archive_check_same(source, &target, bounds[i], bounds[i]);
+        fixture_close(&target);
+    }
     chain_close(&chain);
 }
 
@@ -864,6 +911,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         commands_test(a_full_archive_restores_the_state),
         commands_test(incrementals_restore_the_latest_state),
+        commands_test(incrementals_pass_the_gaps_of_takeovers),
         commands_test(deduplication_entries_are_restored),
         commands_test(deduplication_entries_at_an_archive_boundary_are_restored),
         commands_test(the_clock_of_request_ids_is_restored),

@@ -12,6 +12,8 @@
 #include "proto/limits.h"
 #include "storage/snapshot/new_cluster.h"
 #include "storage/snapshot/snapshot.h"
+#include "storage/state/backup/predecessor.h"
+#include "storage/state/backup/successor.h"
 #include "storage/state/state.h"
 
 /* ---- Initialization ---- */
@@ -93,6 +95,38 @@ static void the_secret_is_rotated_after_a_removal(void **state)
     sr_shared_unref(catalog);
     sr_backup_secret_free(before);
     sr_backup_secret_free(secret);
+}
+
+static const Strongroom__BackupCatalog *promoted(const Strongroom__BackupCatalog *catalog,
+                                                 uint64_t from_id, int64_t revision, unsigned level)
+{
+    Strongroom__Promotion promotion = STRONGROOM__PROMOTION__INIT;
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    promotion.from_cluster_id = from_id;
+    sr_backup_execute_promotion(catalog, &promotion, revision, level, &packed);
+    return sr_shared_unpack(&strongroom__backup_catalog__descriptor, sr_buf_bytes(&packed));
+}
+
+static void promotions_pass_on_the_last_backups_from_level_2(void **state)
+{
+    struct fixture *fixture = *state;
+    applied(fixture, init_backup(3));
+    applied(fixture, claim("a", FULL, 5, 77));
+    applied(fixture, complete(1, 9));
+    applied(fixture, claim("empty", FULL, 5, 77));
+    SR_SHARED const Strongroom__BackupCatalog *first = sr_store_catalog(fixture->store);
+    SR_SHARED const Strongroom__BackupCatalog *at_level_1 = promoted(first, 71, 100, 1);
+    assert_int_equal(at_level_1->n_predecessor, 0);
+
+    SR_SHARED const Strongroom__BackupCatalog *second = promoted(first, 71, 100, 2);
+    SR_SHARED const Strongroom__BackupCatalog *third = promoted(second, 72, 200, 2);
+    const Strongroom__PredecessorBackups *predecessor = sr_backup_predecessor(third, "a");
+    assert_int_equal(third->n_predecessor, 1);
+    assert_non_null(predecessor);
+    assert_int_equal(predecessor->cluster_id, 71);
+    assert_int_equal(predecessor->revision, 9);
+    assert_int_equal(predecessor->takeover_revision, 200);
+    assert_int_equal(sr_backup_uploaded_revision(third), 9);
 }
 
 /* Only the newest retired keys are kept. */
@@ -846,6 +880,7 @@ int main(void)
         TEST(only_the_first_init_sets_the_secret),
         TEST(the_secret_is_rotated_after_a_removal),
         TEST(the_number_of_retired_keys_is_limited),
+        TEST(promotions_pass_on_the_last_backups_from_level_2),
         TEST(the_secret_is_not_in_the_catalog_or_in_plaintext_on_disk),
         TEST(a_claim_is_exclusive),
         TEST(a_takeover_must_name_the_current_claim),
