@@ -140,6 +140,23 @@ static void select_unknown(struct sr_control_install *install, struct sr_subject
     }
 }
 
+/* Selects the requests that were on lost pages. Such a subject can still have its key, if that is
+ * derived from the current epoch key. The import then gives it a new row, which is not hidden, and
+ * has no revision of creation. Without this, the person would be readable, and never be erased. */
+static void select_lost_requests(struct sr_control_install *install, struct sr_subjects *table,
+                                 const struct sr_control_index *stored)
+{
+    struct sr_control_rows rows =
+        sr_control_rows_of(stored, SR_CONTROL_KIND(HIDDEN), SR_CONTROL_KIND(HIDDEN));
+    for (size_t i = 0; i < rows.count; i++) {
+        struct sr_subject_info info = sr_subjects_info(table, rows.list[i].id + 1);
+        bool is_rebuilt = info.has_key && info.created == 0 && info.erased == 0 && !info.is_hidden;
+        if (rows.list[i].value.size > 0 && is_rebuilt) {
+            sr_control_row_pack(&rows.list[i], &install->newer_list);
+        }
+    }
+}
+
 /* Adds the row of each subject that only the keys, or only the rows, show as hidden. A subject that
  * has no row stays hidden, unless @are_distrusted. */
 static void select_disputed(struct sr_control_install *install, struct sr_subjects *table,
@@ -180,6 +197,9 @@ int sr_control_install_override_keys(struct sr_control_install *install, struct 
     struct sr_control_index stored = sr_control_index_of(sr_buf_bytes(&list));
     if (doubts.are_incomplete || doubts.may_be_behind) {
         select_unknown(install, store->subjects, &stored);
+    }
+    if (doubts.are_incomplete) {
+        select_lost_requests(install, store->subjects, &stored);
     }
     if (doubts.may_be_behind || doubts.are_distrusted) {
         select_disputed(install, store->subjects, &stored, doubts.are_distrusted);

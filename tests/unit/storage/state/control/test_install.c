@@ -512,12 +512,9 @@ static void a_hold_prevents_the_erasure_of_another_cluster(void **state)
     assert_int_equal(live_records("p/1/a") + live_records("p/2/a"), 2);
 }
 
-/* Runs the steps of a restore whose subject keys are those of another cluster. The backups of
- * that cluster have the rows @erasures. */
-static void doubt_the_keys(struct sr_bytes erasures)
+/* Runs the steps of a restore that has @doubts about its subject keys. */
+static void override_keys(struct sr_keys_doubts doubts)
 {
-    struct sr_keys_doubts doubts = {
-        .may_be_behind = true, .are_foreign = true, .foreign_erasures = erasures};
     struct sr_audit_origin origin = {.time_ms = 1000};
     struct sr_control_installed installed;
     SR_AUTO_PTR(sr_control_install_close) struct sr_control_install *install = NULL;
@@ -526,6 +523,13 @@ static void doubt_the_keys(struct sr_bytes erasures)
     OK(sr_control_install_override_keys(install, own.store, doubts, &failure));
     OK(sr_control_install_finish(install, own.store, (struct sr_keys_point){0}, &installed,
                                  &failure));
+}
+
+/* The keys are those of another cluster, whose backups have the rows @erasures. */
+static void doubt_the_keys(struct sr_bytes erasures)
+{
+    override_keys((struct sr_keys_doubts){
+        .may_be_behind = true, .are_foreign = true, .foreign_erasures = erasures});
 }
 
 static bool has_subject_key(const char *subject)
@@ -570,6 +574,28 @@ static void doubtful_keys_stay_only_for_people_who_were_held_or_have_returned(vo
     assert_false(has_subject_key("p/1/"));
     assert_true(has_subject_key("p/2/"));
     assert_true(has_subject_key("p/4/"));
+}
+
+static void a_request_on_a_lost_page_is_repeated(void **state)
+{
+    (void)state;
+    struct sr_subjects *table = sr_store_subjects(own.store);
+    uint8_t id[SR_SUBJECT_ID_BYTES];
+    put_record(&own, "p/1/a");
+    put_record(&own, "p/2/a");
+    put_record(&own, "p/3/a");
+    applied(&own, hide("p/1/"));
+    applied(&own, hide("p/2/"));
+    /* p/1/ gets the row that a restore adds for a derived key. The page of p/2/ is intact, and
+     * shows a cancellation that no backup has. */
+    sr_subjects_row_id(table, subject_of("p/1/").row, id);
+    sr_subjects_hide(table, id, NULL, 0);
+    sr_subjects_row_id(table, subject_of("p/2/").row, id);
+    sr_subjects_hide(table, id, NULL, sr_store_revision(own.store));
+    applied(&own, hide("p/3/")); /* this publishes the table */
+    override_keys((struct sr_keys_doubts){.are_incomplete = true});
+    assert_true(subject_of("p/1/").is_hidden);
+    assert_false(subject_of("p/2/").is_hidden);
 }
 
 static void a_hold_on_a_person_who_has_returned_revives_nothing(void **state)
@@ -796,6 +822,7 @@ int main(void)
         TEST(the_key_of_an_erased_subject_without_records_is_destroyed),
         TEST(an_erased_subject_without_records_leaves_the_conflicts_of_an_index),
         TEST(a_hold_prevents_the_erasure_of_another_cluster),
+        TEST(a_request_on_a_lost_page_is_repeated),
         TEST(doubtful_keys_stay_only_for_people_who_were_held_or_have_returned),
         TEST(a_hold_on_a_person_who_has_returned_revives_nothing),
         TEST(such_a_hold_does_not_release_the_own_one),
