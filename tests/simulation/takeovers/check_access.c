@@ -4,19 +4,46 @@
  * highest version that it was bound to get, or of a still higher one, which it may have read by
  * chance.
  */
+#include "storage/state/takeover/install.h"
 #include "tests/simulation/takeovers/history.h"
 
 /* ---- Exceptions ---- */
 
-/* A hold in any source cancels a request, and prevents an erasure. An erasure ends the request. */
-static bool is_unchecked(unsigned fact)
+/* A restore or a recovery installs rows before and after its announcement. The first step follows
+ * the holds that it has, even if the second one places or releases one. */
+WRAP_CHECKED(int, sr_control_install_finish,
+             (struct sr_control_install * install, struct sr_store *store,
+              struct sr_keys_point keys, struct sr_control_installed *ret, struct sr_err *err))
+{
+    struct takeover_run *run = process_current()->run;
+    SR_TRY(__real_sr_control_install_finish(install, store, keys, ret, err));
+    for (unsigned person = 0; run != NULL && person < history.person_count; person++) {
+        bool is_held = history_read(store, FACT_HELD + person);
+        run->held_people |= (unsigned)is_held << person;
+        run->unheld_people |= (unsigned)!is_held << person;
+    }
+    return SR_OK;
+}
+
+/* Whether the new @cluster may have @value for @fact, although a higher version differs. Its holds
+ * must be set. */
+static bool is_excused(const struct cluster *cluster, unsigned fact, bool value)
 {
     if (fact < FACT_HIDDEN) {
         return false;
     }
-    unsigned subject = (fact - FACT_HIDDEN) % SUBJECTS;
-    return history_was_true(FACT_HELD + subject) ||
-           (fact < FACT_ERASED && history_was_true(FACT_ERASED + subject));
+    unsigned number = history_person_of(fact);
+    const struct person *person = &history.people[number];
+    bool is_held = cluster->snapshots[0].facts[FACT_HELD + number]->value ||
+                   (cluster->run->held_people >> number & 1) != 0;
+    if (fact < FACT_DATED) { /* a hold cancels a request, and an erasure ends it */
+        return (is_held && !value) || history.lives[person->first_life].may_be_erased;
+    }
+    if (fact < FACT_ERASED) { /* all lives share one date, and each can decrypt only its own */
+        return !value && person->first_life != person->last_life;
+    }
+    /* A hold prevents an erasure, but cannot undo one that the source has carried out. */
+    return value ? history_was_true(fact) : is_held;
 }
 
 /* ---- Versions ---- */
@@ -63,11 +90,36 @@ static const struct version *highest_in_sources(const struct takeover_run *run, 
     return highest;
 }
 
+static bool is_in_keys(unsigned fact)
+{
+    return (fact >= FACT_HIDDEN && fact < FACT_DATED) || fact >= FACT_ERASED;
+}
+
 /* A restore gets subject keys that can be later than every backup. A request, a cancellation, or an
  * erasure that only they show gets the lowest rank above @wanted. */
-static const struct version *from_keys(const struct version *wanted, bool value)
+static const struct version *from_keys(const struct cluster *cluster, const struct version *wanted,
+                                       bool value)
 {
-    return history_add_version(wanted->cluster, wanted->fact, value, wanted->index + 1);
+    struct version *version =
+        history_add_version(wanted->cluster, wanted->fact, value, wanted->index + 1);
+    version->is_unrecorded =
+        !value && history_life_at(cluster, history_person_of(wanted->fact)) == NO_LIFE;
+    return version;
+}
+
+/* A request that outlived a hold would erase the person at its release. */
+static void check_held(const struct cluster *cluster, const struct snapshot *first)
+{
+    for (unsigned person = 0; person < history.person_count; person++) {
+        if (!first->facts[FACT_HELD + person]->value) {
+            continue;
+        }
+        world_count(COUNT_HELD_IN_TAKEOVERS);
+        if (first->facts[FACT_HIDDEN + person]->value) {
+            world_violate("access: cluster %u hides the held %s", cluster->number,
+                          HISTORY_NAME(FACT_HELD + person));
+        }
+    }
 }
 
 void check_access(const struct cluster *cluster, struct sr_store *store, struct snapshot *first)
@@ -77,25 +129,37 @@ void check_access(const struct cluster *cluster, struct sr_store *store, struct 
         bool value = history_read(store, fact) || (wanted->value && history_is_moot(store, fact));
         first->facts[fact] = find_version(cluster, wanted, value);
         if (first->facts[fact] == NULL) {
-            if (!is_unchecked(fact)) {
+            if (!wanted->is_unrecorded && !is_excused(cluster, fact, value)) {
                 report(cluster, wanted, "readable");
             }
             first->facts[fact] = history_add_version(cluster, fact, value, first->index);
-        } else if (cluster->run->kind == TAKEOVER_RESTORE && fact >= FACT_HIDDEN &&
+        } else if (cluster->run->kind == TAKEOVER_RESTORE && is_in_keys(fact) &&
                    value != wanted->value) {
-            first->facts[fact] = from_keys(wanted, value);
+            first->facts[fact] = from_keys(cluster, wanted, value);
         }
     }
+    check_held(cluster, first);
 }
 
 /* ---- Witnessed changes ---- */
+
+/* Whether backups of @cluster at @target have expired, and its remainder was given up. */
+static bool is_discarded_at(const struct cluster *cluster, unsigned target)
+{
+    unsigned discarded = 0;
+    for (size_t i = 0; i < history.cluster_count; i++) {
+        discarded |= history.clusters[i].discarded;
+    }
+    return (discarded >> cluster->number & 1) != 0 && history_has_expired(cluster, target);
+}
 
 static bool has_reached_witness(const struct cluster *later, const struct cluster *earlier)
 {
     const struct takeover_run *run = later->run;
     bool has_reached = run->kind == TAKEOVER_PROMOTION && run->parent == earlier;
     for (unsigned target = 0; target < TARGETS; target++) {
-        has_reached = has_reached || check_must_read(run, earlier, target);
+        has_reached = has_reached ||
+                      (check_must_read(run, earlier, target) && !is_discarded_at(earlier, target));
     }
     return has_reached;
 }
@@ -105,7 +169,8 @@ static void check_pair(const struct cluster *later, const struct cluster *earlie
     const struct snapshot *witnessed = history_at(earlier, earlier->witnessed_index);
     for (unsigned fact = 0; fact < FACTS; fact++) {
         const struct version *own = later->snapshots[0].facts[fact];
-        if (!is_unchecked(fact) &&
+        if (own != witnessed->facts[fact] && !witnessed->facts[fact]->is_unrecorded &&
+            !is_excused(later, fact, own->value) &&
             find_version(later, witnessed->facts[fact], own->value) == NULL) {
             report(later, witnessed->facts[fact], "witnessed");
         }

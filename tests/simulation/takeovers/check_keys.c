@@ -39,10 +39,10 @@ static unsigned keys_of_head(struct sr_target *connection, const struct sr_subje
     unsigned keys = 0;
     int status = load_table(connection, head, table, &err);
     world_require(status == SR_NOT_FOUND ? SR_OK : status, &err, "read the subject keys");
-    for (unsigned i = 0; status == SR_OK && i < history.subject_count; i++) {
+    for (unsigned i = 0; status == SR_OK && i < history.life_count; i++) {
         uint8_t key[SR_KEY_BYTES] = {0};
-        (void)sr_subjects_find(table, &history.subjects[i].id, key);
-        keys |= (unsigned)(memcmp(key, history.subjects[i].key, sizeof(key)) == 0) << i;
+        (void)sr_subjects_find(table, &history.lives[i].id, key);
+        keys |= (unsigned)(memcmp(key, history.lives[i].key, sizeof(key)) == 0) << i;
     }
     sr_subjects_free(table);
     return keys;
@@ -89,15 +89,15 @@ unsigned check_keys_at(unsigned target)
 
 /* ---- Deletions ---- */
 
-/* Returns a backup at @target with records of @subject that @cluster has not given up, or NULL. */
+/* Returns a backup at @target with records of @life that @cluster has not given up, or NULL. */
 static const struct backup *find_dependent(const struct cluster *cluster, unsigned target,
-                                           unsigned subject)
+                                           unsigned life)
 {
     for (size_t i = 0; i < history.backup_count; i++) {
         const struct backup *backup = &history.backups[i];
         if (backup->target == target && !backup->is_deleted &&
             (cluster->discarded >> backup->cluster->number & 1) == 0 &&
-            (backup->snapshot->writes & history.subjects[subject].writes) != 0) {
+            (backup->snapshot->writes & history.lives[life].writes) != 0) {
             return backup;
         }
     }
@@ -105,9 +105,9 @@ static const struct backup *find_dependent(const struct cluster *cluster, unsign
 }
 
 /* This does not rely on the product, which could be wrong about its witnesses. */
-static bool is_erasure_at_witnesses(const struct cluster *cluster, unsigned subject)
+static bool is_erasure_at_witnesses(const struct cluster *cluster, unsigned life)
 {
-    unsigned fact = FACT_ERASED + subject;
+    unsigned fact = FACT_ERASED + life;
     unsigned targets = 0;
     for (size_t i = 0; i < history.backup_count; i++) {
         const struct backup *backup = &history.backups[i];
@@ -138,25 +138,27 @@ void check_key_deletion(const struct node *node, unsigned target, const char *na
 {
     const struct cluster *cluster = node->process.machine->cluster;
     unsigned destroyed = before & ~check_keys_at(target);
-    for (unsigned subject = 0; subject < history.subject_count; subject++) {
-        if ((destroyed >> subject & 1) == 0) {
+    for (unsigned life = 0; life < history.life_count; life++) {
+        if ((destroyed >> life & 1) == 0) {
             continue;
         }
-        const struct backup *backup = find_dependent(cluster, target, subject);
+        const struct backup *backup = find_dependent(cluster, target, life);
         world_count(COUNT_DESTROYED_KEYS);
-        if (backup == NULL || is_erasure_at_witnesses(cluster, subject)) {
+        /* A node cannot know that the keys which replace these have just lost a page. */
+        if (backup == NULL || world.has_lost_page[target] ||
+            is_erasure_at_witnesses(cluster, life)) {
             continue;
         }
-        if (!history_latest(cluster)->facts[FACT_ERASED + subject]->value) {
+        if (!history_latest(cluster)->facts[FACT_ERASED + life]->value) {
             world_violate(
                 "keys: a backup has lost a key: cluster %u deletes that of %s, which %s/%s "
                 "needs",
-                cluster->number, HISTORY_NAME(FACT_ERASED + subject), target_names[target],
+                cluster->number, HISTORY_NAME(FACT_ERASED + life), target_names[target],
                 backup->name);
         } else if (!is_newer_than_kept_head(cluster, target, name)) {
             world_violate(
                 "keys: an erasure is not witnessed: cluster %u deletes the key of %s at %s",
-                cluster->number, HISTORY_NAME(FACT_ERASED + subject), target_names[target]);
+                cluster->number, HISTORY_NAME(FACT_ERASED + life), target_names[target]);
         }
     }
 }
@@ -177,19 +179,74 @@ static bool is_released(const struct version *hold)
 
 /* A takeover can miss a witnessed hold if it reaches no witness. The hold is then in a remainder.
  */
-void check_erasure(const struct cluster *cluster, unsigned subject)
+void check_erasure(const struct cluster *cluster, unsigned person)
 {
     for (size_t i = 0; i < history.cluster_count; i++) {
         const struct cluster *old = &history.clusters[i];
         const struct version *hold =
-            history_at(old, old->witnessed_index)->facts[FACT_HELD + subject];
+            history_at(old, old->witnessed_index)->facts[FACT_HELD + person];
         if (old->witnessed_index != 0 && hold->value && !is_released(hold) &&
             history_compare_generations(&old->generation, &cluster->generation) <= 0 &&
             (cluster->discarded >> old->number & 1) == 0) {
             world_violate(
                 "keys: a hold is ignored: cluster %u erases %s, whose hold cluster %u has "
                 "had witnessed",
-                cluster->number, HISTORY_NAME(FACT_HELD + subject), old->number);
+                cluster->number, HISTORY_NAME(FACT_HELD + person), old->number);
+        }
+    }
+}
+
+/* ---- Erasures in a takeover ---- */
+
+/* The new cluster does not show whether its source lacked a key, or the takeover has erased it. */
+WRAP_CHECKED(bool, sr_subjects_erase,
+             (struct sr_subjects * table, const uint8_t id[SR_SUBJECT_ID_BYTES],
+              const uint8_t random[SR_KEY_BYTES], int64_t revision))
+{
+    struct takeover_run *run = process_current() != NULL ? process_current()->machine->run : NULL;
+    for (unsigned i = 0; run != NULL && i < history.life_count; i++) {
+        if (memcmp(history.lives[i].id.id, id, SR_SUBJECT_ID_BYTES) == 0 &&
+            history_life_in(table, history.lives[i].person) == i) {
+            run->destroyed_keys |= 1u << i;
+        }
+    }
+    return __real_sr_subjects_erase(table, id, random, revision);
+}
+
+/* Whether the new @cluster has a hold that protects @life. One that was placed after its erasure
+ * does not, and the history cannot determine which of several holds the cluster has read. */
+static bool is_protected(const struct cluster *cluster, unsigned life)
+{
+    unsigned fact = FACT_HELD + history.lives[life].person;
+    for (size_t i = 0; i < history.version_count; i++) {
+        const struct version *hold = &history.versions[i];
+        if (hold->fact == fact && hold->value &&
+            history_at(hold->cluster, hold->index)->facts[FACT_ERASED + life]->value) {
+            return false;
+        }
+    }
+    return cluster->snapshots[0].facts[fact]->value &&
+           (cluster->run->unheld_people >> history.lives[life].person & 1) == 0;
+}
+
+/* Even a key without records here matters: a further restore to another point may use the new
+ * cluster's keys, and would then drop the person as erased, without listing a loss. */
+void check_destroyed_keys(const struct cluster *cluster)
+{
+    const struct takeover_run *run = cluster->run;
+    for (unsigned life = 0; life < history.life_count; life++) {
+        unsigned fact = FACT_ERASED + life;
+        bool is_replayed =
+            run->disk != NULL && history_at(run->parent, run->disk_index)->facts[fact]->value;
+        if ((run->destroyed_keys >> life & 1) == 0 || is_replayed) {
+            continue;
+        }
+        if (!history.lives[life].may_be_erased) {
+            world_violate("keys: a takeover erases the wrong key: cluster %u ends life %u of %s",
+                          cluster->number, life, HISTORY_NAME(fact));
+        } else if (is_protected(cluster, life)) {
+            world_violate("keys: a takeover erases a held person: cluster %u ends life %u of %s",
+                          cluster->number, life, HISTORY_NAME(fact));
         }
     }
 }

@@ -93,16 +93,20 @@ static uint64_t read_writes(struct sr_store *store)
     return writes;
 }
 
-/* Returns the writes of the subjects that are erased, or whose keys the operator has given up. */
+/* Returns the writes of the lives that are erased, or whose keys the operator has given up. */
 static uint64_t writes_without_key(const struct cluster *cluster)
 {
     bool lacks_keys = has_loss(cluster->run, "have no key", "");
     uint64_t writes = 0;
-    for (unsigned i = 0; i < history.subject_count; i++) {
+    for (unsigned i = 0; i < history.life_count; i++) {
         /* Another cluster's hold keeps the key, but not the records that the source has deleted. */
-        bool is_contested = history_was_true(FACT_ERASED + i) && history_was_true(FACT_HELD + i);
+        const struct life *life = &history.lives[i];
+        bool is_contested =
+            history_was_true(FACT_ERASED + i) && history_was_true(FACT_HELD + life->person);
+        /* A diverged cluster's erasure of an earlier life can end this one too. */
+        is_contested |= life->may_be_erased && i != history.people[life->person].first_life;
         if (lacks_keys || is_contested || cluster->snapshots[0].facts[FACT_ERASED + i]->value) {
-            writes |= history.subjects[i].writes;
+            writes |= life->writes;
         }
     }
     return writes;
@@ -121,7 +125,7 @@ uint64_t check_loss(const struct cluster *cluster, struct sr_store *store)
 {
     const struct takeover_run *run = cluster->run;
     uint64_t writes = read_writes(store);
-    uint64_t absent = ~(writes | writes_without_key(cluster));
+    uint64_t absent = ~(writes | history.deleted_writes | writes_without_key(cluster));
     if (run->disk != NULL) {
         require_writes(cluster, history_at(run->parent, run->disk_index)->writes & absent,
                        "its disk");
@@ -132,9 +136,9 @@ uint64_t check_loss(const struct cluster *cluster, struct sr_store *store)
             require_writes(cluster, backup->snapshot->writes & absent, backup->name);
         }
     }
-    for (unsigned i = 0; i < history.subject_count; i++) {
+    for (unsigned i = 0; i < history.life_count; i++) {
         if (cluster->snapshots[0].facts[FACT_ERASED + i]->value &&
-            (writes & history.subjects[i].writes) != 0) {
+            (writes & history.lives[i].writes) != 0) {
             world_violate("access: cluster %u has records of the erased %s", cluster->number,
                           HISTORY_NAME(FACT_ERASED + i));
         }

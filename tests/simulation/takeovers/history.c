@@ -15,10 +15,85 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/auth/users.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/erasure/retain_until.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/subject/erasure.h"
 
 struct history history;
+
+/* ---- Lives ---- */
+
+unsigned history_person_of(unsigned fact)
+{
+    return fact < FACT_DATED ? (fact - FACT_HELD) % PEOPLE
+                             : history.lives[(fact - FACT_DATED) % LIVES].person;
+}
+
+static bool has_key(struct sr_subjects *table, const struct life *life)
+{
+    uint8_t key[SR_KEY_BYTES];
+    return sr_subjects_find(table, &life->id, key) == SR_SUBJECT_KNOWN &&
+           memcmp(key, life->key, sizeof(key)) == 0;
+}
+
+unsigned history_life_in(struct sr_subjects *table, unsigned person)
+{
+    for (unsigned life = 0; life < history.life_count; life++) {
+        if (history.lives[life].person == person && has_key(table, &history.lives[life])) {
+            return life;
+        }
+    }
+    return NO_LIFE;
+}
+
+unsigned history_life_at(const struct cluster *cluster, unsigned person)
+{
+    for (unsigned life = 0; life < history.life_count; life++) {
+        if (history.lives[life].person == person && (cluster->keys >> life & 1) != 0) {
+            return life;
+        }
+    }
+    return NO_LIFE;
+}
+
+static struct sr_subject_info info_of(struct sr_store *store, unsigned person)
+{
+    return sr_subjects_info(sr_store_subjects(store),
+                            history.lives[history.people[person].first_life].id.id);
+}
+
+/* Whether any erasure of @person ranks above the last one that @cluster has. */
+static bool lacks_erasure(const struct cluster *cluster, unsigned person)
+{
+    const struct version *known =
+        history_latest(cluster)->facts[FACT_ERASED + history.people[person].last_life];
+    for (size_t i = 0; i < history.version_count; i++) {
+        const struct version *version = &history.versions[i];
+        if (version->fact >= FACT_ERASED && history_person_of(version->fact) == person &&
+            history_compare_versions(version, known) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+unsigned history_add_life(struct node *node, unsigned person, struct sr_subject id)
+{
+    sr_check(history.life_count < LIVES);
+    struct life *life = &history.lives[history.life_count];
+    *life = (struct life){.person = person, .id = id};
+    sr_check(sr_subjects_find(sr_store_subjects(node->store), &id, life->key) == SR_SUBJECT_KNOWN);
+    if (person == history.person_count) {
+        history.people[history.person_count++].first_life = history.life_count;
+    } else {
+        world_trace("%s returns, with life %u", HISTORY_NAME(FACT_HELD + person),
+                    history.life_count);
+        world_count(COUNT_RETURNED_PEOPLE);
+        life->may_be_erased = lacks_erasure(node->process.machine->cluster, person);
+    }
+    history.people[person].last_life = history.life_count;
+    return history.life_count++;
+}
 
 /* ---- Facts ---- */
 
@@ -31,7 +106,7 @@ char *history_name(unsigned fact, char out[NAME_BYTES])
     } else if (fact < FACT_HELD) {
         (void)snprintf(out, NAME_BYTES, "document/%u", fact - FACT_PURGED);
     } else {
-        (void)snprintf(out, NAME_BYTES, "person/%u/", (fact - FACT_HELD) % SUBJECTS);
+        (void)snprintf(out, NAME_BYTES, "person/%u/", history_person_of(fact));
     }
     return out;
 }
@@ -42,7 +117,8 @@ const char *history_kind(unsigned fact)
            : fact < FACT_PURGED ? "revoked"
            : fact < FACT_HELD   ? "purged"
            : fact < FACT_HIDDEN ? "held"
-           : fact < FACT_ERASED ? "hidden"
+           : fact < FACT_DATED  ? "hidden"
+           : fact < FACT_ERASED ? "dated"
                                 : "erased";
 }
 
@@ -88,9 +164,41 @@ static bool is_held(struct sr_store *store, const char *subject)
     return sr_hold_set_first(retention.holds, sr_bytes_of(subject)) != NULL;
 }
 
+static bool has_date(struct sr_store *store, const struct life *life)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    struct sr_retain_until date = {0};
+    struct sr_err err = {0};
+    if (life->date_ms == 0) {
+        return false;
+    }
+    world_require(sr_view_open(store, &view, &err), &err, "open a view");
+    world_require(sr_retain_until_get(view, PERSON_PREFIX(life->person), &date, &err), &err,
+                  "read a date");
+    return date.date_ms == life->date_ms;
+}
+
+/* Any erasure of a person covers the first life. For a later one, the epoch may be that of another
+ * history, and so counts only if some cluster has erased that life. */
+static bool is_erased(struct sr_store *store, unsigned number)
+{
+    const struct life *life = &history.lives[number];
+    if (number >= history.life_count || has_key(sr_store_subjects(store), life)) {
+        return false;
+    }
+    uint32_t epoch = info_of(store, life->person).erased;
+    return number == history.people[life->person].first_life
+               ? epoch != 0
+               : epoch > life->id.epoch && history_was_true(FACT_ERASED + number);
+}
+
 bool history_read(struct sr_store *store, unsigned fact)
 {
-    static char names[FACTS][NAME_BYTES];
+    static char names[FACT_DATED][NAME_BYTES];
+    if (fact >= FACT_DATED) {
+        return fact < FACT_ERASED ? has_date(store, &history.lives[fact - FACT_DATED])
+                                  : is_erased(store, fact - FACT_ERASED);
+    }
     const char *name = names[fact][0] != 0 ? names[fact] : history_name(fact, names[fact]);
     if (fact < FACT_REVOKED) {
         return has_user(store, name);
@@ -104,9 +212,8 @@ bool history_read(struct sr_store *store, unsigned fact)
     if (fact < FACT_HIDDEN) {
         return is_held(store, name);
     }
-    struct sr_subject_info info = sr_subjects_info(
-        sr_store_subjects(store), history.subjects[(fact - FACT_HELD) % SUBJECTS].id.id);
-    return fact < FACT_ERASED ? info.is_hidden : info.erased != 0 && !info.has_key;
+    return fact - FACT_HIDDEN < history.person_count &&
+           info_of(store, fact - FACT_HIDDEN).is_hidden;
 }
 
 static bool is_purge(unsigned fact)
@@ -119,9 +226,8 @@ bool history_is_moot(struct sr_store *store, unsigned fact)
     if (is_purge(fact)) {
         return !has_version(store, HISTORY_NAME(fact), INT64_MAX);
     }
-    return fact >= FACT_ERASED &&
-           !sr_subjects_info(sr_store_subjects(store), history.subjects[fact - FACT_ERASED].id.id)
-                .has_key;
+    return fact >= FACT_DATED &&
+           !has_key(sr_store_subjects(store), &history.lives[(fact - FACT_DATED) % LIVES]);
 }
 
 bool history_was_true(unsigned fact)
@@ -183,12 +289,29 @@ const struct snapshot *history_latest(const struct cluster *cluster)
     return &cluster->snapshots[cluster->snapshot_count - 1];
 }
 
-const struct version *history_add_version(const struct cluster *cluster, unsigned fact, bool value,
-                                          uint64_t index)
+struct version *history_add_version(const struct cluster *cluster, unsigned fact, bool value,
+                                    uint64_t index)
 {
     sr_check(history.version_count < VERSIONS_MAX);
-    history.versions[history.version_count] = (struct version){fact, value, cluster, index};
+    history.versions[history.version_count] =
+        (struct version){.fact = fact, .value = value, .cluster = cluster, .index = index};
     return &history.versions[history.version_count++];
+}
+
+static void note_keys(struct cluster *cluster, struct sr_store *store)
+{
+    cluster->keys = 0;
+    for (unsigned life = 0; life < history.life_count; life++) {
+        cluster->keys |= (unsigned)has_key(sr_store_subjects(store), &history.lives[life]) << life;
+    }
+    for (unsigned person = 0; person < history.person_count; person++) {
+        uint32_t epoch = info_of(store, person).erased;
+        if (epoch == 0 && cluster->erased_epochs[person] != 0) {
+            world_trace("cluster %u sweeps %s", cluster->number, HISTORY_NAME(FACT_HELD + person));
+            world_count(COUNT_SWEPT_ERASURES);
+        }
+        cluster->erased_epochs[person] = epoch;
+    }
 }
 
 void history_add_cluster(struct node *node)
@@ -219,8 +342,10 @@ void history_add_cluster(struct node *node)
         world_count(COUNT_LOSSES);
     }
     cluster->discarded = run->parent->discarded;
+    note_keys(cluster, node->store);
     check_generation(cluster);
     check_access(cluster, node->store, first);
+    check_destroyed_keys(cluster);
     first->writes = check_loss(cluster, node->store);
     check_witnessed();
 }
@@ -231,11 +356,41 @@ static void note_change(const struct cluster *cluster, unsigned fact, bool value
                 history_kind(fact));
     if (value && fact >= FACT_ERASED) {
         world_count(COUNT_ERASURES);
-        check_erasure(cluster, fact - FACT_ERASED);
+        check_erasure(cluster, history_person_of(fact));
+    } else if (value && fact >= FACT_DATED) {
+        world_count(COUNT_DATES);
     } else if (value && fact >= FACT_REVOKED && fact < FACT_HIDDEN) {
         world_count(fact < FACT_PURGED ? COUNT_REVOCATIONS
                     : fact < FACT_HELD ? COUNT_PURGES
                                        : COUNT_HOLDS);
+    }
+}
+
+/* A cluster can inherit a request without the key. It then erases the first life that it does not
+ * have as erased, or the last one again. */
+static unsigned erased_life(const struct cluster *cluster, unsigned person)
+{
+    unsigned found = history_life_at(cluster, person);
+    for (unsigned life = 0; found == NO_LIFE && life < history.life_count; life++) {
+        if (history.lives[life].person == person &&
+            !history_latest(cluster)->facts[FACT_ERASED + life]->value) {
+            found = life;
+        }
+    }
+    return found != NO_LIFE ? found : history.people[person].last_life;
+}
+
+static void add_erasure(const struct cluster *cluster, unsigned person, struct snapshot *next)
+{
+    unsigned life = erased_life(cluster, person);
+    note_change(cluster, FACT_ERASED + life, true);
+    next->facts[FACT_ERASED + life] =
+        history_add_version(cluster, FACT_ERASED + life, true, next->index);
+    if (life != history.people[person].first_life) {
+        world_count(COUNT_SECOND_ERASURES);
+    }
+    for (unsigned i = 0; i < history.life_count; i++) {
+        history.lives[i].may_be_erased |= history.lives[i].person == person;
     }
 }
 
@@ -246,17 +401,26 @@ void history_observe(struct node *node, uint64_t writes)
     bool has_changed = writes != 0;
     next.index = sr_store_applied_index(node->store);
     next.revision = sr_store_revision(node->store);
-    next.writes |= writes;
-    for (unsigned fact = 0; fact < FACTS; fact++) {
-        /* The state does not show a purge or an erasure that was moot in the takeover. */
-        bool is_final = (is_purge(fact) || fact >= FACT_ERASED) && next.facts[fact]->value;
-        bool value = is_final || history_read(node->store, fact);
+    next.writes ^= writes;
+    for (unsigned fact = 0; fact < FACT_DATED + history.life_count; fact++) {
+        /* The state does not show a purge that was moot in the takeover, nor a date without its
+         * key. */
+        bool stays =
+            next.facts[fact]->value && (is_purge(fact) || history_is_moot(node->store, fact));
+        bool value = stays || history_read(node->store, fact);
         if (value != next.facts[fact]->value) {
             note_change(cluster, fact, value);
             next.facts[fact] = history_add_version(cluster, fact, value, next.index);
             has_changed = true;
         }
     }
+    for (unsigned person = 0; person < history.person_count; person++) {
+        if (info_of(node->store, person).erased > cluster->erased_epochs[person]) {
+            add_erasure(cluster, person, &next);
+            has_changed = true;
+        }
+    }
+    note_keys(cluster, node->store);
     if (has_changed) {
         sr_check(cluster->snapshot_count < SNAPSHOTS_MAX);
         cluster->snapshots[cluster->snapshot_count++] = next;
@@ -314,6 +478,7 @@ static void add_backup(unsigned target, const char *name, struct sr_bytes conten
     backup->target = target;
     backup->cluster = history_find(manifest->body->cluster_id);
     backup->snapshot = history_at(backup->cluster, manifest->body->index);
+    backup->revision = manifest->body->until_revision;
     backup->event = world.events;
 }
 
@@ -331,10 +496,19 @@ void history_add_object(unsigned target, const struct process *sender, const cha
 
 void history_delete_object(unsigned target, const char *name)
 {
-    world_trace("machine %u deletes %s/%s", process_current()->machine->number,
-                target_names[target], name);
     for (size_t i = 0; i < history.backup_count; i++) {
         struct backup *backup = &history.backups[i];
         backup->is_deleted |= backup->target == target && strcmp(backup->name, name) == 0;
     }
+}
+
+bool history_has_expired(const struct cluster *cluster, unsigned target)
+{
+    for (size_t i = 0; i < history.backup_count; i++) {
+        const struct backup *backup = &history.backups[i];
+        if (backup->cluster == cluster && backup->target == target && backup->is_deleted) {
+            return true;
+        }
+    }
+    return false;
 }

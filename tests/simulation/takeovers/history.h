@@ -6,6 +6,10 @@
  * A *fact* is something that a takeover must not roll back, such as whether a user exists. The
  * history reads the facts from a cluster's effective state after each log entry, and each change
  * is a new *version*. It reads no control row and no stamp, because those are under test.
+ *
+ * A *life* of a person lasts from a first write to an erasure, and has one subject key. A person
+ * who returns starts another. The history identifies a life by the bytes of its key, because the
+ * key epochs of two clusters cannot be compared.
  */
 #ifndef SR_TESTS_SIMULATION_TAKEOVERS_HISTORY_H
 #define SR_TESTS_SIMULATION_TAKEOVERS_HISTORY_H
@@ -17,9 +21,11 @@
 #define USERS       3
 #define REVOCATIONS 6
 #define DOCUMENTS   3 /* records with a retained version to purge */
-#define SUBJECTS    12
+#define PEOPLE      12
+#define LIVES       24
 #define WRITES_MAX  64
-#define NO_SUBJECT  SUBJECTS
+#define NO_PERSON   PEOPLE
+#define NO_LIFE     LIVES
 #define NAME_BYTES  32
 
 /* The number of the first fact of each kind. A fact is false at first. */
@@ -28,9 +34,10 @@ enum {
     FACT_REVOKED = FACT_USER + USERS,
     FACT_PURGED = FACT_REVOKED + REVOCATIONS,
     FACT_HELD = FACT_PURGED + DOCUMENTS,
-    FACT_HIDDEN = FACT_HELD + SUBJECTS,
-    FACT_ERASED = FACT_HIDDEN + SUBJECTS,
-    FACTS = FACT_ERASED + SUBJECTS
+    FACT_HIDDEN = FACT_HELD + PEOPLE,
+    FACT_DATED = FACT_HIDDEN + PEOPLE, /* the life has its retain-until date */
+    FACT_ERASED = FACT_DATED + LIVES,
+    FACTS = FACT_ERASED + LIVES
 };
 
 #define VERSIONS_MAX      512
@@ -43,13 +50,16 @@ struct version {
     bool value;
     const struct cluster *cluster; /* that made the change; NULL: it is the initial value */
     uint64_t index;
+    /* A cancellation that no backup has, and that a restore has learned from the subject keys of a
+     * person whom it then dropped as too new. Nothing records it. */
+    bool is_unrecorded;
 };
 
 /* The state of a cluster from a log index on. */
 struct snapshot {
     uint64_t index;
     int64_t revision;
-    uint64_t writes; /* a bit for each that it has had, even if that was erased since */
+    uint64_t writes; /* a bit for each that it has had and not deleted, even if it was erased */
     const struct version *facts[FACTS];
 };
 
@@ -60,21 +70,32 @@ struct cluster {
     size_t versions_before;         /* the number of those that existed at its creation */
     struct snapshot snapshots[SNAPSHOTS_MAX];
     size_t snapshot_count;
-    uint64_t witnessed_index; /* as its voter would report it */
+    uint64_t witnessed_index;       /* as its voter would report it */
+    unsigned keys;                  /* a bit for each life whose key it has */
+    uint32_t erased_epochs[PEOPLE]; /* as in its subject table; a higher one shows an erasure */
     unsigned discarded; /* a bit for each cluster whose remainder it or an ancestor has given up */
 };
 
 /* Each write has a record of its own. */
 struct write {
     char key[NAME_BYTES];
-    unsigned subject;
 };
 
-/* Only one cluster creates a subject, and none writes it after an erasure. So it has one key. */
-struct subject {
+/* Only one cluster starts a life, and only if it has all earlier ones of that person as erased. */
+struct life {
+    unsigned person;
     struct sr_subject id;
     uint8_t key[SR_KEY_BYTES];
     uint64_t writes;
+    uint64_t date_ms; /* the only retain-until date that it gets; 0: none yet */
+    /* Some cluster has erased the person, and this life has not started with knowledge of that. An
+     * erasure names only the person, so a takeover may apply it to this life. */
+    bool may_be_erased;
+};
+
+struct person {
+    unsigned first_life;
+    unsigned last_life;
 };
 
 struct backup {
@@ -82,6 +103,7 @@ struct backup {
     unsigned target;
     const struct cluster *cluster;
     const struct snapshot *snapshot;
+    int64_t revision;
     uint64_t event; /* of its arrival */
     bool is_deleted;
 };
@@ -100,8 +122,11 @@ struct history {
     size_t version_count;
     struct write writes[WRITES_MAX];
     size_t write_count;
-    struct subject subjects[SUBJECTS];
-    size_t subject_count;
+    uint64_t deleted_writes; /* by any cluster */
+    struct person people[PEOPLE];
+    unsigned person_count;
+    struct life lives[LIVES];
+    unsigned life_count;
     int64_t purgeable_revisions[DOCUMENTS]; /* 0: not written yet */
     struct backup backups[BACKUPS_MAX];
     size_t backup_count;
@@ -114,12 +139,19 @@ extern struct history history;
 
 /* Returns the user, the key, or the subject that @fact is about. */
 char *history_name(unsigned fact, char out[NAME_BYTES]);
-#define HISTORY_NAME(fact) history_name(fact, (char[NAME_BYTES]){0})
+#define HISTORY_NAME(fact)    history_name(fact, (char[NAME_BYTES]){0})
+#define PERSON_PREFIX(person) sr_bytes_of(HISTORY_NAME(FACT_HELD + (person)))
+/* @fact is at least FACT_HELD. */
+unsigned history_person_of(unsigned fact);
+/* Returns the life of @person whose key is in a row of @table, or NO_LIFE. */
+unsigned history_life_in(struct sr_subjects *table, unsigned person);
+/* Returns that of which @cluster now has the key, or NO_LIFE. */
+unsigned history_life_at(const struct cluster *cluster, unsigned person);
 const char *history_kind(unsigned fact);
 /* Reads the value that @fact has in @store. */
 bool history_read(struct sr_store *store, unsigned fact);
-/* Whether @fact is a purge or an erasure, and @store lacks what that would remove. A takeover from
- * an earlier point has then nothing to repeat. */
+/* Whether @fact is a purge, a date, or an erasure, and @store lacks what that applies to. A
+ * takeover from an earlier point has then nothing to repeat. */
 bool history_is_moot(struct sr_store *store, unsigned fact);
 /* Whether any cluster has ever made @fact true. */
 bool history_was_true(unsigned fact);
@@ -135,9 +167,12 @@ const struct snapshot *history_latest(const struct cluster *cluster);
 /* Adds the cluster of @node, which is the first or has just taken over, and checks it. */
 void history_add_cluster(struct node *node);
 /* Adds a version of @fact that the new @cluster has made. */
-const struct version *history_add_version(const struct cluster *cluster, unsigned fact, bool value,
-                                          uint64_t index);
-/* Records what the last entry of the voter @node has changed, including @writes. */
+struct version *history_add_version(const struct cluster *cluster, unsigned fact, bool value,
+                                    uint64_t index);
+/* Adds the life of @person that the voter @node has just started with the key @id, and returns it.
+ */
+unsigned history_add_life(struct node *node, unsigned person, struct sr_subject id);
+/* Records what the last entry of the voter @node has changed. It has added or deleted @writes. */
 void history_observe(struct node *node, uint64_t writes);
 /* Records how far the changes of the voter @node are witnessed. */
 void history_observe_witnesses(struct node *node);
@@ -145,6 +180,8 @@ void history_observe_witnesses(struct node *node);
 void history_add_object(unsigned target, const struct process *sender, const char *name,
                         struct sr_bytes content);
 void history_delete_object(unsigned target, const char *name);
+/* Whether any backup of @cluster was deleted at @target. */
+bool history_has_expired(const struct cluster *cluster, unsigned target);
 
 /* ---- check_order.c: order and fencing ---- */
 
@@ -177,12 +214,14 @@ void check_witnessed(void);
 
 /* ---- check_keys.c ---- */
 
-/* Returns a bit for each subject whose key the recovery key finds at @target. */
+/* Returns a bit for each life whose key the recovery key finds at @target. */
 unsigned check_keys_at(unsigned target);
 /* @node has deleted the object @name, before which @target had the keys @before. */
 void check_key_deletion(const struct node *node, unsigned target, const char *name,
                         unsigned before);
-/* @cluster is about to record that it has erased @subject. */
-void check_erasure(const struct cluster *cluster, unsigned subject);
+/* @cluster is about to record that it has erased @person. */
+void check_erasure(const struct cluster *cluster, unsigned person);
+/* The takeover of the new @cluster has erased only keys that it was allowed to. */
+void check_destroyed_keys(const struct cluster *cluster);
 
 #endif

@@ -53,6 +53,11 @@ void machines_init(void)
     unsigned full_interval_s = (unsigned)world_between(15, 90);
     unsigned incremental_interval_ms = (unsigned)world_between(1000, 4000);
     bool tests_restores = world_chance(8); /* which is slow */
+    /* A sweep keeps each subject that a backup may have. */
+    const char *retention =
+        world_has(SCENARIO_SWEEPS)
+            ? "  retention: {last: 2, daily: 0, monthly: 0, yearly: 0, incremental_days: 0}\n"
+            : "";
     (void)snprintf(text, sizeof(text),
                    "storage: {retention: [{keys: document/, period: 365d}]}\n"
                    "erasure: {subjects: [\"person/*/\"], grace_period: %ums}\n"
@@ -63,10 +68,10 @@ void machines_init(void)
                    "  jitter: 0\n"
                    "  incremental_interval: %ums\n"
                    "  claim_timeout: %ums\n"
-                   "  restore_test: {enabled: %s}\n",
+                   "  restore_test: {enabled: %s}\n%s",
                    grace_period_ms, target_names[0], target_urls[0], target_names[1],
                    target_urls[1], keys[0], keys[1], full_interval_s, incremental_interval_ms,
-                   HEARTBEAT_TIMEOUT_MS, tests_restores ? "true" : "false");
+                   HEARTBEAT_TIMEOUT_MS, tests_restores ? "true" : "false", retention);
     write_text(MACHINES_FILE("policy.yaml"), text);
 }
 
@@ -89,9 +94,10 @@ static void write_config(const struct machine *machine)
                    "             client_urls: [\"https://m%u:2379\"]}]\n"
                    "client: {listen: \"0.0.0.0:2379\", tls: %s}\n"
                    "peer: {listen: \"0.0.0.0:2380\", tls: %s}\n"
-                   "storage: {disk_reserve_bytes: 0}\n",
+                   "storage: {disk_reserve_bytes: 0}\n%s",
                    number, machine->data_dir, MACHINES_FILE("master.key"),
-                   MACHINES_FILE("policy.yaml"), number, number, number, number, tls, tls);
+                   MACHINES_FILE("policy.yaml"), number, number, number, number, tls, tls,
+                   world_has(SCENARIO_SWEEPS) ? "unstable: {sweep_min_subjects: 1}\n" : "");
     write_text(machine->config_path, text);
 }
 
@@ -129,7 +135,7 @@ void machines_bootstrap(void)
         members[i].peer_address = addresses[i];
         members[i].voter = i == 0;
         members[i].standby = i == 1;
-        members[i].feature_level = 1;
+        members[i].feature_level = world_has(SCENARIO_LEVEL_2) ? 2 : 1;
     }
     membership.members = (Strongroom__MemberInfo *[]){&members[0], &members[1]};
     membership.n_members = 2;

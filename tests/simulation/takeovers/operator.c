@@ -101,6 +101,11 @@ static bool choose_disk(struct takeover_run *run)
         process_kill(&disk->node->process);
     }
     disk->power_on_ms = world.now_ms + world_between(1000, 20000);
+    if (disk_copy_of(disk) != NULL && !world_chance(4)) {
+        world_trace("the next recovery gets the copy of its disk");
+        world_count(COUNT_OLD_DISKS);
+        disk = disk_copy_of(disk);
+    }
     run->disk = disk;
     run->disk_index = disk->last_index;
     return true;
@@ -148,6 +153,12 @@ static void add_faults(struct takeover_run *run)
 {
     bool is_isolated = world_chance(6);
     for (unsigned target = 0; target < TARGETS; target++) {
+        if (world_has(SCENARIO_MARKERS) && world_chance(3)) {
+            target_add_markers(target);
+        }
+        if (world_has(SCENARIO_LOST_PAGES) && world_chance(3)) {
+            target_lose_pages(target);
+        }
         bool is_needed = run->kind == TAKEOVER_RESTORE && target == run->target;
         if (!is_needed && (is_isolated || world_chance(4))) {
             run->machine->links[target].down_until_ms = world.now_ms + world_between(2000, 15000);
@@ -196,6 +207,30 @@ struct takeover_run *operator_restore_latest(void)
     run->kind = TAKEOVER_RESTORE;
     run->target = (unsigned)world_random(TARGETS);
     run->cluster_id = choose_backup(run->target, false)->cluster->generation.cluster_id;
+    run->machine = choose_machine(run->kind);
+    start(run);
+    return run;
+}
+
+struct takeover_run *operator_restore_first(void)
+{
+    const struct backup *chosen = NULL;
+    uint64_t count = 0;
+    for (size_t i = 0; i < history.backup_count; i++) {
+        const struct backup *backup = &history.backups[i];
+        if (backup->cluster->number == 0 && !backup->is_deleted && backup->snapshot->writes != 0 &&
+            world_chance(++count)) {
+            chosen = backup;
+        }
+    }
+    if (chosen == NULL) {
+        return NULL;
+    }
+    struct takeover_run *run = sr_zalloc(sizeof(*run));
+    run->kind = TAKEOVER_RESTORE;
+    run->target = chosen->target;
+    run->cluster_id = chosen->cluster->generation.cluster_id;
+    run->at_revision = chosen->revision;
     run->machine = choose_machine(run->kind);
     start(run);
     return run;

@@ -10,11 +10,27 @@
 #include "proto/erasure.pb-c.h"
 #include "storage/backup/takeover/control_fetch.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/state/erasure/retain_until.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/subject/erasure.h"
 #include "tests/simulation/takeovers/history.h"
 
 /* ---- Merging ---- */
+
+/* As the API, this marks a date as lost if the cluster has another key for its subject. */
+static void merge_date(struct node *node, const Strongroom__V1__SetRetentionRequest *request)
+{
+    struct sr_bytes subject = sr_bytes_from(request->subject);
+    struct sr_view *view = NULL;
+    uint64_t date_ms = 0;
+    sr_check(sr_view_open(node->store, &view, NULL) == SR_OK);
+    if (!request->remove &&
+        !sr_retain_until_decrypt(view, subject, sr_bytes_from(request->encrypted_date), &date_ms)) {
+        date_ms = SR_LOST_DATE_MS;
+    }
+    sr_view_close(view);
+    people_set_date(node, subject, date_ms);
+}
 
 /* The workload causes no other calls. */
 static void make_call(struct node *node, const struct merge_change *change)
@@ -26,6 +42,8 @@ static void make_call(struct node *node, const struct merge_change *change)
         (void)workload_change_policy(node, SR_POLICY_CHANGE(RELEASE_HOLD, release_hold, request));
     } else if (change->method == SR_METHOD_POLICY_CANCEL) {
         (void)workload_change_policy(node, SR_POLICY_CHANGE(CANCEL, cancel, request));
+    } else if (change->method == SR_METHOD_POLICY_SET_RETENTION) {
+        merge_date(node, request);
     } else if (change->method == SR_METHOD_AUTH_USER_DELETE) {
         Strongroom__AuthChange auth = SR_AUTH_CHANGE(USER_DELETE, user_delete, request);
         (void)node_commit(node, SR_COMMAND(AUTH, auth, &auth));
@@ -52,14 +70,15 @@ static void make_calls(struct node *node, const struct merge_changes *changes,
     }
 }
 
-static void resolve_erasures(struct node *node, struct merge_changes *changes)
+/* Calls @add for each person in @ids whose key @node has. */
+static void resolve(struct node *node, struct merge_changes *changes, const struct sr_buf *ids,
+                    void (*add)(struct merge_changes *changes, struct sr_bytes subject))
 {
-    for (unsigned i = 0; i < history.subject_count; i++) {
-        const struct sr_subject *id = &history.subjects[i].id;
-        if (changes->erased_ids.size > 0 &&
-            memmem(changes->erased_ids.data, changes->erased_ids.size, id->id, sizeof(id->id)) &&
-            sr_subjects_find(sr_store_subjects(node->store), id, NULL) == SR_SUBJECT_KNOWN) {
-            merge_changes_add_erasure(changes, sr_bytes_of(HISTORY_NAME(FACT_ERASED + i)));
+    for (unsigned person = 0; ids->size > 0 && person < history.person_count; person++) {
+        unsigned life = history_life_at(node->process.machine->cluster, person);
+        if (life != NO_LIFE &&
+            memmem(ids->data, ids->size, history.lives[life].id.id, SR_SUBJECT_ID_BYTES) != NULL) {
+            add(changes, PERSON_PREFIX(person));
         }
     }
 }
@@ -104,13 +123,21 @@ static void merge(struct node *node, const struct cluster *old, unsigned target)
     SR_AUTO(merge_changes_close) struct merge_changes changes = {0};
     struct sr_fetched_backups fetched = {0};
     struct sr_err err = {0};
-    world_require(sr_control_fetch(&source, &other, &fetched, &err), &err, "read a remainder");
+    int status = sr_control_fetch(&source, &other, &fetched, &err);
+    /* Another successor may have deleted a part of these backups. Only a discard is left then. */
+    if (status != SR_OK && history_has_expired(old, target)) {
+        world_trace("the merge fails: %s", err.text);
+        sr_target_close(connection);
+        return;
+    }
+    world_require(status, &err, "read a remainder");
     sr_control_merge(&other);
     world_require(read_own_rows(node, &own, &err), &err, "read the rows");
     world_require(
         merge_changes_list(&changes, sr_buf_bytes(&own), sr_buf_bytes(&other), NULL, &err), &err,
         "list the changes");
-    resolve_erasures(node, &changes);
+    resolve(node, &changes, &changes.erased_ids, merge_changes_add_erasure);
+    resolve(node, &changes, &changes.dated_ids, merge_changes_add_date);
     make_calls(node, &changes, MERGE_PROTECT, MERGE_CONFIGURE);
     record_merge(node, target, &fetched, &changes);
     make_calls(node, &changes, MERGE_ERASE, MERGE_ERASE);

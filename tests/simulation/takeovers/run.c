@@ -36,7 +36,34 @@ const char *const counter_names[COUNTERS] = {
     [COUNT_MERGES] = "merges",
     [COUNT_DISCARDS] = "discards",
     [COUNT_DESTROYED_KEYS] = "keys destroyed at a target",
+    [COUNT_HELD_IN_TAKEOVERS] = "held people in takeovers",
+    [COUNT_RETURNED_PEOPLE] = "people who have returned",
+    [COUNT_SECOND_ERASURES] = "erasures of people who had returned",
+    [COUNT_SWEPT_ERASURES] = "erasures removed by a sweep",
+    [COUNT_DATES] = "retain-until dates",
+    [COUNT_OLD_DISKS] = "recoveries from a rolled-back disk",
+    [COUNT_MARKERS] = "delete markers",
+    [COUNT_LOST_PAGES] = "lost pages of subject keys",
 };
+
+const char *const scenario_names[SCENARIOS] = {
+    [SCENARIO_RETURNS] = "returns",
+    [SCENARIO_LEVEL_2] = "level-2",
+    [SCENARIO_DATES] = "dates",
+    [SCENARIO_SWEEPS] = "sweeps",
+    [SCENARIO_OLD_DISKS] = "old-disks",
+    [SCENARIO_MARKERS] = "markers",
+    [SCENARIO_EARLY_RETURNS] = "early-returns",
+    [SCENARIO_HIDDEN_HEADS] = "hidden-heads",
+    [SCENARIO_LOST_PAGES] = "lost-pages",
+    [SCENARIO_LOST_BACKUPS] = "lost-backups",
+};
+
+/* The factor mixes the bits, so that a few consecutive seeds already have every scenario. */
+unsigned run_default_scenarios(uint64_t seed)
+{
+    return (unsigned)(seed * UINT64_C(0x9e3779b97f4a7c15) >> (64 - FIRST_OPTIONAL_SCENARIO));
+}
 
 static void redirect_streams(const struct run_options *options)
 {

@@ -24,6 +24,24 @@ enum rule {
 };
 extern const char *const rule_names[RULES];
 
+/* The kinds of events that only some runs have. */
+enum scenario {
+    SCENARIO_RETURNS,
+    SCENARIO_LEVEL_2,
+    SCENARIO_DATES,
+    SCENARIO_SWEEPS,
+    SCENARIO_OLD_DISKS,
+    SCENARIO_MARKERS,
+    SCENARIO_LOST_PAGES,
+    /* From here on, they find faults that the product still has, and so run only on request. */
+    SCENARIO_EARLY_RETURNS,
+    SCENARIO_HIDDEN_HEADS,
+    SCENARIO_LOST_BACKUPS,
+    SCENARIOS
+};
+#define FIRST_OPTIONAL_SCENARIO SCENARIO_EARLY_RETURNS
+extern const char *const scenario_names[SCENARIOS];
+
 /* What has happened in a run. These show that the checks had something to check. */
 enum counter {
     COUNT_RESTORES,
@@ -42,12 +60,21 @@ enum counter {
     COUNT_MERGES,
     COUNT_DISCARDS,
     COUNT_DESTROYED_KEYS,
+    COUNT_HELD_IN_TAKEOVERS,
+    COUNT_RETURNED_PEOPLE,
+    COUNT_SECOND_ERASURES,
+    COUNT_SWEPT_ERASURES,
+    COUNT_DATES,
+    COUNT_OLD_DISKS,
+    COUNT_MARKERS,
+    COUNT_LOST_PAGES,
     COUNTERS
 };
 extern const char *const counter_names[COUNTERS];
 
 struct run_options {
     uint64_t seed;
+    unsigned scenarios; /* a bit for each */
     enum rule removed;
     /* Only a violation that starts with this ends the run; NULL: any. The run ignores others. */
     const char *wanted;
@@ -60,6 +87,9 @@ struct run_result {
     uint64_t trace_hash;
     uint64_t counts[COUNTERS];
 };
+
+/* Returns the scenarios that @seed has by default. None of them is known to find a fault. */
+unsigned run_default_scenarios(uint64_t seed);
 
 /* Runs the seed in a child process, in a directory in memory if possible, and waits for it. A crash
  * of the child is a violation. The caller must have only one thread. */

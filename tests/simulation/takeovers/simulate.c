@@ -14,10 +14,15 @@ static const char usage[] =
     "usage: simulate_takeovers [OPTION]...\n"
     "  --seed N        the first seed (default: 1)\n"
     "  --seeds N       how many seeds to run (default: 1)\n"
+    "  --with LIST     the scenarios of docs/simulation.md, such as returns,sweeps, or none\n"
+    "                  (default: each seed has its own)\n"
     "  --without RULE  remove a rule of docs/models/README.md, such as \"join rows\"\n"
     "  --find TEXT     ignore the violations that do not start with TEXT\n"
     "  --trace         print each event, and the output of the commands\n"
     "  --logs          likewise, with the nodes' logs\n";
+
+/* In place of the bits of run_options.scenarios, until --with sets those. */
+#define DEFAULT_SCENARIOS (1u << SCENARIOS)
 
 static bool parse_number(const char *text, uint64_t *ret)
 {
@@ -35,8 +40,26 @@ static bool parse_rule(const char *text, enum rule *ret)
     return *ret < RULES;
 }
 
-static bool parse_value(const char *name, const char *value, struct run_options *options,
-                        uint64_t *seeds)
+static bool parse_scenarios(char *list, unsigned *ret)
+{
+    *ret = 0;
+    if (strcmp(list, "none") == 0) {
+        return true;
+    }
+    for (const char *name; (name = strsep(&list, ",")) != NULL;) {
+        enum scenario scenario = 0;
+        while (scenario < SCENARIOS && strcmp(scenario_names[scenario], name) != 0) {
+            scenario++;
+        }
+        if (scenario == SCENARIOS) {
+            return false;
+        }
+        *ret |= 1u << scenario;
+    }
+    return true;
+}
+
+static bool parse_value(const char *name, char *value, struct run_options *options, uint64_t *seeds)
 {
     if (strcmp(name, "--find") == 0) {
         options->wanted = value;
@@ -44,6 +67,7 @@ static bool parse_value(const char *name, const char *value, struct run_options 
     }
     return (strcmp(name, "--seed") == 0 && parse_number(value, &options->seed)) ||
            (strcmp(name, "--seeds") == 0 && parse_number(value, seeds)) ||
+           (strcmp(name, "--with") == 0 && parse_scenarios(value, &options->scenarios)) ||
            (strcmp(name, "--without") == 0 && parse_rule(value, &options->removed));
 }
 
@@ -65,7 +89,7 @@ static bool parse(int argc, char **argv, struct run_options *options, uint64_t *
 
 int main(int argc, char **argv)
 {
-    struct run_options options = {.seed = 1};
+    struct run_options options = {.seed = 1, .scenarios = DEFAULT_SCENARIOS};
     struct run_result result = {0};
     uint64_t counts[COUNTERS] = {0};
     uint64_t seeds = 1;
@@ -75,7 +99,11 @@ int main(int argc, char **argv)
         return 2;
     }
     for (uint64_t done = 0; done < seeds; done++, options.seed++) {
-        run_seed(&options, &result);
+        struct run_options own = options;
+        if (own.scenarios == DEFAULT_SCENARIOS) {
+            own.scenarios = run_default_scenarios(own.seed);
+        }
+        run_seed(&own, &result);
         for (size_t i = 0; i < COUNTERS; i++) {
             counts[i] += result.counts[i];
         }
@@ -91,7 +119,7 @@ int main(int argc, char **argv)
            "\n",
            failures, seeds, result.trace_hash);
     if (failures > 0 && !options.prints_trace) {
-        printf("to replay one: %s --trace --seed N\n", argv[0]);
+        printf("to replay one: %s --trace --seed N, with the same options\n", argv[0]);
     }
     return failures > 0;
 }

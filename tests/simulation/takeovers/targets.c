@@ -3,7 +3,11 @@
  * Replaces S3 with two buckets in memory. Each request takes time, and fails or stalls with the
  * link of its machine. An upload can succeed without a response, and can arrive after its sender
  * has crashed.
+ *
+ * A name has at most one version. A delete marker makes it noncurrent, and an upload replaces both.
  */
+#include <inttypes.h>
+
 #include "base/clock.h"
 #include "storage/backup/takeover/announcement.h"
 #include "storage/backup/takeover/heartbeat.h"
@@ -31,6 +35,7 @@ struct upload {
 };
 
 static struct memory_bucket buckets[TARGETS];
+static struct memory_bucket markers[TARGETS]; /* an empty object for each hidden name */
 static struct upload uploads[UPLOADS_MAX];
 
 uint64_t test_clock_ms(void)
@@ -51,6 +56,85 @@ static struct link *link_of(const struct connection *connection)
 static bool starts_with(const char *name, const char *prefix)
 {
     return strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+/* ---- Delete markers and lost objects ---- */
+
+static bool has_marker(unsigned target, const char *name)
+{
+    return memory_get_object(&markers[target], name) != NULL;
+}
+
+static void remove_marker(unsigned target, const char *name)
+{
+    if (has_marker(target, name)) {
+        memory_drop(&markers[target], memory_find(&markers[target], name));
+    }
+}
+
+static int check_visible(struct sr_target *target, const char *name, struct sr_err *err)
+{
+    bool is_hidden = has_marker(connection_of(target)->target, name) &&
+                     sr_target_selected_version(target, name) == NULL;
+    return is_hidden ? sr_err_set(err, SR_NOT_FOUND, "there is no such object") : SR_OK;
+}
+
+/* Of the subject keys, or its mirror. */
+static bool is_page(const char *name)
+{
+    return strstr(name, ".srs") != NULL;
+}
+
+void target_add_markers(unsigned target)
+{
+    uint64_t one_in = world_between(1, 8);
+    for (size_t i = 0; i < buckets[target].count; i++) {
+        const char *name = buckets[target].objects[i]->name;
+        struct sr_object_parts parts;
+        bool may_hide =
+            sr_object_parse(name, &parts) || is_page(name) ||
+            (world_has(SCENARIO_HIDDEN_HEADS) && starts_with(name, SR_TARGET_KEYS_PREFIX));
+        if (may_hide && world_chance(one_in)) {
+            world_trace("a delete marker hides %s/%s", target_names[target], name);
+            world_count(COUNT_MARKERS);
+            (void)memory_add(&markers[target], name);
+        }
+    }
+}
+
+static void lose_object(unsigned target, size_t at)
+{
+    const char *name = buckets[target].objects[at]->name;
+    world_trace("%s/%s is lost", target_names[target], name);
+    remove_marker(target, name);
+    memory_drop(&buckets[target], at);
+}
+
+void target_lose_pages(unsigned target)
+{
+    for (size_t i = buckets[target].count; i-- > 0;) {
+        if (is_page(buckets[target].objects[i]->name) && world_chance(2)) {
+            world_count(COUNT_LOST_PAGES);
+            world.has_lost_page[target] = true;
+            lose_object(target, i);
+        }
+    }
+}
+
+void targets_lose_backups(const struct cluster *cluster)
+{
+    char prefix[NAME_BYTES];
+    (void)snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", cluster->generation.cluster_id);
+    for (unsigned target = 0; target < TARGETS; target++) {
+        for (size_t i = buckets[target].count; i-- > 0;) {
+            const char *name = buckets[target].objects[i]->name;
+            if (starts_with(name, prefix) && strstr(name, ".sra") != NULL) {
+                lose_object(target, i);
+            } else if (starts_with(name, prefix)) {
+                history_delete_object(target, name); /* a manifest alone is no backup */
+            }
+        }
+    }
 }
 
 /* ---- The network ---- */
@@ -108,6 +192,7 @@ static void deliver(struct upload *upload, struct sr_target_object *ret)
         history_add_object(connection->target, connection->process, put->name,
                            sr_buf_bytes(&((struct memory_put *)(void *)put)->data));
     }
+    remove_marker(connection->target, put->name);
     sr_check(memory_put_finish(put, ret, NULL) == SR_OK);
 }
 
@@ -154,6 +239,7 @@ static int get(struct sr_target *target, const char *name, uint64_t offset, uint
                sr_target_data_cb on_data, void *arg, struct sr_err *err)
 {
     SR_TRY(transmit(target, err));
+    SR_TRY(check_visible(target, name, err));
     return memory_get(target, name, offset, size, on_data, arg, err);
 }
 
@@ -161,19 +247,8 @@ static int head(struct sr_target *target, const char *name, struct sr_target_obj
                 struct sr_err *err)
 {
     SR_TRY(transmit(target, err));
+    SR_TRY(check_visible(target, name, err));
     return memory_head(target, name, ret, err);
-}
-
-static int list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
-                struct sr_err *err)
-{
-    struct connection *connection = connection_of(target);
-    SR_TRY(transmit(target, err));
-    if (connection->process->node != NULL && starts_with(prefix, SR_ANNOUNCEMENT_PREFIX)) {
-        connection->may_upload =
-            check_find_successor(connection->process->machine->cluster, connection->target) == NULL;
-    }
-    return memory_list(target, prefix, each, arg, err);
 }
 
 static int remove_object(struct sr_target *target, const char *name, struct sr_err *err)
@@ -183,7 +258,10 @@ static int remove_object(struct sr_target *target, const char *name, struct sr_e
     SR_TRY(transmit(target, err));
     unsigned before = has_keys ? check_keys_at(connection->target) : 0;
     SR_TRY(memory_remove(target, name, err));
+    remove_marker(connection->target, name);
     if (!starts_with(name, SR_HEARTBEAT_PREFIX)) {
+        world_trace("machine %u deletes %s/%s", connection->process->machine->number,
+                    target_names[connection->target], name);
         history_delete_object(connection->target, name);
     }
     if (has_keys) {
@@ -193,25 +271,95 @@ static int remove_object(struct sr_target *target, const char *name, struct sr_e
     return SR_OK;
 }
 
+/* ---- Listings ---- */
+
+static int list_from(struct sr_target *target, const struct sr_target_query *query,
+                     sr_target_version_cb each, void *arg, struct sr_err *err)
+{
+    struct connection *connection = connection_of(target);
+    const struct memory_bucket *bucket = connection->memory.bucket;
+    SR_TRY(transmit(target, err));
+    if (connection->process->node != NULL && starts_with(query->prefix, SR_ANNOUNCEMENT_PREFIX)) {
+        connection->may_upload =
+            check_find_successor(connection->process->machine->cluster, connection->target) == NULL;
+    }
+    for (size_t i = memory_find(bucket, query->prefix);
+         i < bucket->count && starts_with(bucket->objects[i]->name, query->prefix); i++) {
+        struct sr_target_object object;
+        memory_describe(bucket->objects[i], &object);
+        bool is_hidden = has_marker(connection->target, object.name);
+        object.copy = is_hidden ? SR_TARGET_COPY_VERSION : SR_TARGET_COPY_CURRENT;
+        if ((query->has_versions || !is_hidden) &&
+            (query->after == NULL || strcmp(object.name, query->after) > 0)) {
+            SR_TRY(each(arg, &object, "1", err));
+        }
+    }
+    return SR_OK;
+}
+
+/* The caller of a listing without the IDs of versions. */
+struct receiver {
+    sr_target_each_cb each;
+    void *arg;
+    bool wants_only_hidden;
+};
+
+static int pass_object(void *arg, const struct sr_target_object *object, const char *id,
+                       struct sr_err *err)
+{
+    const struct receiver *receiver = arg;
+    (void)id;
+    return receiver->wants_only_hidden && object->copy == SR_TARGET_COPY_CURRENT
+               ? SR_OK
+               : receiver->each(receiver->arg, object, err);
+}
+
+static int list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
+                struct sr_err *err)
+{
+    struct sr_target_query query = {.prefix = prefix};
+    return list_from(target, &query, pass_object, &(struct receiver){each, arg, false}, err);
+}
+
+static int list_versions(struct sr_target *target, const char *prefix, sr_target_each_cb each,
+                         void *arg, struct sr_err *err)
+{
+    struct sr_target_query query = {.prefix = prefix, .has_versions = true};
+    return list_from(target, &query, pass_object, &(struct receiver){each, arg, false}, err);
+}
+
+static int list_hidden(struct sr_target *target, const char *prefix, const char *after,
+                       sr_target_each_cb each, void *arg, struct sr_err *err)
+{
+    struct sr_target_query query = {.prefix = prefix, .after = after, .has_versions = true};
+    return list_from(target, &query, pass_object, &(struct receiver){each, arg, true}, err);
+}
+
 /* ---- Connections ---- */
 
 WRAP_CHECKED(int, sr_target_open_s3,
              (const struct sr_target_config *config, struct sr_target **ret, struct sr_err *err))
 {
-    static const struct sr_target_operations operations = {.close = memory_close,
-                                                           .wake = memory_wake,
-                                                           .probe = transmit,
-                                                           .put_begin = put_begin,
-                                                           .put_write = memory_put_write,
-                                                           .put_finish = put_finish,
-                                                           .put_abort = memory_put_abort,
-                                                           .get = get,
-                                                           .head = head,
-                                                           .list = list,
-                                                           .remove = remove_object,
-                                                           .clean = memory_clean};
+    static struct sr_target_operations operations = {.close = memory_close,
+                                                     .wake = memory_wake,
+                                                     .probe = transmit,
+                                                     .put_begin = put_begin,
+                                                     .put_write = memory_put_write,
+                                                     .put_finish = put_finish,
+                                                     .put_abort = memory_put_abort,
+                                                     .get = get,
+                                                     .head = head,
+                                                     .list = list,
+                                                     .remove = remove_object,
+                                                     .clean = memory_clean};
     struct connection *connection = sr_zalloc(sizeof(*connection));
     (void)err;
+    if (world_has(SCENARIO_MARKERS)) {
+        operations.list_from = list_from;
+        operations.list_versions = list_versions;
+        operations.list_hidden = list_hidden;
+        operations.can_seek = true;
+    }
     connection->target = sr_target_same_url(config->url, target_urls[1]);
     connection->process = process_current();
     connection->memory.base.operations = &operations;

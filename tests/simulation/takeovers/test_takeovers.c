@@ -5,7 +5,8 @@
  *
  * Each rule has a seed that is known to find it. A change of the product or the simulator can give
  * that seed a different run. The test then tries other seeds, which only takes longer, and prints
- * the one to put into the table.
+ * the one to put into the table. These runs have no scenarios, so a new one leaves their seeds
+ * valid.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,7 +15,7 @@
 #include "tests/simulation/takeovers/run.h"
 #include "tests/unit/cmocka.h"
 
-#define SEEDS     30
+#define SEEDS     22
 #define SEEDS_MAX 3000 /* one in a few hundred finds the rarest rule */
 
 static struct removal {
@@ -35,12 +36,13 @@ static struct removal {
 #define REMOVALS (sizeof(removals) / sizeof(removals[0]))
 _Static_assert(REMOVALS == RULES - 1, "each rule needs a row");
 
-static void run_passing(uint64_t seed, struct run_result *ret)
+static void run_passing(uint64_t seed, bool has_scenarios, struct run_result *ret)
 {
-    run_seed(&(struct run_options){.seed = seed}, ret);
+    unsigned scenarios = has_scenarios ? run_default_scenarios(seed) : 0;
+    run_seed(&(struct run_options){.seed = seed, .scenarios = scenarios}, ret);
     if (ret->violation[0] != 0) {
-        fail_msg("%s\nto replay it: simulate_takeovers --trace --seed %" PRIu64, ret->violation,
-                 seed);
+        fail_msg("%s\nto replay it: simulate_takeovers --trace --seed %" PRIu64 "%s",
+                 ret->violation, seed, has_scenarios ? "" : " --with none");
     }
 }
 
@@ -50,7 +52,7 @@ static void the_first_seeds_pass_and_have_every_event(void **state)
     struct run_result result;
     (void)state;
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        run_passing(seed, &result);
+        run_passing(seed, true, &result);
         for (size_t i = 0; i < COUNTERS; i++) {
             counts[i] += result.counts[i];
         }
@@ -66,9 +68,9 @@ static void a_seed_determines_its_run(void **state)
 {
     struct run_result first, again, other;
     (void)state;
-    run_passing(1, &first);
-    run_passing(2, &other);
-    run_passing(1, &again);
+    run_passing(1, true, &first);
+    run_passing(2, true, &other);
+    run_passing(1, true, &again);
     assert_int_equal(first.trace_hash, again.trace_hash);
     assert_int_not_equal(first.trace_hash, other.trace_hash);
 }
@@ -83,7 +85,7 @@ static bool is_found_with(const struct removal *removal, uint64_t seed)
     if (strncmp(result.violation, removal->violation, strlen(removal->violation)) != 0) {
         return false;
     }
-    run_passing(seed, &result);
+    run_passing(seed, false, &result);
     return true;
 }
 

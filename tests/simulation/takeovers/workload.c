@@ -13,8 +13,8 @@
 #include "tests/simulation/takeovers/history.h"
 
 #define REASON "simulated"
-/* The others are never held, so their erasures are checked without exception. */
-#define HOLDABLE(subject) ((subject) % 2 == 0)
+/* The others are never held, so that enough erasures are carried out. */
+#define HOLDABLE(person) ((person) % 2 == 0)
 
 static bool is_true(const struct node *node, unsigned fact)
 {
@@ -23,66 +23,57 @@ static bool is_true(const struct node *node, unsigned fact)
 
 /* ---- Records ---- */
 
-static void note_subject_key(struct node *node, const Etcdserverpb__PutRequest *put,
-                             struct subject *subject)
-{
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    sr_check(sr_view_open(node->store, &view, NULL) == SR_OK);
-    subject->id =
-        sr_subject_of(sr_view_cipher(view), sr_bytes_from(put->key), sr_bytes_from(put->value));
-    sr_check(sr_subjects_find(sr_store_subjects(node->store), &subject->id, subject->key) ==
-             SR_SUBJECT_KNOWN);
-}
-
-/* @created is the subject that this is the first record of, or NULL. */
-static bool put(struct node *node, const char *key, struct subject *created)
+/* Sets @ret_subject, unless it is NULL, to the key that has encrypted the record. */
+static bool put(struct node *node, const char *key, struct sr_subject *ret_subject)
 {
     Etcdserverpb__PutRequest request = ETCDSERVERPB__PUT_REQUEST__INIT;
     request.key = request.value = sr_binary_from(sr_bytes_of(key));
     Strongroom__Command command = SR_COMMAND(PUT, put, &request);
     bool is_done = sr_subject_command_encrypt(node->encryptor, &command, NULL, 0) == SR_API_NONE &&
                    node_commit(node, command) == SR_API_NONE;
-    if (is_done && created != NULL) {
-        note_subject_key(node, &request, created);
+    if (is_done && ret_subject != NULL) {
+        SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+        sr_check(sr_view_open(node->store, &view, NULL) == SR_OK);
+        *ret_subject =
+            sr_subject_of(sr_view_cipher(view), sr_bytes_of(key), sr_bytes_from(request.value));
     }
     return is_done;
 }
 
-static void write_record(struct node *node, unsigned subject)
+static unsigned life_of(const struct node *node, unsigned person)
 {
-    if (history.write_count == WRITES_MAX) {
+    return history_life_at(node->process.machine->cluster, person);
+}
+
+void workload_write(struct node *node, unsigned person)
+{
+    if (history.write_count == WRITES_MAX || history.life_count == LIVES) {
         return;
     }
     struct write *write = &history.writes[history.write_count];
     uint64_t bit = UINT64_C(1) << history.write_count;
-    bool is_new = subject == history.subject_count && subject != NO_SUBJECT;
-    write->subject = subject;
+    unsigned life = life_of(node, person);
+    struct sr_subject subject = {0};
     (void)snprintf(write->key, sizeof(write->key), "%.16s%u",
-                   subject == NO_SUBJECT ? "record/" : HISTORY_NAME(FACT_HELD + subject),
+                   person == NO_PERSON ? "record/" : HISTORY_NAME(FACT_HELD + person),
                    (unsigned)history.write_count);
-    if (!put(node, write->key, is_new ? &history.subjects[subject] : NULL)) {
+    if (!put(node, write->key, person != NO_PERSON ? &subject : NULL)) {
         return;
     }
     world_trace("cluster %u writes %s", node->process.machine->cluster->number, write->key);
     history.write_count++;
-    history.subject_count += is_new;
-    if (subject != NO_SUBJECT) {
-        history.subjects[subject].writes |= bit;
+    if (person != NO_PERSON) {
+        life = life != NO_LIFE ? life : history_add_life(node, person, subject);
+        history.lives[life].writes |= bit;
     }
     history_observe(node, bit);
 }
 
-static bool has_key(const struct node *node, unsigned subject)
+/* Returns a person whose key @node has, or NO_PERSON. */
+static unsigned draw_person(const struct node *node)
 {
-    return sr_subjects_find(sr_store_subjects(node->store), &history.subjects[subject].id, NULL) ==
-           SR_SUBJECT_KNOWN;
-}
-
-/* Returns a subject whose key @node has, or NO_SUBJECT. */
-static unsigned draw_subject(const struct node *node)
-{
-    unsigned subject = (unsigned)world_random(history.subject_count);
-    return has_key(node, subject) ? subject : NO_SUBJECT;
+    unsigned person = (unsigned)world_random(history.person_count);
+    return life_of(node, person) != NO_LIFE ? person : NO_PERSON;
 }
 
 /* ---- Access ---- */
@@ -139,14 +130,14 @@ static void purge(struct node *node, unsigned document)
     (void)workload_change_policy(node, SR_POLICY_CHANGE(PURGE, purge, &request));
 }
 
-static void toggle_hold(struct node *node, unsigned subject)
+static void toggle_hold(struct node *node, unsigned person)
 {
     Strongroom__V1__HoldRequest request = STRONGROOM__V1__HOLD_REQUEST__INIT;
     request.case_name = sr_unconst("claim");
     request.allow_empty = true;
-    request.subject = sr_binary_from(sr_bytes_of(HISTORY_NAME(FACT_HELD + subject)));
+    request.subject = sr_binary_from(PERSON_PREFIX(person));
     request.reason = sr_unconst(REASON);
-    (void)workload_change_policy(node, is_true(node, FACT_HELD + subject)
+    (void)workload_change_policy(node, is_true(node, FACT_HELD + person)
                                            ? SR_POLICY_CHANGE(RELEASE_HOLD, release_hold, &request)
                                            : SR_POLICY_CHANGE(HOLD, hold, &request));
 }
@@ -156,25 +147,24 @@ static void toggle_hold(struct node *node, unsigned subject)
  */
 static void erase_held_elsewhere(struct node *node)
 {
-    for (unsigned subject = 0; subject < history.subject_count; subject++) {
+    for (unsigned person = 0; person < history.person_count; person++) {
         bool is_held = false;
         for (size_t i = 0; i < history.cluster_count; i++) {
-            is_held |= history_latest(&history.clusters[i])->facts[FACT_HELD + subject]->value;
+            is_held |= history_latest(&history.clusters[i])->facts[FACT_HELD + person]->value;
         }
         const struct version *own =
-            history_latest(node->process.machine->cluster)->facts[FACT_HELD + subject];
-        if (is_held && own->cluster == NULL && has_key(node, subject)) {
-            (void)workload_change_erasure(node, sr_bytes_of(HISTORY_NAME(FACT_HELD + subject)),
-                                          false);
+            history_latest(node->process.machine->cluster)->facts[FACT_HELD + person];
+        if (is_held && own->cluster == NULL && life_of(node, person) != NO_LIFE) {
+            (void)workload_change_erasure(node, PERSON_PREFIX(person), false);
         }
     }
 }
 
-/* A command may be rejected, as the erasure of a held subject is. The history records only what has
+/* A command may be rejected, as the erasure of a held person is. The history records only what has
  * changed. */
 void workload_change_access(struct node *node)
 {
-    unsigned subject = draw_subject(node);
+    unsigned person = draw_person(node);
     uint64_t kind = world_random(20);
     if (kind < 5) {
         toggle_user(node, (unsigned)world_random(USERS));
@@ -182,11 +172,11 @@ void workload_change_access(struct node *node)
         revoke_certificate(node, (unsigned)world_random(REVOCATIONS));
     } else if (kind < 8) {
         purge(node, (unsigned)world_random(DOCUMENTS));
-    } else if (subject != NO_SUBJECT && kind < 14 && HOLDABLE(subject)) {
-        toggle_hold(node, subject);
-    } else if (subject != NO_SUBJECT && kind >= 14) {
-        (void)workload_change_erasure(node, sr_bytes_of(HISTORY_NAME(FACT_HIDDEN + subject)),
-                                      is_true(node, FACT_HIDDEN + subject));
+    } else if (person != NO_PERSON && kind < 14 && HOLDABLE(person)) {
+        toggle_hold(node, person);
+    } else if (person != NO_PERSON && kind >= 14) {
+        (void)workload_change_erasure(node, PERSON_PREFIX(person),
+                                      is_true(node, FACT_HIDDEN + person));
     }
 }
 
@@ -199,8 +189,8 @@ void workload_init(struct node *node)
         history.purgeable_revisions[i] = sr_store_revision(node->store);
         sr_check(put(node, HISTORY_NAME(FACT_PURGED + i), NULL));
     }
-    for (unsigned i = 0; i < SUBJECTS / 3; i++) {
-        write_record(node, i);
+    for (unsigned i = 0; i < PEOPLE / 3; i++) {
+        workload_write(node, i);
     }
     toggle_user(node, 0);
     toggle_user(node, 1);
@@ -211,6 +201,7 @@ void workload_step(struct node *node)
     if (sr_erasure_is_inherited(node->store, sr_store_erasure(node->store))) {
         return; /* its controller has not started yet */
     }
+    people_step(node);
     if (world_chance(12)) {
         workload_change_access(node);
     }
@@ -218,8 +209,9 @@ void workload_step(struct node *node)
         erase_held_elsewhere(node);
     }
     if (world_chance(20)) {
-        unsigned subject = world_chance(4) ? (unsigned)history.subject_count : draw_subject(node);
-        bool is_erased = subject != NO_SUBJECT && history_was_true(FACT_ERASED + subject);
-        write_record(node, is_erased || world_chance(4) ? NO_SUBJECT : subject);
+        unsigned person = world_chance(4) ? history.person_count : draw_person(node);
+        unsigned life = life_of(node, person);
+        bool is_erased = life != NO_LIFE && history_was_true(FACT_ERASED + life);
+        workload_write(node, is_erased || world_chance(4) ? NO_PERSON : person);
     }
 }

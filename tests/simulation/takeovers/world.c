@@ -2,11 +2,13 @@
  *
  * The course of a run:
  *
- *   1. a voter and its standby start, and make their first backups;
+ *   1. a voter and its standby start, and make their first backups. With returns or sweeps, they
+ *      also erase some people, because a sweep of an erasure needs a long time without faults;
  *   2. clients, faults, and takeovers mix;
  *   3. the faults end, and every machine returns. Only the highest generation may then serve;
  *   4. one more restore must succeed, whatever has happened. Its remainders are then decided, so
- * that the keys of the superseded clusters are deleted.
+ *      that the keys of the superseded clusters are deleted;
+ *   5. in some scenarios, the first cluster is then restored with its successor's keys.
  */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -22,9 +24,11 @@
 #define FIRST_BACKUP_MS 2000
 #define MIX_MS          30000
 /* Longer than any request that was delayed before the faults ended, and the next check. */
-#define SETTLE_MS      6000
-#define COMMAND_MS_MAX 120000
-#define CLEANUP_MS     7000
+#define SETTLE_MS       6000
+#define COMMAND_MS_MAX  120000
+#define ERASURE_MS_MAX  40000 /* including its sweep */
+#define BACKUP_ROUND_MS 2000
+#define CLEANUP_MS      7000
 
 struct world world;
 
@@ -66,6 +70,11 @@ WRAP_CHECKED(ssize_t, getrandom, (void *out, size_t size, unsigned flags))
         ((uint8_t *)out)[i] = (uint8_t)next_random(&state);
     }
     return (ssize_t)size;
+}
+
+bool world_has(enum scenario scenario)
+{
+    return (world.options.scenarios >> scenario & 1) != 0;
 }
 
 /* ---- Results ---- */
@@ -135,6 +144,9 @@ static void step_machine(struct machine *machine)
         if (world.has_clients) {
             workload_step(node);
         }
+        if (world_has(SCENARIO_OLD_DISKS) && world.has_faults && world_chance(60)) {
+            disk_copy_make(machine);
+        }
         if (world_chance(world.has_faults ? 100 : 10)) {
             remainders_decide(node);
         }
@@ -180,6 +192,48 @@ static void start_first_cluster(void)
     advance(FIRST_BACKUP_MS);
 }
 
+/* Lets the backups expire that have the subjects of all erasures so far. */
+static void await_sweep(struct node *voter)
+{
+    const uint64_t *counts = world.result->counts;
+    for (uint64_t ms = 0; counts[COUNT_SWEPT_ERASURES] < counts[COUNT_ERASURES];
+         ms += BACKUP_ROUND_MS) {
+        if (ms >= ERASURE_MS_MAX) {
+            world_violate("failure: no sweep removes an erased subject");
+            return;
+        }
+        people_compact(voter);
+        (void)sr_backup_manager_run_now(voter->backups);
+        advance(BACKUP_ROUND_MS);
+    }
+}
+
+static void erase_first_people(void)
+{
+    static const unsigned people[] = {1, 2};
+    const size_t count = sizeof(people) / sizeof(people[0]);
+    struct node *voter = node_of(&world.machines[0]);
+    for (size_t i = 0; i < count; i++) {
+        sr_check(workload_change_erasure(voter, PERSON_PREFIX(people[i]), false) == SR_API_NONE);
+    }
+    for (uint64_t ms = 0; world.result->counts[COUNT_ERASURES] < count; ms += TICK_MS) {
+        sr_check(ms < ERASURE_MS_MAX);
+        advance(TICK_MS);
+    }
+    if (world_has(SCENARIO_SWEEPS)) {
+        await_sweep(voter);
+    }
+    for (size_t i = 0; world_has(SCENARIO_RETURNS) && i < count; i++) {
+        for (uint64_t ms = 0; !people_return(voter, people[i]); ms += TICK_MS) {
+            sr_check(ms < ERASURE_MS_MAX);
+            advance(TICK_MS);
+        }
+        if (world_has(SCENARIO_SWEEPS)) {
+            people_delete_records(voter, people[i]);
+        }
+    }
+}
+
 static void take_over_again(void)
 {
     const struct takeover_run *run = operator_restore_latest();
@@ -194,6 +248,29 @@ static void take_over_again(void)
     }
 }
 
+/* This restore may fail, because a discard gives up the keys of a remainder. */
+static void restore_first_cluster(void)
+{
+    for (unsigned i = 0; i < world.machine_count; i++) {
+        struct machine *machine = &world.machines[i];
+        machine->power_on_ms = NEVER;
+        if (machine->node != NULL) {
+            process_kill(&machine->node->process);
+        }
+    }
+    if (world_has(SCENARIO_LOST_BACKUPS)) {
+        targets_lose_backups(&history.clusters[history.cluster_count - 1]);
+        /* They may have been the last ones with the changes of earlier clusters, too. */
+        for (size_t i = 0; i < history.cluster_count; i++) {
+            history.clusters[i].witnessed_index = 0;
+        }
+    }
+    if (operator_restore_first() != NULL) {
+        await_operator();
+        advance(TICK_MS); /* the checks run when its node starts */
+    }
+}
+
 void world_run(void)
 {
     world.random = world.options.seed;
@@ -201,6 +278,9 @@ void world_run(void)
     world.has_skew = world_chance(3);
     faults_init();
     start_first_cluster();
+    if (world_has(SCENARIO_RETURNS) || world_has(SCENARIO_SWEEPS)) {
+        erase_first_people();
+    }
 
     world.has_faults = world.has_clients = true;
     advance(MIX_MS);
@@ -214,4 +294,7 @@ void world_run(void)
 
     take_over_again();
     check_one_serves();
+    if (world_has(SCENARIO_RETURNS) || world_has(SCENARIO_LOST_BACKUPS)) {
+        restore_first_cluster();
+    }
 }

@@ -4,7 +4,8 @@
  *
  *   the product      node.c, offline.c, promotion.c, and remainders.c run its code
  *   its environment  process.c, machine.c, consensus.c, standby.c, and targets.c
- *   the events       workload.c, faults.c, and operator.c; world.c is the course of a run
+ *   the events       workload.c, people.c, faults.c, disk_copy.c, and operator.c
+ *   their course     world.c
  *   the invariants   history.h
  *
  * Each run has an operating system process of its own (run.c), so there is one world, and nothing
@@ -113,6 +114,9 @@ struct takeover_run {
     int64_t parent_revision;      /* the last that it has of that; 0 for a promotion */
     struct sr_buf losses;         /* that the operator has seen, each with a terminating 0 */
     unsigned steps_after_consent; /* until it crashes; 0: it does not */
+    unsigned destroyed_keys;      /* a bit for each life whose key it has erased */
+    unsigned held_people;         /* a bit for each whose hold it has had at some point */
+    unsigned unheld_people;       /* likewise, whose hold it has lacked */
     bool is_decided;              /* a promotion has stored its decision */
     /* The events before which it has not started, and not announced itself at each target. */
     uint64_t start_event;
@@ -129,6 +133,7 @@ struct world {
     bool has_faults;
     bool has_clients;
     bool has_skew;
+    bool has_lost_page[TARGETS];
     struct sr_recovery_private *recovery_key;
     struct machine machines[MACHINES_MAX];
     unsigned machine_count;
@@ -143,6 +148,7 @@ void world_run(void);
 uint64_t world_random(uint64_t bound);
 uint64_t world_between(uint64_t min, uint64_t max);
 bool world_chance(uint64_t times);
+bool world_has(enum scenario scenario);
 void world_count(enum counter counter);
 void world_trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Ends the run, unless another violation is wanted. */
@@ -213,6 +219,13 @@ extern const char *const target_urls[TARGETS];
 struct sr_target *target_open_direct(unsigned target);
 /* Delivers the uploads of dead processes that are due. */
 void targets_step(void);
+/* Hides some of the backups and subject keys at @target behind delete markers. */
+void target_add_markers(unsigned target);
+/* Destroys some pages of the subject keys at @target. A mirror is lost independently. */
+void target_lose_pages(unsigned target);
+/* Destroys all archives of @cluster. Its manifests stay, so a restore still uses its subject keys.
+ */
+void targets_lose_backups(const struct cluster *cluster);
 
 /* ---- workload.c ---- */
 
@@ -220,9 +233,30 @@ void workload_init(struct node *node);
 void workload_step(struct node *node);
 /* Makes a change of access, if the one that it draws is possible. */
 void workload_change_access(struct node *node);
+/* Writes a new record of @person, who may be NO_PERSON, or the next new one. */
+void workload_write(struct node *node, unsigned person);
 /* These add the random bytes and the requester. */
 enum sr_api_error workload_change_policy(struct node *node, Strongroom__V1__PolicyChange change);
 enum sr_api_error workload_change_erasure(struct node *node, struct sr_bytes subject, bool cancels);
+
+/* ---- people.c ---- */
+
+/* Makes the changes of the scenarios with returns, sweeps, and dates. */
+void people_step(struct node *node);
+/* Writes @person again, if @node has erased all of their lives. Returns whether it has. */
+bool people_return(struct node *node, unsigned person);
+/* Deletes all records of @person without an erasure, and compacts the history. */
+void people_delete_records(struct node *node, unsigned person);
+void people_compact(struct node *node);
+/* A @date_ms of 0 requests the removal of the date. */
+void people_set_date(struct node *node, struct sr_bytes subject, uint64_t date_ms);
+
+/* ---- disk_copy.c ---- */
+
+/* Copies the disk of @machine, whose node is running, unless it has a copy. */
+void disk_copy_make(const struct machine *machine);
+/* Returns that copy, as a machine that never starts, or NULL. */
+struct machine *disk_copy_of(const struct machine *machine);
 
 /* ---- faults.c ---- */
 
@@ -243,6 +277,8 @@ bool operator_is_idle(void);
 bool operator_has_locked(const struct machine *machine);
 /* Starts a restore of the highest cluster that has backups, and returns it. */
 struct takeover_run *operator_restore_latest(void);
+/* Starts a restore of any backup of the first cluster, and returns it. NULL: it has none. */
+struct takeover_run *operator_restore_first(void);
 /* Records the @size bytes of loss @texts, each with a terminating 0, and accepts them. Blocks. */
 void operator_consent(struct takeover_run *run, const void *texts, size_t size);
 /* These are the thread of a takeover's process. @arg is the struct takeover_run. */
