@@ -14,8 +14,7 @@
  */
 #include "cli/access/merge_signers.h"
 
-#include "storage/backup/takeover/announcement.h"
-#include "storage/backup/takeover/takeover_key.h"
+#include "storage/backup/takeover/trust.h"
 
 /* The output has entries of a fixed size, and a cluster without backups has an empty key. */
 static void add_key(ProtobufCBinaryData key, struct sr_buf *out)
@@ -36,8 +35,7 @@ static bool has_inherited_from(const Strongroom__BackupCatalog *catalog, uint64_
 }
 
 /* Any writer can store an announcement, so its key counts only if the operator's recovery key or a
- * takeover key of the policy has signed it. The same keys may have signed the takeovers of another
- * store (an unrelated line of clusters), whose users and holds must not count here. */
+ * takeover key of the policy has signed it. */
 static void add_announced_key(const struct merge_trust *trust,
                               const Strongroom__Generation *generation, struct sr_buf *out)
 {
@@ -46,11 +44,10 @@ static void add_announced_key(const struct merge_trust *trust,
     if (sr_announcement_read(trust->target, generation, &announcement, &ignored) != SR_OK) {
         return;
     }
-    const Strongroom__SignedGeneration *restored = announcement.body->lineage->restored;
-    if (restored != NULL && restored->generation->store_id == generation->store_id &&
-        (sr_generation_is_signed_by(restored, trust->key->public_half.signing_key) ||
-         sr_generation_verify(trust->policy, restored, &ignored) == SR_OK)) {
-        add_key(restored->signing_key, out);
+    struct sr_trust supplied = {.keys = {trust->key}, .key_count = 1};
+    const uint8_t *signer = sr_trust_announced_signer(&supplied, trust->policy, &announcement);
+    if (signer != NULL) {
+        sr_buf_append(out, signer, SR_SIGNING_BYTES);
     }
 }
 

@@ -40,7 +40,7 @@
 #include "proto/auth.pb-c.h"
 #include "proto/backup_service.pb-c.h"
 #include "proto/erasure.pb-c.h"
-#include "storage/backup/takeover/control_fetch.h"
+#include "storage/backup/takeover/reader.h"
 #include "storage/state/backup/remainder.h"
 
 /* The ID of an erasure's row is one byte for its kind, followed by the hash of the subject. */
@@ -51,7 +51,8 @@ struct merge {
     struct sr_remote *remote;
     Strongroom__V1__BackupStatusResponse *status; /* a copy, because the remote's arena is reset */
     const Strongroom__V1__BackupTarget *target;   /* in status */
-    struct sr_target *backups;
+    struct sr_target *connections[SR_COMMAND_CONNECTIONS];
+    struct losses consent; /* what the operator must accept */
     struct sr_recovery_private *key;
     struct remainder {
         uint64_t cluster_id;
@@ -72,7 +73,10 @@ static void merge_close(struct merge *merge)
     merge_changes_close(&merge->changes);
     sr_buf_wipe(&merge->own_rows); /* they have password hashes */
     sr_buf_wipe(&merge->other_rows);
-    sr_target_close(merge->backups);
+    for (size_t i = 0; i < SR_COMMAND_CONNECTIONS; i++) {
+        sr_target_close(merge->connections[i]);
+    }
+    losses_close(&merge->consent);
     sr_recovery_private_free(merge->key);
     sr_message_free(merge->status);
 }
@@ -118,7 +122,11 @@ static int open_target(struct merge *merge, struct source *source)
         return output_failure(merge->ctx->command, EXIT_FAILED,
                               "specify the file of a private recovery key", "%s", err.text);
     }
-    if (source_open_target(source, &merge->backups, &err) != SR_OK) {
+    int status = source_open_target(source, &merge->connections[0], &err);
+    for (size_t i = 1; status == SR_OK && i < SR_COMMAND_CONNECTIONS; i++) {
+        status = sr_target_open(&source->settings, &merge->connections[i], &err);
+    }
+    if (status != SR_OK) {
         return output_failure(merge->ctx->command, EXIT_FAILED, "check --from, and try again", "%s",
                               err.text);
     }
@@ -131,14 +139,31 @@ static int fetch_rows(struct merge *merge, uint64_t cluster_id, const uint8_t *s
                       struct sr_buf *rows, struct sr_fetched_backups *ret, struct sr_err *err)
 {
     struct sr_archive_keyring keyring = {.recovery_private = merge->key};
-    struct sr_control_source source = {.targets = {&merge->backups, 1},
+    struct sr_control_source source = {.targets = {merge->connections, SR_COMMAND_CONNECTIONS},
                                        .cluster_id = cluster_id,
                                        .signers = {signer},
                                        .trusts_any_signer = signer == NULL,
                                        .keyrings = &keyring,
                                        .keyring_count = 1};
     progress_show("reading the users, holds, and erasures of cluster %016" PRIx64, cluster_id);
-    SR_TRY(sr_control_fetch(&source, rows, ret, err));
+    SR_AUTO(sr_cluster_read_close) struct sr_cluster_read read;
+    sr_cluster_read_init(&read, &source);
+    read.stops_at_failure = true;
+    sr_cluster_read_run(&read);
+    if (read.failure.status != SR_OK) {
+        *err = read.failure;
+        return err->status;
+    }
+    /* This is a loss and no error, or a forged name could keep the readable holds from being
+     * merged. */
+    sr_markers_list_loss(&read.markers, merge->target->url, losses_receive, &merge->consent);
+    if (sr_hidden_is_unsupported(read.markers.status)) {
+        output_warning("cannot check whether delete markers hide later backups: %s",
+                       read.markers.text);
+    }
+    *ret = read.fetched;
+    sr_buf_reserve_wiping(rows, read.rows.size);
+    sr_buf_append(rows, read.rows.data, read.rows.size);
     sr_control_merge(rows);
     /* A fetch succeeds if the target has no backups of the cluster. Here, that would pass for a
      * cluster without any rows. */
@@ -183,8 +208,10 @@ static json_t *cluster_json(const char *type, uint64_t cluster_id)
 static int fetch_remainder(struct merge *merge, const struct sr_policy *policy,
                            struct remainder *remainder, struct sr_err *err)
 {
-    struct merge_trust trust = {
-        .status = merge->status, .policy = policy, .key = merge->key, .target = merge->backups};
+    struct merge_trust trust = {.status = merge->status,
+                                .policy = policy,
+                                .key = merge->key,
+                                .target = merge->connections[0]};
     SR_AUTO(sr_buf_close) struct sr_buf signers = {0};
     SR_TRY(merge_list_signers(&trust, remainder->cluster_id, &signers, err));
     for (size_t at = 0; at < signers.size; at += SR_SIGNING_BYTES) {
@@ -381,7 +408,7 @@ static int get_consent(struct merge *merge)
 {
     static const struct consent_wording wording = {
         .action = "merge", .noun = "changes", .advice = "To make them, add"};
-    SR_AUTO(losses_close) struct losses list = {0};
+    struct losses *list = &merge->consent;
     const struct merge_change *change = NULL;
     struct sr_err err = {0};
     for (enum merge_phase phase = MERGE_PROTECT; phase <= MERGE_LIST_ONLY; phase++) {
@@ -392,17 +419,17 @@ static int get_consent(struct merge *merge)
             /* The consent is a digest of these texts. It covers only the changes that will be
              * made, and the conflicts. */
             if (change->phase == phase && phase != MERGE_LIST_ONLY) {
-                losses_add_unprinted(&list, text_of_change(change));
+                losses_add_unprinted(list, text_of_change(change));
             }
         }
     }
     for (size_t i = 0; i < merge->remainder_count; i++) {
         if (!merge->remainders[i].is_verified) {
-            add_unverified_signer(&merge->remainders[i], &list);
+            add_unverified_signer(&merge->remainders[i], list);
         }
     }
     warn_of_conflicts(&merge->changes);
-    if (losses_get_consent_as(&list, &wording, option_text(merge->ctx, "--accept", NULL), &err) !=
+    if (losses_get_consent_as(list, &wording, option_text(merge->ctx, "--accept", NULL), &err) !=
         SR_OK) {
         return output_failure(
             merge->ctx->command, EXIT_FAILED,

@@ -166,8 +166,7 @@ static int open_sources(struct recover *recover)
 
 static void add_sign_of_life(void *arg, const char *text)
 {
-    losses_add(arg, "if its nodes can run, start them instead",
-               "the old cluster may be running: %s", text);
+    losses_list(arg, SR_LOSS(LIVE_MEMBER, NULL, text));
 }
 
 static int read_control_rows(struct sr_store *store, struct sr_buf *out, struct sr_err *err)
@@ -245,10 +244,8 @@ static int plan_takeover(struct recover *recover, const struct sr_recovery_sourc
      * undoes a mistaken takeover. */
     if (sr_generation_is_higher(&recover->newest, &parent.generation)) {
         parent.superseded_by = recover->newest;
-        losses_add(&takeover->losses, NULL,
-                   "the disks show that %s has taken over since: its writes, and any changes that "
-                   "it has not backed up, are not included",
-                   sr_generation_text(&recover->newest, text));
+        losses_list(&takeover->losses,
+                    SR_LOSS(SUPERSEDED_DISKS, NULL, sr_generation_text(&recover->newest, text)));
     }
     /* A cluster without backup targets stores no heartbeats, so its members are also checked
      * directly. */
@@ -272,7 +269,7 @@ static int make_cluster(struct recover *recover)
     SR_TRY(sr_recovery_source_replay(best, &recover->err));
     SR_TRY(plan_takeover(recover, best));
     struct sr_recovery recovery = {.takeover = takeover_for_create(&recover->takeover),
-                                   .control_rows = sr_buf_bytes(&recover->takeover.control_rows),
+                                   .control_rows = sr_buf_bytes(&recover->takeover.reader.rows),
                                    .rehearsal_ms = recover->rehearsal_ms};
     struct sr_recovered created;
     progress_show("creating the new cluster");

@@ -17,13 +17,11 @@
  *
  * Nothing is announced before the operator has accepted every loss. That consent is a digest of
  * their texts, so a text must be the same in the next run, and whatever varies goes into its
- * detail. A target that is not read completely also sets has_missed_sources, which makes the new
- * cluster survey its targets before it erases anything.
+ * detail. Steps 1 and 2 are in takeover_survey.c.
  */
 #include "cli/offline/takeover.h"
 
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -33,11 +31,9 @@
 #include "cli/offline/takeover_patterns.h"
 #include "cli/util/output.h"
 #include "cli/util/progress.h"
-#include "node/config/backup.h"
 #include "proto/message.h"
 #include "storage/backup/takeover/takeover_key.h"
 #include "storage/encryption/aead.h"
-#include "storage/state/control/values.h"
 
 #define FORGED_HEARTBEATS                                                                          \
     "If it is down, its heartbeats are forged: revoke all other write access to %s"
@@ -54,7 +50,7 @@ const struct command_option takeover_options[] = {
     OPTION("--distrust CLUSTER",
            "take no changes of access from the backups of this cluster, beyond the state that is "
            "restored or recovered; review them later with `strongroom access merge`",
-           .max_count = TAKEOVER_DISTRUSTED_MAX),
+           .max_count = SR_DISTRUSTED_MAX),
     ACCEPT_OPTION,
     {0}};
 
@@ -62,9 +58,9 @@ const struct command_option takeover_options[] = {
 
 static bool has_key(const struct takeover *takeover, const struct sr_recovery_private *key)
 {
-    for (size_t i = 0; i < takeover->key_count; i++) {
-        if (memcmp(takeover->keys[i]->public_half.signing_key, key->public_half.signing_key,
-                   SR_SIGNING_BYTES) == 0) {
+    for (size_t i = 0; i < takeover->reader.trust.key_count; i++) {
+        if (memcmp(takeover->reader.trust.keys[i]->public_half.signing_key,
+                   key->public_half.signing_key, SR_SIGNING_BYTES) == 0) {
             return true;
         }
     }
@@ -81,7 +77,7 @@ static int read_distrusted(struct takeover *takeover, const struct command_conte
             return sr_err_set(err, SR_INVALID, "--distrust %s: must be up to 16 hexadecimal digits",
                               text);
         }
-        takeover->distrusted[takeover->distrusted_count++] = (uint64_t)id;
+        takeover->reader.trust.distrusted[takeover->reader.trust.distrusted_count++] = (uint64_t)id;
     }
     return SR_OK;
 }
@@ -89,11 +85,11 @@ static int read_distrusted(struct takeover *takeover, const struct command_conte
 int takeover_read_options(struct takeover *takeover, const struct command_context *ctx,
                           const struct sr_recovery_private *recovery_key, struct sr_err *err)
 {
-    sr_check(takeover->key_count == 0 && takeover->distrusted_count == 0);
+    sr_check(takeover->reader.trust.key_count == 0 && takeover->reader.trust.distrusted_count == 0);
     const char *path = NULL;
     SR_TRY(read_distrusted(takeover, ctx, err));
     if (recovery_key != NULL) {
-        takeover->keys[takeover->key_count++] = recovery_key;
+        takeover->reader.trust.keys[takeover->reader.trust.key_count++] = recovery_key;
     }
     for (size_t i = 0; (path = option_at(ctx, "--takeover-key", i)) != NULL; i++) {
         struct sr_recovery_private *key = NULL;
@@ -101,8 +97,8 @@ int takeover_read_options(struct takeover *takeover, const struct command_contex
         if (has_key(takeover, key)) { /* a copy of a key is not a second one */
             sr_recovery_private_free(key);
         } else {
-            takeover->owned_keys[takeover->key_count] = key;
-            takeover->keys[takeover->key_count++] = key;
+            takeover->owned_keys[takeover->reader.trust.key_count] = key;
+            takeover->reader.trust.keys[takeover->reader.trust.key_count++] = key;
         }
     }
     return SR_OK;
@@ -112,100 +108,11 @@ static size_t count_listed_keys(const struct takeover *takeover,
                                 const struct sr_takeover_keys *listed)
 {
     size_t count = 0;
-    for (size_t i = 0; i < takeover->key_count; i++) {
-        count += sr_takeover_keys_include(listed, takeover->keys[i]->public_half.signing_key);
+    for (size_t i = 0; i < takeover->reader.trust.key_count; i++) {
+        count += sr_takeover_keys_include(listed,
+                                          takeover->reader.trust.keys[i]->public_half.signing_key);
     }
     return count;
-}
-
-/* ---- Targets ---- */
-
-void takeover_add_source(struct takeover *takeover, struct sr_target_config settings,
-                         const char *keys_url)
-{
-    sr_check(takeover->target_count == 0); /* the plan looks for the source in targets[0] */
-    takeover->targets[takeover->target_count++] =
-        (struct takeover_target){.settings = settings, .keys_url = keys_url, .is_source = true};
-}
-
-/* Adds the targets of @policy. @is_of_cluster: a cluster has really had that policy, so its targets
- * should not be empty. A target that is known already keeps its settings, which may have
- * credentials from the command line. But only a policy knows for certain where the heartbeats are:
- * at keys_url, with the subject keys. */
-static void add_targets(struct takeover *takeover, const struct sr_config *config,
-                        const struct sr_policy *policy, bool is_of_cluster)
-{
-    SR_AUTO_PTR(sr_free)
-    struct sr_config_backup *backup = sr_config_backup_with_access(
-        policy->backup, config->target_access, config->target_access_count);
-    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
-        struct sr_target_config settings = backup->targets[i].settings;
-        size_t at = 0;
-        while (at < takeover->target_count &&
-               !sr_target_same_location(&takeover->targets[at].settings, &settings)) {
-            at++;
-        }
-        if (at == takeover->target_count) {
-            takeover->targets[takeover->target_count++].settings = settings;
-        }
-        /* The announcement gets the object lock of the last policy, so that an attacker cannot
-         * delete it. It is written over a new connection, so this can still change after the
-         * survey, which has already opened keys_url. */
-        takeover->targets[at].lock_mode = backup->targets[i].settings.object_lock_mode;
-        takeover->targets[at].lock_days = backup->targets[i].object_lock_days;
-        if (takeover->targets[at].keys == NULL) { /* it has not been surveyed yet */
-            takeover->targets[at].keys_url = backup->targets[i].subject_keys_url;
-        }
-        takeover->targets[at].is_in_policy |= is_of_cluster;
-    }
-    if (is_of_cluster) {
-        /* The new cluster records these targets as used, so that an unmounted one does not pass for
-         * a new one. */
-        takeover->backup = policy->backup;
-    }
-}
-
-static bool has_endpoint(const struct sr_target_config *settings, enum sr_cloud cloud,
-                         const char *endpoint)
-{
-    return sr_target_cloud(settings->url) == cloud && settings->endpoint != NULL &&
-           sr_target_same_url(settings->endpoint, endpoint);
-}
-
-/* Any writer of the source can forge a backup whose policy names its own server. A request for
- * Azure or Cloud Storage would give that server a reusable token, before the operator has compared
- * the fingerprint. S3 requests carry only a signature. @url may be NULL. */
-static bool may_contact(const struct takeover *takeover, const struct sr_config *config,
-                        const char *url, const char *endpoint)
-{
-    enum sr_cloud cloud = url != NULL ? sr_target_cloud(url) : SR_CLOUD_NONE;
-    if (!takeover->has_unverified_policy || endpoint == NULL || cloud == SR_CLOUD_NONE ||
-        cloud == SR_CLOUD_AWS) {
-        return true;
-    }
-    const struct sr_config_backup *backup = config->policy.backup;
-    bool is_named = has_endpoint(&takeover->targets[0].settings, cloud, endpoint); /* the source */
-    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
-        is_named |= has_endpoint(&backup->targets[i].settings, cloud, endpoint);
-    }
-    return is_named;
-}
-
-/* A restore falls back on these locations if its own archives or subject keys are corrupt. The
- * source's backups are the ones that have failed then. Its key location is included, because the
- * policy may name another than the command line did. */
-void takeover_list_locations(const struct takeover *takeover, struct takeover_locations *ret)
-{
-    *ret = (struct takeover_locations){0};
-    for (size_t i = 0; i < takeover->target_count; i++) {
-        const struct takeover_target *target = &takeover->targets[i];
-        if (target->is_readable) {
-            ret->keys[ret->keys_count++] = target->keys;
-        }
-        if (target->is_readable && !target->is_source) {
-            ret->backups[ret->backups_count++] = target->backups;
-        }
-    }
 }
 
 /* ---- The plan ---- */
@@ -213,23 +120,20 @@ void takeover_list_locations(const struct takeover *takeover, struct takeover_lo
 static void list_later_backups(struct takeover *takeover, const struct takeover_target *target,
                                const struct takeover_parent *parent)
 {
-    const char *url = target->settings.url;
+    const char *url = target->read->settings.url;
     char detail[96];
     if (takeover->running_cluster_id == 0) {
-        losses_add(&takeover->losses, "to keep them, restore from that target",
-                   "%s has later backups, up to revision %" PRId64
-                   ": their writes are not included",
-                   url, target->newest_revision);
+        losses_list(&takeover->losses,
+                    SR_LOSS(LATER_BACKUPS, NULL, url, target->read->newest_revision));
     } else if (takeover->running_cluster_id != parent->generation.cluster_id ||
-               !takeover->targets[0].is_source || !takeover->targets[0].is_live) {
+               !takeover->targets[0].read->is_source || !takeover->targets[0].is_live) {
         /* While a cluster runs, the revision advances, so it is only in the detail. If the running
          * parent also uses the source, either target can be ahead at any moment, and even the loss
          * would come and go. It is then omitted, because that of the running cluster covers it. */
         (void)snprintf(detail, sizeof(detail),
                        "to keep them, up to revision %" PRId64 ", restore from that target",
-                       target->newest_revision);
-        losses_add(&takeover->losses, detail, "%s has later backups: their writes are not included",
-                   url);
+                       target->read->newest_revision);
+        losses_list(&takeover->losses, SR_LOSS(ADVANCING_BACKUPS, detail, url));
     }
 }
 
@@ -237,35 +141,13 @@ static void list_target_losses(struct takeover *takeover, const struct takeover_
                                const struct takeover_parent *parent)
 {
     struct losses *losses = &takeover->losses;
-    const char *url = target->settings.url;
-    /* A listing keeps only the highest names, so forged ones can displace a genuine cluster. */
-    if (sr_announced_may_omit_higher(&target->announced, &parent->generation)) {
-        takeover->has_missed_sources = true;
-        losses_add(losses, "delete the invalid objects in " SR_ANNOUNCEMENT_PREFIX,
-                   "%s has too many announcements to find every later cluster: the changes of "
-                   "such a cluster are not included",
-                   url);
-    }
-    if (!takeover_target_is_usable(target)) {
-        takeover->has_missed_sources = true;
-        losses_add(losses, target->err.text,
-                   "%s cannot be %s. A cluster that uses it may be running, and stops once the new "
-                   "one can write there",
-                   url,
-                   target->is_readable ? "written"
-                                       : "read: any later changes there are not included");
-    } else if (takeover_target_is_empty(target)) {
-        takeover->has_missed_sources = true;
-        losses_add(losses, "check its mount, or its endpoint",
-                   "%s has nothing of this store, although the old cluster's policy names it", url);
-    }
+    const char *url = target->read->settings.url;
     /* A cluster pauses its heartbeats if it cannot delete old ones, and a malformed heartbeat has
      * no timeout either. Silence then shows nothing. */
     if (target->heartbeat.cluster_id != 0 && target->heartbeat.timeout_ms == 0) {
-        losses_add(losses, target->heartbeat.text,
-                   "%s cannot show whether a cluster is running: its heartbeats are paused", url);
+        losses_list(losses, SR_LOSS(PAUSED_HEARTBEATS, target->heartbeat.text, url));
     }
-    if (target->newest_revision > parent->revision) {
+    if (target->read->newest_revision > parent->revision) {
         list_later_backups(takeover, target, parent);
     }
 }
@@ -299,9 +181,8 @@ static void list_missing_key(struct takeover *takeover, const Strongroom__Genera
         output_warning("the old cluster has no takeover key, so its nodes serve again if they "
                        "return: wipe them");
     } else if (count_listed_keys(takeover, &listed) == 0) {
-        losses_add(&takeover->losses, "pass one as --takeover-key",
-                   "no takeover key of %s signs this, so its nodes serve again if they return",
-                   sr_generation_text(generation, text));
+        losses_list(&takeover->losses,
+                    SR_LOSS(NO_TAKEOVER_KEY, NULL, sr_generation_text(generation, text)));
     }
 }
 
@@ -317,11 +198,10 @@ static void list_rival(struct takeover *takeover, const struct takeover_cluster 
     (void)snprintf(detail, sizeof(detail),
                    "to keep them, use its disks, or its backups with --cluster %016" PRIx64,
                    rival->generation.cluster_id);
-    losses_add(&takeover->losses, detail,
-               "%s has served since%s%s: its writes, and any changes that it has not backed up, "
-               "are not included",
-               sr_generation_text(&rival->generation, text), has_time ? ", until " : "",
-               has_time ? sr_rfc3339_text(rival->heartbeat.time_ms, when) : "");
+    losses_list(&takeover->losses,
+                SR_LOSS(LATER_CLUSTER, detail, sr_generation_text(&rival->generation, text),
+                        has_time ? ", until " : "",
+                        has_time ? sr_rfc3339_text(rival->heartbeat.time_ms, when) : ""));
 }
 
 /* Any writer of a target can forge heartbeats that list keys of its own choice. So two keys of
@@ -330,8 +210,8 @@ static bool has_two_policy_keys(const struct takeover *takeover, const struct sr
 {
     struct sr_takeover_keys listed = sr_takeover_keys_of(policy);
     bool has_two = count_listed_keys(takeover, &listed) >= 2;
-    for (size_t i = 0; i < takeover->later_policy_count && !has_two; i++) {
-        listed = sr_takeover_keys_of(&takeover->later_policies[i]);
+    for (size_t i = 0; i < takeover->reader.later_policy_count && !has_two; i++) {
+        listed = sr_takeover_keys_of(&takeover->reader.later_policies[i]);
         has_two = count_listed_keys(takeover, &listed) >= 2;
     }
     return has_two;
@@ -357,11 +237,7 @@ static int list_running_cluster(struct takeover *takeover, const struct takeover
     (void)snprintf(detail, sizeof(detail),
                    "%s has backed up revision %" PRId64 "; the source ends at %" PRId64,
                    heartbeat->text, heartbeat->backed_up_revision, parent->revision);
-    losses_add(&takeover->losses, detail,
-               "cluster %016" PRIx64
-               " is running: it will stop. The writes that the source lacks are lost, and so are "
-               "the changes that it has not backed up yet",
-               heartbeat->cluster_id);
+    losses_list(&takeover->losses, SR_LOSS(RUNNING, detail, heartbeat->cluster_id));
     return SR_OK;
 }
 
@@ -372,12 +248,14 @@ static int list_losses(struct takeover *takeover, const struct takeover_parent *
     if (live != NULL) {
         SR_TRY(list_running_cluster(takeover, live, parent, policy, err));
     }
-    for (size_t i = 0; i < takeover->target_count; i++) {
+    /* The survey has listed these already, but a target may have failed during the watch. */
+    sr_takeover_reader_list_losses(&takeover->reader, losses_receive, &takeover->losses);
+    for (size_t i = 0; i < takeover->reader.target_count; i++) {
         list_target_losses(takeover, &takeover->targets[i], parent);
     }
     takeover_list_other_histories(takeover, parent);
     takeover_list_pattern_conflicts(&takeover->losses, policy,
-                                    sr_buf_bytes(&takeover->control_rows));
+                                    sr_buf_bytes(&takeover->reader.rows));
     list_missing_key(takeover, &parent->generation, parent, policy);
     for (size_t i = 0; i < takeover->clusters.count; i++) {
         const struct takeover_cluster *cluster = &takeover->clusters.list[i];
@@ -415,103 +293,17 @@ static void list_abandoned_clusters(struct takeover *takeover, const struct take
             continue;
         }
         if (takeover->abandoned_count == SR_ABANDONED_CLUSTERS_MAX) {
-            losses_add(&takeover->losses, "delete the invalid objects in " SR_ANNOUNCEMENT_PREFIX,
-                       "the targets announce too many later clusters to record: erasures do not "
-                       "wait until all of them are wiped");
+            losses_list(&takeover->losses, SR_LOSS(TOO_MANY_CLUSTERS, NULL));
             return;
         }
         takeover->abandoned_clusters[takeover->abandoned_count++] = cluster_id;
     }
 }
 
-/* Steps 1 and 2. Each target gets the file owner and is_read_only of @like. Raises @number to the
- * highest generation. */
-static void read_sources(struct takeover *takeover, const struct sr_config *config,
-                         const struct takeover_parent *parent, const struct takeover_target *like,
-                         uint64_t *number)
-{
-    const struct sr_policy *policy = parent->policy != NULL ? parent->policy : &config->policy;
-    const Strongroom__Generation *generation = &parent->generation;
-    size_t surveyed = 0;
-    takeover->policy_stamp = parent->policy_stamp;
-    /* A target that closes its connection must give an error, and not kill the command. */
-    sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL);
-    /* The configuration can be later than the source, and name a target that it does not know. */
-    add_targets(takeover, config, &config->policy, false);
-    add_targets(takeover, config, policy, parent->policy != NULL);
-    /* The rows can have a later policy, which has moved the backups to further targets. Those can
-     * have a later policy again, so this repeats until no new target appears. */
-    for (size_t round = 0; surveyed < takeover->target_count; round++) {
-        for (; surveyed < takeover->target_count; surveyed++) {
-            struct takeover_target *target = &takeover->targets[surveyed];
-            progress_show("reading %s", target->settings.url);
-            /* The command may run as root, but the node must be able to read what it writes to a
-             * directory. */
-            target->settings.file_owner = like->settings.file_owner;
-            target->is_read_only = like->is_read_only;
-            const char *endpoint = target->settings.endpoint;
-            if (may_contact(takeover, config, target->settings.url, endpoint) &&
-                may_contact(takeover, config, target->keys_url, endpoint)) {
-                takeover_target_survey(target, generation, number, &takeover->clusters);
-            } else {
-                (void)sr_err_set(&target->err, SR_REJECTED,
-                                 "only an unverified backup names its endpoint: pass --signed-by, "
-                                 "or add the target to cluster.initial_policy");
-            }
-        }
-        takeover_read_targets(takeover, parent, policy);
-        SR_AUTO(sr_policy_close) struct sr_policy excess = {0};
-        bool has_space = round < SR_LATER_POLICIES_MAX;
-        struct sr_policy *later = has_space ? &takeover->later_policies[round] : &excess;
-        if (!sr_control_later_policy(sr_buf_bytes(&takeover->control_rows), &takeover->policy_stamp,
-                                     later)) {
-            break;
-        }
-        if (has_space) {
-            takeover->later_policy_count++;
-            add_targets(takeover, config, later, true);
-        } else {
-            takeover->has_missed_sources = true;
-            losses_add(&takeover->losses, "restore from the last target that was read",
-                       "the backups have moved too often: there may be later targets");
-        }
-    }
-    takeover_list_hidden(takeover, generation, number);
-}
-
-void takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
-                       const struct takeover_parent *parent)
-{
-    uint64_t number = parent->generation.number;
-    read_sources(takeover, config, parent, &(struct takeover_target){.is_read_only = true},
-                 &number);
-    for (size_t i = 0; i < takeover->target_count; i++) {
-        if (!takeover->targets[i].is_readable) {
-            output_warning("this rehearsal lacks any later users, holds, and erasures at %s: %s",
-                           takeover->targets[i].settings.url, takeover->targets[i].err.text);
-        }
-    }
-}
-
-int takeover_survey(struct takeover *takeover, const struct sr_config *config,
-                    const struct sr_destination *dest, const struct takeover_parent *parent,
-                    struct sr_err *err)
-{
-    /* The disks can know of a takeover that no reachable target shows. The new one must be above
-     * it. */
-    takeover->highest_number = parent->superseded_by.number > parent->generation.number
-                                   ? parent->superseded_by.number
-                                   : parent->generation.number;
-    read_sources(takeover, config, parent,
-                 &(struct takeover_target){.settings.file_owner = dest->owner},
-                 &takeover->highest_number);
-    return takeover_check_distrusted(takeover, err);
-}
-
 void takeover_start_watch(struct takeover *takeover, const struct takeover_parent *parent)
 {
     takeover->watch.targets = takeover->targets;
-    takeover->watch.target_count = takeover->target_count;
+    takeover->watch.target_count = takeover->reader.target_count;
     takeover->watch.store_id = parent->generation.store_id;
     takeover_watch_start(&takeover->watch);
 }
@@ -560,8 +352,9 @@ int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
     /* The new cluster's first signing key is made here, so that the operator's signature covers it.
      * A later takeover could otherwise not distinguish that cluster's backups from forged ones. */
     SR_TRY(sr_backup_secret_generate(&takeover->backup_secret, err));
-    return sr_generation_sign(&generation, takeover->backup_secret->public_key, takeover->keys,
-                              takeover->key_count, &takeover->generation, err);
+    return sr_generation_sign(&generation, takeover->backup_secret->public_key,
+                              takeover->reader.trust.keys, takeover->reader.trust.key_count,
+                              &takeover->generation, err);
 }
 
 /* ---- The announcement ---- */
@@ -571,7 +364,7 @@ static int error_of(const struct takeover_target *target, struct sr_err *err)
     if (takeover_target_is_usable(target)) {
         return SR_OK;
     }
-    *err = target->err;
+    *err = target->read->err;
     return sr_err_prefix(err, "announce the new cluster");
 }
 
@@ -582,11 +375,11 @@ static int error_of(const struct takeover_target *target, struct sr_err *err)
 static int announce(struct takeover *takeover, struct sr_err *err)
 {
     uint64_t store_id = takeover->generation->generation->store_id;
-    struct takeover_target *usable[TAKEOVER_TARGETS_MAX];
+    struct takeover_target *usable[SR_READER_TARGETS_MAX];
     size_t count = 0;
     /* The operator has accepted the loss of the targets that are unusable by now. The list is made
      * before they are read again, so that a new failure is an error, and is not skipped. */
-    for (size_t i = 0; i < takeover->target_count; i++) {
+    for (size_t i = 0; i < takeover->reader.target_count; i++) {
         usable[count] = &takeover->targets[i];
         count += takeover_target_is_usable(usable[count]);
     }
@@ -604,16 +397,46 @@ static int announce(struct takeover *takeover, struct sr_err *err)
         SR_TRY(error_of(usable[i], err));
     }
     /* Without a key, the announcement would stop nothing. */
-    for (size_t i = 0; i < count && takeover->key_count > 0; i++) {
+    for (size_t i = 0; i < count && takeover->reader.trust.key_count > 0; i++) {
         /* An empty target may be a mount point without its disk. An announcement there would make
          * the new cluster use that directory as if it were the target (decision 0210). */
-        if (takeover_target_is_empty(usable[i])) {
+        if (sr_reader_target_is_empty(usable[i]->read)) {
             continue;
         }
-        takeover_target_announce(usable[i], takeover->generation, takeover->keys[0]->signing_seed);
+        takeover_target_announce(usable[i], takeover->generation,
+                                 takeover->reader.trust.keys[0]->signing_seed);
         SR_TRY(error_of(usable[i], err));
     }
     return SR_OK;
+}
+
+/* Step 7. An error here leaves the announcement in place, so the old cluster still stops. The
+ * operator runs the command again, whose new plan includes what has arrived. */
+static int read_again(struct takeover *takeover, struct sr_err *err)
+{
+    progress_show("reading the targets again");
+    int status =
+        sr_takeover_reader_read_again(&takeover->reader, takeover->running_cluster_id, err);
+    progress_clear();
+    SR_TRY(status);
+    sr_takeover_reader_list_losses(&takeover->reader, losses_receive, &takeover->losses);
+    if (takeover->losses.count > takeover->losses.accepted_count) {
+        return sr_err_set(err, SR_REJECTED, "there is a further loss, which is listed above");
+    }
+    return SR_OK;
+}
+
+/* Step 8. */
+static void list_inherited(struct takeover *takeover, const struct sr_create_history *created)
+{
+    struct sr_inherited *inherited = &takeover->inherited;
+    struct sr_reader_history history = {
+        .store = created->store, .revision = created->revision, .commit_ms = created->commit_ms};
+    sr_takeover_reader_list_inherited(&takeover->reader, &history, inherited);
+    /* Another target may have the only keys of the subjects that this cluster has lost. */
+    for (size_t i = 0; takeover->may_lack_keys && i < inherited->count; i++) {
+        inherited->list[i]->has_records = false;
+    }
 }
 
 static int announce_and_read(void *arg, const struct sr_create_history *history,
@@ -625,11 +448,12 @@ static int announce_and_read(void *arg, const struct sr_create_history *history,
      * and reports success only if it finds none. So either it sees this one, or the second read
      * sees its change (decision 0204). */
     SR_TRY(announce(takeover, err));
-    SR_TRY_PREFIX(takeover_read_again(takeover, err), err, "after the announcement");
-    takeover_list_inherited(takeover, history);
-    *ret = (struct sr_create_inheritance){.later_rows = sr_buf_bytes(&takeover->later_rows),
+    SR_TRY_PREFIX(read_again(takeover, err), err, "after the announcement");
+    list_inherited(takeover, history);
+    *ret = (struct sr_create_inheritance){.later_rows = sr_buf_bytes(&takeover->reader.later_rows),
                                           .inherited = &takeover->inherited,
-                                          .has_missed_sources = takeover->has_missed_sources,
+                                          .has_missed_sources = takeover->has_missed_sources ||
+                                                                takeover->losses.blocks_erasures,
                                           .backup = takeover->backup};
     return SR_OK;
 }
@@ -652,21 +476,16 @@ struct sr_create_takeover takeover_for_create(struct takeover *takeover)
 void takeover_close(struct takeover *takeover)
 {
     takeover_watch_close(&takeover->watch);
-    for (size_t i = 0; i < takeover->target_count; i++) {
+    for (size_t i = 0; i < takeover->reader.target_count; i++) {
         takeover_target_close(&takeover->targets[i]);
     }
-    for (size_t i = 0; i < takeover->key_count; i++) {
+    for (size_t i = 0; i < takeover->reader.trust.key_count; i++) {
         sr_recovery_private_free(takeover->owned_keys[i]);
-    }
-    for (size_t i = 0; i < SR_LATER_POLICIES_MAX; i++) {
-        sr_policy_close(&takeover->later_policies[i]);
     }
     sr_message_free(takeover->generation);
     sr_backup_secret_free(takeover->backup_secret);
-    takeover_close_reads(takeover);
+    sr_takeover_reader_close(&takeover->reader);
     takeover_clusters_close(&takeover->clusters);
-    sr_buf_wipe(&takeover->control_rows);
-    sr_buf_wipe(&takeover->later_rows);
     sr_buf_wipe(&takeover->disk_rows);
     losses_close(&takeover->losses);
 }

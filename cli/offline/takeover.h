@@ -10,7 +10,7 @@
  *
  * 1. Survey every target that the command line, the configuration, or the old policy names.
  * 2. Read the control rows that the parent and all later clusters have backed up there. If they
- *    have a later policy, repeat both steps for its targets.
+ *    have a later policy, repeat both steps for its targets (storage/backup/takeover/reader.h).
  * 3. Watch the heartbeats at the targets for one timeout, to find out whether a cluster is running.
  *    The caller can work meanwhile (takeover_watch.h).
  * 4. Print each loss, and get the operator's consent to exactly those (consent.h).
@@ -36,17 +36,7 @@
 #include "cli/offline/takeover_watch.h"
 #include "cli/util/consent.h"
 #include "node/datadir/create.h"
-#include "storage/backup/takeover/control_fetch.h"
-#include "storage/mvcc/control/rows.h"
-
-/* Those of the old policy, of the configuration, and of the later policies, and the source. */
-#define TAKEOVER_TARGETS_MAX ((2 + SR_LATER_POLICIES_MAX) * SR_BACKUP_TARGETS_MAX + 1)
-
-/* The keys that sign, and those of the parent. */
-#define TAKEOVER_KEYRINGS_MAX (SR_TAKEOVER_SIGNATURES_MAX + SR_RECOVERY_KEYS_MAX)
-
-/* How often --distrust may be given. The value only sizes an array, and is part of no format. */
-#define TAKEOVER_DISTRUSTED_MAX 8
+#include "storage/backup/takeover/reader.h"
 
 extern const struct command_option takeover_options[];
 
@@ -80,15 +70,10 @@ struct takeover_parent {
 
 /* Zero it first, and close it. */
 struct takeover {
-    struct losses losses;       /* the caller may add its own before takeover_plan */
-    struct sr_buf control_rows; /* likewise; a merged list after takeover_survey */
-    const struct sr_recovery_private
-        *keys[SR_TAKEOVER_SIGNATURES_MAX]; /* from takeover_read_options */
-    size_t key_count;
-    /* The clusters of --distrust, also from takeover_read_options. Their later control rows are not
-     * read. A compromised member has a valid signer, so only the operator can exclude them. */
-    uint64_t distrusted[TAKEOVER_DISTRUSTED_MAX];
-    size_t distrusted_count;
+    struct losses losses; /* the caller may add its own before takeover_plan */
+    /* The caller may use its trust after takeover_read_options, and its results after the survey.
+     */
+    struct sr_takeover_reader reader;
     struct sr_inherited inherited; /* the caller adds what its source had inherited */
     /* A recovery sets these to the merged control rows of its disk, and the ID of that cluster,
      * whose backups are then checked for conflicts (takeover_conflicts.h). */
@@ -113,26 +98,16 @@ struct takeover {
     /* A restore sets it if nothing has authenticated the backups yet. Tokens are then sent only to
      * endpoints that the operator has named. */
     bool has_unverified_policy;
-    /* The rest is private, unless noted. This list has what step 2 has read, newest first, for
-     * steps 7 and 8. */
-    struct takeover_read *reads;
-    /* The rows of step 7. They are kept apart from control_rows, because the state has been built
-     * with those by then. */
-    struct sr_buf later_rows;
-    struct sr_control_stamp policy_stamp; /* of the latest policy whose targets were read */
-    /* The backup settings of that policy; NULL: it has none, or is unknown. The new cluster records
-     * their targets as used, so that an unmounted one does not pass for a new one. */
-    const struct sr_config_backup *backup;
-    /* A target may have control rows that were not read, such as a hold. The new cluster then
-     * surveys its targets before it erases anything. The caller also sets this if the parent had
-     * it. */
+    /* The caller sets it if the parent's own takeover has missed control rows. It has the effect of
+     * a loss that blocks erasures. */
     bool has_missed_sources;
-    struct takeover_target targets[TAKEOVER_TARGETS_MAX];
-    size_t target_count;
+    /* The rest is private. */
+    /* The backup settings of the latest policy; NULL: it has none, or is unknown. The new cluster
+     * records their targets as used, so that an unmounted one does not pass for a new one. */
+    const struct sr_config_backup *backup;
+    struct takeover_target targets[SR_READER_TARGETS_MAX]; /* one for each of the reader's */
     struct takeover_clusters clusters;
     uint64_t highest_number; /* of all generations that the survey has seen */
-    struct sr_policy later_policies[SR_LATER_POLICIES_MAX]; /* the targets borrow from them */
-    size_t later_policy_count;
     struct sr_recovery_private *owned_keys[SR_TAKEOVER_SIGNATURES_MAX]; /* NULL: it is borrowed */
     Strongroom__SignedGeneration *generation;
     /* That of the new cluster. The signed generation names its signing key, by which a later
@@ -151,17 +126,6 @@ struct takeover {
  * borrowed, signs too. SR_INVALID, or as sr_recovery_private_read. */
 int takeover_read_options(struct takeover *takeover, const struct command_context *ctx,
                           const struct sr_recovery_private *recovery_key, struct sr_err *err);
-/* Adds the target that a restore reads from, before takeover_survey. Its strings are borrowed. It
- * must be the first target. The plan looks for it there, to find out whether a running cluster uses
- * it. */
-void takeover_add_source(struct takeover *takeover, struct sr_target_config settings,
-                         const char *keys_url);
-/* Runs steps 1 and 2, once. @config and the policy of @parent must outlive @takeover. The owner of
- * @dest gets the files at a target that is a directory. SR_INVALID: --distrust names a cluster that
- * is not read. */
-int takeover_survey(struct takeover *takeover, const struct sr_config *config,
-                    const struct sr_destination *dest, const struct takeover_parent *parent,
-                    struct sr_err *err);
 /* Starts step 3 after the survey, and returns at once. Until
  * takeover_plan, the caller may use no target, apart from takeover_locations.backups. */
 void takeover_start_watch(struct takeover *takeover, const struct takeover_parent *parent);
@@ -172,59 +136,49 @@ void takeover_start_watch(struct takeover *takeover, const struct takeover_paren
 int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
                   const struct sr_config *config, const struct takeover_parent *parent,
                   struct sr_err *err);
-/* Instead of these, for a rehearsal: runs steps 1 and 2, and prints what it could not read. */
+/* Returns the arguments with which sr_create runs steps 6 to 8. They borrow from @takeover, and are
+ * zero if it was not planned, as for a rehearsal. */
+struct sr_create_takeover takeover_for_create(struct takeover *takeover);
+void takeover_close(struct takeover *takeover);
+
+/* ---- takeover_survey.c ---- */
+
+/* Adds the target that a restore reads from, before takeover_survey, and returns it for
+ * sr_takeover_reader_read_source. Its strings are borrowed. It must be the first target. The plan
+ * looks for it there, to find out whether a running cluster uses it. */
+struct sr_reader_target *takeover_add_source(struct takeover *takeover,
+                                             struct sr_target_config settings,
+                                             const char *keys_url);
+/* Runs steps 1 and 2, once. @config and the policy of @parent must outlive @takeover. The owner of
+ * @dest gets the files at a target that is a directory. SR_INVALID: --distrust names a cluster that
+ * is not read. */
+int takeover_survey(struct takeover *takeover, const struct sr_config *config,
+                    const struct sr_destination *dest, const struct takeover_parent *parent,
+                    struct sr_err *err);
+/* Instead of that and the plan, for a rehearsal: runs steps 1 and 2, and prints what it could not
+ * read. */
 void takeover_rehearse(struct takeover *takeover, const struct sr_config *config,
                        const struct takeover_parent *parent);
 /* The locations of the targets that were readable in step 1, other than the source's backups. They
  * borrow from the takeover. A restore falls back on them if its own archives or subject keys are
  * corrupt. */
 struct takeover_locations {
-    struct sr_target *backups[TAKEOVER_TARGETS_MAX];
+    struct sr_target *backups[SR_READER_TARGETS_MAX];
     size_t backups_count;
-    struct sr_target *keys[TAKEOVER_TARGETS_MAX];
+    struct sr_target *keys[SR_READER_TARGETS_MAX];
     size_t keys_count;
 };
 void takeover_list_locations(const struct takeover *takeover, struct takeover_locations *ret);
-/* Returns the arguments with which sr_create runs steps 6 to 8. They borrow from @takeover, and are
- * zero if it was not planned, as for a rehearsal. */
-struct sr_create_takeover takeover_for_create(struct takeover *takeover);
-void takeover_close(struct takeover *takeover);
 
 /* ---- takeover_control.c ---- */
 
-/* Adds the rows of @source, which is at @url, to takeover->control_rows. If some cannot be read,
- * that is a loss. Its targets, its keys, and @url must outlive @takeover. This is for the target
- * that a restore gets its records from. With @plan, the restore itself reads all of those rows. */
-void takeover_read_source(struct takeover *takeover, const struct sr_control_source *source,
-                          const char *url, const struct sr_plan *plan);
-/* Whether --distrust names @cluster_id. */
-bool takeover_distrusts(const struct takeover *takeover, uint64_t cluster_id);
-/* For takeover_survey, once all sources are read. SR_INVALID: one of the clusters of --distrust is
- * not among them. A mistyped ID would otherwise leave the forged rows in the new cluster. */
-int takeover_check_distrusted(const struct takeover *takeover, struct sr_err *err);
-/* Whether a key of the operator, or a takeover key of @policy, has signed @restored. The operator's
- * keys count because a later cluster may have listed other keys than the parent did. */
-bool takeover_is_signed(const struct takeover *takeover, const struct sr_policy *policy,
-                        const Strongroom__SignedGeneration *restored);
-/* Step 2: adds the rows of @parent and of all later clusters at each surveyed target to
- * takeover->control_rows. A further call reads only new targets and clusters. @policy is the
- * parent's, or stands in for it. */
-void takeover_read_targets(struct takeover *takeover, const struct takeover_parent *parent,
-                           const struct sr_policy *policy);
+/* For a recovery: adds a loss for each restriction that the merge of the disk's rows with those of
+ * @read would drop, if the two may be of different histories. */
+void takeover_compare_with_disk(struct takeover *takeover, const struct sr_cluster_read *read);
 /* For takeover_plan: adds a loss for each target whose backups of @parent end no later than its
  * disk does, but are not known to be of the same history. Disks that were rolled back reuse
  * revisions, so those backups may have other writes. */
 void takeover_list_other_histories(struct takeover *takeover, const struct takeover_parent *parent);
-/* Step 7. SR_REJECTED: there is a loss that the operator has not accepted, or a later policy, which
- * may name targets that were not read. Or the target's error. */
-int takeover_read_again(struct takeover *takeover, struct sr_err *err);
-/* Step 8: completes takeover->inherited. */
-void takeover_list_inherited(struct takeover *takeover, const struct sr_create_history *history);
-/* Sets the empty @out to a merged list of the erasures that were read from the backups of
- * @cluster_id. */
-void takeover_list_erasures(const struct takeover *takeover, uint64_t cluster_id,
-                            struct sr_buf *out);
-void takeover_close_reads(struct takeover *takeover);
 /* Sets @ret to the stamp of the policy in the flushed @store, or to zero. Fails as sr_control_read.
  * A recovery needs it for takeover_parent.policy_stamp. The disk's last index would not do, because
  * its last entries may never have been committed. */
@@ -232,12 +186,6 @@ int takeover_read_policy_stamp(struct sr_store *store, struct sr_control_stamp *
                                struct sr_err *err);
 /* Prints what the new cluster has gotten from those rows. */
 void takeover_print_merged(const struct sr_control_installed *merged);
-
-/* Iterates over the clusters whose backups have been read at @url, and returns NULL after the last.
- * Set *@read to NULL first. takeover_list_hidden starts its search at these verified backups,
- * because an attacker can add a higher name. */
-const struct sr_known_backups *takeover_next_known(const struct takeover *takeover, const char *url,
-                                                   const struct takeover_read **read);
 
 /* ---- takeover_revision.c ---- */
 
@@ -248,14 +196,5 @@ void takeover_note_verified_revision(int64_t *highest, int64_t revision);
 /* After step 3: returns the highest revision that any source shows, of any cluster. */
 int64_t takeover_shown_revision(const struct takeover *takeover,
                                 const struct takeover_parent *parent);
-
-/* ---- takeover_hidden.c ---- */
-
-/* After step 2: adds a loss for each target where delete markers hide something later than what has
- * been read. Raises @number to the highest hidden generation. In a versioned bucket, such a marker
- * hides even a locked object, so an attacker could otherwise roll back a change of access
- * unnoticed. */
-void takeover_list_hidden(struct takeover *takeover, const Strongroom__Generation *parent,
-                          uint64_t *number);
 
 #endif

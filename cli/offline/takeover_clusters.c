@@ -44,8 +44,7 @@ void takeover_clusters_add(struct takeover_clusters *clusters, const struct take
             known->heartbeat = found->heartbeat;
         }
     } else {
-        /* Entries are only appended, because each target counts how many of them it has read. A
-         * target adds at most SR_ANNOUNCED_MAX, which bounds the list despite forged names. */
+        /* A target adds at most SR_ANNOUNCED_MAX, which bounds the list despite forged names. */
         clusters->list = sr_realloc(clusters->list, (clusters->count + 1) * sizeof(*found));
         clusters->list[clusters->count++] = *found;
     }

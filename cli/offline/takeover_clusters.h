@@ -27,8 +27,7 @@ struct takeover_cluster {
 };
 
 /* One entry for each generation that a target announces or the parent's disks name, in the order in
- * which they were found. An entry keeps its index and its generation, because each target counts
- * how many it has read. Each target adds at most SR_ANNOUNCED_MAX. Zero it first, and close it. */
+ * which they were found. Each target adds at most SR_ANNOUNCED_MAX. Zero it first, and close it. */
 struct takeover_clusters {
     struct takeover_cluster *list;
     size_t count;

@@ -103,17 +103,12 @@ static bool may_drop_restriction(const struct conflict *conflict)
 
 static void add_once(struct losses *losses, uint64_t cluster_id, const char *what)
 {
-    char text[2 * SR_ERR_TEXT_MAX];
     char detail[SR_ERR_TEXT_MAX];
-    (void)snprintf(text, sizeof(text), "the disk and the backups disagree: this drops %.*s",
-                   SR_ERR_TEXT_MAX, what);
     (void)snprintf(detail, sizeof(detail),
                    "if disks were rolled back, add --distrust %016" PRIx64
                    ", and then run `strongroom access merge`",
                    cluster_id);
-    if (!losses_include(losses, text)) {
-        losses_add(losses, detail, "%s", text);
-    }
+    losses_list(losses, SR_LOSS(CONFLICT, detail, what));
 }
 
 static void add_named(struct losses *losses, const struct conflict *conflict)

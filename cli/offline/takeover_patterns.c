@@ -26,7 +26,6 @@ static void check_pattern(struct losses *losses, const struct sr_policy *parent,
 {
     char *const *own = parent->erasure.subjects;
     unsigned count = parent->erasure.subjects_count;
-    char loss[SR_ERR_TEXT_MAX];
     /* A pattern that the parent has too would overlap itself, but is no conflict. The text comes
      * from a backup, so it is validated before it is compared. */
     if (sr_policy_lists(own, count, pattern) || !sr_subject_pattern_is_valid(pattern)) {
@@ -37,15 +36,8 @@ static void check_pattern(struct losses *losses, const struct sr_policy *parent,
         if (!sr_subject_patterns_overlap(own[i], pattern)) {
             continue;
         }
-        /* The patterns are truncated, so that the end of the sentence fits. */
-        (void)snprintf(loss, sizeof(loss),
-                       "another cluster has the subject pattern %.140s, which overlaps %.140s of "
-                       "these records: that pattern and its erasures are not included",
-                       pattern, own[i]);
         /* Every erased subject has a row with its pattern, but the conflict is listed once. */
-        if (!losses_include(losses, loss)) {
-            losses_add(losses, "to keep them, start from that cluster", "%s", loss);
-        }
+        losses_list(losses, SR_LOSS(OVERLAPPING_PATTERN, NULL, pattern, own[i]));
     }
 }
 

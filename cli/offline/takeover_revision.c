@@ -44,8 +44,12 @@ int64_t takeover_shown_revision(const struct takeover *takeover,
 {
     int64_t highest = takeover->shown_revision;
     takeover_note_verified_revision(&highest, parent->revision);
-    for (size_t i = 0; i < takeover->target_count; i++) {
-        takeover_note_claimed_revision(&highest, takeover->targets[i].newest_revision);
+    for (const struct sr_reader_item *item = takeover->reader.items; item != NULL;
+         item = item->next) {
+        takeover_note_verified_revision(&highest, item->read.fetched.revision);
+    }
+    for (size_t i = 0; i < takeover->reader.target_count; i++) {
+        takeover_note_claimed_revision(&highest, takeover->targets[i].read->newest_revision);
         takeover_note_claimed_revision(&highest, takeover->targets[i].heartbeat.backed_up_revision);
     }
     for (size_t i = 0; i < takeover->clusters.count; i++) {

@@ -1,71 +1,35 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Surveys one backup target for a takeover (a restore or a recovery), and announces the takeover
+ * Watches one backup target for a takeover (a restore or a recovery), and announces the takeover
  * there. The new cluster gets the records of an old one, its parent, and a generation above all
  * others. The announcement of that generation stops the old clusters for good.
  *
- * 1. The survey reads the announcements, the end of the parent's backups, and the heartbeats that a
- *    running cluster keeps storing.
+ * 1. The inspection, a part of the survey, reads the heartbeats that a running cluster stores.
  * 2. The watch reads the heartbeats again. A change shows a running cluster, without relying on a
  *    clock.
  * 3. Once the state is built, which can take hours, a check finds any takeover since the survey.
  * 4. The announcement is written, and the target is listed again.
  *
  * A target may be lost in the same disaster as the cluster, and must not prevent the takeover. So
- * failures are kept in target->err, and the caller decides whether each is a loss that the operator
+ * failures are kept in read->err, and the caller decides whether each is a loss that the operator
  * can accept, or an error. Each step uses a local error first, because a call can leave a message
  * there and still succeed.
  */
 #include "cli/offline/takeover_target.h"
 
 #include "proto/lineage.h"
-#include "storage/backup/restore/plan.h"
-#include "storage/backup/takeover/control_fetch.h"
 
-static int open_location(const struct takeover_target *target, const char *url,
-                         struct sr_target **ret, struct sr_err *err)
-{
-    struct sr_target_config settings =
-        url != NULL ? sr_target_config_for_url(target->settings, url) : target->settings;
-    /* This uses short timeouts, because a target that was lost with its region never responds. */
-    return sr_takeover_open_target(settings, ret, err);
-}
-
-/* Finds out whether this target has later writes than the takeover's source. With salvage, a
- * corrupt manifest does not hide the others. Even a failed plan reports what it has found. */
-static int read_newest_revision(struct takeover_target *target, uint64_t cluster_id,
-                                struct sr_err *err)
-{
-    struct sr_restore_options options = {.cluster_id = cluster_id, .salvage = true};
-    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
-    int status = sr_plan_create(target->backups, &options, &plan, err);
-    target->newest_revision = plan->newest_revision;
-    /* Only its name shows the writes of a manifest that is corrupt, unreadable, or of a later
-     * version. The operator must still learn that this takeover would leave them behind. */
-    for (size_t i = 0; plan->rejected + plan->unreadable > 0 && i < plan->cluster_count; i++) {
-        if (plan->clusters[i].id == cluster_id) {
-            target->newest_revision = plan->clusters[i].newest_revision;
-        }
-    }
-    /* These statuses describe the backups, and not the access to the target. Missing or unusable
-     * backups are no reason to skip the announcement, because an old cluster may still be running
-     * and must see it. */
-    bool is_of_content = status == SR_NOT_FOUND || status == SR_CORRUPT || status == SR_FORMAT ||
-                         status == SR_REJECTED || status == SR_INVALID;
-    return is_of_content ? SR_OK : status;
-}
-
-/* Adds the announced clusters to @clusters. An announcement does not show that its cluster has ever
- * served, because a takeover writes it before that cluster starts, and can still fail. A heartbeat
- * does show it. */
+/* Adds the announced clusters to the target's list. An announcement does not show that its cluster
+ * has ever served, because a takeover writes it before that cluster starts, and can still fail. A
+ * heartbeat does show it. */
 static int read_clusters(struct takeover_target *target, const Strongroom__Generation *parent,
-                         const struct sr_heartbeats *heartbeats, struct takeover_clusters *clusters,
-                         struct sr_err *err)
+                         const struct sr_heartbeats *heartbeats, struct sr_err *err)
 {
     SR_AUTO(sr_announcement_close) struct sr_announcement current = {0};
-    SR_TRY(sr_announcement_read_current(target->backups, parent->cluster_id, &current, err));
-    for (size_t i = 0; i < target->announced.count; i++) {
-        struct takeover_cluster found = {.generation = target->announced.list[i]};
+    SR_TRY(sr_announcement_read_current(target->read->connections[0], parent->cluster_id, &current,
+                                        err));
+    for (size_t i = 0; i < target->read->announced.count; i++) {
+        struct takeover_cluster found = {.generation = target->read->announced.list[i]};
         if (sr_heartbeats_of(heartbeats, found.generation.cluster_id) != 0) {
             SR_TRY(sr_heartbeat_read_last(target->keys, &found.generation, &found.heartbeat, err));
         }
@@ -75,46 +39,33 @@ static int read_clusters(struct takeover_target *target, const Strongroom__Gener
         found.has_served = found.heartbeat.cluster_id != 0 ||
                            (current.body != NULL &&
                             sr_generation_equals(current.body->generation, &found.generation));
-        takeover_clusters_add(clusters, &found);
+        takeover_clusters_add(&target->clusters, &found);
     }
     return SR_OK;
 }
 
-static int survey(struct takeover_target *target, const Strongroom__Generation *parent,
-                  uint64_t *number, struct takeover_clusters *clusters, struct sr_err *err)
+int takeover_target_inspect(struct takeover_target *target, const Strongroom__Generation *parent,
+                            struct sr_err *err)
 {
     struct sr_heartbeats heartbeats;
-    SR_TRY(open_location(target, NULL, &target->backups, err));
-    /* Heartbeats must be deletable, so they are stored with the subject keys, where nothing is
-     * locked. */
-    SR_TRY(open_location(target, target->keys_url, &target->keys, err));
-    /* Listed first, so that an announcement that arrives during the survey counts as a change. */
-    SR_TRY(sr_announcements_list(target->backups, parent->store_id, &target->announced, err));
-    /* The list above is not enough for the number. It keeps only the highest names, which can all
-     * be forged. */
-    SR_TRY(sr_announcements_raise_number(target->backups, parent->store_id, number, err));
-    /* A restore has already made a plan of its own source. */
-    if (!target->is_source) {
-        SR_TRY(read_newest_revision(target, parent->cluster_id, err));
+    struct sr_target_config settings = target->read->settings;
+    /* Heartbeats must be deletable, so they are stored with the subject keys. */
+    if (target->keys_url != NULL) {
+        settings = sr_target_config_for_url(settings, target->keys_url);
     }
+    SR_TRY(sr_takeover_open_target(settings, &target->keys, err));
     SR_TRY(
         sr_heartbeats_read(target->keys, parent->store_id, &heartbeats, &target->heartbeat, err));
     /* No cluster has the ID 0, so this value changes with a heartbeat of any cluster. */
     target->heartbeats = sr_heartbeats_except(&heartbeats, 0);
-    SR_TRY(read_clusters(target, parent, &heartbeats, clusters, err));
+    SR_TRY(read_clusters(target, parent, &heartbeats, err));
     /* A target that rejects writes still supplies its backups. The probe finds that out now, so
      * that it is listed as a loss before the consent. A rehearsal writes nothing. */
-    target->is_readable = true;
-    return target->is_read_only ? SR_OK : sr_target_probe(target->backups, true, err);
-}
-
-void takeover_target_survey(struct takeover_target *target, const Strongroom__Generation *parent,
-                            uint64_t *number, struct takeover_clusters *clusters)
-{
-    struct sr_err err = {0};
-    if (survey(target, parent, number, clusters, &err) != SR_OK) {
-        target->err = err;
+    if (!target->is_read_only &&
+        sr_target_probe(target->read->connections[0], true, err) != SR_OK) {
+        target->read->err = *err;
     }
+    return SR_OK;
 }
 
 void takeover_target_watch(struct takeover_target *target, uint64_t store_id)
@@ -123,13 +74,13 @@ void takeover_target_watch(struct takeover_target *target, uint64_t store_id)
     struct sr_heartbeat newest;
     struct sr_err err = {0};
     /* One new heartbeat settles that a cluster is running, and later silence does not undo that. */
-    if (!target->is_readable || target->is_live) {
+    if (!target->read->is_readable || target->is_live) {
         return;
     }
     if (sr_heartbeats_read(target->keys, store_id, &heartbeats, &newest, &err) != SR_OK) {
-        target->err = err;
+        target->read->err = err;
         /* A failed read must not pass for the silence of a cluster that is down. */
-        target->is_readable = false;
+        target->read->is_readable = false;
     } else if (sr_heartbeats_except(&heartbeats, 0) != target->heartbeats) {
         target->heartbeat = newest;
         target->is_live = true;
@@ -143,11 +94,11 @@ static int check_unchanged(const struct takeover_target *target, uint64_t store_
 {
     struct sr_announced now;
     char text[SR_GENERATION_TEXT_BYTES];
-    SR_TRY(sr_announcements_list(target->backups, store_id, &now, err));
+    SR_TRY(sr_announcements_list(target->read->connections[0], store_id, &now, err));
     for (size_t i = 0; i < now.count; i++) {
         bool is_known = false;
-        for (size_t j = 0; j < target->announced.count; j++) {
-            is_known |= sr_generation_equals(&now.list[i], &target->announced.list[j]);
+        for (size_t j = 0; j < target->read->announced.count; j++) {
+            is_known |= sr_generation_equals(&now.list[i], &target->read->announced.list[j]);
         }
         if (!is_known) {
             return sr_err_set(err, SR_EXISTS, "another takeover has meanwhile announced %s",
@@ -161,7 +112,7 @@ void takeover_target_check_unchanged(struct takeover_target *target, uint64_t st
 {
     struct sr_err err = {0};
     if (takeover_target_is_usable(target) && check_unchanged(target, store_id, &err) != SR_OK) {
-        target->err = err;
+        target->read->err = err;
     }
 }
 
@@ -171,7 +122,7 @@ static int write_announcement(const struct takeover_target *target,
                               Strongroom__SignedGeneration *generation,
                               const uint8_t seed[SR_SIGNING_BYTES], struct sr_err *err)
 {
-    struct sr_target_config settings = target->settings;
+    struct sr_target_config settings = target->read->settings;
     struct sr_target *connection = NULL;
     settings.object_lock_mode = target->lock_mode;
     SR_TRY(sr_takeover_open_target(settings, &connection, err));
@@ -193,10 +144,10 @@ static int announce(struct takeover_target *target, Strongroom__SignedGeneration
      * then lists, at least one sees the other. The announcement stays even if this function then
      * fails. Only a higher generation is a failure, because this announcement stops a lower one. */
     SR_TRY(write_announcement(target, generation, seed, err));
-    SR_TRY(sr_announcements_list(target->backups, own->store_id, &announced, err));
     /* The survey ignores a number that is too high to be genuine. It must be ignored here too, or
      * one forged name would block every takeover. */
-    SR_TRY(sr_announcements_raise_number(target->backups, own->store_id, &number, err));
+    SR_TRY(sr_announcements_list_and_raise(target->read->connections[0], own->store_id, &announced,
+                                           &number, err));
     for (size_t i = 0; i < announced.count; i++) {
         const Strongroom__Generation *other = &announced.list[i];
         if (sr_generation_is_higher(other, own) && other->number <= number) {
@@ -213,13 +164,13 @@ void takeover_target_announce(struct takeover_target *target,
 {
     struct sr_err err = {0};
     if (takeover_target_is_usable(target) && announce(target, generation, seed, &err) != SR_OK) {
-        target->err = err;
+        target->read->err = err;
     }
 }
 
 void takeover_target_close(struct takeover_target *target)
 {
-    sr_target_close(target->backups);
+    takeover_clusters_close(&target->clusters);
     sr_target_close(target->keys);
-    target->backups = target->keys = NULL;
+    target->keys = NULL;
 }

@@ -38,7 +38,7 @@ static void read_heartbeats(struct takeover_watch *watch)
  * watch continues for the source, even once another target has shown a heartbeat. */
 static bool is_settled(const struct takeover_watch *watch)
 {
-    return watch->targets[0].is_source ? watch->targets[0].is_live : find_live(watch) != NULL;
+    return watch->targets[0].read->is_source ? watch->targets[0].is_live : find_live(watch) != NULL;
 }
 
 static void *run(void *arg)

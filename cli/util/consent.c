@@ -22,6 +22,33 @@ void losses_add_unprinted(struct losses *losses, const char *text)
     losses->count++;
 }
 
+/* Takes @json. */
+static void print_loss(json_t *json, const char *text, const char *detail)
+{
+    sr_json_set_text(json, "text", text);
+    sr_json_set_text(json, "detail", detail != NULL ? detail : "");
+    progress_clear();
+    output_result(json, "  LOSS         %s%s%s\n", text, detail != NULL ? "\n               " : "",
+                  detail != NULL ? detail : "");
+}
+
+void losses_list(struct losses *losses, const struct sr_loss *loss)
+{
+    const struct sr_loss_info *info = sr_loss_info(loss->kind);
+    losses->blocks_erasures |= info->blocks_erasures;
+    if (!losses_include(losses, loss->text)) {
+        losses_add_unprinted(losses, loss->text);
+        print_loss(json_pack("{ss ss ss sb}", "type", "loss", "kind", info->name, "remedy",
+                             info->remedy, "blocks_erasures", info->blocks_erasures),
+                   loss->text, loss->detail);
+    }
+}
+
+void losses_receive(void *losses, const struct sr_loss *loss)
+{
+    losses_list(losses, loss);
+}
+
 void losses_add(struct losses *losses, const char *detail, const char *format, ...)
 {
     char text[2 * SR_ERR_TEXT_MAX];
@@ -30,13 +57,7 @@ void losses_add(struct losses *losses, const char *detail, const char *format, .
     (void)vsnprintf(text, sizeof(text), format, args); /* NOLINT: args is set */
     va_end(args);
     losses_add_unprinted(losses, text);
-
-    json_t *json = json_pack("{ss}", "type", "loss");
-    sr_json_set_text(json, "text", text);
-    sr_json_set_text(json, "detail", detail != NULL ? detail : "");
-    progress_clear();
-    output_result(json, "  LOSS         %s%s%s\n", text, detail != NULL ? "\n               " : "",
-                  detail != NULL ? detail : "");
+    print_loss(json_pack("{ss}", "type", "loss"), text, detail);
 }
 
 bool losses_include(const struct losses *losses, const char *text)

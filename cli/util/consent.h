@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "storage/backup/takeover/loss.h"
 
 #define ACCEPT_OPTION                                                                              \
     OPTION("--accept DIGEST", "accept the losses that an earlier run has printed with this "       \
@@ -20,10 +21,16 @@ struct losses {
     struct sr_buf texts; /* each with a terminating 0 */
     size_t count;
     size_t accepted_count; /* the operator has consented to this many of them */
+    bool blocks_erasures;  /* the kind of one of them does */
 };
 
-/* Adds a loss to the list, and prints it. Its text enters the digest, so it must be the same when
- * the command is repeated. @detail, which may be NULL, is only printed. */
+/* Adds @loss to the list and prints it, unless the list has it already. */
+void losses_list(struct losses *losses, const struct sr_loss *loss);
+/* The same as an sr_loss_cb, whose argument is the list. */
+void losses_receive(void *losses, const struct sr_loss *loss);
+/* Adds and prints a loss without a kind: one that a node has reported, or that is not a takeover's.
+ * Its text enters the digest, so it must be the same when the command is repeated. @detail, which
+ * may be NULL, is only printed. */
 void losses_add(struct losses *losses, const char *detail, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 bool losses_include(const struct losses *losses, const char *text);

@@ -5,10 +5,9 @@
  *
  * Each such fact is a control row, with a stamp that orders its changes. Backups carry the rows.
  *
- *   1. Read all backup targets of the standby's policy in parallel, and keep the highest stamp of
- *      each row.
- *   2. The policy is a row too. A later one may have moved the backups, so read its targets also.
- *   3. Keep the rows that are newer than the standby's own.
+ * The reader (storage/backup/takeover/reader.h) collects them from all targets. This file describes
+ * the standby to it, and keeps the rows that are newer than the standby's own, if the new cluster
+ * can apply them in its first log entry.
  *
  * A target may have been lost with the primary region, so no target can fail the search. Each
  * reason why rows may be missing becomes a loss, to which the operator must consent before the
@@ -20,101 +19,51 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/log.h"
 #include "node/config/backup.h"
-#include "node/failover/target_reader.h"
 #include "proto/generation.h"
 #include "proto/level.h"
 #include "proto/lineage.h"
+#include "storage/backup/takeover/reader.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/control/row_level.h"
 #include "storage/state/control/values.h"
-#include "storage/state/history/time_search.h"
 #include "storage/state/policy/policy_state.h"
-
-/* The standby's own policy, and the later ones that are followed. Any further one is a loss. */
-#define POLICIES_MAX (1 + SR_LATER_POLICIES_MAX)
-#define MISSING      "users, the policy, holds, and erasures"
 
 struct search {
     const struct sr_later_rows_options *options;
-    struct sr_standby_state standby;
-    /* The readers borrow from these. The extra one receives a policy beyond the limit, whose
-     * targets are not read. */
-    struct sr_policy policies[POLICIES_MAX + 1];
-    struct sr_target_reader readers[POLICIES_MAX * SR_BACKUP_TARGETS_MAX];
-    size_t reader_count;
-    struct sr_buf rows; /* a merged list */
+    struct sr_policy policy; /* the standby's own */
+    struct sr_reader_standby standby;
+    struct sr_takeover_reader reader;
     struct sr_later_rows *result;
 };
 
 static void search_free(struct search *search)
 {
-    for (size_t i = 0; i < POLICIES_MAX + 1; i++) {
-        sr_policy_close(&search->policies[i]);
-    }
-    /* Rows are decrypted data about users and their access, so they are wiped. */
-    sr_buf_wipe(&search->rows);
+    sr_takeover_reader_close(&search->reader);
+    sr_policy_close(&search->policy);
     sr_free(search);
 }
 SR_DEFINE_AUTO_PTR(search_free, struct search *);
 
 /* ---- Losses ---- */
 
-/* Adds a loss whose text is @url, which may be empty, followed by @text. The list has space for one
- * loss of each target, and for the two general ones. */
-static void add_loss(struct sr_later_rows *later, const char *url, const char *text,
-                     const char *detail)
+/* The list has space for one loss of each target, and for the general ones. */
+static void add_loss(void *arg, const struct sr_loss *loss)
 {
+    struct sr_later_rows *later = arg;
     sr_check(later->loss_count < SR_PROMOTION_LOSSES_MAX);
-    struct sr_later_loss *loss = &later->losses[later->loss_count++];
-    /* The URL is shortened to leave space for the text. The operator consents to that text, so an
-     * error message, which can vary between attempts, goes into the detail. */
-    (void)snprintf(loss->text, sizeof(loss->text), "%.300s%s", url, text);
-    (void)snprintf(loss->detail, sizeof(loss->detail), "%s", detail);
-}
-
-static void add_reader_loss(struct sr_later_rows *later, const struct sr_target_reader *reader)
-{
-    const char *url = reader->settings.url;
-    switch (reader->result) {
-    case SR_READER_COMPLETE:
-        break;
-    case SR_READER_UNREACHABLE:
-        add_loss(later, url,
-                 " cannot be read: any later changes of " MISSING " there are not included, and a "
-                 "takeover that is announced there stops the new cluster later",
-                 reader->err.text);
-        break;
-    case SR_READER_EMPTY:
-        add_loss(later, url,
-                 " has none of the backups of this cluster, although its policy names it",
-                 "check its mount, or its endpoint");
-        break;
-    case SR_READER_SUPERSEDED:
-        add_loss(later, url,
-                 " announces a later restore or recovery: its changes of " MISSING
-                 " are not included, and it stops the promoted cluster",
-                 "keep that cluster, or restore from its backups");
-        break;
-    case SR_READER_FLOODED:
-        add_loss(later, url,
-                 " has too many announcements to find a later restore or recovery: its changes "
-                 "of " MISSING " are not included",
-                 "delete the invalid objects in " SR_ANNOUNCEMENT_PREFIX);
-        break;
-    case SR_READER_INCOMPLETE:
-        add_loss(later, url,
-                 " has later backups that cannot be read: their changes of " MISSING
-                 " are not included",
-                 reader->err.text);
-        break;
-    }
+    /* The log entry has only the texts, so apply blocks erasures after any of them. */
+    sr_check(sr_loss_info(loss->kind)->blocks_erasures);
+    struct sr_later_loss *added = &later->losses[later->loss_count++];
+    (void)snprintf(added->text, sizeof(added->text), "%.*s", SR_ERR_TEXT_MAX - 1, loss->text);
+    (void)snprintf(added->detail, sizeof(added->detail), "%.*s", SR_ERR_TEXT_MAX - 1, loss->detail);
 }
 
 /* Lists the certificates and identities that the rows revoke, so that the node can deny them the
  * promotion. A row without a value records a deletion, and revokes nothing. The first byte of a
- * row's ID is its kind. take_rows has validated the values, so no revocation is skipped as
+ * row's ID is its kind. review_rows has validated the values, so no revocation is skipped as
  * malformed. */
 static void list_revoked(struct sr_later_rows *later)
 {
@@ -158,29 +107,15 @@ static void limit_size(struct sr_later_rows *later)
     /* The backups no longer count as read, so the new cluster keeps them for a later merge. */
     later->inherited.count = 0;
     sr_control_changes_drop_dates(&later->changes);
-    const char *loss =
-        "the backups have too many later retain-until dates for a promotion: none is included";
-    if (!fits_in_entry(&later->changes)) {
+    if (fits_in_entry(&later->changes)) {
+        add_loss(later, SR_LOSS(TOO_MANY_DATES, NULL));
+    } else {
         sr_control_changes_close(&later->changes);
-        loss = "the backups have too many later changes of " MISSING
-               " for a promotion: none is included";
+        add_loss(later, SR_LOSS(TOO_MANY_CHANGES, NULL));
     }
-    add_loss(later, "", loss, "restore from the backups, which also have later records");
 }
 
 /* ---- Targets ---- */
-
-/* Compares locations and not names, because a later policy can rename a target, or move it under
- * the same name. */
-static bool has_reader(const struct search *search, const struct sr_target_config *settings)
-{
-    for (size_t i = 0; i < search->reader_count; i++) {
-        if (sr_target_same_location(&search->readers[i].settings, settings)) {
-            return true;
-        }
-    }
-    return false;
-}
 
 /* Returns a level that the promoted cluster has at least. That cluster keeps only regions with
  * standbys, so it does not matter whether this standby has seen the upgrade of the lost voters. */
@@ -218,99 +153,67 @@ static int check_rows(const struct search *search, struct sr_bytes rows, struct 
     return SR_OK;
 }
 
-/* Merges the rows of a finished @reader. They are validated for each target separately, because a
- * row that apply would reject must not cost the rows of the other targets. A reader that failed
- * halfway still contributes what it has read. The highest stamp wins, so the order of the targets
- * does not matter. */
-static void take_rows(struct search *search, struct sr_target_reader *reader)
+/* A row that apply would reject must not reach the log entry, where it would cost all others. The
+ * revision counts even then. */
+static int review_rows(void *arg, const struct sr_cluster_read *read, struct sr_err *err)
 {
-    struct sr_err err = {0};
-    for (size_t i = 0; i < reader->fetched_count; i++) {
-        if (reader->fetched[i].revision > search->result->shown_revision) {
-            search->result->shown_revision = reader->fetched[i].revision;
-        }
+    struct search *search = arg;
+    if (read->fetched.revision > search->result->shown_revision) {
+        search->result->shown_revision = read->fetched.revision;
     }
-    if (check_rows(search, sr_buf_bytes(&reader->rows), &err) == SR_OK) {
-        sr_buf_reserve_wiping(&search->rows, reader->rows.size); /* they have password hashes */
-        sr_buf_append(&search->rows, reader->rows.data, reader->rows.size);
-        sr_control_merge(&search->rows);
-        for (size_t i = 0; i < reader->fetched_count; i++) {
-            const struct sr_fetched_backups *fetched = &reader->fetched[i];
-            /* The new cluster inherits the rows of these backups. It has their records only if its
-             * history has their last revision. Otherwise it must keep them, and their subject
-             * keys. */
-            sr_inherited_add_fetched(
-                &search->result->inherited, fetched,
-                sr_history_has(search->options->store, fetched->revision, fetched->commit_ms));
-        }
-    } else {
-        reader->result = SR_READER_INCOMPLETE;
-        reader->err = err;
-    }
-    sr_buf_wipe(&reader->rows);
-    add_reader_loss(search->result, reader);
+    return check_rows(search, sr_buf_bytes(&read->rows), err);
 }
 
-/* Reads the targets of @policy that have not been read. @is_own: it is the standby's. */
-static void read_targets(struct search *search, const struct sr_policy *policy, bool is_own)
+static void add_targets(void *arg, const struct sr_policy *policy)
 {
+    struct search *search = arg;
     /* The policy names the targets, but this node's access to them is in its own configuration. */
     const struct sr_config *config = search->options->config;
     SR_AUTO_PTR(sr_free)
     struct sr_config_backup *backup = sr_config_backup_with_access(
         policy->backup, config->target_access, config->target_access_count);
-    size_t first = search->reader_count;
     for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
-        struct sr_target_config settings = backup->targets[i].settings;
-        if (!has_reader(search, &settings)) {
-            struct sr_target_reader *reader = &search->readers[search->reader_count++];
-            reader->standby = &search->standby;
-            reader->settings = settings;
-            /* The name selects the backups that the standby's catalog knows, and that need not be
-             * read. In a later policy, the same name can stand for another location. */
-            reader->name = is_own ? backup->targets[i].name : NULL;
-            sr_target_reader_start(reader);
+        struct sr_reader_target *target =
+            sr_takeover_reader_add_target(&search->reader, &backup->targets[i].settings);
+        target->is_in_policy = true;
+        /* In a later policy, the same name can stand for another location. */
+        if (policy == &search->policy && target->catalog_name == NULL) {
+            target->catalog_name = policy->backup->targets[i].name;
         }
-    }
-    /* All readers are started before the first is awaited, so that their timeouts overlap. */
-    for (size_t i = first; i < search->reader_count; i++) {
-        sr_target_reader_finish(&search->readers[i], search->options->stopping);
-        take_rows(search, &search->readers[i]);
     }
 }
 
-/* Reads the targets of the standby's policy, and then those of each later policy in the rows. A
- * policy counts as later if its stamp is higher than @known. Each one raises @known, so none is
- * followed twice. */
-static void follow_policies(struct search *search, struct sr_control_stamp known)
+static void read_targets(struct search *search, const struct sr_reader_parent *parent)
 {
-    for (size_t i = 0; i < POLICIES_MAX; i++) {
-        read_targets(search, &search->policies[i], i == 0);
-        if (!sr_control_later_policy(sr_buf_bytes(&search->rows), &known,
-                                     &search->policies[i + 1])) {
-            return;
+    struct sr_takeover_reader *reader = &search->reader;
+    struct sr_reader_history history = {.store = search->options->store};
+    struct sr_reader_hooks hooks = {.add_targets = add_targets, .arg = search};
+    reader->review = review_rows;
+    reader->review_arg = search;
+    add_targets(search, &search->policy);
+    sr_takeover_reader_run(reader, parent, &hooks);
+    sr_takeover_reader_list_losses(reader, add_loss, search->result);
+    sr_takeover_reader_list_inherited(reader, &history, &search->result->inherited);
+    for (size_t i = 0; i < reader->target_count; i++) {
+        if (sr_hidden_is_unsupported(reader->targets[i]->markers.status)) {
+            sr_log(SR_LOG_WARN, "failover",
+                   "cannot check whether delete markers hide later backups", "reason=\"%s\"",
+                   reader->targets[i]->markers.text);
         }
     }
-    add_loss(search->result, "", "the backups have moved too often: there may be later targets",
-             "restore from the last target");
 }
 
 /* ---- The standby ---- */
 
-/* Sets the clusters and the indexes of search->standby. Returns the stamp of the last entry that is
- * known to be committed. The applied index would not do, because the old cluster may have replaced
- * the entries in between by a change of the policy. */
-static struct sr_control_stamp find_position(struct search *search)
+/* Sets the clusters of search->standby, and returns the parent without its keys. */
+static struct sr_reader_parent find_position(struct search *search)
 {
     const struct sr_later_rows_options *options = search->options;
     const Strongroom__Lineage *lineage = options->dir->lineage->lineage;
-    struct sr_standby_state *standby = &search->standby;
+    struct sr_reader_standby *standby = &search->standby;
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(options->store);
     Strongroom__Generation generation =
         sr_generation_of(membership, membership->lineage, options->dir->cluster_id);
-    standby->generation = generation;
-    standby->committed_index = options->committed_index;
-    standby->applied_index = sr_store_applied_index(options->store);
     /* The data directory can have entered a promoted cluster whose first entry never reached this
      * standby. That cluster may have served, and stores its backups under its own ID. */
     for (size_t i = 0; lineage != NULL && i < lineage->n_promotions; i++) {
@@ -318,8 +221,17 @@ static struct sr_control_stamp find_position(struct search *search)
             standby->later_clusters[standby->later_count++] = lineage->promotions[i]->cluster_id;
         }
     }
-    return (struct sr_control_stamp){generation.number, generation.start_ms, generation.cluster_id,
-                                     options->committed_index};
+    /* The standby has the rows up to its committed index. The old cluster may have replaced what it
+     * has applied beyond that, even by a change of the policy. So those backups are read too,
+     * although an unreadable archive among them is no loss. */
+    return (struct sr_reader_parent){.generation = generation,
+                                     .skipped_index = options->committed_index,
+                                     .reached_index = sr_store_applied_index(options->store),
+                                     .policy = &search->policy,
+                                     .policy_stamp = {generation.number, generation.start_ms,
+                                                      generation.cluster_id,
+                                                      options->committed_index},
+                                     .standby = standby};
 }
 
 int sr_later_rows_read(const struct sr_later_rows_options *options, struct sr_later_rows **ret,
@@ -332,14 +244,23 @@ int sr_later_rows_read(const struct sr_later_rows_options *options, struct sr_la
     SR_AUTO_PTR(search_free) struct search *search = sr_zalloc(sizeof(*search));
     *ret = search->result = sr_zalloc(sizeof(**ret));
     search->options = options;
-    SR_TRY(sr_policy_unpack(policy->settings, policy->n_settings, &search->policies[0], err));
-    /* A cluster without a catalog has not generated its backup secret yet. The readers need that
+    SR_TRY(sr_policy_unpack(policy->settings, policy->n_settings, &search->policy, err));
+    /* A cluster without a catalog has not generated its backup secret yet. The reader needs that
      * secret to decrypt the rows without a recovery key. */
     SR_TRY(catalog->epoch > 0 ? sr_store_backup_secret(store, &secret, err) : SR_OK);
     search->standby.catalog = catalog;
-    search->standby.secret = secret;
-    follow_policies(search, find_position(search));
-    SR_TRY(sr_control_changes_select(store, sr_buf_bytes(&search->rows), &(*ret)->changes, err));
+    search->standby.stopping = options->stopping;
+    struct sr_archive_keyring keyring = {.secret = secret};
+    struct sr_reader_parent parent = find_position(search);
+    /* Without the secret, the targets are still read, so that later backups are a loss. */
+    if (secret != NULL) {
+        parent.signing_key = secret->public_key;
+        parent.keyrings = &keyring;
+        parent.keyring_count = 1;
+    }
+    read_targets(search, &parent);
+    SR_TRY(sr_control_changes_select(store, sr_buf_bytes(&search->reader.rows), &(*ret)->changes,
+                                     err));
     /* This precedes the limit, so that a revoked certificate is denied even if the rows are
      * dropped. */
     list_revoked(*ret);

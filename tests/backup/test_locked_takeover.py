@@ -12,7 +12,7 @@ from harness.backup.ceph import ACCESS_KEY, REGION, SECRET_KEY
 from harness.backup.fleet import Fleet
 from harness.backup.proxy import Faults, error
 from harness.backup.site import Site
-from harness.backup.takeover import UNREADABLE_BACKUPS, accept_losses, digest_of
+from harness.backup.takeover import UNREADABLE_BACKUPS, accept_losses, digest_of, losses
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 
@@ -114,6 +114,35 @@ def test_hidden_backups_that_the_credentials_may_not_read_stop_a_restore(fleet, 
     ) as proxy:
         rejected = restore(fleet, "--endpoint", proxy.endpoint)
     assert digest_of(rejected, HIDDEN, UNREADABLE_BACKUPS)
+
+
+def test_a_merge_reads_hidden_backups_and_reports_those_that_it_cannot(fleet, bucket, locked):
+    cluster = fleet.cluster
+    old_id = min(bucket.keys("generations/"))[-16:]
+    run(cluster, "user add leaver --no-password", "put bed/7 free", "backup create")
+    revision = fleet.backed_up_revision()
+    run(cluster, "put bed/8 free")
+    fleet.wait_backed_up(revision + 1)
+    earlier = bucket.keys(".sr")
+    run(cluster, "user delete leaver")
+    fleet.destroy()
+    bucket.hide(bucket.keys(".sr") - earlier)
+    assert accept_losses(restore(fleet, "--at", str(revision), "--distrust", old_id), "is distrusted").returncode == 0
+    fleet.start()
+    wait_for(lambda: "REMAINDER, unread" in cluster.strongroom("backup", "status").stdout, "the survey")
+
+    def merge(endpoint):
+        access = ["--region", REGION, "--ca-file", locked.ceph.ca, "--credentials-file", fleet.path / "credentials"]
+        source = ["--from", locked.url, "--endpoint", endpoint, "--recovery-key", fleet.recovery_key]
+        return cluster.strongroom("access", "merge", *source, *access, check=False)
+
+    listed = merge(locked.ceph.endpoint)
+    assert "delete user leaver" in listed.stdout and not losses(listed), listed.stdout + listed.stderr
+    # A lifecycle rule or a thief has removed the versions, and only the markers are left.
+    with Faults(
+        locked.ceph, lambda request: error(404, "NoSuchVersion") if "versionId=" in request.query else None
+    ) as proxy:
+        assert digest_of(merge(proxy.endpoint), HIDDEN)
 
 
 def test_credentials_that_may_not_list_versions_cause_only_a_warning(fleet, locked):

@@ -77,7 +77,7 @@ int restore_build(struct restore *restore)
                                  .keys = &keys,
                                  .other_keys = {restore->source.keys, restore->source.key_count},
                                  .subjects = restore_subject_source(restore),
-                                 .control_rows = sr_buf_bytes(&restore->takeover.control_rows),
+                                 .control_rows = sr_buf_bytes(&restore->takeover.reader.rows),
                                  .dest = &restore->destination,
                                  .takeover = takeover_for_create(&restore->takeover),
                                  .confirm = restore_confirm_losses,
@@ -85,7 +85,8 @@ int restore_build(struct restore *restore)
                                  .staged = restore_progress_stage,
                                  .finishing = restore_progress_phase,
                                  .arg = &restore->progress};
-    takeover_list_erasures(&restore->takeover, request.subjects.current_id, &erasures);
+    sr_takeover_reader_list_erasures(&restore->takeover.reader, request.subjects.current_id,
+                                     &erasures);
     request.subjects.current_erasures = sr_buf_bytes(&erasures);
     restore_progress_begin(&restore->progress, request.plan);
     struct sr_restored created;

@@ -76,26 +76,15 @@ void restore_list_skipped_backups(struct losses *losses, const struct sr_plan *p
     /* Calling these corrupt would make the operator give up writes that are intact. It is a loss
      * and not an error, because any writer of the target can forge such a manifest. */
     if (plan->unsupported > 0) {
-        losses_add(losses,
-                   "do not accept this: run the restore with the version that the cluster had, "
-                   "unless that is this one",
-                   "%s has backups that need a later version of this command: they are skipped, "
-                   "like any corrupt ones, and the restore ends at revision %" PRId64,
-                   url, plan->revision);
+        losses_list(losses, SR_LOSS(LATER_FORMAT, NULL, url, plan->revision));
     } else if (restore_ends_early(plan, last)) {
         (void)snprintf(detail, sizeof(detail), "the backups end at revision %" PRId64 "; %s", last,
                        cause);
-        losses_add(losses, detail,
-                   "%s has corrupt or missing backups, which are skipped: the writes after "
-                   "revision %" PRId64 " are lost",
-                   url, plan->revision);
+        losses_list(losses, SR_LOSS(SKIPPED_WRITES, detail, url, plan->revision));
     } else {
         /* Audit entries are added without a revision, so a skipped backup may still have had
          * some. */
-        losses_add(losses, cause,
-                   "%s has corrupt or missing backups, which are skipped: the others have every "
-                   "revision, but may lack entries of the audit log",
-                   url);
+        losses_list(losses, SR_LOSS(SKIPPED_AUDIT_ENTRIES, cause, url));
     }
 }
 
@@ -107,10 +96,7 @@ void restore_list_skipped_signer(struct losses *losses, const struct sr_plan *pl
 {
     if (plan->skipped_successor[0] != '\0' &&
         restore_ends_early(plan, restore_last_listed_revision(plan))) {
-        losses_add(losses, NULL,
-                   "%s has backups by a later signer, which are skipped: the writes after "
-                   "revision %" PRId64 " are lost",
-                   url, plan->revision);
+        losses_list(losses, SR_LOSS(LATER_SIGNER, NULL, url, plan->revision));
     }
 }
 
@@ -124,7 +110,7 @@ static bool is_signed_by_operator(const struct takeover *takeover, const struct 
             return true;
         }
     }
-    return takeover_is_signed(takeover, &source->config->policy, restored);
+    return sr_trust_is_signed(&takeover->reader.trust, &source->config->policy, restored);
 }
 
 /* Any writer of the target can announce a cluster as the current one, and store backups for it that
@@ -146,12 +132,8 @@ void restore_list_unsigned_cluster(struct takeover *takeover, const struct sourc
     const Strongroom__SignedGeneration *restored = current->lineage->restored;
     if (restored == NULL || !is_signed_by_operator(takeover, source, restored) ||
         !sr_plan_descends_from(plan, restored->signing_key.data)) {
-        losses_add(&takeover->losses,
-                   "select a cluster with --cluster, or pass the key that signed its takeover as "
-                   "--takeover-key",
-                   "%s may be forged: none of your keys has signed its takeover. It is restored "
-                   "instead of the other clusters at the target",
-                   sr_generation_text(current->generation, text));
+        losses_list(&takeover->losses,
+                    SR_LOSS(UNSIGNED_CLUSTER, NULL, sr_generation_text(current->generation, text)));
     }
 }
 
@@ -161,20 +143,12 @@ bool restore_list_corrupt_keys(struct losses *losses,
                                const struct sr_subject_keys_corruption *corruption,
                                const struct sr_subject_keys_name *head)
 {
-    char text[2 * SR_ERR_TEXT_MAX];
-    (void)snprintf(text, sizeof(text),
-                   "the newest subject keys are lost, so the older %s is used. An erasure that "
-                   "only the lost keys had, and no readable backup, is not included",
-                   head->text);
-    if (corruption->is_stale && !losses_include(losses, text)) {
-        losses_add(losses, corruption->cause.text, "%s", text);
+    if (corruption->is_stale) {
+        losses_list(losses, SR_LOSS(STALE_KEYS, corruption->cause.text, head->text));
     }
-    (void)snprintf(text, sizeof(text),
-                   "%s subject keys are lost. They may have shown an erasure that no backup has, "
-                   "which is then not included",
-                   corruption->is_total ? "all" : "some");
-    if ((corruption->lacks_pages || corruption->is_total) && !losses_include(losses, text)) {
-        losses_add(losses, corruption->cause.text, "%s", text);
+    if (corruption->lacks_pages || corruption->is_total) {
+        losses_list(losses, SR_LOSS(LOST_KEYS, corruption->cause.text,
+                                    corruption->is_total ? "all" : "some"));
     }
     return corruption->is_stale || corruption->lacks_pages || corruption->is_total;
 }
@@ -187,9 +161,7 @@ bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result 
     bool is_corrupt =
         restore_list_corrupt_keys(losses, &result->keys_corruption, &result->keys_head);
     if (result->staged.keyless > 0) {
-        losses_add(losses, "if their keys are elsewhere, add that location as another --from",
-                   "%" PRIu64 " records or retained versions have no key, and are not restored",
-                   result->staged.keyless);
+        losses_list(losses, SR_LOSS(KEYLESS_RECORDS, NULL, result->staged.keyless));
     }
     return is_corrupt || result->staged.keyless > 0;
 }
@@ -197,11 +169,8 @@ bool restore_list_lost_keys(struct losses *losses, const struct sr_stage_result 
 void restore_list_unknown_leases(struct losses *losses, const struct sr_stage_result *result)
 {
     if (result->staged.unknown_leases > 0) {
-        losses_add(losses, "to keep their records, export those as soon as the cluster has started",
-                   "%" PRIu64
-                   " leases have ended later, and their TTL is in no backup: their records "
-                   "expire %d s after the start, unless they are renewed",
-                   result->staged.unknown_leases, SR_LOST_LEASE_TTL);
+        losses_list(losses, SR_LOSS(UNKNOWN_LEASES, NULL, result->staged.unknown_leases,
+                                    SR_LOST_LEASE_TTL));
     }
 }
 
@@ -210,11 +179,9 @@ void restore_list_unknown_leases(struct losses *losses, const struct sr_stage_re
 void restore_list_distrusted_erasures(struct losses *losses, const struct takeover *takeover,
                                       const struct sr_stage_result *result)
 {
-    if (takeover_distrusts(takeover, result->keys_head.cluster_id) && result->staged.erased > 0) {
-        losses_add(losses, NULL,
-                   "%" PRIu64 " records are not restored, because the subject keys of the "
-                   "distrusted cluster show them as erased",
-                   result->staged.erased);
+    if (sr_trust_excludes(&takeover->reader.trust, result->keys_head.cluster_id) &&
+        result->staged.erased > 0) {
+        losses_list(losses, SR_LOSS(DISTRUSTED_ERASURES, NULL, result->staged.erased));
     }
 }
 
@@ -239,10 +206,7 @@ void restore_list_unaudited_prefixes(struct losses *losses, const struct sr_poli
     for (size_t i = 0; i < old_policy->audit.read_prefixes_count; i++) {
         const char *prefix = old_policy->audit.read_prefixes[i];
         if (!audits_reads_of(new_policy, prefix)) {
-            losses_add(losses, "add it to audit.read_prefixes in cluster.initial_policy",
-                       "the new policy does not audit reads of \"%s\": unless it has subjects, the "
-                       "role root can read it without a grant",
-                       prefix);
+            losses_list(losses, SR_LOSS(UNAUDITED_PREFIX, NULL, prefix));
         }
     }
 }
@@ -252,7 +216,7 @@ void restore_list_unaudited_prefixes(struct losses *losses, const struct sr_poli
 int restore_check_distrusted_point(const struct takeover *takeover, const struct sr_plan *plan,
                                    struct sr_err *err)
 {
-    if (!takeover_distrusts(takeover, plan->cluster_id)) {
+    if (!sr_trust_excludes(&takeover->reader.trust, plan->cluster_id)) {
         return SR_OK;
     }
     if (plan->until_revision == 0 && plan->until_ms == 0) {

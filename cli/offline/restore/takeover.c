@@ -23,11 +23,12 @@
 
 /* Lists the keys that may decrypt the source's later backups, and returns their number. */
 static size_t list_keyrings(const struct restore *restore,
-                            struct sr_archive_keyring ret[TAKEOVER_KEYRINGS_MAX])
+                            struct sr_archive_keyring ret[SR_READ_KEYRINGS_MAX])
 {
     size_t count = 0;
-    for (size_t i = 0; i < restore->takeover.key_count; i++) {
-        ret[count++] = (struct sr_archive_keyring){.recovery_private = restore->takeover.keys[i]};
+    for (size_t i = 0; i < restore->takeover.reader.trust.key_count; i++) {
+        ret[count++] =
+            (struct sr_archive_keyring){.recovery_private = restore->takeover.reader.trust.keys[i]};
     }
     for (size_t i = 0; i < restore->source.key_count; i++) {
         ret[count++] = restore->keyrings[i];
@@ -43,7 +44,7 @@ static const struct sr_manifest *read_old_policy(struct restore *restore)
 {
     const struct sr_plan *plan = restore->plan;
     const struct sr_manifest *manifest = plan->newest;
-    struct sr_archive_keyring keyrings[TAKEOVER_KEYRINGS_MAX];
+    struct sr_archive_keyring keyrings[SR_READ_KEYRINGS_MAX];
     size_t count = list_keyrings(restore, keyrings);
     SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     struct sr_err ignored = {0};
@@ -87,11 +88,11 @@ static uint64_t restored_index(const struct restore *restore)
 }
 
 /* --at selects only the records, so the source's later backups are a source of rows like any other.
- */
-static void read_later_backups(struct restore *restore)
+ * Returns whether all of their rows were read. */
+static bool read_later_backups(struct restore *restore)
 {
     const struct sr_plan *plan = restore->plan;
-    struct sr_archive_keyring keyrings[TAKEOVER_KEYRINGS_MAX];
+    struct sr_archive_keyring keyrings[SR_READ_KEYRINGS_MAX];
     struct sr_control_source source = {.targets = restore_targets_of(restore),
                                        .cluster_id = plan->cluster_id,
                                        .signers = {sr_plan_identity(plan)->public_key},
@@ -105,8 +106,11 @@ static void read_later_backups(struct restore *restore)
     bool is_restored = plan->newest->body->index <= source.skipped_index && plan->unreadable == 0 &&
                        plan->until_revision == 0 && plan->until_ms == 0 &&
                        plan->skipped_successor[0] == '\0';
-    takeover_read_source(&restore->takeover, &source, restore->source.settings.url,
-                         is_restored ? plan : NULL);
+    struct sr_reader_target *target =
+        takeover_add_source(&restore->takeover, restore->source.settings, restore->source.keys_url);
+    progress_show("reading the users, holds, and erasures at %s", target->settings.url);
+    return sr_takeover_reader_read_source(&restore->takeover.reader, target, &source,
+                                          is_restored ? plan : NULL);
 }
 
 /* Any writer of the target can announce a generation and store subject keys for it, which show
@@ -125,16 +129,14 @@ static void check_successor_keys(struct restore *restore, struct losses *losses)
     }
     const struct sr_policy *policy =
         parent->policy != NULL ? parent->policy : &restore->config->policy;
-    if (!takeover_is_signed(&restore->takeover, policy, lineage->restored)) {
-        losses_add(losses, "pass the key that signed it as --takeover-key",
-                   "the subject keys are those of %s, which no known takeover key has signed: any "
-                   "erasures that they show may be forged",
-                   sr_generation_text(lineage->restored->generation, text));
+    if (!sr_trust_is_signed(&restore->takeover.reader.trust, policy, lineage->restored)) {
+        losses_list(losses, SR_LOSS(UNSIGNED_KEYS, NULL,
+                                    sr_generation_text(lineage->restored->generation, text)));
     }
 }
 
-/* Sets restore->parent. The losses of read_later_backups must have been listed. */
-static void describe_parent(struct restore *restore)
+/* Sets restore->parent. @has_rows is the result of read_later_backups. */
+static void describe_parent(struct restore *restore, bool has_rows)
 {
     const struct sr_plan *plan = restore->plan;
     /* If the generation is absent, the cluster has replaced no other. */
@@ -148,9 +150,8 @@ static void describe_parent(struct restore *restore)
                         ? plan->revision
                         : plan->newest_revision,
         .index = plan->newest->body->index,
-        /* Any loss so far means that read_later_backups has missed rows. Another target may have
-         * those, so its backups must not be skipped. */
-        .has_rows = restore->takeover.losses.count == 0 && !is_salvaged,
+        /* Another target may have the rows that were missed, so its backups must not be skipped. */
+        .has_rows = has_rows && !is_salvaged,
         .keyrings = restore->keyrings,
         .keyring_count = restore->source.key_count,
         .signing_key = {plan->newest->public_key, SR_SIGNING_BYTES},
@@ -204,7 +205,6 @@ static int survey_targets(struct restore *restore)
     }
     restore->takeover.defers_consent = true;
     restore->takeover.has_unverified_policy = restore->source.signed_by == NULL;
-    takeover_add_source(&restore->takeover, restore->source.settings, restore->source.keys_url);
     if (restore->rehearsal_ms != 0) {
         takeover_rehearse(&restore->takeover, restore->config, &restore->parent);
         return SR_OK;
@@ -220,8 +220,8 @@ struct sr_subject_source restore_subject_source(struct restore *restore)
     subjects.may_be_stale = subjects.drops_keyless = true;
     /* The keys of a compromised cluster may be wrong about which subjects are hidden for an
      * erasure. */
-    subjects.distrusted = restore->takeover.distrusted;
-    subjects.distrusted_count = restore->takeover.distrusted_count;
+    subjects.distrusted = restore->takeover.reader.trust.distrusted;
+    subjects.distrusted_count = restore->takeover.reader.trust.distrusted_count;
     subjects.fallbacks =
         (struct sr_targets){restore->locations.keys, restore->locations.keys_count};
     return subjects;
@@ -248,7 +248,8 @@ static int list_key_losses(struct restore *restore)
     /* Corrupt keys, and those of another or a compromised cluster, may not decrypt all records.
      * Only the build can count those, and a consent before it would not cover them. */
     uint64_t cluster_id = restore->keys_head.cluster_id;
-    takeover->expects_losses = is_corrupt || takeover_distrusts(takeover, cluster_id) ||
+    takeover->expects_losses = is_corrupt ||
+                               sr_trust_excludes(&takeover->reader.trust, cluster_id) ||
                                (cluster_id != 0 && cluster_id != restore->plan->cluster_id);
     return SR_OK;
 }
@@ -263,8 +264,8 @@ int restore_survey(const struct command_context *ctx, struct restore *restore)
     restore->old_policy = (struct sr_policy){0};
     SR_TRY(takeover_read_options(&restore->takeover, ctx, restore->key, &restore->err));
     SR_TRY(restore_check_distrusted_point(&restore->takeover, restore->plan, &restore->err));
-    read_later_backups(restore);
-    describe_parent(restore);
+    bool has_rows = read_later_backups(restore);
+    describe_parent(restore, has_rows);
     list_plan_losses(restore);
     SR_TRY(survey_targets(restore));
     takeover_list_locations(&restore->takeover, &restore->locations);

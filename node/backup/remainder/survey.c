@@ -30,6 +30,7 @@
 #include "proto/command.h"
 #include "proto/message.h"
 #include "storage/backup/subject_keys.h"
+#include "storage/backup/takeover/hidden.h"
 #include "storage/target/deletion_check.h"
 
 #define MS_NS UINT64_C(1000000)
@@ -200,11 +201,8 @@ static int find_clusters(struct survey *survey, struct sr_err *err)
     for (size_t i = 0; i < announced.count; i++) {
         add_announced(survey, &announced.list[i]);
     }
-    /* A full list has only the highest names, and those may all be forged. */
-    if (announced.count == SR_ANNOUNCED_MAX) {
-        SR_TRY(sr_announcements_each(task->target, announced.list[0].store_id, add_announced,
-                                     survey, err));
-    }
+    SR_TRY(sr_hidden_each_omitted(task->target, sr_backup_generation(task->context).store_id,
+                                  &announced, add_announced, survey, err));
     for (size_t i = 0; i < catalog->n_inherited; i++) {
         (void)add_cluster(survey, catalog->inherited[i]->cluster_id);
     }

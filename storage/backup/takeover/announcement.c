@@ -128,40 +128,52 @@ bool sr_announced_may_omit_higher(const struct sr_announced *announced,
            sr_generation_is_higher(&announced->list[0], generation);
 }
 
+struct numbered_list {
+    struct sr_announced *announced;
+    uint64_t number;
+};
+
 /* Unverified names count too. A number that is too high costs nothing, but with one that is too
  * low, the new cluster would be superseded from its start. The names arrive in ascending order, so
- * the gap is measured from the last accepted one. This does not use sr_announcements_list, from
- * which forged names could displace the genuine ones. */
-static int raise_number(void *arg, const struct sr_target_object *object, struct sr_err *err)
+ * the gap is measured from the last accepted one. The finished list would not do, because forged
+ * names can displace the genuine ones from it. */
+static void raise_number(void *arg, const Strongroom__Generation *generation)
 {
-    uint64_t *number = arg;
-    Strongroom__Generation generation;
-    (void)err;
-    if (parse_name(object->name, &generation) && generation.number > *number &&
-        generation.number - *number <= NUMBER_GAP_MAX) {
-        *number = generation.number;
+    struct numbered_list *list = arg;
+    add_generation(list->announced, generation);
+    if (generation->number > list->number && generation->number - list->number <= NUMBER_GAP_MAX) {
+        list->number = generation->number;
     }
-    return SR_OK;
 }
 
-int sr_announcements_raise_number(struct sr_target *target, uint64_t store_id, uint64_t *number,
-                                  struct sr_err *err)
+int sr_announcements_list_and_raise(struct sr_target *target, uint64_t store_id,
+                                    struct sr_announced *ret, uint64_t *number, struct sr_err *err)
 {
-    return list_names(target, store_id, raise_number, number, err);
+    struct numbered_list list = {ret, *number};
+    ret->count = 0;
+    int status = sr_announcements_each(target, store_id, raise_number, &list, err);
+    *number = list.number;
+    return status;
+}
+
+int sr_announcements_each_hidden(struct sr_target *target, uint64_t store_id, sr_generation_cb each,
+                                 void *arg, struct sr_err *err)
+{
+    char prefix[SR_TARGET_NAME_MAX];
+    (void)snprintf(prefix, sizeof(prefix), SR_ANNOUNCEMENT_PREFIX "%016" PRIx64 "-", store_id);
+    return sr_target_list_hidden(target, prefix, prefix, visit_name, &(struct visitor){each, arg},
+                                 err);
 }
 
 /* Unlike raise_number, this keeps the whole generation, because the caller must also report a
  * higher one that has the same number. */
-static int raise_generation(void *arg, const struct sr_target_object *object, struct sr_err *err)
+static void raise_generation(void *arg, const Strongroom__Generation *generation)
 {
     Strongroom__Generation *highest = arg;
-    Strongroom__Generation generation;
-    (void)err;
-    if (parse_name(object->name, &generation) && sr_generation_is_higher(&generation, highest) &&
-        generation.number - highest->number <= NUMBER_GAP_MAX) {
-        *highest = generation;
+    if (sr_generation_is_higher(generation, highest) &&
+        generation->number - highest->number <= NUMBER_GAP_MAX) {
+        *highest = *generation;
     }
-    return SR_OK;
 }
 
 /* In a versioned bucket, a delete marker hides even a locked announcement from ordinary listings. A
@@ -169,10 +181,7 @@ static int raise_generation(void *arg, const struct sr_target_object *object, st
 int sr_announcements_raise_to_hidden(struct sr_target *target, Strongroom__Generation *highest,
                                      struct sr_err *err)
 {
-    char prefix[SR_TARGET_NAME_MAX];
-    (void)snprintf(prefix, sizeof(prefix), SR_ANNOUNCEMENT_PREFIX "%016" PRIx64 "-",
-                   highest->store_id);
-    return sr_target_list_hidden(target, prefix, prefix, raise_generation, highest, err);
+    return sr_announcements_each_hidden(target, highest->store_id, raise_generation, highest, err);
 }
 
 /* ---- Reading ---- */

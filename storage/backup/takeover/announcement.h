@@ -61,13 +61,17 @@ int sr_announcements_each(struct sr_target *target, uint64_t store_id, sr_genera
  * Forged names could then hide a genuine one, so the caller must assume that they do. */
 bool sr_announced_may_omit_higher(const struct sr_announced *announced,
                                   const Strongroom__Generation *generation);
-/* Raises @number, which is that of a generation of the store @store_id, to the highest that the
- * target shows, so that a takeover can choose a higher one. Unverified names count, because a
- * number that is too high does no harm. Numbers that no takeover can have reached are ignored,
- * because one forged name could otherwise use up all numbers. Fails with the target's error. */
-int sr_announcements_raise_number(struct sr_target *target, uint64_t store_id, uint64_t *number,
-                                  struct sr_err *err);
+/* As sr_announcements_list. Also raises @number, which is that of a generation of the store
+ * @store_id, to the highest that the target shows, so that a takeover can choose a higher one.
+ * Unverified names count, because a number that is too high does no harm. Numbers that no takeover
+ * can have reached are ignored, because one forged name could otherwise use up all numbers. */
+int sr_announcements_list_and_raise(struct sr_target *target, uint64_t store_id,
+                                    struct sr_announced *ret, uint64_t *number, struct sr_err *err);
 
+/* As sr_announcements_each, for those of the store @store_id that are behind delete markers. Fails
+ * as sr_target_list_hidden. */
+int sr_announcements_each_hidden(struct sr_target *target, uint64_t store_id, sr_generation_cb each,
+                                 void *arg, struct sr_err *err);
 /* Raises @highest, a generation, to the highest of its store whose announcement is behind a delete
  * marker. Numbers are ignored as above. Fails as sr_target_list_hidden. In a versioned bucket, such
  * a marker hides even a locked object from ordinary listings. A takeover with a lower number would

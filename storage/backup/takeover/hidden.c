@@ -69,8 +69,7 @@ int sr_hidden_find_backup(struct sr_target *target, const struct sr_known_backup
 
 /* An announcement shows that a cluster of a higher generation has replaced an earlier one. Hiding
  * it would make a takeover overlook that cluster and its backups. This search does not stop at the
- * first finding, because @number must reach the highest. A promotion only checks for a finding, and
- * passes NULL. */
+ * first finding, because @number must reach the highest. */
 int sr_hidden_find_announcement(struct sr_target *target, const Strongroom__Generation *own,
                                 uint64_t *number, struct sr_err *err)
 {
@@ -82,9 +81,21 @@ int sr_hidden_find_announcement(struct sr_target *target, const Strongroom__Gene
     }
     /* The new cluster must be numbered above the hidden one, even if the operator accepts the loss.
      * Otherwise it would stop as soon as that announcement is visible again. */
-    if (number != NULL && highest.number > *number) {
+    if (highest.number > *number) {
         *number = highest.number;
     }
     return sr_err_set(err, SR_EXISTS, "the announcement of %s" IS_HIDDEN,
                       sr_generation_text(&highest, text), remedy_at(target));
+}
+
+int sr_hidden_each_omitted(struct sr_target *target, uint64_t store_id,
+                           const struct sr_announced *announced, sr_generation_cb each, void *arg,
+                           struct sr_err *err)
+{
+    /* A full list has only the highest names, and those may all be forged. */
+    if (announced->count == SR_ANNOUNCED_MAX) {
+        SR_TRY(sr_announcements_each(target, store_id, each, arg, err));
+    }
+    int status = sr_announcements_each_hidden(target, store_id, each, arg, err);
+    return sr_hidden_is_unsupported(status) ? SR_OK : status;
 }

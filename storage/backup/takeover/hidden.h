@@ -17,6 +17,7 @@
 #define SR_STORAGE_BACKUP_TAKEOVER_HIDDEN_H
 
 #include "proto/generation.h"
+#include "storage/backup/takeover/announcement.h"
 #include "storage/target/target.h"
 
 /* The newest backups of a cluster at a target that the caller knows to be genuine. The names at the
@@ -40,12 +41,20 @@ struct sr_known_backups {
 int sr_hidden_find_backup(struct sr_target *target, const struct sr_known_backups *known,
                           struct sr_err *err);
 
-/* Likewise for the announcement of a higher generation than @own. Raises @number, which may be
- * NULL, to the highest that is hidden. With a lower number, the new cluster would stop as soon as
+/* Likewise for the announcement of a higher generation than @own. Raises @number
+ * to the highest that is hidden. With a lower number, the new cluster would stop as soon as
  * that announcement is visible again. The names are not authenticated, so one whose number is
  * implausibly far ahead is ignored. */
 int sr_hidden_find_announcement(struct sr_target *target, const Strongroom__Generation *own,
                                 uint64_t *number, struct sr_err *err);
+
+/* Calls @each with every generation of the store @store_id that its listing @announced may omit,
+ * because forged names have displaced it, or a delete marker hides it. A takeover lists both as
+ * losses, and relies on the new cluster's survey to find those clusters with this function. @each
+ * must not call the target. Fails with the target's error, unless the search is unsupported. */
+int sr_hidden_each_omitted(struct sr_target *target, uint64_t store_id,
+                           const struct sr_announced *announced, sr_generation_cb each, void *arg,
+                           struct sr_err *err);
 
 /* Whether a listing of delete markers has failed with @status because the target does not offer it:
  * the credentials lack the permission (SR_REJECTED), the response is no valid listing (SR_FORMAT),

@@ -11,7 +11,7 @@ foreach(function sr_clock_monotonic_ns sr_clock_boot_ms sr_clock_wall_ms sr_cloc
         sr_subjects_erase sr_control_install_finish
         sr_store_open sr_raftlog_open sr_target_open_s3 sr_recover_detect_live_members
         takeover_plan losses_get_consent sr_later_rows_read
-        sr_verified_successor sr_gate_is_open takeover_target_announce attempt_check_witnessed takeover_read_targets
+        sr_verified_successor sr_gate_is_open takeover_target_announce attempt_check_witnessed sr_takeover_reader_run
         sr_control_newer sr_backup_remainder sr_witnesses_lacking sr_backup_may_lack_holds)
     target_link_options(takeovers INTERFACE -Wl,--wrap=${function})
 endforeach()

@@ -89,12 +89,16 @@ WRAP_CHECKED(void, attempt_check_witnessed, (struct attempt * attempt))
 
 /* ---- read every source: instead, a command has only the rows of its own source ---- */
 
-WRAP_CHECKED(void, takeover_read_targets,
-             (struct takeover * takeover, const struct takeover_parent *parent,
-              const struct sr_policy *policy))
+WRAP_CHECKED(void, sr_takeover_reader_run,
+             (struct sr_takeover_reader * reader, const struct sr_reader_parent *parent,
+              const struct sr_reader_hooks *hooks))
 {
-    if (!is_removed(RULE_READ_EVERY_SOURCE)) {
-        __real_takeover_read_targets(takeover, parent, policy);
+    SR_AUTO(sr_buf_close) struct sr_buf of_source = {0};
+    sr_buf_append(&of_source, reader->rows.data, reader->rows.size);
+    __real_sr_takeover_reader_run(reader, parent, hooks);
+    if (is_removed(RULE_READ_EVERY_SOURCE) && parent->standby == NULL) {
+        sr_buf_close(&reader->rows);
+        reader->rows = SR_TAKE(of_source);
     }
 }
 

@@ -9,6 +9,8 @@ strongroom_test(restore_signer restore/test_signer.c sr_restore sr_backup_jobs L
 strongroom_test(restore_clocks restore/test_clocks.c sr_restore sr_backup_jobs LABELS bulky)
 strongroom_test(announcement takeover/test_announcement.c sr_backup_jobs)
 strongroom_test(control_fetch takeover/test_control_fetch.c sr_restore sr_backup_jobs)
+strongroom_test(takeover_reader takeover/test_reader.c sr_restore sr_backup_jobs)
+target_link_options(test_takeover_reader PRIVATE LINKER:--wrap=sr_takeover_open_target)
 strongroom_test(heartbeat takeover/test_heartbeat.c sr_backup_jobs)
 strongroom_test(manifest test_manifest.c sr_archive LABELS single-threaded)
 target_compile_definitions(test_manifest PRIVATE

@@ -274,6 +274,34 @@ static void forged_announcements_do_not_hide_a_remainder(void **state)
     assert_non_null(sr_backup_superseded(catalog, "far", hidden));
 }
 
+static int list_hidden_announcement(struct sr_target *target, const char *prefix, const char *after,
+                                    sr_target_each_cb each, void *arg, struct sr_err *err)
+{
+    struct sr_target_object object = {0};
+    Strongroom__Generation generation = sr_generation_first(FIXTURE_CLUSTER);
+    (void)target;
+    (void)after;
+    generation.cluster_id = OTHER + 1;
+    (void)sr_announcement_name(&generation, object.name);
+    return strncmp(object.name, prefix, strlen(prefix)) == 0 ? each(arg, &object, err) : SR_OK;
+}
+
+static void a_delete_marker_on_an_announcement_does_not_hide_a_remainder(void **state)
+{
+    static struct sr_target_operations versioned;
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    versioned = *task.target->operations;
+    versioned.list_hidden = list_hidden_announcement;
+    task.target->operations = &versioned;
+    sr_object_name(OTHER + 1, SR_ARCHIVE_FULL, 1, 2, SR_OBJECT_MANIFEST, name);
+    fixture_ok(sr_target_put_bytes(task.target, name, "x", 1, NULL, &failure), &failure);
+    run_survey();
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(*state);
+    const Strongroom__SupersededBackups *entry = sr_backup_superseded(catalog, "far", OTHER + 1);
+    assert_non_null(entry);
+    assert_int_equal(sr_backup_remainder(catalog, entry), SR_REMAINDER_UNREAD);
+}
+
 static void a_survey_that_omits_a_cluster_is_not_final(void **state)
 {
     struct world *world = *state;
@@ -297,6 +325,7 @@ int main(void)
         TEST(an_announcer_that_makes_no_progress_reports_its_target),
         cmocka_unit_test(a_full_list_loses_its_oldest_digests),
         TEST(forged_announcements_do_not_hide_a_remainder),
+        TEST(a_delete_marker_on_an_announcement_does_not_hide_a_remainder),
         TEST(a_survey_that_omits_a_cluster_is_not_final),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

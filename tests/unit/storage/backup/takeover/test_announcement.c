@@ -91,7 +91,9 @@ static void a_forged_number_does_not_use_up_the_numbers(void **state)
     (void)state;
     announce(generation_of(5, 0, 1));
     announce(generation_of(SR_GENERATION_NUMBER_MAX - 1, 0, 2));
-    fixture_ok(sr_announcements_raise_number(target, STORE, &number, &failure), &failure);
+    fixture_ok(sr_announcements_list_and_raise(target, STORE, &(struct sr_announced){0}, &number,
+                                               &failure),
+               &failure);
     assert_int_equal(number, 5);
 }
 

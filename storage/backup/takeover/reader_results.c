@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Derives what a takeover states from the facts that its reader has recorded: the losses, which the
+ * operator must accept, and the inherited backups, whose contents the new cluster has.
+ *
+ * Backups that could not be read are a loss, and are not inherited. Every loss here blocks
+ * erasures, until the new cluster's survey has found those backups as an unread remainder.
+ */
+#include "storage/backup/takeover/reader.h"
+#include "storage/state/history/time_search.h"
+
+/* ---- Losses ---- */
+
+bool sr_reader_target_is_empty(const struct sr_reader_target *target)
+{
+    return target->is_in_policy && target->has_nothing;
+}
+
+/* Receives the losses of one target, the most serious first. */
+struct sink {
+    sr_loss_cb each;
+    void *arg;
+    bool is_promotion; /* it takes only the first */
+    size_t count;
+};
+
+static void add(void *arg, const struct sr_loss *loss)
+{
+    struct sink *sink = arg;
+    if (sink->count++ == 0 || !sink->is_promotion) {
+        sink->each(sink->arg, loss);
+    }
+}
+
+static void list_access_loss(const struct sr_reader_target *target, struct sink *sink)
+{
+    const char *url = target->settings.url;
+    if (!target->is_readable) {
+        add(sink, sink->is_promotion ? SR_LOSS(STANDBY_UNREACHABLE, target->err.text, url)
+                                     : SR_LOSS(UNREACHABLE, target->err.text, url));
+    } else if (target->err.status != SR_OK) {
+        add(sink, SR_LOSS(UNWRITABLE, target->err.text, url));
+    } else if (sr_reader_target_is_empty(target)) {
+        add(sink,
+            sink->is_promotion ? SR_LOSS(STANDBY_EMPTY, NULL, url) : SR_LOSS(EMPTY, NULL, url));
+    }
+}
+
+static void list_item_loss(const struct sr_reader_item *item, struct sink *sink)
+{
+    const char *url = item->target->settings.url;
+    uint64_t cluster_id = item->read.source.cluster_id;
+    struct sr_err failure = item->read.failure;
+    if (item->read.is_distrusted) {
+        add(sink, SR_LOSS(DISTRUSTED, NULL, cluster_id));
+    } else if (failure.status != SR_OK && sink->is_promotion) {
+        add(sink, SR_LOSS(STANDBY_UNREADABLE, failure.text, url));
+    } else if (failure.status != SR_OK) {
+        if (failure.status == SR_KEY) {
+            (void)sr_err_prefix(&failure, "pass a later recovery key as --takeover-key");
+        }
+        add(sink, SR_LOSS(UNREADABLE_BACKUPS, failure.text, url, cluster_id));
+    }
+}
+
+static void list_target_losses(const struct sr_reader_target *target, struct sink *sink)
+{
+    const struct sr_takeover_reader *reader = target->reader;
+    const char *url = target->settings.url;
+    list_access_loss(target, sink);
+    for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        if (item->target == target && !item->is_abandoned) {
+            list_item_loss(item, sink);
+        }
+    }
+    if (sink->is_promotion && target->announces_restore) {
+        add(sink, SR_LOSS(STANDBY_SUPERSEDED, NULL, url));
+    }
+    /* A listing keeps only the highest names, so forged ones can displace a genuine cluster. */
+    if (sr_announced_may_omit_higher(&target->announced, &reader->parent.generation)) {
+        add(sink, SR_LOSS(TOO_MANY_ANNOUNCEMENTS, NULL, url));
+    }
+    if (target->is_readable) { /* otherwise the first loss covers whatever is hidden */
+        sr_markers_list_loss(&target->markers, url, add, sink);
+    }
+}
+
+void sr_takeover_reader_list_losses(const struct sr_takeover_reader *reader, sr_loss_cb each,
+                                    void *arg)
+{
+    for (size_t i = 0; i < reader->target_count; i++) {
+        struct sink sink = {
+            .each = each, .arg = arg, .is_promotion = reader->parent.standby != NULL};
+        list_target_losses(reader->targets[i], &sink);
+    }
+    if (reader->has_moved_too_often) {
+        each(arg, SR_LOSS(MOVED_TOO_OFTEN, NULL));
+    }
+}
+
+/* ---- What the new cluster has ---- */
+
+/* Whether the new cluster has all records of these backups. A wrong "yes" would let it delete their
+ * only keys. Two histories can use the same revision, so the commit time must match too, except for
+ * the backups that were restored. */
+static bool has_records(const struct sr_reader_item *item, const struct sr_reader_history *history)
+{
+    const struct sr_fetched_backups *fetched = &item->read.fetched;
+    bool is_restored = item->target->is_source && item->is_of_parent;
+    if (history->revision != 0 && fetched->revision == history->revision &&
+        (is_restored || fetched->commit_ms == history->commit_ms)) {
+        return true;
+    }
+    return sr_history_has(history->store, fetched->revision, fetched->commit_ms);
+}
+
+void sr_takeover_reader_list_inherited(const struct sr_takeover_reader *reader,
+                                       const struct sr_reader_history *history,
+                                       struct sr_inherited *inherited)
+{
+    for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        if (item->read.fetched.digest_count > 0) {
+            sr_inherited_add_fetched(inherited, &item->read.fetched, has_records(item, history));
+        }
+    }
+}
+
+void sr_takeover_reader_list_erasures(const struct sr_takeover_reader *reader, uint64_t cluster_id,
+                                      struct sr_buf *out)
+{
+    for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        if (item->read.source.cluster_id == cluster_id) {
+            sr_buf_append(out, item->erasures.data, item->erasures.size);
+        }
+    }
+    sr_control_merge(out);
+}

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides which takeovers are genuine. Any writer of a target can announce a cluster, and store
+ * backups for it whose control rows make that writer an administrator. So these backups count:
+ *
+ *   a known cluster, and those promoted from it   their signer descends from its signing key
+ *   a restored or recovered cluster, and those    their signer descends from the key in a
+ *   promoted from that                            generation that a takeover key has signed
+ *
+ * A compromised member has a valid signer, so only the operator can exclude its cluster (decision
+ * 0213). Nothing here does I/O, and any thread may call it.
+ */
+#ifndef SR_STORAGE_BACKUP_TAKEOVER_TRUST_H
+#define SR_STORAGE_BACKUP_TAKEOVER_TRUST_H
+
+#include "storage/backup/takeover/announcement.h"
+#include "storage/backup/takeover/takeover_key.h"
+
+/* The value only sizes an array, and is part of no format. */
+#define SR_DISTRUSTED_MAX 8
+
+/* What the operator has supplied. Zero: nothing. */
+struct sr_trust {
+    const struct sr_recovery_private *keys[SR_TAKEOVER_SIGNATURES_MAX]; /* borrowed */
+    size_t key_count;
+    uint64_t distrusted[SR_DISTRUSTED_MAX]; /* cluster IDs */
+    size_t distrusted_count;
+};
+
+bool sr_trust_excludes(const struct sr_trust *trust, uint64_t cluster_id);
+/* Whether a key of the operator, or a takeover key of @policy, has signed @restored. The operator's
+ * keys count because a later cluster may have listed other keys than @policy does. */
+bool sr_trust_is_signed(const struct sr_trust *trust, const struct sr_policy *policy,
+                        const Strongroom__SignedGeneration *restored);
+/* Returns the first signing key of the restore or recovery that led to the cluster of
+ * @announcement, or NULL if there is none that counts. It has SR_SIGNING_BYTES, and points into
+ * @announcement. */
+const uint8_t *sr_trust_announced_signer(const struct sr_trust *trust,
+                                         const struct sr_policy *policy,
+                                         const struct sr_announcement *announcement);
+
+#endif

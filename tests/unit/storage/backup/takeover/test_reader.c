@@ -1,0 +1,403 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Tests which rows, losses, and inherited backups the reader of a takeover reports, and which
+ * requests it makes. Two buckets have the same backups, the last of which adds a user.
+ */
+#include "storage/backup/takeover/reader.h"
+#include "storage/state/control/values.h"
+#include "tests/unit/storage/backup/uploaded.h"
+#include "tests/unit/storage/user_commands.h"
+#include "tests/wrap.h"
+
+#define SERVERS    2
+#define LOSSES_MAX 8
+#define LATER_ID   0x77
+
+static struct server {
+    struct memory_bucket bucket;
+    struct memory_bucket
+        hidden;         /* the names behind delete markers, whose versions are unreadable */
+    int markers_status; /* of their listing */
+    const struct server *awaits; /* it responds only once that one has had a request */
+    bool is_silent;
+    bool lists_only_announcements;
+    atomic_uint listings, downloads, downloads_of_last;
+} servers[SERVERS];
+static char urls[SERVERS][8] = {"s3://a", "s3://b"};
+
+static struct world *world;
+static struct sr_backup_secret *secret;
+static char last_manifest[SR_OBJECT_NAME_BYTES_MAX];
+static struct sr_target_operations operations;
+static struct sr_takeover_reader reader;
+static struct sr_loss losses[LOSSES_MAX];
+static size_t loss_count;
+
+/* ---- The servers ---- */
+
+static struct server *server_of(struct sr_target *target)
+{
+    return &servers[memory_bucket_of(target) == &servers[1].bucket];
+}
+
+static int list(struct sr_target *target, const char *prefix, sr_target_each_cb each, void *arg,
+                struct sr_err *err)
+{
+    struct server *server = server_of(target);
+    server->listings++;
+    WAIT_UNTIL(server->awaits == NULL || server->awaits->listings > 0);
+    if (server->is_silent) {
+        while (!target->canceled) {
+            (void)sr_clock_sleep(100, NULL);
+        }
+        return sr_err_set(err, SR_CLOSED, "canceled");
+    }
+    if (server->lists_only_announcements && strstr(prefix, SR_ANNOUNCEMENT_PREFIX) == NULL) {
+        return sr_err_set(err, SR_IO, "failed");
+    }
+    return memory_list(target, prefix, each, arg, err);
+}
+
+static int get(struct sr_target *target, const char *name, uint64_t offset, uint64_t size,
+               sr_target_data_cb take, void *arg, struct sr_err *err)
+{
+    server_of(target)->downloads++;
+    server_of(target)->downloads_of_last += strcmp(name, last_manifest) == 0;
+    return memory_get(target, name, offset, size, take, arg, err);
+}
+
+static int list_hidden(struct sr_target *target, const char *prefix, const char *after,
+                       sr_target_each_cb each, void *arg, struct sr_err *err)
+{
+    const struct server *server = server_of(target);
+    for (size_t i = 0; i < server->hidden.count; i++) {
+        struct sr_target_object object;
+        memory_describe(server->hidden.objects[i], &object);
+        if (strncmp(object.name, prefix, strlen(prefix)) == 0 && strcmp(object.name, after) > 0) {
+            SR_TRY(each(arg, &object, err));
+        }
+    }
+    return server->markers_status == SR_OK ? SR_OK
+                                           : sr_err_set(err, server->markers_status, "failed");
+}
+
+WRAP(int, sr_takeover_open_target,
+     (struct sr_target_config settings, struct sr_target **ret, struct sr_err *err))
+{
+    (void)err;
+    *ret = memory_target(&servers[strcmp(settings.url, urls[1]) == 0].bucket);
+    (*ret)->operations = &operations;
+    (void)snprintf((*ret)->title, sizeof((*ret)->title), "%s", settings.url);
+    return SR_OK;
+}
+
+static void drop_last_manifest(struct server *server)
+{
+    memory_drop(&server->bucket, memory_find(&server->bucket, last_manifest));
+}
+
+static void add_announcement(struct memory_bucket *bucket, uint64_t cluster_id)
+{
+    Strongroom__Generation generation = sr_generation_first(FIXTURE_CLUSTER);
+    generation.number = 100;
+    generation.start_ms = 1;
+    generation.cluster_id = cluster_id;
+    memory_add(bucket, sr_announcement_name(&generation, (char[SR_TARGET_NAME_MAX]){0}));
+}
+
+/* ---- Fixture ---- */
+
+static int open_world(void **state)
+{
+    struct sr_err err = {0};
+    (void)state;
+    world = backup_world();
+    applied(&world->fixture, add_user("ann", "hash"));
+    run_incremental_backup(world, 1);
+    uploaded_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -1, last_manifest);
+    fixture_ok(sr_store_backup_secret(world->fixture.store, &secret, &err), &err);
+    struct sr_target *plain = memory_target(&servers[0].bucket);
+    operations = *plain->operations;
+    operations.list = list;
+    operations.get = get;
+    operations.list_hidden = list_hidden;
+    sr_target_close(plain);
+    return 0;
+}
+
+static int close_world(void **state)
+{
+    (void)state;
+    sr_backup_secret_free(secret);
+    world_close(world);
+    return 0;
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    memset(servers, 0, sizeof(servers));
+    for (size_t i = 0; i < SERVERS; i++) {
+        struct sr_target_config settings = {.url = urls[i]};
+        uploaded_copy_all(world, &servers[i].bucket);
+        sr_takeover_reader_add_target(&reader, &settings)->is_in_policy = true;
+    }
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    sr_takeover_reader_close(&reader);
+    for (size_t i = 0; i < SERVERS; i++) {
+        memory_clear(&servers[i].bucket);
+        memory_clear(&servers[i].hidden);
+    }
+    return 0;
+}
+
+static void add_no_targets(void *arg, const struct sr_policy *policy)
+{
+    (void)arg;
+    (void)policy;
+}
+
+static void note_loss(void *arg, const struct sr_loss *loss)
+{
+    (void)arg;
+    assert_true(loss_count < LOSSES_MAX && sr_loss_info(loss->kind)->blocks_erasures);
+    losses[loss_count++] = *loss;
+}
+
+static void run(const struct sr_reader_standby *standby)
+{
+    static const struct sr_policy policy;
+    struct sr_reader_parent parent = {.generation = sr_generation_first(FIXTURE_CLUSTER),
+                                      .signing_key = secret->public_key,
+                                      .keyrings = &(struct sr_archive_keyring){.secret = secret},
+                                      .keyring_count = 1,
+                                      .policy = &policy,
+                                      .standby = standby};
+    sr_takeover_reader_run(&reader, &parent,
+                           &(struct sr_reader_hooks){.add_targets = add_no_targets});
+    loss_count = 0;
+    sr_takeover_reader_list_losses(&reader, note_loss, NULL);
+}
+
+static void run_promotion(void)
+{
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    test_clock_run();
+    run(&(struct sr_reader_standby){.catalog = catalog});
+    test_clock_stop();
+}
+
+static bool has_user(const struct sr_buf *rows)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_id(SR_CONTROL_KIND(USER), sr_bytes_of("ann"), id);
+    struct sr_control_index index = sr_control_index_of(sr_buf_bytes(rows));
+    bool is_found = sr_control_index_find(&index, id) != NULL;
+    sr_control_index_close(&index);
+    return is_found;
+}
+
+static size_t count_inherited(void)
+{
+    SR_AUTO_PTR(sr_free) struct sr_inherited *inherited = sr_zalloc(sizeof(*inherited));
+    struct sr_reader_history history = {.store = world->fixture.store};
+    sr_takeover_reader_list_inherited(&reader, &history, inherited);
+    return inherited->count;
+}
+
+static void assert_one_loss(enum sr_loss_kind kind, const char *url)
+{
+    assert_int_equal(loss_count, 1);
+    assert_int_equal(losses[0].kind, kind);
+    assert_non_null(strstr(losses[0].text, url));
+}
+
+static void assert_two_losses(enum sr_loss_kind first, enum sr_loss_kind second)
+{
+    assert_int_equal(loss_count, 2);
+    assert_int_equal(losses[0].kind, first);
+    assert_int_equal(losses[1].kind, second);
+}
+
+/* ---- A restore or a recovery ---- */
+
+static void targets_are_read_once_and_at_the_same_time(void **state)
+{
+    (void)state;
+    servers[0].awaits = &servers[1];
+    servers[1].awaits = &servers[0];
+    drop_last_manifest(&servers[0]);
+    run(NULL);
+    assert_int_equal(loss_count, 0);
+    assert_true(has_user(&reader.rows));
+    assert_int_equal(servers[1].downloads_of_last, 1);
+    assert_int_equal(reader.targets[1]->newest_revision, sr_store_revision(world->fixture.store));
+    assert_true(reader.targets[0]->newest_revision < reader.targets[1]->newest_revision);
+    assert_int_equal(count_inherited(), 3); /* the full backup, and the last one at each */
+}
+
+static void unreachable_and_empty_targets_are_losses(void **state)
+{
+    (void)state;
+    servers[0].bucket.away = true;
+    memory_clear(&servers[1].bucket);
+    run(NULL);
+    assert_two_losses(SR_LOSS_UNREACHABLE, SR_LOSS_EMPTY);
+}
+
+static void backups_that_cannot_be_listed_do_not_fail_the_second_read(void **state)
+{
+    struct sr_err err = {0};
+    (void)state;
+    servers[0].lists_only_announcements = true;
+    run(NULL);
+    assert_one_loss(SR_LOSS_UNREACHABLE, urls[0]);
+    fixture_ok(sr_takeover_reader_read_again(&reader, 0, &err), &err);
+}
+
+static void the_name_of_an_unreadable_backup_shows_its_writes(void **state)
+{
+    (void)state;
+    memory_clear(&servers[0].bucket);
+    reader.targets[0]->is_in_policy = false;
+    memory_get_object(&servers[1].bucket, last_manifest)->unreadable = true;
+    run(NULL);
+    assert_one_loss(SR_LOSS_UNREADABLE_BACKUPS, urls[1]);
+    assert_int_equal(reader.targets[1]->newest_revision, sr_store_revision(world->fixture.store));
+    assert_int_equal(count_inherited(), 0);
+}
+
+static void a_cluster_that_one_target_announces_is_read_at_all(void **state)
+{
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    (void)state;
+    sr_object_name(LATER_ID, SR_ARCHIVE_FULL, 1, 2, SR_OBJECT_MANIFEST, name);
+    memory_add(&servers[0].bucket, name);
+    add_announcement(&servers[1].bucket, LATER_ID);
+    run(NULL);
+    assert_one_loss(SR_LOSS_UNREADABLE_BACKUPS, urls[0]);
+}
+
+static void hidden_backups_and_announcements_are_losses(void **state)
+{
+    (void)state;
+    drop_last_manifest(&servers[0]);
+    memory_add(&servers[0].hidden, last_manifest);
+    add_announcement(&servers[1].hidden, LATER_ID);
+    run(NULL);
+    assert_two_losses(SR_LOSS_DELETE_MARKERS, SR_LOSS_DELETE_MARKERS);
+    assert_int_equal(reader.targets[1]->highest_number, 100);
+}
+
+static void a_failed_search_for_markers_is_a_loss_unless_it_is_denied(void **state)
+{
+    (void)state;
+    servers[0].markers_status = SR_REJECTED;
+    servers[1].markers_status = SR_NETWORK;
+    run(NULL);
+    assert_one_loss(SR_LOSS_UNCHECKED_MARKERS, urls[1]);
+}
+
+static void a_distrusted_cluster_supplies_no_rows(void **state)
+{
+    (void)state;
+    reader.trust = (struct sr_trust){.distrusted = {FIXTURE_CLUSTER}, .distrusted_count = 1};
+    run(NULL);
+    assert_two_losses(SR_LOSS_DISTRUSTED, SR_LOSS_DISTRUSTED);
+    assert_int_equal(reader.rows.size + count_inherited(), 0);
+    assert_int_equal(reader.targets[0]->newest_revision, sr_store_revision(world->fixture.store));
+}
+
+static void only_a_running_cluster_may_write_before_the_second_read(void **state)
+{
+    struct sr_err err = {0};
+    (void)state;
+    drop_last_manifest(&servers[0]);
+    drop_last_manifest(&servers[1]);
+    run(NULL);
+    memory_clear(&servers[0].bucket);
+    uploaded_copy_all(world, &servers[0].bucket);
+    fixture_ok(sr_takeover_reader_read_again(&reader, FIXTURE_CLUSTER, &err), &err);
+    assert_true(has_user(&reader.later_rows) && !has_user(&reader.rows));
+    memory_clear(&servers[1].bucket);
+    uploaded_copy_all(world, &servers[1].bucket);
+    assert_int_equal(sr_takeover_reader_read_again(&reader, 0, &err), SR_REJECTED);
+}
+
+/* ---- A promotion ---- */
+
+static void a_standby_downloads_nothing_that_its_catalog_has(void **state)
+{
+    (void)state;
+    reader.targets[0]->catalog_name = world->target.name;
+    run_promotion();
+    assert_int_equal(loss_count, 0);
+    assert_int_equal(servers[0].downloads, 0);
+    assert_int_equal(servers[1].downloads_of_last, 1);
+}
+
+static void a_silent_target_times_out_and_the_other_is_read(void **state)
+{
+    (void)state;
+    servers[0].is_silent = true;
+    run_promotion();
+    assert_one_loss(SR_LOSS_STANDBY_UNREACHABLE, urls[0]);
+    assert_string_equal(losses[0].detail, "timed out after 5 s");
+    assert_true(has_user(&reader.rows));
+}
+
+static void forged_names_are_a_loss_once_they_could_hide_a_restore(void **state)
+{
+    (void)state;
+    for (uint64_t id = 1; id < SR_ANNOUNCED_MAX; id++) {
+        add_announcement(&servers[0].bucket, id);
+        add_announcement(&servers[1].bucket, id);
+    }
+    add_announcement(&servers[1].bucket, SR_ANNOUNCED_MAX);
+    servers[1].markers_status = SR_NETWORK; /* a second loss of a target is omitted */
+    run_promotion();
+    assert_one_loss(SR_LOSS_TOO_MANY_ANNOUNCEMENTS, urls[1]);
+}
+
+static int reject_rows(void *arg, const struct sr_cluster_read *read, struct sr_err *err)
+{
+    (void)arg;
+    (void)read;
+    return sr_err_set(err, SR_FORMAT, "they need a later version");
+}
+
+static void rejected_rows_are_neither_merged_nor_inherited(void **state)
+{
+    (void)state;
+    reader.review = reject_rows;
+    run_promotion();
+    assert_two_losses(SR_LOSS_STANDBY_UNREADABLE, SR_LOSS_STANDBY_UNREADABLE);
+    assert_int_equal(reader.rows.size + count_inherited(), 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(targets_are_read_once_and_at_the_same_time),
+        TEST(unreachable_and_empty_targets_are_losses),
+        TEST(backups_that_cannot_be_listed_do_not_fail_the_second_read),
+        TEST(the_name_of_an_unreadable_backup_shows_its_writes),
+        TEST(a_cluster_that_one_target_announces_is_read_at_all),
+        TEST(hidden_backups_and_announcements_are_losses),
+        TEST(a_failed_search_for_markers_is_a_loss_unless_it_is_denied),
+        TEST(a_distrusted_cluster_supplies_no_rows),
+        TEST(only_a_running_cluster_may_write_before_the_second_read),
+        TEST(a_standby_downloads_nothing_that_its_catalog_has),
+        TEST(a_silent_target_times_out_and_the_other_is_read),
+        TEST(forged_names_are_a_loss_once_they_could_hide_a_restore),
+        TEST(rejected_rows_are_neither_merged_nor_inherited),
+    };
+    return cmocka_run_group_tests(tests, open_world, close_world);
+}
