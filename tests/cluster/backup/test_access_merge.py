@@ -81,8 +81,7 @@ def trust(cluster, other):
 def miss(site, change, prepare=lambda spare: None):
     """Returns a restored cluster that lacks what change does, because only the second target has it."""
     back_up_changes(site.cluster)
-    stale = site.path / "stale"
-    shutil.copytree(site.target, stale)
+    stale = site.copy_target("stale")
     change(site.cluster)
     back_up_changes(site.cluster)
     site.first.kill()

@@ -38,7 +38,7 @@ def test_copies_with_higher_sequences_hide_no_remainder(site):
     run(cluster, "backup create")
     back_up_changes(cluster)
     assert site.first.stop() == 0
-    stale = shutil.copytree(site.target, site.path / "stale")
+    stale = site.copy_target("stale")
     cluster.start()
     run(cluster, "hold place person/1/ --case claim --reason lawsuit")
     old = site.first.stored_cluster_id()

@@ -92,7 +92,7 @@ def test_a_restored_cluster_does_not_survey_an_unmounted_target_as_clean(site):
     site.run()
     put(site.first, b"person/1/notes", b"gout")
     back_up_changes(site.cluster)
-    stale = shutil.copytree(site.target, site.path / "stale")
+    stale = site.copy_target("stale")
     run(site.cluster, "hold place person/1/ --case claim --reason lawsuit")
     old = site.first.stored_cluster_id()
     site.first.kill()

@@ -292,7 +292,7 @@ def test_the_keys_of_a_successor_that_missed_erasures_revive_no_person(site):
     site.back_up(cluster)
     before, original = cluster.revision(), node.stored_cluster_id()
     assert node.stop() == 0
-    lagging = shutil.copytree(site.target, site.path / "lagging")
+    lagging = site.copy_target("lagging")
     cluster.start()
     with unreachable(site.target):  # so that one backup has all that follows
         erase(cluster, 1)
@@ -318,7 +318,7 @@ def test_a_restore_repeats_a_second_erasure_that_the_keys_lack(site):
     site.back_up(cluster)
     original = node.stored_cluster_id()
     assert node.stop() == 0
-    lagging = shutil.copytree(site.target, site.path / "lagging")
+    lagging = site.copy_target("lagging")
     cluster.start()
     erase(cluster, 1)
     cluster.etcdctl("del", "person/2/notes")

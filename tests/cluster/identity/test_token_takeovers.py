@@ -49,7 +49,7 @@ def site(tmp_path):
 def restrict_at_second_target(site):
     """Stops the cluster after changes that its first target then lacks."""
     back_up_changes(site.cluster)
-    stale = shutil.copytree(site.target, site.path / "stale")
+    stale = site.copy_target("stale")
     run(
         site.cluster,
         "identity revoke oidc:corp:eve --reason left",

@@ -5,6 +5,7 @@ import contextlib
 import json
 import pathlib
 import re
+import shutil
 import subprocess
 
 from harness.backup.restore import BackedUpCluster
@@ -46,6 +47,20 @@ class Site(BackedUpCluster):
         (self.path / name).mkdir()
         self.first.backup["targets"].append({"name": name, "url": f"file://{self.path / name}"})
         return self.path / name
+
+    def copy_target(self, name):
+        """Returns the path of a copy of the target. A running node renames uploads and deletes heartbeats meanwhile, so
+        this starts again if a file has vanished."""
+        copy = self.path / name
+
+        def attempt():
+            try:
+                return shutil.copytree(self.target, copy, ignore=shutil.ignore_patterns(".incoming-*"))
+            except shutil.Error:
+                shutil.rmtree(copy)
+                return None
+
+        return wait_for(attempt, "a copy of the target")
 
     def spare(self):
         """Returns a cluster of one node that is not started. It has another CA, as after a real disaster."""
