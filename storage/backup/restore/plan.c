@@ -152,18 +152,27 @@ static bool is_ahead(const struct sr_plan *plan, const struct sr_manifest *manif
                                                      body->index > sr_plan_last(plan)->body->index);
 }
 
+/* Either number alone would not do. A renamed target numbers its backups again, and a cluster whose
+ * disks were rolled back repeats its revisions. */
+static bool precedes_known(const struct sr_planner *planner, const struct sr_object_parts *parts)
+{
+    const struct sr_plan_known *known = &planner->options->known;
+    return parts->sequence < known->sequence && parts->revision < known->revision;
+}
+
 /* Appends the names of the incremental backups that the plan may need to @out. */
 static void select_incrementals(const struct sr_planner *planner, struct sr_buf *out)
 {
     for (size_t i = 0; i < planner->incremental_count; i++) {
         const struct sr_object_parts *parts = &planner->incrementals[i];
-        /* The last one is read even if it is replaced, because its digest shows the new cluster
+        /* The last one is read even if it is not needed, because its digest shows the new cluster
          * that it has inherited all of them. */
-        bool is_replaced = i + 1 < planner->incremental_count &&
-                           sr_plan_is_replaced(planner, parts->sequence, parts->revision);
+        bool is_omitted = i + 1 < planner->incremental_count &&
+                          (precedes_known(planner, parts) ||
+                           sr_plan_is_replaced(planner, parts->sequence, parts->revision));
         /* Those that end at the full backup's own revision are read, because they may have later
          * users, a later policy, or later audit entries. */
-        if (parts->revision >= planner->plan->revision && !is_replaced) {
+        if (parts->revision >= planner->plan->revision && !is_omitted) {
             sr_buf_append(out, parts, sizeof(*parts));
         }
     }
@@ -264,7 +273,8 @@ static struct sr_plan_gap walk(struct sr_planner *planner)
         }
         /* Backups can overlap, and are sorted by where they end. A later one may start early enough
          * to close this gap, so the search continues. */
-        if (candidate->body->since_revision > plan->revision) {
+        if (candidate->body->since_revision > plan->revision &&
+            !sr_plan_is_known(planner, candidate)) {
             if (gap.until == 0) {
                 gap = (struct sr_plan_gap){plan->revision, candidate->body->since_revision};
             }

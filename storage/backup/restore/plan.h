@@ -52,6 +52,13 @@ struct sr_plan_exclusion {
     uint64_t cluster_id; /* 0: any */
 };
 
+/* An incremental backup up to which the caller has the cluster's history. Zero: there is none. */
+struct sr_plan_known {
+    uint64_t sequence;
+    int64_t revision;
+    uint64_t index; /* of the Raft log */
+};
+
 /* What to restore. Zero or NULL: unspecified. Strings are borrowed for the call. Set at most one of
  * revision and time_ms. Any writer of the target can store well-formed backups, and only signed_by
  * or public_key rules those out. */
@@ -86,6 +93,8 @@ struct sr_restore_options {
     /* For a caller that needs only the cluster's own changes of access. If the cluster has no full
      * backup yet, the steps then start with an incremental one, and cannot be restored. */
     bool omits_predecessor;
+    /* Likewise. The incremental backups before this one are not read, so the steps have a gap. */
+    struct sr_plan_known known;
 };
 
 /* What the names show of one cluster. This lets the operator choose among clusters, and a takeover

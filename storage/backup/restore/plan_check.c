@@ -178,7 +178,8 @@ static int check_indexes(const struct sr_planner *planner, struct sr_err *err)
     struct sr_plan *plan = planner->plan;
     for (size_t i = 1; i < plan->step_count; i++) {
         const Strongroom__Manifest *body = plan->steps[i]->body;
-        if (body->since_index <= plan->steps[i - 1]->body->index) {
+        if (body->since_index <= plan->steps[i - 1]->body->index ||
+            sr_plan_is_known(planner, plan->steps[i])) {
             continue;
         }
         if (!planner->options->salvage) {

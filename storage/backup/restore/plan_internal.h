@@ -188,6 +188,16 @@ int sr_plan_start_with_predecessor(struct sr_planner *planner, int status, struc
  * backup, unless the salvage option is set. */
 int sr_plan_start_without_predecessor(struct sr_planner *planner, struct sr_err *err);
 
+/* Whether the caller has all changes up to the end of @manifest, so that a gap before it is none.
+ */
+static inline bool sr_plan_is_known(const struct sr_planner *planner,
+                                    const struct sr_manifest *manifest)
+{
+    const struct sr_plan_known *known = &planner->options->known;
+    return manifest->body->index <= known->index &&
+           manifest->body->until_revision <= known->revision;
+}
+
 /* A gap between incremental backups. */
 struct sr_plan_gap {
     int64_t after;

@@ -21,6 +21,8 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/alloc.h"
+#include "base/check.h"
 #include "storage/backup/restore/archive_start.h"
 #include "storage/target/versions.h"
 
@@ -29,6 +31,8 @@
 #define ATTEMPTS_MAX       2
 #define CONNECT_TIMEOUT_MS 3000
 #define STALL_TIMEOUT_MS   10000
+/* The archives whose rows are downloaded at once. Each download can need 8 MiB of memory. */
+#define BATCH_ARCHIVES 32
 
 int sr_takeover_open_target(struct sr_target_config settings, struct sr_target **ret,
                             struct sr_err *err)
@@ -55,25 +59,103 @@ static bool is_trusted(const struct sr_control_source *source, const struct sr_p
     return source->trusts_any_signer;
 }
 
-/* Returns whether the caller now has the rows of the archive. Keeps the first failure that matters
- * in @failure. */
+/* The download of the rows in one archive. */
+struct archive_rows {
+    const struct sr_manifest *manifest;
+    struct sr_buf rows;
+    struct sr_err failure;
+};
+
+/* The download is saved if the signed manifest counts no rows, or if the caller has all rows up to
+ * its index. */
+static bool needs_download(const struct sr_control_source *source,
+                           const struct sr_manifest *manifest)
+{
+    return manifest->body->control_rows > 0 && manifest->body->index > source->skipped_index;
+}
+
+static void download_rows(const struct sr_control_source *source, struct sr_target *target,
+                          struct archive_rows *archive)
+{
+    struct sr_err err = {0}; /* a call can leave a message here and still succeed */
+    if (sr_archive_read_control_rows(archive->manifest, target, source->keyrings,
+                                     source->keyring_count, &archive->rows, &err) != SR_OK) {
+        archive->failure = err;
+    }
+}
+
+/* Moves the rows of @archive to @out, and returns whether those are all. Keeps the first failure
+ * that matters in @failure. */
+static bool take_rows(const struct sr_control_source *source, struct archive_rows *archive,
+                      struct sr_buf *out, struct sr_err *failure)
+{
+    if (archive->rows.size > 0) {
+        sr_buf_reserve_wiping(out, archive->rows.size); /* they have password hashes */
+        sr_buf_append(out, archive->rows.data, archive->rows.size);
+    }
+    sr_buf_wipe(&archive->rows);
+    /* The caller's own state has reached that index, so an earlier backup is read only in case it
+     * is of another history. Its failure is no loss. */
+    if (archive->manifest->body->index > source->reached_index && failure->status == SR_OK) {
+        *failure = archive->failure;
+    }
+    return archive->failure.status == SR_OK;
+}
+
+/* Returns whether the caller now has the rows of the archive. @failure is as for take_rows. */
 static bool read_archive(const struct sr_control_source *source, const struct sr_manifest *manifest,
                          struct sr_buf *out, struct sr_err *failure)
 {
-    struct sr_err err = {0};
-    /* The download is saved if the signed manifest counts no rows, or if the caller has all rows up
-     * to its index. */
-    if (manifest->body->control_rows == 0 || manifest->body->index <= source->skipped_index ||
-        sr_archive_read_control_rows(manifest, source->targets.list[0], source->keyrings,
-                                     source->keyring_count, out, &err) == SR_OK) {
-        return true;
+    struct archive_rows archive = {.manifest = manifest};
+    if (needs_download(source, manifest)) {
+        download_rows(source, source->targets.list[0], &archive);
     }
-    /* The caller's own state has reached that index, so an earlier backup is read only in case it
-     * is of another history. Its failure is no loss. */
-    if (manifest->body->index > source->reached_index && failure->status == SR_OK) {
-        *failure = err;
+    return take_rows(source, &archive, out, failure);
+}
+
+/* Applications can set retain-until dates, so each of two thousand backups can have rows. One after
+ * another, their downloads would take longer than a promotion waits. */
+struct batch {
+    const struct sr_control_source *source;
+    uint64_t after, until; /* it has only backups whose log index is in this range */
+    struct archive_rows archives[BATCH_ARCHIVES];
+    size_t count;
+    size_t taken;
+};
+
+static bool is_in_range(const struct batch *batch, const struct sr_manifest *manifest)
+{
+    return manifest->body->index > batch->after && manifest->body->index <= batch->until;
+}
+
+/* Runs on several threads. A failure must not stop the other downloads. */
+static int download_in_batch(void *arg, struct sr_target *target, size_t index, struct sr_err *err)
+{
+    (void)err;
+    struct batch *batch = arg;
+    download_rows(batch->source, target, &batch->archives[index]);
+    return SR_OK;
+}
+
+/* Returns the download of the incremental backup @at of @plan. Call it in the order of the plan,
+ * for each one that is in the range, and needs a download. */
+static struct archive_rows *next_download(struct batch *batch, const struct sr_plan *plan,
+                                          size_t at)
+{
+    if (batch->taken == batch->count) {
+        batch->taken = batch->count = 0;
+        for (size_t i = at; i < plan->incremental_count && batch->count < BATCH_ARCHIVES; i++) {
+            const struct sr_manifest *manifest = plan->incrementals[i];
+            if (is_in_range(batch, manifest) && needs_download(batch->source, manifest)) {
+                batch->archives[batch->count++] = (struct archive_rows){.manifest = manifest};
+            }
+        }
+        struct sr_parallel parallel = {
+            .targets = batch->source->targets, .call = download_in_batch, .arg = batch};
+        sr_check(sr_parallel_run(&parallel, batch->count, NULL, NULL) == SR_OK);
     }
-    return false;
+    sr_check(batch->archives[batch->taken].manifest == plan->incrementals[at]);
+    return &batch->archives[batch->taken++];
 }
 
 /* Reads those between the base of @plan and the log index @until. Earlier ones add nothing, because
@@ -86,18 +168,27 @@ static void read_incrementals(const struct sr_control_source *source, const stru
      * it. */
     struct sr_err deferred = {0};
     uint64_t reached = sr_plan_base(plan)->body->index; /* by the archives before that failure */
+    SR_AUTO_PTR(sr_free) struct batch *batch = sr_zalloc(sizeof(*batch));
+    batch->source = source;
+    batch->after = reached;
+    batch->until = until;
+    /* The plan omits the backups before the known one, which are no gap. */
+    reached = source->known.index > reached ? source->known.index : reached;
     for (size_t i = 0; i < plan->incremental_count; i++) {
-        const Strongroom__Manifest *body = plan->incrementals[i]->body;
+        const struct sr_manifest *manifest = plan->incrementals[i];
+        const Strongroom__Manifest *body = manifest->body;
         bool is_consolidated = body->kind == SR_ARCHIVE_CONSOLIDATED;
-        if (body->index <= sr_plan_base(plan)->body->index || body->index > until ||
-            !read_archive(source, plan->incrementals[i], out,
-                          is_consolidated ? &deferred : failure)) {
+        if (!is_in_range(batch, manifest) || (needs_download(source, manifest) &&
+                                              !take_rows(source, next_download(batch, plan, i), out,
+                                                         is_consolidated ? &deferred : failure))) {
             continue;
         }
         if (is_consolidated && body->since_index <= reached) {
             deferred = (struct sr_err){0};
         }
-        reached = deferred.status == SR_OK && body->since_index <= reached ? body->index : reached;
+        if (deferred.status == SR_OK && body->since_index <= reached && body->index > reached) {
+            reached = body->index;
+        }
     }
     if (failure->status == SR_OK) {
         *failure = deferred;
@@ -231,7 +322,8 @@ int sr_control_fetch(const struct sr_control_source *source, struct sr_buf *out,
     /* A takeover has the rows of a predecessor already, or fetches them separately. */
     struct sr_restore_options options = {.cluster_id = source->cluster_id,
                                          .signed_by = source->signed_by,
-                                         .omits_predecessor = true};
+                                         .omits_predecessor = true,
+                                         .known = source->known};
     SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
     struct sr_err failure = {0};
     /* The first plan is strict, because salvage would turn the error that the caller must report

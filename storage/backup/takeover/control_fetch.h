@@ -43,6 +43,8 @@ struct sr_control_source {
     size_t keyring_count;
     /* Backups up to this log index are not read, because the caller has their rows. */
     uint64_t skipped_index;
+    /* Optional: one of those backups. Not even the manifests before it are read. */
+    struct sr_plan_known known;
     /* Those up to this one are read if possible. The caller has reached that index, but perhaps in
      * another history, as with entries that were never committed. A failure to read one of them is
      * no error by itself. */

@@ -202,6 +202,13 @@ static int compare_with_catalog(struct sr_reader_target *target, struct sr_err *
                                 known.last_incremental, &names, err));
     read->is_known = !names.has_later;
     read->fetched.known = known;
+    /* A standby that is seconds behind would otherwise read the manifests of five hours. */
+    const Strongroom__BackupChain *last = chain_of(target, SR_ARCHIVE_INCREMENTAL);
+    if (last->last_index <= read->source.skipped_index) {
+        read->source.known = (struct sr_plan_known){.sequence = last->last_sequence,
+                                                    .revision = last->until_revision,
+                                                    .index = last->last_index};
+    }
     target->has_nothing = names.full_count == 0;
     /* If the catalog has no full backup either, the target may just be new, and then has an
      * announcement. Otherwise it is another place than the one that the voters used. */

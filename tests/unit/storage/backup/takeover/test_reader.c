@@ -9,9 +9,11 @@
 #include "tests/unit/storage/user_commands.h"
 #include "tests/wrap.h"
 
-#define SERVERS    2
-#define LOSSES_MAX 8
-#define LATER_ID   0x77
+#define SERVERS       2
+#define KNOWN_BACKUPS 20
+#define LATER_BACKUPS 3
+#define LOSSES_MAX    8
+#define LATER_ID      0x77
 
 static struct server {
     struct memory_bucket bucket;
@@ -32,6 +34,9 @@ static struct sr_target_operations operations;
 static struct sr_takeover_reader reader;
 static struct sr_loss losses[LOSSES_MAX];
 static size_t loss_count;
+/* The catalog and the log index of a standby that lacks the last LATER_BACKUPS backups. */
+static const Strongroom__BackupCatalog *lagging_catalog;
+static uint64_t lagging_index;
 
 /* ---- The servers ---- */
 
@@ -112,6 +117,15 @@ static int open_world(void **state)
     struct sr_err err = {0};
     (void)state;
     world = backup_world();
+    for (int i = 0; i < KNOWN_BACKUPS; i++) {
+        run_incremental_backup(world, 1);
+    }
+    lagging_catalog = world_record(world);
+    lagging_index = sr_store_applied_index(world->fixture.store);
+    applied(&world->fixture, add_user("bob", "hash"));
+    for (int i = 1; i < LATER_BACKUPS; i++) {
+        run_incremental_backup(world, 1);
+    }
     applied(&world->fixture, add_user("ann", "hash"));
     run_incremental_backup(world, 1);
     uploaded_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -1, last_manifest);
@@ -129,6 +143,7 @@ static int close_world(void **state)
 {
     (void)state;
     sr_backup_secret_free(secret);
+    sr_shared_unref(lagging_catalog);
     world_close(world);
     return 0;
 }
@@ -178,6 +193,9 @@ static void run(const struct sr_reader_standby *standby)
                                       .keyring_count = 1,
                                       .policy = &policy,
                                       .standby = standby};
+    if (standby != NULL && standby->catalog == lagging_catalog) {
+        parent.skipped_index = parent.reached_index = lagging_index;
+    }
     sr_takeover_reader_run(&reader, &parent,
                            &(struct sr_reader_hooks){.add_targets = add_no_targets});
     loss_count = 0;
@@ -341,6 +359,35 @@ static void a_standby_downloads_nothing_that_its_catalog_has(void **state)
     assert_int_equal(servers[1].downloads_of_last, 1);
 }
 
+static void run_lagging_promotion(void)
+{
+    reader.targets[0]->catalog_name = world->target.name;
+    test_clock_run();
+    run(&(struct sr_reader_standby){.catalog = lagging_catalog});
+    test_clock_stop();
+}
+
+static void a_lagging_standby_downloads_only_what_it_lacks(void **state)
+{
+    (void)state;
+    reader.targets[1]->catalog_name = world->target.name;
+    run_lagging_promotion();
+    assert_int_equal(loss_count, 0);
+    assert_true(has_user(&reader.rows));
+    assert_int_equal(count_inherited(), 2);
+    assert_in_range(servers[0].downloads, LATER_BACKUPS, KNOWN_BACKUPS - 1);
+}
+
+static void a_gap_right_after_the_known_backups_is_a_loss(void **state)
+{
+    (void)state;
+    char name[SR_OBJECT_NAME_BYTES_MAX];
+    uploaded_name(world, SR_ARCHIVE_INCREMENTAL, SR_OBJECT_MANIFEST, -LATER_BACKUPS, name);
+    memory_drop(&servers[0].bucket, memory_find(&servers[0].bucket, name));
+    run_lagging_promotion();
+    assert_one_loss(SR_LOSS_STANDBY_UNREADABLE, urls[0]);
+}
+
 static void a_silent_target_times_out_and_the_other_is_read(void **state)
 {
     (void)state;
@@ -395,6 +442,8 @@ int main(void)
         TEST(a_distrusted_cluster_supplies_no_rows),
         TEST(only_a_running_cluster_may_write_before_the_second_read),
         TEST(a_standby_downloads_nothing_that_its_catalog_has),
+        TEST(a_lagging_standby_downloads_only_what_it_lacks),
+        TEST(a_gap_right_after_the_known_backups_is_a_loss),
         TEST(a_silent_target_times_out_and_the_other_is_read),
         TEST(forged_names_are_a_loss_once_they_could_hide_a_restore),
         TEST(rejected_rows_are_neither_merged_nor_inherited),
