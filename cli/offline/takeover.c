@@ -334,9 +334,19 @@ int takeover_plan(struct takeover *takeover, const struct command_context *ctx,
     const struct sr_policy *policy = parent->policy != NULL ? parent->policy : &config->policy;
     Strongroom__Generation generation = parent->generation;
     char text[SR_GENERATION_TEXT_BYTES];
+    const char *accepted = option_text(ctx, "--accept", NULL);
+    /* A run that has a loss, and cannot get consent, leaves the wait to the one with --accept. */
+    bool is_paused = !consent_is_possible(accepted) && takeover_watch_pause(&takeover->watch);
     SR_TRY(list_losses(takeover, parent, policy, err));
+    if (is_paused && takeover->losses.count == 0) {
+        takeover_watch_resume(&takeover->watch);
+        SR_TRY(list_losses(takeover, parent, policy, err));
+    } else if (is_paused) {
+        fprintf(stderr,
+                "stopped watching; the run with --accept makes sure that no cluster is running\n");
+    }
     list_abandoned_clusters(takeover, parent);
-    SR_TRY(get_consent(takeover, option_text(ctx, "--accept", NULL), err));
+    SR_TRY(get_consent(takeover, accepted, err));
     takeover->shown_revision = takeover_shown_revision(takeover, parent);
 
     /* The number is rounded up to the next multiple of 100, whereas a promotion adds only 1. So

@@ -23,9 +23,12 @@ struct takeover_watch {
 
     /* Private. */
     uint32_t timeout_ms;
+    uint64_t deadline_ms; /* monotonic */
+    bool is_overdue; /* by this machine's clock, the last heartbeat was long ago at the start */
     atomic_bool is_canceled;
     pthread_t thread;
     bool has_thread;
+    bool is_paused;
 };
 
 /* Starts the watch, and prints how long it takes. Until it is finished or closed, it owns the
@@ -35,6 +38,11 @@ void takeover_watch_start(struct takeover_watch *watch);
  * cluster, or NULL. A target that has failed meanwhile is no longer readable. It may be called
  * again. */
 const struct takeover_target *takeover_watch_finish(struct takeover_watch *watch);
+/* Stops the watch early if the clocks suggest that the cluster is down, and returns whether it has.
+ * That proves nothing, so the caller must either resume the watch, or not take over. */
+bool takeover_watch_pause(struct takeover_watch *watch);
+/* Continues a paused watch until its original end. */
+void takeover_watch_resume(struct takeover_watch *watch);
 /* After takeover_watch_finish: reads the heartbeats once more, and returns the same. */
 const struct takeover_target *takeover_watch_again(struct takeover_watch *watch);
 /* Cancels an unfinished watch. Blocks until its last read has ended. */

@@ -71,6 +71,11 @@ bool losses_include(const struct losses *losses, const char *text)
     return false;
 }
 
+bool consent_is_possible(const char *accepted)
+{
+    return accepted != NULL || isatty(STDIN_FILENO) == 1;
+}
+
 static bool agrees_on_terminal(const char *noun)
 {
     char line[16];

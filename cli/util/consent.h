@@ -41,6 +41,8 @@ int losses_get_consent(struct losses *losses, const char *accepted, struct sr_er
  * succeeds with any @accepted, which may be the digest of the complete list. So losses_get_consent
  * must follow, and prompts again only if the list has grown. */
 int losses_get_early_consent(struct losses *losses, const char *accepted, struct sr_err *err);
+/* Whether this run could get consent to a loss: it has the digest @accepted, or a terminal. */
+bool consent_is_possible(const char *accepted);
 void losses_close(struct losses *losses);
 
 /* ---- Lists of other commands ---- */

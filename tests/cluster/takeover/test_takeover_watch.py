@@ -4,6 +4,7 @@ for a lost one (decision 0380)."""
 
 import os
 import shutil
+import struct
 import subprocess
 
 import pytest
@@ -13,6 +14,7 @@ from harness.backup.recover import RecoverySource, backdate, recover
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import UNREACHABLE_TARGET, accept_losses, digest_of
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
+from harness.process import preload
 
 WATCHES = "watching the heartbeats"
 DOWNLOADED = "restore: downloaded"
@@ -106,3 +108,29 @@ def test_a_large_download_pauses_for_the_consent(site):
     assert done.returncode == 0 and DOWNLOADED in done.stderr, done.stderr
     spare.start()
     assert spare.get("bed/7") == "taken"
+
+
+def restore_an_hour_later(site, spare, *more):
+    shift = site.path / "clock-shift"
+    shift.write_bytes(struct.pack("q", 3600 * 10**9))
+    options = "--from", site.url, "--recovery-key", site.key, "--config", spare.nodes[0].config_path, *more
+    variables = {**preload("clock_shift"), "STRONGROOM_CLOCK_SHIFT": str(shift)}
+    return spare.strongroom("backup", "restore", *options, env=variables, check=False)
+
+
+@pytest.mark.parametrize("site", [{"claim_timeout": "30s"}], indirect=True)
+def test_only_the_run_that_takes_over_waits(site):
+    fail_with_a_target(site)
+    spare = site.spare()
+    rejected = restore_an_hour_later(site, spare)
+    assert "stopped watching" in rejected.stderr
+    done = restore_an_hour_later(site, spare, "--accept", digest_of(rejected, UNREACHABLE_TARGET))
+    assert done.returncode == 0 and WATCHES in done.stderr and "stopped watching" not in done.stderr, done.stderr
+
+
+@pytest.mark.parametrize("site", [{"claim_timeout": "15s"}], indirect=True)
+def test_a_clock_that_is_ahead_does_not_hide_a_running_cluster(site):
+    site.run()
+    done = restore_an_hour_later(site, site.spare())
+    assert done.returncode == 1 and "is running" in done.stderr, done.stderr
+    site.cluster.still_serves()
