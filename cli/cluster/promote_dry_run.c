@@ -48,7 +48,6 @@ static struct loss loss_of(const struct sr_failover_survey *survey,
             loss.backup_revision = larger(loss.backup_revision, status->backed_up_revision);
         }
     }
-    loss.revisions = larger(loss.member_revision, loss.backup_revision) - source->revision;
     return loss;
 }
 
@@ -161,6 +160,9 @@ int promote_dry_run(struct survey *survey, struct sr_failover_run *run, uint64_t
         return output_failure(survey->remote->command, EXIT_FAILED, "see the log of that standby",
                               "%s has not read the backup targets: %s", name, peer->err.text);
     }
+    /* The statuses have only the revision in the last heartbeat, which later backups can exceed. */
+    loss.backup_revision = larger(loss.backup_revision, loss.backups->backup_revision);
+    loss.revisions = larger(loss.member_revision, loss.backup_revision) - source->revision;
     if (obstacle == NULL && loss.backups->revokes_caller) {
         obstacle = PROMOTE_REVOKED_TEXT;
     }

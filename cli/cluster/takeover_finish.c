@@ -20,6 +20,7 @@
 #include "cli/backup/discard_losses.h"
 #include "cli/cluster/takeover_status.h"
 #include "node/report/statuses.h"
+#include "proto/erasure_delay.h"
 #include "storage/state/backup/remainder.h"
 
 #define TEXT_BYTES 1024
@@ -121,10 +122,19 @@ static int list_held_subjects(struct finish *finish)
     return code;
 }
 
-static void list_holders(struct finish *finish)
+static int list_holders(struct finish *finish)
 {
     const Strongroom__V1__ErasureStatusResponse *status =
         command_call(finish->ctx, SR_METHOD_ERASURE_STATUS, REMOTE_READ, NULL);
+    /* Its removal adds a former key holder, which the consent must cover. */
+    for (size_t i = 0; i < status->n_holders; i++) {
+        if (status->holders[i]->delay == SR_ERASURE_DELAY(DROPPED)) {
+            return output_failure(
+                finish->ctx->command, EXIT_FAILED, "first run `strongroom backup remove-target`",
+                "the target %s is no longer in the policy, but is not removed yet",
+                status->holders[i]->name);
+        }
+    }
     for (size_t i = 0; i < status->n_former_holders; i++) {
         const Strongroom__KeyCopy *copy = status->former_holders[i];
         char text[TEXT_BYTES];
@@ -134,8 +144,10 @@ static void list_holders(struct finish *finish)
         losses_add_unprinted(&finish->listed, text);
         json_t *object = json_pack("{ss so}", "type", "wipe", "id", sr_json_id(copy->id));
         sr_json_set_text(object, "text", text);
-        output_result(object, "  WIPE         you state that %s was wiped\n", text);
+        output_result(object, "  WIPE         you state that %s was wiped%s\n", text,
+                      takeover_wipe_warning(copy));
     }
+    return EXIT_DONE;
 }
 
 static int list_all(struct finish *finish)
@@ -151,10 +163,7 @@ static int list_all(struct finish *finish)
     }
     list_remainders(finish, status->catalog);
     code = list_held_subjects(finish);
-    if (code == EXIT_DONE) {
-        list_holders(finish);
-    }
-    return code;
+    return code == EXIT_DONE ? list_holders(finish) : code;
 }
 
 /* ---- Changing ---- */

@@ -16,6 +16,7 @@
 
 #include "cli/policy/policy.h"
 #include "node/report/statuses.h"
+#include "proto/erasure_delay.h"
 #include "proto/pending_action.h"
 #include "storage/state/backup/remainder.h"
 
@@ -148,7 +149,7 @@ static void list_unsurveyed_targets(struct leftovers *left)
         if (takeover_awaits_survey(status, name)) {
             (void)snprintf(text, sizeof(text),
                            "%s has not been checked for remainders yet; `strongroom backup status` "
-                           "shows whether it is failing",
+                           "shows whether it is failing. If it is lost, drop it from the policy",
                            name);
             print_item(left, "unchecked_target", json_pack("{ss}", "target", name), text, NULL);
         }
@@ -157,17 +158,40 @@ static void list_unsurveyed_targets(struct leftovers *left)
 
 /* ---- Former key holders ---- */
 
+/* Such a target delays every erasure, but becomes a former key holder only with its removal. */
+static void list_dropped_targets(struct leftovers *left,
+                                 const Strongroom__V1__ErasureStatusResponse *erasure)
+{
+    char text[TEXT_BYTES];
+    char command[TEXT_BYTES];
+    for (size_t i = 0; i < erasure->n_holders; i++) {
+        const char *name = erasure->holders[i]->name;
+        if (erasure->holders[i]->delay == SR_ERASURE_DELAY(DROPPED)) {
+            (void)snprintf(text, sizeof(text),
+                           "%s is no longer in the policy: remove it, or no erasure completes",
+                           name);
+            (void)snprintf(command, sizeof(command), "strongroom backup remove-target %s", name);
+            print_item(left, "dropped_target", json_pack("{ss}", "target", name), text, command);
+        }
+    }
+}
+
+const char *takeover_wipe_warning(const Strongroom__KeyCopy *copy)
+{
+    return copy->kind == STRONGROOM__KEY_COPY__KIND__LOCATION
+               ? "; but DELETE NOTHING if a target still uses that storage under another address"
+               : "";
+}
+
 static void print_holder(struct leftovers *left, const Strongroom__KeyCopy *copy)
 {
     char text[TEXT_BYTES];
     char command[TEXT_BYTES];
-    (void)snprintf(
-        text, sizeof(text),
-        "%s %s%s%016" PRIx64 " is a former key holder: wipe it, or no erasure completes%s",
-        erase_copy_kind(copy), copy->name, copy->name[0] != 0 ? " with the ID " : "", copy->id,
-        strcmp(erase_copy_kind(copy), "location") == 0
-            ? "; but DELETE NOTHING if a target still uses that storage under another address"
-            : "");
+    (void)snprintf(text, sizeof(text),
+                   "%s %s%s%016" PRIx64
+                   " is a former key holder: wipe it, or no erasure completes%s",
+                   erase_copy_kind(copy), copy->name, copy->name[0] != 0 ? " with the ID " : "",
+                   copy->id, takeover_wipe_warning(copy));
     (void)snprintf(command, sizeof(command), "strongroom erase wiped %016" PRIx64 " --reason TEXT",
                    copy->id);
     print_item(left, "former_key_holder",
@@ -193,6 +217,7 @@ static int run_status(struct command_context *ctx)
     struct leftovers left = {.backups = backups, .policy = policy->state};
     list_unsurveyed_targets(&left);
     list_backups(&left);
+    list_dropped_targets(&left, erasure);
     for (size_t i = 0; i < erasure->n_former_holders; i++) {
         print_holder(&left, erasure->former_holders[i]);
     }

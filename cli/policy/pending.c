@@ -244,9 +244,15 @@ static int decide_action(struct command_context *ctx, const char *id, bool confi
     Strongroom__V1__PendingActionRequest request = STRONGROOM__V1__PENDING_ACTION_REQUEST__INIT;
     request.id = strtoull(id, NULL, 10);
     request.reason = (char *)(uintptr_t)option_text(ctx, "--reason", "");
-    const Strongroom__V1__PolicyChangeResponse *response =
-        command_call(ctx, confirms ? SR_METHOD_POLICY_CONFIRM : SR_METHOD_POLICY_CANCEL,
-                     REMOTE_CHANGE, &request.base);
+    const Strongroom__V1__PolicyChangeResponse *response = (const void *)sr_remote_call(
+        command_remote(ctx), confirms ? SR_METHOD_POLICY_CONFIRM : SR_METHOD_POLICY_CANCEL,
+        REMOTE_CHANGE, &request.base, NULL, &ctx->err);
+    if (response == NULL) {
+        if (ctx->arg_count > 1) {
+            (void)sr_err_prefix(&ctx->err, "action %s", id);
+        }
+        return sr_remote_fail(&ctx->remote, &ctx->err);
+    }
     const char *done = confirms ? "confirmed" : "canceled";
     uint64_t version = response->version;
     if (response->awaits_witnesses) {

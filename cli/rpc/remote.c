@@ -309,6 +309,9 @@ const char *sr_remote_hint(const struct strongroom_result *result)
         return "have a second person confirm with their own certificate, or wait for the grace "
                "period";
     }
+    if (is_error(result, SR_API_ACTION_NOT_PENDING)) {
+        return "it may be carried out or canceled already; see `strongroom pending list`";
+    }
     if (is_error(result, SR_API_SUBJECT_HELD)) {
         return "`strongroom hold list SUBJECT` shows the cases that must release it first";
     }

@@ -48,8 +48,10 @@ SR_FINDING_KIND(member_down, SR_WARNING,
                 "start or unseal it, and check its /readyz, its log, and its peer port; if its "
                 "machine is lost, see "
                 "docs/operations/replace-a-dead-node.md");
-SR_FINDING_KIND(member_waiting, SR_WARNING,
-                "if this lasts, look up the reason from its /readyz in docs/operations/repair.md");
+SR_FINDING_KIND(
+    member_waiting, SR_WARNING,
+    "if this lasts, look up the reason from its /readyz in docs/operations/repair.md; if most "
+    "voters have no data, keep the disks of the others, and see docs/operations/lost-quorum.md");
 SR_FINDING_KIND(member_rejected, SR_WARNING,
                 "correct that cause; for a certificate, see docs/operations/certificates.md, and "
                 "otherwise docs/operations/troubleshooting.md");

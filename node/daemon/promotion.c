@@ -150,6 +150,7 @@ static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
         list[i] = &losses[i];
     }
     response.rows = later->changes.count;
+    response.backup_revision = later->parent_revision;
     response.losses = list;
     response.n_losses = later->loss_count;
     sr_buf_clear(out);

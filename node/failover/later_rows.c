@@ -194,6 +194,11 @@ static void read_targets(struct search *search, const struct sr_reader_parent *p
     sr_takeover_reader_run(reader, parent, &hooks);
     sr_takeover_reader_list_losses(reader, add_loss, search->result);
     sr_takeover_reader_list_inherited(reader, &history, &search->result->inherited);
+    for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        if (item->is_of_parent && item->read.fetched.revision > search->result->parent_revision) {
+            search->result->parent_revision = item->read.fetched.revision;
+        }
+    }
     for (size_t i = 0; i < reader->target_count; i++) {
         if (sr_hidden_is_unsupported(reader->targets[i]->markers.status)) {
             sr_log(SR_LOG_WARN, "failover",

@@ -54,6 +54,7 @@ struct sr_later_rows {
     /* The highest revision in those backups, even if the rows were too many; 0: none was read. The
      * new cluster must continue above it. */
     int64_t shown_revision;
+    int64_t parent_revision; /* likewise, but only in the backups of the standby's own cluster */
     /* The revocation IDs (node/net/tls_revoked.h) in the rows, each a u64. They are listed even if
      * the rows were too many, because a revoked certificate must not promote the standbys. */
     struct sr_buf revoked;

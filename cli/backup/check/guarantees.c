@@ -7,6 +7,7 @@
 #include "cli/backup/check/guarantees.h"
 
 #include "base/duration.h"
+#include "cli/backup/check/shared.h"
 #include "storage/state/backup/protection.h"
 #include <stdio.h>
 
@@ -69,6 +70,13 @@ static struct guarantee conclude_backups(const struct check_location *backups,
     if (result.conclusion != GUARANTEE_NO && has_failed(backups, CHECK_SHARED)) {
         require(&result, backups, CHECK_SHARED);
         result.remedy = SR_UNSHARED_REMEDY;
+    }
+    if (result.conclusion == GUARANTEE_YES &&
+        (check_is_on_fuse(backups->settings.url) || check_is_on_fuse(keys->settings.url))) {
+        result.conclusion = GUARANTEE_UNKNOWN;
+        result.text = "a FUSE mount may cache listings, and so hide the changes of other members";
+        result.remedy =
+            "use the URL of the bucket behind it, or turn off the caches of every member's mount";
     }
     result.needs_attention = result.conclusion != GUARANTEE_YES;
     return result;

@@ -6,6 +6,8 @@
 #include "cli/backup/check/shared.h"
 
 #include <inttypes.h>
+#include <linux/magic.h>
+#include <sys/vfs.h>
 
 #include "cli/backup/backup.h"
 #include "storage/backup/manifest.h"
@@ -93,4 +95,11 @@ int check_cluster_compare(const struct check_cluster *cluster, struct sr_target 
         SR_TRY(status);
     }
     return SR_OK;
+}
+
+bool check_is_on_fuse(const char *url)
+{
+    struct statfs info;
+    return sr_target_is_local(url) && statfs(url + strlen("file://"), &info) == 0 &&
+           info.f_type == FUSE_SUPER_MAGIC;
 }

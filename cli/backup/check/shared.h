@@ -24,5 +24,8 @@ void check_cluster_fetch(struct command_context *ctx, const char *url, struct ch
  * difference. cluster->target must be set. SR_NOT_FOUND, or the target's error. Blocks. */
 int check_cluster_compare(const struct check_cluster *cluster, struct sr_target *target,
                           struct sr_err *err);
+/* Whether @url is a directory on a FUSE file system. Many of those cache listings, and so hide the
+ * changes of other members for minutes, which no test on one machine can show. Blocks. */
+bool check_is_on_fuse(const char *url);
 
 #endif

@@ -23,6 +23,7 @@
 #include "proto/command.h"
 #include "proto/erasure_delay.h"
 #include "proto/level.h"
+#include "proto/member.h"
 #include "proto/message.h"
 #include "proto/subject.h"
 #include "storage/encryption/aead.h"
@@ -154,16 +155,21 @@ static void handle_record_wipe(struct sr_api *api, struct sr_call *call, Protobu
     api_propose(api, call, &command);
 }
 
+static bool has_target(const struct sr_config_backup *backup, const char *target)
+{
+    bool is_found = false;
+    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
+        is_found |= strcmp(backup->targets[i].name, target) == 0;
+    }
+    return is_found;
+}
+
 /* A target is a key holder only from its first backup, which a restored cluster may not have yet.
  */
 static bool is_in_use(const struct sr_config_backup *backup, const struct sr_key_holders *holders,
                       const char *target)
 {
-    bool is_found = sr_key_holders_have_target(holders, target);
-    for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
-        is_found |= strcmp(backup->targets[i].name, target) == 0;
-    }
-    return is_found;
+    return sr_key_holders_have_target(holders, target) || has_target(backup, target);
 }
 
 /* Sets `destroyed` of @response, and fills its `former_holders`, which has space for all copies. */
@@ -259,6 +265,17 @@ delay_at(struct sr_store *store, const Strongroom__ErasureState *state, const ch
                                                      : SR_ERASURE_DELAY(NONE);
 }
 
+/* Only the member itself knows whether its old data still exists, so this is a hint, and no delay.
+ */
+static bool may_keep_copy(const struct sr_api *api, uint64_t member_id)
+{
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(api->env->store);
+    const Strongroom__MemberInfo *member = sr_cluster_member(membership, member_id);
+    const Strongroom__Repair *repair = member != NULL ? sr_member_last_repair(member) : NULL;
+    return repair != NULL &&
+           (repair->cause == STRONGROOM__REPAIR__CAUSE__DIVERGED || repair->was_skipped);
+}
+
 /* The memory of the key holders in a response. */
 struct holder_list {
     struct sr_key_holders current;
@@ -282,7 +299,16 @@ static void list_holders(struct sr_api *api, struct holder_list *list,
         item->name = list->current.list[i].name;
         item->is_target = list->current.list[i].member == 0;
         item->destroyed = list->current.list[i].destroyed;
-        if (item->is_target) {
+        if (!item->is_target) {
+            if (item->destroyed < state->erasures &&
+                may_keep_copy(api, list->current.list[i].member)) {
+                item->error = sr_unconst("if its repair has kept a copy in previous/, delete that");
+            }
+        } else if (!has_target(policy_of(api)->backup, item->name)) {
+            item->error =
+                sr_unconst("the policy has dropped it: run `strongroom backup remove-target`");
+            item->delay = SR_ERASURE_DELAY(DROPPED);
+        } else {
             char *error = sr_erasure_target(state, item->name)->error;
             item->error = error[0] == 0 && item->destroyed < state->erasures ? list->kept : error;
             item->delay = delay_at(api->env->store, state, item->name);

@@ -382,3 +382,16 @@ def test_a_promotion_keeps_the_date_of_a_subject_without_a_key_or_warns(site):
     cluster.start()
     assert "2151-03-14" in cluster.strongroom("retention", "show", "staff/1/").stdout
     assert "a takeover lost its date" in cluster.strongroom("retention", "show", "staff/2/").stdout
+
+
+def test_a_dry_run_counts_the_backups_that_no_heartbeat_shows(site):
+    site.run()
+    stop_standbys(site)
+    run(site.cluster, "put bed/1 free", "put bed/2 free")
+    site.back_up(site.cluster)
+    revision = site.cluster.revision()
+    site.first.kill()
+    shutil.rmtree(site.target / "heartbeats")
+    start_standbys(site)
+    plan = dry_run(site)
+    assert plan["backup_revision"] == revision and plan["lost_revisions"] >= 2

@@ -130,3 +130,21 @@ def test_one_request_and_one_approval_finish_two_takeovers(site):
     new.strongroom(*confirm.split(), client="root")
     wait_for(lambda: query(new, b"person/2/").state == m.ErasureQueryResponse.COMPLETE, "the erasure")
     wait_for(lambda: new.strongroom("takeover", "status").stdout == NOTHING, lambda: f"the end of {items(new)}")
+
+
+def test_a_dropped_target_is_left_until_its_removal(site):
+    site.first.grace_period_ms = 0
+    site.add_target("second")
+    site.run()
+    cluster = site.cluster
+    run(cluster, "put person/1/notes a", "backup create")
+    cluster.apply_policy({"backup.targets": site.first.backup["targets"][:1]})
+    erased = cluster.strongroom(*"erase person/1/ --reason request --yes --wait 3600".split(), check=False)
+    assert erased.returncode == EXIT_UNKNOWN and "backup remove-target" in erased.stdout
+    assert "backup remove-target" in finish(cluster).stderr
+
+    cluster.strongroom(*next_command(cluster, "dropped_target", "remove-target second"))
+    listed = finish(cluster)
+    assert "DELETE NOTHING" in listed.stdout
+    assert finish(cluster, *consent_to(listed)).returncode == 0
+    wait_for(lambda: query(cluster, b"person/1/").state == m.ErasureQueryResponse.COMPLETE, "the erasure")
