@@ -152,6 +152,10 @@ static void check_stored(const struct view *backup, const char *name, struct sr_
     if (summary.missing > 0) {
         sr_findings_add(findings, &backup_missing, name,
                         "full backups have disappeared from target %s: %u", name, summary.missing);
+    } else if (sr_backup_has_unrepaired_loss(backup->catalog, name)) {
+        sr_findings_add(findings, &backup_missing, name,
+                        "target %s has lost backups that a restore of the latest writes needs",
+                        name);
     }
     if (tested != NULL && !tested->test_passed) {
         sr_findings_add(findings, &restore_test_failed, name,

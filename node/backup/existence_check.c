@@ -100,6 +100,37 @@ static void check_full_backups(struct sr_backup_job *job, const Strongroom__Back
     sr_free(seen.types);
 }
 
+static void report_chain_loss(struct sr_backup_job *job, struct chain_loss loss)
+{
+    Strongroom__BackupMissing report = STRONGROOM__BACKUP_MISSING__INIT;
+    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MISSING, missing, &report);
+    report.target = job->config->name;
+    report.incremental_sequence = loss.sequence;
+    report.incremental_until = loss.revision;
+    report.incremental_index = loss.index;
+    report.is_consolidated = job->kind == SR_ARCHIVE_CONSOLIDATED;
+    report.now_ms = sr_clock_wall_ms();
+    /* This rejection means that another member has pruned the backup, or reported the loss. After
+     * any other error the report may still be applied, and no later check would raise the alert. */
+    if (job_propose(job, &change) != SR_API_BACKUP_NOT_FOUND) {
+        log_and_count(job, job->kind, loss.sequence, loss.revision, true);
+    }
+}
+
+/* Without the predecessor's backups, this cluster's own cannot be restored either. Reporting those
+ * as lost fires the alert, and ends the claim that the target has their writes. */
+static void report_orphans(struct sr_backup_job *job, const Strongroom__BackupCatalog *catalog)
+{
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(catalog, job->config->name, SR_ARCHIVE_INCREMENTAL);
+    if (chain != NULL && chain->last_sequence != 0 && chain->lost_index == 0 &&
+        sr_target_probe(job->target, false, &(struct sr_err){0}) == SR_OK) {
+        report_chain_loss(job, (struct chain_loss){.sequence = chain->last_sequence,
+                                                   .revision = chain->until_revision,
+                                                   .index = chain->last_index});
+    }
+}
+
 static int check_continuation(const struct sr_backup_job *job,
                               const Strongroom__BackupCatalog *catalog,
                               const Strongroom__PredecessorBackups *predecessor, struct sr_err *err)
@@ -123,6 +154,9 @@ static bool update_continuation(struct sr_backup_job *job, const Strongroom__Bac
                "cannot continue the backups of the predecessor; waiting for a full backup",
                "target=%s cluster=%016" PRIx64 " reason=\"%s\"", job->config->name,
                predecessor->cluster_id, err.text);
+    }
+    if (status == SR_NOT_FOUND || status == SR_CORRUPT) {
+        report_orphans(job, catalog);
     }
     job->has_predecessor_failed = status != SR_OK;
     atomic_store(&job->continues_predecessor, status == SR_OK);
@@ -174,21 +208,8 @@ static void check_incrementals(struct sr_backup_job *job, const Strongroom__Back
                                const Strongroom__BackupChain *chain)
 {
     struct chain_loss loss = job_find_chain_loss(job, catalog, chain);
-    if (loss.sequence == 0) {
-        return;
-    }
-    Strongroom__BackupMissing report = STRONGROOM__BACKUP_MISSING__INIT;
-    Strongroom__BackupChange change = SR_BACKUP_CHANGE(MISSING, missing, &report);
-    report.target = job->config->name;
-    report.incremental_sequence = loss.sequence;
-    report.incremental_until = loss.revision;
-    report.incremental_index = loss.index;
-    report.is_consolidated = job->kind == SR_ARCHIVE_CONSOLIDATED;
-    report.now_ms = sr_clock_wall_ms();
-    /* This rejection means that another member has pruned the backup, or reported the loss. After
-     * any other error the report may still be applied, and no later check would raise the alert. */
-    if (job_propose(job, &change) != SR_API_BACKUP_NOT_FOUND) {
-        log_and_count(job, job->kind, loss.sequence, loss.revision, true);
+    if (loss.sequence != 0) {
+        report_chain_loss(job, loss);
     }
 }
 

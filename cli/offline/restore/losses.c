@@ -71,7 +71,8 @@ int64_t restore_last_listed_revision(const struct sr_plan *plan)
 void restore_list_skipped_backups(struct losses *losses, const struct sr_plan *plan,
                                   const char *url, const char *cause)
 {
-    int64_t last = restore_last_listed_revision(plan);
+    int64_t last =
+        plan->skipped_revision != 0 ? plan->skipped_revision : restore_last_listed_revision(plan);
     char detail[SR_ERR_TEXT_MAX + 64];
     /* Calling these corrupt would make the operator give up writes that are intact. It is a loss
      * and not an error, because any writer of the target can forge such a manifest. */

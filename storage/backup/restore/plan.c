@@ -374,6 +374,41 @@ static int build_plan(struct sr_planner *planner, struct sr_err *err)
     return sr_plan_explain_unreadable(planner, status, err);
 }
 
+/* Whether the plan has failed with @status because it has skipped every full backup. One that the
+ * target has denied may be readable later, and so does not count as skipped. */
+static bool has_skipped_all_full(const struct sr_planner *planner, int status)
+{
+    const struct sr_plan *plan = planner->plan;
+    return planner->full_count > 0 && plan->full_count == 0 && plan->unreadable == 0 &&
+           (status == SR_NOT_FOUND || (status == SR_REJECTED && plan->foreign > 0));
+}
+
+/* A corrupt first full backup, or any object with such a name, must not cost a cluster that can be
+ * restored without it. Returns whether this has replaced *ret, which is the plan of @failed. */
+static bool continue_without_full(const struct sr_planner *failed, struct sr_plan **ret)
+{
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
+    SR_AUTO(planner_close)
+    struct sr_planner planner = planner_of(failed->targets, failed->options, &plan);
+    planner.may_continue = planner.ignores_full = true;
+    planner.may_omit_old = false; /* that would omit those before the skipped full backup */
+    if (build_plan(&planner, &(struct sr_err){0}) != SR_OK) {
+        return false;
+    }
+    sr_plan_warn(plan, "skipped: no full backup of cluster %016" PRIx64 " is usable",
+                 plan->cluster_id);
+    plan->rejected += failed->plan->rejected;
+    plan->unsupported += failed->plan->unsupported;
+    plan->foreign += failed->plan->foreign;
+    if (plan->skipped_successor[0] == 0) {
+        memcpy(plan->skipped_successor, failed->plan->skipped_successor,
+               sizeof(plan->skipped_successor));
+    }
+    sr_plan_free(*ret);
+    *ret = SR_TAKE(plan);
+    return true;
+}
+
 int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_options *options,
                             struct sr_plan **ret, struct sr_err *err)
 {
@@ -381,14 +416,20 @@ int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_o
     SR_AUTO(planner_close) struct sr_planner planner = planner_of(targets, options, ret);
     planner.may_continue = options->sequence == 0;
     int status = build_plan(&planner, err);
+    if (planner.may_continue && has_skipped_all_full(&planner, status) &&
+        sr_plan_claims_predecessor(&planner) && continue_without_full(&planner, ret)) {
+        return SR_OK;
+    }
     if (!planner.should_fall_back || planner.plan->cluster_count == 1) {
         return status;
     }
     /* The first backups of a new cluster must not prevent a restore that works without them. The
      * plan warns of their writes, and a takeover lists them as a loss. */
+    int64_t last_revision = planner.incrementals[planner.incremental_count - 1].revision;
     sr_plan_free(planner.plan);
     SR_AUTO(planner_close) struct sr_planner fallback = planner_of(targets, options, ret);
     sr_plan_warn(fallback.plan, "skipped the current cluster: %s", err->text);
+    fallback.plan->skipped_revision = status == SR_CORRUPT ? last_revision : 0;
     return build_plan(&fallback, err);
 }
 

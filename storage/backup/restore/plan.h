@@ -148,6 +148,9 @@ struct sr_plan {
      * (decision 0388): its first incremental backup, and the plan of the steps before that. */
     const struct sr_manifest *continuation;
     struct sr_plan *predecessor; /* owned; NULL with options.omits_predecessor */
+    /* The end of the backups of such a cluster, if corruption has left only its predecessor; or 0.
+     */
+    int64_t skipped_revision;
 
     /* The archives to restore: steps[0] is a full backup, then incremental ones, in order. They
      * point into the lists above, or into those of the predecessor's plan. */

@@ -54,6 +54,7 @@ struct sr_planner {
      * its predecessor; and whether the chosen cluster is such a one. */
     bool may_continue;
     bool is_continuing;
+    bool ignores_full; /* an earlier plan has found that none of its full backups is usable */
     /* That cluster cannot supply the requested state, but its predecessor alone may. */
     bool should_fall_back;
     /* For the plan of that predecessor: the backups at which it ends. NULL for any other plan. */
@@ -133,6 +134,9 @@ struct sr_manifest *sr_plan_read_untrusted(const struct sr_planner *planner,
  * SR_INVALID: the options select none of several clusters. SR_FORMAT: the names are those of an
  * earlier build. SR_LIMIT: there are too many. Other errors are the target's. */
 int sr_plan_list(struct sr_planner *planner, struct sr_err *err);
+/* After sr_plan_list: whether the incremental backups of the chosen cluster claim to continue those
+ * of its predecessor. It downloads up to two manifests, and does not check their signer. */
+bool sr_plan_claims_predecessor(const struct sr_planner *planner);
 /* Lists the omitted incremental backups that may follow the trusted @base. Moves planner->full and
  * the other lists of names. Errors as for sr_plan_list_names. */
 int sr_plan_list_after_base(struct sr_planner *planner, const struct sr_manifest *base,

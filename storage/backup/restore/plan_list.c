@@ -225,14 +225,25 @@ static bool names_predecessor(const struct sr_planner *planner, const struct sr_
     return manifest != NULL && manifest->body->predecessor != NULL;
 }
 
-/* Whether @cluster has only incremental backups, which claim to continue those of its predecessor.
- * Two are tried, so that one corrupt manifest does not hide the others. */
-static bool is_continuing(const struct sr_planner *planner, const struct sr_plan_cluster *cluster)
+/* Whether the incremental backups of @cluster claim to continue those of its predecessor. Two are
+ * tried, so that one corrupt manifest does not hide the others. */
+static bool claims_predecessor(const struct sr_planner *planner,
+                               const struct sr_plan_cluster *cluster)
 {
-    const struct sr_object_parts *end = end_of(planner, cluster);
-    return cluster->full_backups + cluster->consolidated == 0 &&
-           (names_predecessor(planner, end - cluster->incrementals) ||
-            names_predecessor(planner, end - 1));
+    const struct sr_object_parts *end = end_of(planner, cluster) - cluster->full_backups;
+    return cluster->incrementals > 0 && (names_predecessor(planner, end - cluster->incrementals) ||
+                                         names_predecessor(planner, end - 1));
+}
+
+bool sr_plan_claims_predecessor(const struct sr_planner *planner)
+{
+    const struct sr_plan *plan = planner->plan;
+    for (size_t i = 0; i < plan->cluster_count; i++) {
+        if (plan->clusters[i].id == plan->cluster_id) {
+            return claims_predecessor(planner, &plan->clusters[i]);
+        }
+    }
+    return false;
 }
 
 /* Returns the cluster of the current generation, if it has a full backup at the target, or
@@ -244,7 +255,8 @@ static const struct sr_plan_cluster *find_current(const struct sr_planner *plann
     const Strongroom__Generation *current = planner->options->current;
     for (size_t i = 0; current != NULL && i < plan->cluster_count; i++) {
         if (plan->clusters[i].id == current->cluster_id &&
-            (plan->clusters[i].full_backups > 0 || is_continuing(planner, &plan->clusters[i]))) {
+            (plan->clusters[i].full_backups > 0 ||
+             claims_predecessor(planner, &plan->clusters[i]))) {
             return &plan->clusters[i];
         }
     }
@@ -303,7 +315,9 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
                           plan->cluster_count);
     }
     plan->cluster_id = (*ret)->id;
-    planner->is_continuing = planner->may_continue && is_continuing(planner, *ret);
+    planner->is_continuing = planner->may_continue &&
+                             ((*ret)->full_backups == 0 || planner->ignores_full) &&
+                             claims_predecessor(planner, *ret);
     if (is_announced) {
         note_predecessors(planner, *ret);
         plan->has_unrelated_cluster = has_unrelated_cluster(planner, *ret);

@@ -347,6 +347,9 @@ void sr_plan_trust_links(struct sr_planner *planner)
     /* Every key then counts as retired. */
     planner->has_retired = planner->has_unlisted_keys = true;
     add_reference(planner, linked->full->sha256.data);
+    if (linked->earlier_full_sha256.len > 0) {
+        add_reference(planner, linked->earlier_full_sha256.data);
+    }
     if (linked->incremental != NULL) {
         add_reference(planner, linked->incremental->sha256.data);
     }

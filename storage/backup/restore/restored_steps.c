@@ -74,6 +74,12 @@ void sr_predecessors_add_plan(struct sr_predecessors *predecessors, const struct
     slot->entry.target = base->body->target;
     slot->entry.cluster_id = plan->cluster_id;
     end_with(&slot->entry, base, &slot->full);
+    for (size_t i = 1; i < plan->full_count; i++) {
+        if (plan->full[i] == base) {
+            slot->entry.earlier_full_sha256 =
+                (ProtobufCBinaryData){SR_MANIFEST_HASH_BYTES, plan->full[i - 1]->sha256};
+        }
+    }
     if (last != base) {
         slot->entry.incremental = &slot->incremental;
         end_with(&slot->entry, last, &slot->incremental);

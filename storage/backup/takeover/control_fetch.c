@@ -195,6 +195,27 @@ static void read_incrementals(const struct sr_control_source *source, const stru
     }
 }
 
+/* The incremental backups before a cluster's first full one continue those of its predecessor, and
+ * together have all rows that the cluster has changed. */
+static void read_before_first_full(const struct sr_control_source *source,
+                                   const struct sr_manifest *full, struct sr_buf *out,
+                                   struct sr_err *failure)
+{
+    struct sr_plan_exclusion excluded = {.kind = SR_ARCHIVE_FULL, .sequence = full->body->sequence};
+    struct sr_restore_options options = {.cluster_id = source->cluster_id,
+                                         .signed_by = source->signed_by,
+                                         .salvage = true,
+                                         .excluded = &excluded,
+                                         .excluded_count = 1,
+                                         .omits_predecessor = true};
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
+    if (sr_plan_create_parallel(source->targets, &options, &plan, &(struct sr_err){0}) == SR_OK &&
+        is_trusted(source, plan)) {
+        (void)read_archive(source, sr_plan_base(plan), out, failure);
+        read_incrementals(source, plan, full->body->index, out, failure);
+    }
+}
+
 /* The newest full backup may be corrupt, or use a key that the caller lacks. Most of its rows are
  * then still in an earlier one, and in the incremental backups between the two. The search runs
  * backward, because the newest readable one leaves the fewest of those to read. It does not clear
@@ -202,6 +223,10 @@ static void read_incrementals(const struct sr_control_source *source, const stru
 static void read_before_base(const struct sr_control_source *source, const struct sr_plan *plan,
                              struct sr_buf *out, struct sr_err *failure)
 {
+    if (plan->full_count == 1) {
+        read_before_first_full(source, plan->full[0], out, failure);
+        return;
+    }
     uint64_t base_index = sr_plan_base(plan)->body->index;
     struct sr_restore_options options = {
         .cluster_id = source->cluster_id, .signed_by = source->signed_by, .salvage = true};

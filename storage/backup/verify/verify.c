@@ -554,6 +554,27 @@ static int check_not_emptied(const struct sr_planner *planner, struct sr_err *er
     return status == SR_EXISTS ? SR_OK : sr_err_set(err, status, "%s", cause.text);
 }
 
+/* Intact incremental backups are of no use without a full one, which may be the predecessor's. */
+static int verify_predecessor(struct verifier *verifier, struct sr_err *err)
+{
+    struct sr_restore_options options = {.cluster_id = verifier->planner.plan->cluster_id,
+                                         .signed_by = verifier->options.signed_by};
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
+    int status = sr_plan_create_parallel(verifier->verify->targets, &options, &plan, err);
+    if (is_fault(status)) {
+        record_fault(verifier, err->text);
+        return SR_OK;
+    }
+    SR_TRY(status);
+    if (plan->predecessor != NULL) {
+        sr_plan_warn(verifier->planner.plan,
+                     "a restore also needs the backups of cluster %016" PRIx64
+                     ": verify those with --cluster",
+                     plan->predecessor->cluster_id);
+    }
+    return SR_OK;
+}
+
 static int verify_objects(struct verifier *verifier, struct sr_err *err)
 {
     SR_TRY(sr_plan_list(&verifier->planner, err));
@@ -563,6 +584,8 @@ static int verify_objects(struct verifier *verifier, struct sr_err *err)
     SR_TRY(verify_incrementals(verifier, planner->incrementals, planner->incremental_count, err));
     if (verifier->planner.full_count > 0) {
         SR_TRY(check_not_emptied(&verifier->planner, err));
+    } else {
+        SR_TRY(verify_predecessor(verifier, err));
     }
     if (verifier->needed.point.epoch > 0) {
         SR_TRY(verify_subject_keys(verifier, err));

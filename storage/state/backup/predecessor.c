@@ -37,6 +37,8 @@ bool sr_predecessor_is_valid(const Strongroom__PredecessorBackups *predecessor)
     bool is_valid = predecessor->cluster_id != 0 && predecessor->revision > 0 &&
                     predecessor->revision < predecessor->takeover_revision &&
                     is_digest_of(predecessor->full, SR_ARCHIVE_FULL) &&
+                    (predecessor->earlier_full_sha256.len == 0 ||
+                     predecessor->earlier_full_sha256.len == SR_SHA256_BYTES) &&
                     (predecessor->incremental == NULL ||
                      is_digest_of(predecessor->incremental, SR_ARCHIVE_INCREMENTAL) ||
                      is_digest_of(predecessor->incremental, SR_ARCHIVE_CONSOLIDATED)) &&
@@ -120,6 +122,13 @@ static void describe_chains(const Strongroom__BackupCatalog *catalog,
     entry->target = full->target;
     entry->cluster_id = sr_backup_prefix_id(catalog, full->target, cluster_id);
     end_with(entry, full, &slot->full);
+    /* A target's entries are sorted by sequence, so the last match is the newest. */
+    for (size_t i = 0; i < catalog->n_entry; i++) {
+        const Strongroom__BackupEntry *earlier = catalog->entry[i];
+        if (strcmp(earlier->target, full->target) == 0 && earlier->sequence < full->last_sequence) {
+            entry->earlier_full_sha256 = earlier->manifest_sha256;
+        }
+    }
     if (incremental != NULL && incremental->last_index > full->last_index) {
         entry->incremental = &slot->incremental;
         end_with(entry, incremental, &slot->incremental);

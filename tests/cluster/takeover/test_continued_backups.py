@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a new cluster continues the backups of its predecessor until it has a full one (decisions 0388 and 0389)."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -89,6 +90,16 @@ def restore(site, *options, losses=()):
     return spare, done.stdout
 
 
+@contextlib.contextmanager
+def corrupt(*paths):
+    originals = {path: path.read_bytes() for path in paths}
+    for path, content in originals.items():
+        path.write_bytes(content[:200] + bytes([content[200] ^ 1]) + content[201:])
+    yield
+    for path, content in originals.items():
+        path.write_bytes(content)
+
+
 def plan(site, *options, check=True):
     return site.cluster.strongroom("backup", "restore", "--dry-run", "--from", site.url, *options, check=check)
 
@@ -175,6 +186,8 @@ def test_the_first_full_backup_ends_the_dependence_on_the_predecessor(site):
     run(second, "put person/4/notes d")
     new = lose(site, second)
     assert readable(restore(site, "--rehearsal")[0]) == [1, 2, 4]
+    with corrupt(max(site.target.glob(f"{site.old}/full/*.srm"))):  # an earlier full backup replaces it
+        assert readable(restore(site, "--rehearsal", losses=[SKIPPED_BACKUPS])[0]) == [1, 2, 4]
 
     [node] = second.nodes
     node.backup = site.first.backup
@@ -184,6 +197,9 @@ def test_the_first_full_backup_ends_the_dependence_on_the_predecessor(site):
     run(second, "put person/5/notes e")
     site.back_up(second)
     node.kill()
+    for suffix in "srm", "sra":  # the predecessor's backups replace a corrupt first full one
+        with corrupt(*site.target.glob(f"{new}/full/*.{suffix}")):
+            assert readable(restore(site, "--rehearsal", losses=[""])[0]) == [1, 2, 4, 5]
     shutil.rmtree(site.target / site.old)
     second.strongroom("backup", "verify", "--from", site.url, "--cluster", new, "--recovery-key", site.key)
     assert readable(restore(site, "--rehearsal")[0]) == [1, 2, 4, 5]
@@ -200,8 +216,12 @@ def test_a_hold_survives_the_loss_of_the_backups_that_were_continued(site):
     wait_for(lambda: CANNOT_CONTINUE in second.nodes[0].log(), "the cluster to notice the loss")
     late = second.strongroom("user", "add", "late", "--no-password", "--timeout", "3", check=False)
     assert late.returncode == 5, late.stderr
-    lose(site, second)
+    wait_for(lambda: "backup_missing" in second.strongroom("status", "--json", check=False).stdout, "the finding")
+    new = second.nodes[0].stored_cluster_id()
+    second.nodes[0].kill()
 
+    assert second.strongroom("backup", "verify", "--from", site.url, "--cluster", new, check=False).returncode != 0
+    assert "the writes after revision" in site.restore_on(site.spare(), "--rehearsal").stdout
     assert f"continue the backups of cluster {site.old}: truncated" in plan(site, check=False).stderr
     third, _ = restore(site, losses=(SERVED_SINCE, SKIPPED_BACKUPS))
     assert (readable(third), holds(third)) == ([1, 2], ["person/1/"])
