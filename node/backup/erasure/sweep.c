@@ -83,8 +83,11 @@ static bool is_older_page(const struct sr_key_round *round, const struct sr_subj
     }
     for (size_t i = 0; i < round->list.count; i++) {
         const struct sr_subject_keys_name *head = &round->list.names[i];
+        /* A delete marker may hide the oldest head. So the oldest visible one keeps all earlier
+         * pages until the erasures are witnessed, even if it is uploader->stored itself. */
+        bool keeps_pages = head->point.version < version || head->point.epoch == round->kept_epoch;
         if (head->page == SR_SUBJECT_HEAD && head->cluster_id == name->cluster_id &&
-            head->point.version >= name->point.version && head->point.version < version &&
+            head->point.version >= name->point.version && keeps_pages &&
             !is_older_head(round, head)) {
             return false;
         }

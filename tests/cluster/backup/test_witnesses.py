@@ -143,6 +143,25 @@ def test_a_target_keeps_an_erased_key_until_the_other_has_the_erasure(site):
     assert not decrypts(site.target, b"person/1/") and not decrypts(second, b"person/1/")
 
 
+def test_the_pages_of_a_hidden_head_stay_until_the_erasure_is_witnessed(site):
+    """Deleting a head stands in for a delete marker, behind which a restore would still find it."""
+    cluster, node, second = site.cluster, site.first, site.add_target("second")
+    site.run()
+    put(node, b"person/1/notes", b"gout")
+    run(cluster, "backup create")
+    pages = set(second.glob("subjects/*/*.srs"))
+    assert pages
+    with unreachable(site.target):
+        for head in list(second.glob("subjects/*/*.srk*")):
+            head.unlink()
+        erase(cluster, "person/1/", "--wait", "0")
+        put(node, b"person/2/notes", b"flu")
+        site.back_up(cluster, slice(1, None))
+        assert pages < set(second.glob("subjects/*/*.srs"))
+    wait_complete(node, 1)
+    assert not pages & set(second.glob("subjects/*/*.srs"))
+
+
 def test_an_idle_cluster_with_a_pending_action_uploads_no_backup(site):
     def archives():
         return set(site.target.glob("*/*/*.sra"))

@@ -54,7 +54,6 @@ const char *const scenario_names[SCENARIOS] = {
     [SCENARIO_OLD_DISKS] = "old-disks",
     [SCENARIO_MARKERS] = "markers",
     [SCENARIO_EARLY_RETURNS] = "early-returns",
-    [SCENARIO_HIDDEN_HEADS] = "hidden-heads",
     [SCENARIO_LOST_PAGES] = "lost-pages",
     [SCENARIO_LOST_BACKUPS] = "lost-backups",
 };

@@ -35,7 +35,6 @@ enum scenario {
     SCENARIO_LOST_PAGES,
     /* From here on, they find faults that the product still has, and so run only on request. */
     SCENARIO_EARLY_RETURNS,
-    SCENARIO_HIDDEN_HEADS,
     SCENARIO_LOST_BACKUPS,
     SCENARIOS
 };

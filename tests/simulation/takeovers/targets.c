@@ -91,9 +91,7 @@ void target_add_markers(unsigned target)
     for (size_t i = 0; i < buckets[target].count; i++) {
         const char *name = buckets[target].objects[i]->name;
         struct sr_object_parts parts;
-        bool may_hide =
-            sr_object_parse(name, &parts) || is_page(name) ||
-            (world_has(SCENARIO_HIDDEN_HEADS) && starts_with(name, SR_TARGET_KEYS_PREFIX));
+        bool may_hide = sr_object_parse(name, &parts) || starts_with(name, SR_TARGET_KEYS_PREFIX);
         if (may_hide && world_chance(one_in)) {
             world_trace("a delete marker hides %s/%s", target_names[target], name);
             world_count(COUNT_MARKERS);
