@@ -325,9 +325,10 @@ static struct sr_planner planner_of(struct sr_targets targets,
                                .plan = plan};
 }
 
-static void planner_close(struct sr_planner *planner)
+void sr_planner_close(struct sr_planner *planner)
 {
     sr_buf_close(&planner->listed);
+    sr_buf_close(&planner->last_archives);
     sr_buf_close(&planner->partial);
     sr_plan_signer_close(planner);
     sr_plan_consolidated_close(planner);
@@ -341,7 +342,7 @@ static int plan_predecessor(const struct sr_planner *successor, struct sr_err *e
                                          .salvage = successor->options->salvage,
                                          .excluded = successor->options->excluded,
                                          .excluded_count = successor->options->excluded_count};
-    SR_AUTO(planner_close)
+    SR_AUTO(sr_planner_close)
     struct sr_planner planner =
         planner_of(successor->targets, &options, &successor->plan->predecessor);
     planner.linked = linked;
@@ -369,6 +370,10 @@ static int build_plan(struct sr_planner *planner, struct sr_err *err)
     for (size_t i = 0; i < plan->step_count; i++) {
         plan->bytes += plan->steps[i]->body->size;
     }
+    /* A restore test and a restore to an earlier point do not need the last writes. */
+    if (status == SR_OK && planner->options->sequence == 0 && !sr_plan_reaches_bound(planner)) {
+        sr_plan_note_last_archive(planner);
+    }
     /* Even a success is checked, because a manifest that the target has denied may have made the
      * plan end too early. */
     return sr_plan_explain_unreadable(planner, status, err);
@@ -388,7 +393,7 @@ static bool has_skipped_all_full(const struct sr_planner *planner, int status)
 static bool continue_without_full(const struct sr_planner *failed, struct sr_plan **ret)
 {
     SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
-    SR_AUTO(planner_close)
+    SR_AUTO(sr_planner_close)
     struct sr_planner planner = planner_of(failed->targets, failed->options, &plan);
     planner.may_continue = planner.ignores_full = true;
     planner.may_omit_old = false; /* that would omit those before the skipped full backup */
@@ -413,7 +418,7 @@ int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_o
                             struct sr_plan **ret, struct sr_err *err)
 {
     sr_check(options->revision == 0 || options->time_ms == 0);
-    SR_AUTO(planner_close) struct sr_planner planner = planner_of(targets, options, ret);
+    SR_AUTO(sr_planner_close) struct sr_planner planner = planner_of(targets, options, ret);
     planner.may_continue = options->sequence == 0;
     int status = build_plan(&planner, err);
     if (planner.may_continue && has_skipped_all_full(&planner, status) &&
@@ -427,7 +432,7 @@ int sr_plan_create_parallel(struct sr_targets targets, const struct sr_restore_o
      * plan warns of their writes, and a takeover lists them as a loss. */
     int64_t last_revision = planner.incrementals[planner.incremental_count - 1].revision;
     sr_plan_free(planner.plan);
-    SR_AUTO(planner_close) struct sr_planner fallback = planner_of(targets, options, ret);
+    SR_AUTO(sr_planner_close) struct sr_planner fallback = planner_of(targets, options, ret);
     sr_plan_warn(fallback.plan, "skipped the current cluster: %s", err->text);
     fallback.plan->skipped_revision = status == SR_CORRUPT ? last_revision : 0;
     return build_plan(&fallback, err);

@@ -44,6 +44,9 @@ struct sr_planner {
     const struct sr_restore_options *options;
     struct sr_plan *plan;
     struct sr_buf listed; /* struct sr_object_parts for the manifests of all clusters */
+    /* plan_names.c: struct sr_object_parts for the archive with the highest revision in each run of
+     * listed names that belong to one cluster. */
+    struct sr_buf last_archives;
     /* The target has manifests that an earlier build named. The error then reports the old format,
      * and not that there are no backups. */
     bool has_old_names;
@@ -110,6 +113,8 @@ static inline struct sr_object_parts *sr_plan_listed(const struct sr_planner *pl
     return (struct sr_object_parts *)(void *)planner->listed.data;
 }
 
+/* Frees what the stages have left in @planner, but not its plan. */
+void sr_planner_close(struct sr_planner *planner);
 /* Adds a warning to @plan. Beyond SR_PLAN_WARNINGS_MAX, it only counts them. */
 void sr_plan_warn(struct sr_plan *plan, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -124,6 +129,8 @@ uint64_t sr_plan_listed_from(const struct sr_planner *planner, uint64_t cluster_
 /* Appends the omitted incremental backups of @cluster_id from @sequence on. Errors as above. */
 int sr_plan_list_omitted(struct sr_planner *planner, uint64_t cluster_id, uint64_t sequence,
                          struct sr_err *err);
+/* After sr_plan_list: warns if the chosen cluster has an archive beyond all of its manifests. */
+void sr_plan_note_last_archive(const struct sr_planner *planner);
 /* Returns the manifest with a valid signature by any key, or NULL after any error. It is for the
  * stages before a signer is chosen, in which a corrupt backup of another cluster must not fail the
  * plan. */

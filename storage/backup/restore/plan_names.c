@@ -33,25 +33,61 @@
 /* Names sort by their sequence only while it has ten digits. */
 #define SEQUENCE_MAX UINT64_C(9999999999)
 
+static void add_archive(struct sr_planner *planner, const struct sr_object_parts *parts)
+{
+    struct sr_object_parts *list = (void *)planner->last_archives.data;
+    size_t count = planner->last_archives.size / sizeof(*list);
+    if (count == 0 || list[count - 1].cluster_id != parts->cluster_id) {
+        sr_buf_append(&planner->last_archives, parts, sizeof(*parts));
+    } else if (parts->revision > list[count - 1].revision) {
+        list[count - 1] = *parts;
+    }
+}
+
 static int add_name(void *arg, const struct sr_target_object *object, struct sr_err *err)
 {
     struct sr_planner *planner = arg;
     struct sr_object_parts parts = {0};
-    if (planner->listed.size >= LISTED_MAX * sizeof(parts)) {
+    if (planner->listed.size + planner->last_archives.size >= LISTED_MAX * sizeof(parts)) {
         return sr_err_set(err, SR_LIMIT, "%s: there are more than %zu manifests",
                           sr_target_title(planner->target), LISTED_MAX);
     }
     /* What a predecessor has stored after the backups that its successor continues is of no use. */
     int64_t revision_max = planner->linked != NULL ? planner->linked->revision : INT64_MAX;
+    bool is_backup = sr_object_parse_listed(object, &parts) && parts.revision <= revision_max;
     /* A manifest is uploaded last, so an archive without one is not a complete backup. */
-    if (sr_object_parse_listed(object, &parts) && parts.type == SR_OBJECT_MANIFEST &&
-        parts.revision <= revision_max) {
+    if (is_backup && parts.type == SR_OBJECT_MANIFEST) {
         sr_buf_append(&planner->listed, &parts, sizeof(parts));
+    } else if (is_backup && parts.type == SR_OBJECT_ARCHIVE) {
+        add_archive(planner, &parts);
     }
     /* Earlier builds used this name. Their backups are reported as an old format, not as
      * missing. */
     planner->has_old_names |= fnmatch("*/snapshots/*.srm", object->name, 0) == 0;
     return SR_OK;
+}
+
+/* No later backup links to the last manifest, so only its archive shows that it is gone. An
+ * interrupted or a running upload looks the same, so this is no error. */
+void sr_plan_note_last_archive(const struct sr_planner *planner)
+{
+    struct sr_plan *plan = planner->plan;
+    const struct sr_object_parts *list = (const void *)planner->last_archives.data;
+    int64_t archived = 0;
+    for (size_t i = 0; i < planner->last_archives.size / sizeof(*list); i++) {
+        if (list[i].cluster_id == plan->cluster_id && list[i].revision > archived) {
+            archived = list[i].revision;
+        }
+    }
+    for (size_t i = 0; i < plan->cluster_count; i++) {
+        if (plan->clusters[i].id == plan->cluster_id &&
+            plan->clusters[i].newest_revision < archived) {
+            sr_plan_warn(plan,
+                         "the writes from revision %" PRId64 " to %" PRId64
+                         " are not included: their backup is unfinished, or has lost its manifest",
+                         plan->clusters[i].newest_revision + 1, archived);
+        }
+    }
 }
 
 struct sr_manifest *sr_plan_read_untrusted(const struct sr_planner *planner,

@@ -113,6 +113,10 @@
       "%.300s has corrupt or missing backups, which are skipped: the others have every "           \
       "revision, but may lack entries of the audit log",                                           \
       "repair them, or restore from another target")                                               \
+    X(MISSING_BACKUPS, false,                                                                      \
+      "%.300s has lost its last backups, which reached revision %" PRId64 ": their writes, and "   \
+      "their changes of users, the policy, holds, and erasures, are not included",                 \
+      "a heartbeat shows that revision: restore from a copy of the target that has it")            \
     X(LATER_FORMAT, false,                                                                         \
       "%.300s has backups that need a later version of this command: they are skipped, like any"   \
       " corrupt ones, and the restore ends at revision %" PRId64,                                  \

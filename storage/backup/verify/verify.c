@@ -615,9 +615,7 @@ int sr_verify_all(const struct sr_verify *verify, struct sr_verified *ret, struc
                                                        * this one must be there */
         ret->faults += ret->plan->foreign;
     }
-    sr_buf_close(&verifier.planner.listed);
-    sr_plan_signer_close(&verifier.planner);
-    sr_plan_consolidated_close(&verifier.planner);
+    sr_planner_close(&verifier.planner);
     pthread_mutex_destroy(&verifier.lock);
     return status;
 }

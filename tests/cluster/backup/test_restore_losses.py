@@ -14,6 +14,7 @@ from harness.backup.takeover import (
     KEYLESS,
     LATER_BACKUPS,
     LOST_KEYS,
+    MISSING_BACKUPS,
     SKIPPED_BACKUPS,
     STALE_KEYS,
     UNREACHABLE_TARGET,
@@ -21,7 +22,7 @@ from harness.backup.takeover import (
     digest_of,
     losses,
 )
-from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN
 
@@ -74,6 +75,29 @@ def test_a_corrupt_backup_is_skipped_only_with_consent(site, suffix):
     assert_restored(accept_losses(rejected, SKIPPED_BACKUPS, "that cannot be read"))
     new.start()
     assert (new.get("bed/7"), new.get("person/1/notes")) == ("free", "a")
+
+
+def test_deleted_last_backups_are_a_loss(site):
+    """They leave no gap, so only the heartbeat shows them."""
+    site.run()
+    before = site.cluster.revision()
+    site.cluster.put("bed/7", "taken")
+    site.back_up(site.cluster)
+    revision = site.cluster.revision()
+    for _ in range(2):  # the first one may have been prepared before the backup
+        newest = max(site.target.glob("heartbeats/*"))
+        wait_for(lambda newest=newest: max(site.target.glob("heartbeats/*")) > newest, "another heartbeat")
+    site.first.kill()
+    for path in [*site.target.glob("*/incremental/*.sr?"), *site.target.glob("*/full/*.sr?")]:
+        if int(path.stem.split("-")[1]) > before:
+            path.unlink()
+    new = site.spare()
+    rejected = site.restore_on(new)
+    assert [f"which reached revision {revision}:" in loss for loss in losses(rejected)] == [True], rejected.stdout
+    assert_unchanged(site, new)
+    assert_restored(accept_losses(rejected, MISSING_BACKUPS))
+    new.start()
+    assert new.get("bed/7") == "free"
 
 
 def test_one_digest_covers_early_and_late_losses(site):

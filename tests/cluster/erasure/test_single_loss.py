@@ -56,7 +56,6 @@ def test_each_object_in_turn(site, fault):
     spare, has_lost_writes = site.spare(), False
     [node] = spare.nodes
     objects = [path for path in sorted(site.target.rglob("*")) if path.is_file() and path.stat().st_size > 0]
-    newest = max(site.target.glob("*/incremental/*.srm"))
     assert len(key_objects(site)) == 4 and len(objects) > 16
 
     for path in objects:
@@ -69,7 +68,7 @@ def test_each_object_in_turn(site, fault):
         spare.start()
         found = records(node)
         assert {key: value for key, value in found.items() if key.startswith(b"person/")} == PEOPLE, path
-        assert b"late/2" in found or losses(first) or (fault, path) == ("removed", newest), path
+        assert b"late/2" in found or losses(first) or "has lost its manifest" in first.stdout, path
         assert "subjects" not in path.parts or not losses(first), path
         has_lost_writes |= b"late/2" not in found
         node.kill()
