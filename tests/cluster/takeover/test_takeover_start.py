@@ -9,7 +9,7 @@ import pytest
 
 from harness.backup.recover import RecoverySource, backdate, recover
 from harness.backup.site import Site, unreachable
-from harness.backup.takeover import SERVED_SINCE, accept_losses, wait_announced
+from harness.backup.takeover import MISSING_BACKUPS, SERVED_SINCE, accept_losses, wait_announced
 from harness.cluster import STRONGROOMD, WAIT_TIMEOUT_S, wait_for
 from harness.command import findings
 from harness.process import preload
@@ -107,10 +107,10 @@ def write_and_fail(site, spare):
     return revision
 
 
-def first_revision(site, command, spare):
+def first_revision(site, command, spare, loss=SERVED_SINCE):
     done = take_over(site, command, spare, "--json")
     if done.returncode != 0:
-        done = accept_losses(done, SERVED_SINCE)
+        done = accept_losses(done, loss)
     assert done.returncode == 0, done.stdout + done.stderr
     return findings(done)["created"]["revision"]
 
@@ -140,5 +140,5 @@ def test_a_heartbeat_counts_unless_it_would_use_up_the_revisions(site, bit, coun
     last = max(site.target.glob("heartbeats/*"))
     backed_up_revision = b"\x28" + b"\x80" * (bit // 7) + bytes([1 << bit % 7])  # the field, with 2**bit
     last.write_bytes(last.read_bytes() + backed_up_revision)
-    revision = first_revision(site, "restore", site.spare())
+    revision = first_revision(site, "restore", site.spare(), MISSING_BACKUPS)
     assert (revision > 2**52) == counts and revision < 2**53
