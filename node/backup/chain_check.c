@@ -13,7 +13,8 @@
  * A second covers the older ones, which a restore to an earlier time needs. It can take hours, so
  * each has its own position and its own limit.
  *
- * The job for consolidated backups checks its chain in the same way.
+ * Both skip the backups that consolidated ones have replaced. The job for those checks its chain in
+ * the same way.
  *
  * This detects deleted and empty objects, and a corrupt manifest after a gap. It reads no other
  * manifest and no archive, so it misses other corruption.
@@ -22,6 +23,7 @@
 
 #include "node/backup/job_internal.h"
 #include "node/backup/prefix.h"
+#include "storage/state/backup/series.h"
 
 /* The job makes no backup during a check. So a walk pauses after this many listings of a block and
  * downloads of a manifest, and the next check continues it. */
@@ -124,11 +126,11 @@ static int follow_link(struct walk *walk, const Strongroom__Manifest *manifest, 
     *ret_next = 0;
     /* Of backups with the same revision, the log index shows which the full backup contains. */
     walk->has_passed_full |= manifest->index <= walk->full->index;
-    if (manifest->previous == NULL ||
-        !sr_backup_is_expected(walk->chain, manifest->previous->sequence)) {
+    uint64_t previous = manifest->previous != NULL ? manifest->previous->sequence : 0;
+    if (!sr_backup_is_expected(walk->chain, previous)) {
+        *ret_next = sr_backup_replaced_range(walk->chain, previous) != NULL ? previous : 0;
         return SR_OK;
     }
-    uint64_t previous = manifest->previous->sequence;
     int64_t revision = 0;
     SR_TRY(find_revision(walk, previous, &revision, err));
     if (revision != 0) {
@@ -186,17 +188,43 @@ static int step_back(struct walk *walk, uint64_t sequence, uint64_t *ret_next, s
     return is_own ? follow_link(walk, manifest->body, ret_next, err) : SR_OK;
 }
 
+/* Returns the backup before @range, or 0 at a loss. The manifest that named it is deleted, so only
+ * the catalog shows that it must exist. */
+static uint64_t skip_replaced(struct walk *walk, const Strongroom__ReplacedRange *range)
+{
+    walk->reads++;
+    if (!sr_backup_is_expected(walk->chain, range->after_sequence) ||
+        range->after_revision < walk->chain->since_revision ||
+        !is_incremental_missing(walk->job, walk->prefix_id, range->after_sequence,
+                                range->after_revision)) {
+        return range->after_sequence;
+    }
+    bool is_in_full = range->after_revision < walk->full->revision;
+    walk->loss = (struct chain_loss){.sequence = range->after_sequence,
+                                     .revision = range->after_revision,
+                                     .index = is_in_full ? 0 : walk->chain->last_index};
+    return 0;
+}
+
 /* Moves @position back by one step, or sets it to 0 at a loss or at the start of the chain. Returns
  * whether the walk can continue in this check. */
 static bool advance(struct walk *walk, uint64_t *position, unsigned reads_max)
 {
     uint64_t next = 0;
-    if (*position == 0 || !sr_backup_is_expected(walk->chain, *position - 1)) {
+    const Strongroom__ReplacedRange *range = sr_backup_replaced_range(walk->chain, *position);
+    if (range == NULL && *position != 0) {
+        range = sr_backup_replaced_range(walk->chain, *position - 1);
+    }
+    if (*position == 0 || (range == NULL && !sr_backup_is_expected(walk->chain, *position - 1))) {
         *position = 0;
         return false;
     }
     if (walk->reads >= reads_max) {
         return false;
+    }
+    if (range != NULL) {
+        *position = skip_replaced(walk, range);
+        return true;
     }
     if (step_back(walk, *position, &next, &(struct sr_err){0}) != SR_OK) {
         walk->block = UINT64_MAX; /* the other walk must not use a partial listing */

@@ -442,7 +442,8 @@ static int each_replaced(void *arg, const struct sr_target_object *object, struc
     if (parts.sequence > replaced->last_sequence || is_locked(replaced->batch.prune, object)) {
         return SR_LIMIT; /* stops the listing */
     }
-    if (parts.type == SR_OBJECT_ARCHIVE && parts.sequence > replaced->chain->replaced_sequence) {
+    if (parts.type == SR_OBJECT_ARCHIVE &&
+        parts.sequence > sr_backup_last_replaced(replaced->chain)) {
         replaced->objects++;
         replaced->bytes += object->size;
     }

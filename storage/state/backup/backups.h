@@ -160,8 +160,9 @@ uint64_t sr_backup_audit_since(const Strongroom__BackupCatalog *catalog, const c
 uint64_t sr_backup_audit_until(const Strongroom__BackupCatalog *catalog, const char *target,
                                bool with_incrementals);
 /* Whether @sequence is in the part of the incremental @chain that its target should still have:
- * after the pruned backups and the last known loss. Only there is an absent backup a new loss. Not
- * every such number has a backup, because a failed claim uses up its number. */
+ * after the pruned backups and the last known loss, and not replaced. Only there is an absent
+ * backup a new loss. Not every such number has a backup, because a failed claim uses up its number.
+ */
 bool sr_backup_is_expected(const Strongroom__BackupChain *chain, uint64_t sequence);
 /* Whether @target is known to lack its newest full backup, or an incremental one after that. The
  * newest state then cannot be restored until there is another full backup. */

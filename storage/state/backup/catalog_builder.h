@@ -13,6 +13,7 @@
 
 #include "proto/limits.h"
 #include "storage/state/backup/backup_command.h"
+#include "storage/state/backup/series.h"
 #include "storage/state/backup/used_targets.h"
 
 /* The next catalog. It points into the current one and the command, copies only what changes, and
@@ -28,6 +29,7 @@ struct sr_catalog_builder {
     Strongroom__BackupChain chain;
     Strongroom__BackupChain other_chain; /* a command can change two chains of a target */
     Strongroom__ConsolidatedSeries series;
+    struct sr_replaced_ranges replaced;
     Strongroom__CompactionStep step;
     Strongroom__BackupEntry entry;
     char reason[SR_BACKUP_REASON_BYTES_MAX + 1];

@@ -163,12 +163,12 @@ uint64_t sr_backup_prefix_id(const Strongroom__BackupCatalog *catalog, const cha
 
 /* Whether the absence of this incremental backup would be a new loss. Those before oldest_sequence
  * were pruned, and 0 there means that none is left. Those up to lost_sequence are at or before a
- * known gap, and must not raise another alert. Those up to replaced_sequence may have been deleted
+ * known gap, and must not raise another alert. Replaced ones may have been deleted
  * early. Those after last_sequence are not complete. */
 bool sr_backup_is_expected(const Strongroom__BackupChain *chain, uint64_t sequence)
 {
     return chain->oldest_sequence != 0 && sequence >= chain->oldest_sequence &&
-           sequence > chain->lost_sequence && sequence > chain->replaced_sequence &&
+           sequence > chain->lost_sequence && sr_backup_replaced_range(chain, sequence) == NULL &&
            sequence <= chain->last_sequence;
 }
 

@@ -96,3 +96,55 @@ Strongroom__ConsolidatedSeries sr_series_advance(const Strongroom__ConsolidatedS
     result.last = completion->contained;
     return result;
 }
+
+/* ---- Replaced incremental backups ---- */
+
+const Strongroom__ReplacedRange *sr_backup_replaced_range(const Strongroom__BackupChain *chain,
+                                                          uint64_t sequence)
+{
+    for (size_t i = 0; i < chain->n_replaced; i++) {
+        if (sequence > chain->replaced[i]->after_sequence &&
+            sequence <= chain->replaced[i]->last_sequence) {
+            return chain->replaced[i];
+        }
+    }
+    return NULL;
+}
+
+uint64_t sr_backup_last_replaced(const Strongroom__BackupChain *chain)
+{
+    return chain->n_replaced > 0 ? chain->replaced[chain->n_replaced - 1]->last_sequence : 0;
+}
+
+void sr_backup_add_replaced(Strongroom__BackupChain *chain,
+                            const Strongroom__ConsolidatedSeries *series, uint64_t sequence,
+                            struct sr_replaced_ranges *memory)
+{
+    sr_check(sequence > sr_backup_last_replaced(chain));
+    size_t first = 0;
+    size_t end = chain->n_replaced;
+    /* Expired ranges are dropped, and an earlier range of this series is superseded. */
+    while (first < end && chain->replaced[first]->last_sequence < chain->oldest_sequence) {
+        first++;
+    }
+    while (first < end && chain->replaced[end - 1]->after_sequence >= series->first->sequence) {
+        end--;
+    }
+    size_t count = 0;
+    if (end - first >= SR_REPLACED_RANGES_MAX) {
+        memory->joined = *chain->replaced[first];
+        first = end - (SR_REPLACED_RANGES_MAX - 2);
+        memory->joined.last_sequence = chain->replaced[first - 1]->last_sequence;
+        memory->list[count++] = &memory->joined;
+    }
+    while (first < end) {
+        memory->list[count++] = chain->replaced[first++];
+    }
+    strongroom__replaced_range__init(&memory->last);
+    memory->last.after_sequence = series->first->sequence;
+    memory->last.after_revision = series->first->revision;
+    memory->last.last_sequence = sequence;
+    memory->list[count++] = &memory->last;
+    chain->replaced = memory->list;
+    chain->n_replaced = count;
+}

@@ -16,7 +16,7 @@
  * changes that the next one needs. Only the incremental backups between its positions `first` and
  * `next` may be deleted early, because two consolidated ones have their contents.
  *
- * These are pure functions. Results point into their arguments.
+ * These functions use only their arguments, into which the results point.
  */
 #ifndef SR_STORAGE_STATE_BACKUP_SERIES_H
 #define SR_STORAGE_STATE_BACKUP_SERIES_H
@@ -44,7 +44,29 @@ Strongroom__BackupPosition sr_backup_last_position(const Strongroom__BackupCatal
  * version; INT64_MAX: it has neither. */
 int64_t sr_backup_pruned_revision(const Strongroom__BackupCatalog *catalog, const char *target);
 
+/* Returns the range of the incremental @chain that has the backup @sequence; NULL: it is not
+ * replaced. */
+const Strongroom__ReplacedRange *sr_backup_replaced_range(const Strongroom__BackupChain *chain,
+                                                          uint64_t sequence);
+/* Returns the last replaced backup of the incremental @chain; 0: there is none. */
+uint64_t sr_backup_last_replaced(const Strongroom__BackupChain *chain);
+
 /* For the catalog's commands. */
+
+/* Bounds the catalog. Beyond it, the oldest ranges are joined, and the backups between those are no
+ * longer checked. */
+#define SR_REPLACED_RANGES_MAX 64
+
+/* The memory of a changed BackupChain.replaced. */
+struct sr_replaced_ranges {
+    Strongroom__ReplacedRange *list[SR_REPLACED_RANGES_MAX];
+    Strongroom__ReplacedRange joined, last;
+};
+/* Records in the incremental @chain, which then points into @memory, that @series has replaced its
+ * backups up to @sequence. That must be above sr_backup_last_replaced. */
+void sr_backup_add_replaced(Strongroom__BackupChain *chain,
+                            const Strongroom__ConsolidatedSeries *series, uint64_t sequence,
+                            struct sr_replaced_ranges *memory);
 
 /* Whether @series, which may be NULL, has all of its positions. */
 bool sr_series_is_valid(const Strongroom__ConsolidatedSeries *series);

@@ -138,8 +138,8 @@ static enum sr_api_error prune_replaced(struct sr_catalog_builder *builder,
         prune->replaced_sequence >= chain->last_sequence) {
         return SR_API_BACKUP_INVALID;
     }
-    if (prune->replaced_sequence > chain->replaced_sequence) {
-        chain->replaced_sequence = prune->replaced_sequence;
+    if (prune->replaced_sequence > sr_backup_last_replaced(chain)) {
+        sr_backup_add_replaced(chain, series, prune->replaced_sequence, &builder->replaced);
         /* None of a series is left to expire, so nothing else would ever advance this, and each
          * search from the oldest backup would grow with the age of the series. */
         if (chain->oldest_sequence > series->first->sequence &&

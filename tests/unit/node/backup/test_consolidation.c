@@ -385,6 +385,60 @@ static void the_manifest_shows_the_compaction_before_a_mistaken_one(void **state
     assert_int_equal(step_in_backup_of(before).compact_revision, 2);
 }
 
+/* Deletes the manifest of the incremental backup @sequence, and waits for the report. */
+static void assert_loss_is_noticed(uint64_t sequence)
+{
+    struct objects objects = world_objects(world, SR_ARCHIVE_INCREMENTAL);
+    for (size_t i = 0; i < objects.count; i++) {
+        struct sr_object_parts parts;
+        if (sr_object_parse(objects.names[i], &parts) && parts.sequence == sequence &&
+            parts.type == SR_OBJECT_MANIFEST) {
+            assert_int_equal(unlink(path_of(objects.names[i])), 0);
+        }
+    }
+    sr_free(objects.names);
+    live(1);
+    assert_int_equal(chain_of(SR_ARCHIVE_INCREMENTAL).lost_sequence, sequence);
+}
+
+static void the_backups_before_each_series_are_still_checked(void **state)
+{
+    (void)state;
+    live(3);
+    sr_store_keep_after(world->fixture.store, INT64_MAX); /* this ends the series */
+    compact_all();
+    live(5);
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    const Strongroom__BackupChain *chain = sr_backup_chain(catalog, "far", SR_ARCHIVE_INCREMENTAL);
+    assert_int_equal(chain->n_replaced, 2);
+    assert_int_equal(chain->lost_sequence, 0);
+    assert_loss_is_noticed(2);
+    assert_loss_is_noticed(chain->replaced[0]->after_sequence);
+    assert_loss_is_noticed(chain->replaced[1]->after_sequence - 1);
+}
+
+static void many_series_join_the_oldest_ranges(void **state)
+{
+    static struct sr_replaced_ranges memory[SR_REPLACED_RANGES_MAX + 3];
+    Strongroom__BackupChain chain = STRONGROOM__BACKUP_CHAIN__INIT;
+    Strongroom__BackupPosition first = STRONGROOM__BACKUP_POSITION__INIT;
+    const Strongroom__ConsolidatedSeries series = {.first = &first};
+    (void)state;
+    for (size_t i = 0; i < SR_REPLACED_RANGES_MAX + 2; i++) {
+        first.sequence = 10 * (i + 1);
+        sr_backup_add_replaced(&chain, &series, first.sequence + 5, &memory[i]);
+    }
+    assert_int_equal(chain.n_replaced, SR_REPLACED_RANGES_MAX);
+    for (uint64_t sequence = 1; sequence < first.sequence + 10; sequence++) {
+        bool is_replaced = sequence > 10 && (sequence <= 35 || (sequence - 1) % 10 < 5);
+        assert_int_equal(sr_backup_replaced_range(&chain, sequence) != NULL, is_replaced);
+    }
+    chain.oldest_sequence = first.sequence;
+    sr_backup_add_replaced(&chain, &series, first.sequence + 6,
+                           &memory[SR_REPLACED_RANGES_MAX + 2]);
+    assert_int_equal(chain.n_replaced, 1);
+}
+
 static void a_compaction_that_does_not_wait_starts_a_new_series(void **state)
 {
     (void)state;
@@ -534,6 +588,8 @@ int main(void)
         TEST(a_loss_is_reported_and_repaired_by_a_full_backup),
         TEST(a_compaction_waits_for_backups_that_it_makes_due),
         TEST(the_manifest_shows_the_compaction_before_a_mistaken_one),
+        TEST(the_backups_before_each_series_are_still_checked),
+        cmocka_unit_test(many_series_join_the_oldest_ranges),
         TEST(a_compaction_that_does_not_wait_starts_a_new_series),
         TEST(backups_of_retired_keys_stay_trusted_across_the_deleted_ones),
         TEST(none_gets_ahead_of_the_incremental_backups),
