@@ -26,7 +26,8 @@
 struct leftovers {
     const BackupStatus *backups;
     const Strongroom__V1__PolicyState *policy;
-    size_t count; /* that were printed */
+    size_t count;    /* that were printed */
+    bool can_finish; /* `takeover finish` resolves one of them */
 };
 
 /* Prints one item. @command is NULL if the cluster resolves it by itself. Takes ownership of
@@ -103,6 +104,7 @@ static void print_remainder(struct leftovers *left, const Strongroom__Superseded
         (void)snprintf(command, sizeof(command), "strongroom backup discard %016" PRIx64,
                        backups->cluster_id);
     }
+    left->can_finish |= action_id == 0 && !is_unread;
     print_item(left, is_unread ? "unread_remainder" : "remainder", identify(backups), text,
                command);
 }
@@ -194,6 +196,7 @@ static void print_holder(struct leftovers *left, const Strongroom__KeyCopy *copy
                    copy->id, takeover_wipe_warning(copy));
     (void)snprintf(command, sizeof(command), "strongroom erase wiped %016" PRIx64 " --reason TEXT",
                    copy->id);
+    left->can_finish = true;
     print_item(left, "former_key_holder",
                json_pack("{so ss ss}", "id", sr_json_id(copy->id), "kind", erase_copy_kind(copy),
                          "name", copy->name),
@@ -221,11 +224,13 @@ static int run_status(struct command_context *ctx)
     for (size_t i = 0; i < erasure->n_former_holders; i++) {
         print_holder(&left, erasure->former_holders[i]);
     }
-    output_result(
-        NULL, "%s",
-        left.count == 0
-            ? "nothing is left of a superseded cluster\n"
-            : "`strongroom takeover finish` makes all discards and records all wipes at once\n");
+    if (left.count == 0) {
+        output_result(NULL, "nothing is left of a superseded cluster\n");
+    } else if (left.can_finish) {
+        output_result(
+            NULL,
+            "`strongroom takeover finish` makes all discards and records all wipes at once\n");
+    }
     return EXIT_DONE;
 }
 
