@@ -44,7 +44,7 @@ struct sr_planner {
     const struct sr_restore_options *options;
     struct sr_plan *plan;
     struct sr_buf listed; /* struct sr_object_parts for the manifests of all clusters */
-    /* plan_names.c: struct sr_object_parts for the archive with the highest revision in each run of
+    /* plan_names.c: struct sr_object_parts for the last archive in each run of
      * listed names that belong to one cluster. */
     struct sr_buf last_archives;
     /* The target has manifests that an earlier build named. The error then reports the old format,
@@ -134,7 +134,7 @@ void sr_plan_note_last_archive(const struct sr_planner *planner);
 /* Returns the manifest with a valid signature by any key, or NULL after any error. It is for the
  * stages before a signer is chosen, in which a corrupt backup of another cluster must not fail the
  * plan. */
-struct sr_manifest *sr_plan_read_untrusted(const struct sr_planner *planner,
+struct sr_manifest *sr_plan_read_untrusted(struct sr_target *target,
                                            const struct sr_object_parts *parts);
 
 /* plan_list.c: lists the target, and selects the cluster. SR_NOT_FOUND: there are no backups.
@@ -142,7 +142,7 @@ struct sr_manifest *sr_plan_read_untrusted(const struct sr_planner *planner,
  * earlier build. SR_LIMIT: there are too many. Other errors are the target's. */
 int sr_plan_list(struct sr_planner *planner, struct sr_err *err);
 /* After sr_plan_list: whether the incremental backups of the chosen cluster claim to continue those
- * of its predecessor. It downloads up to two manifests, and does not check their signer. */
+ * of its predecessor. It downloads manifests until one does, and does not check their signer. */
 bool sr_plan_claims_predecessor(const struct sr_planner *planner);
 /* Lists the omitted incremental backups that may follow the trusted @base. Moves planner->full and
  * the other lists of names. Errors as for sr_plan_list_names. */

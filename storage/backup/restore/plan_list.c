@@ -136,7 +136,7 @@ static bool precedes(const struct sr_planner *planner, const struct sr_plan_clus
     for (size_t i = cluster->full_backups > 0 ? cluster->full_backups : 1; is_earlier && i > 0;
          i--) {
         SR_AUTO_PTR(sr_manifest_free)
-        struct sr_manifest *manifest = sr_plan_read_untrusted(planner, end - i);
+        struct sr_manifest *manifest = sr_plan_read_untrusted(planner->target, end - i);
         is_earlier =
             manifest != NULL && sr_signers_include(sr_signers_of(newest), manifest->public_key);
         if (is_earlier) {
@@ -153,7 +153,7 @@ static void note_predecessors(const struct sr_planner *planner, const struct sr_
 {
     struct sr_plan *plan = planner->plan;
     char fingerprints[SR_PLAN_CLUSTERS_MAX][SR_FINGERPRINT_CHARS + 1];
-    struct sr_manifest *newest = sr_plan_read_untrusted(planner, end_of(planner, last) - 1);
+    struct sr_manifest *newest = sr_plan_read_untrusted(planner->target, end_of(planner, last) - 1);
     /* A full list may omit clusters, so it cannot show that @last has succeeded all of them. */
     bool is_successor = newest != NULL && plan->cluster_count < SR_PLAN_CLUSTERS_MAX;
     for (size_t i = 0; is_successor && i < plan->cluster_count; i++) {
@@ -203,13 +203,13 @@ static bool has_unrelated_cluster(const struct sr_planner *planner,
 {
     const struct sr_plan *plan = planner->plan;
     SR_AUTO_PTR(sr_manifest_free)
-    struct sr_manifest *own = sr_plan_read_untrusted(planner, end_of(planner, last) - 1);
+    struct sr_manifest *own = sr_plan_read_untrusted(planner->target, end_of(planner, last) - 1);
     for (size_t i = 0; i < plan->cluster_count; i++) {
         const struct sr_plan_cluster *cluster = &plan->clusters[i];
         for (size_t k = 1; cluster != last && k <= cluster->full_backups; k++) {
             SR_AUTO_PTR(sr_manifest_free)
             struct sr_manifest *other =
-                sr_plan_read_untrusted(planner, end_of(planner, cluster) - k);
+                sr_plan_read_untrusted(planner->target, end_of(planner, cluster) - k);
             if (own == NULL || other == NULL || !shares_key_chain(own, other)) {
                 return true;
             }
@@ -218,21 +218,30 @@ static bool has_unrelated_cluster(const struct sr_planner *planner,
     return plan->cluster_count == SR_PLAN_CLUSTERS_MAX; /* there may be more */
 }
 
-static bool names_predecessor(const struct sr_planner *planner, const struct sr_object_parts *parts)
+/* Runs on several threads. SR_EXISTS ends the search. */
+static int stop_at_predecessor(void *arg, struct sr_target *target, size_t index,
+                               struct sr_err *err)
 {
+    const struct sr_object_parts *names = arg;
     SR_AUTO_PTR(sr_manifest_free)
-    struct sr_manifest *manifest = sr_plan_read_untrusted(planner, parts);
-    return manifest != NULL && manifest->body->predecessor != NULL;
+    struct sr_manifest *manifest = sr_plan_read_untrusted(target, &names[index]);
+    return manifest != NULL && manifest->body->predecessor != NULL
+               ? sr_err_set(err, SR_EXISTS, "it names a predecessor")
+               : SR_OK;
 }
 
-/* Whether the incremental backups of @cluster claim to continue those of its predecessor. Two are
- * tried, so that one corrupt manifest does not hide the others. */
+/* Whether any incremental backup of @cluster claims to continue those of its predecessor. Usually
+ * the first one does. A sample would not do, because a writer of the target can add names at any
+ * position, and so could make locked backups unusable. */
 static bool claims_predecessor(const struct sr_planner *planner,
                                const struct sr_plan_cluster *cluster)
 {
-    const struct sr_object_parts *end = end_of(planner, cluster) - cluster->full_backups;
-    return cluster->incrementals > 0 && (names_predecessor(planner, end - cluster->incrementals) ||
-                                         names_predecessor(planner, end - 1));
+    struct sr_parallel parallel = {.targets = planner->targets,
+                                   .call = stop_at_predecessor,
+                                   .arg = end_of(planner, cluster) - cluster->full_backups -
+                                          cluster->incrementals};
+    return sr_parallel_run(&parallel, cluster->incrementals, NULL, &(struct sr_err){0}) ==
+           SR_EXISTS;
 }
 
 bool sr_plan_claims_predecessor(const struct sr_planner *planner)

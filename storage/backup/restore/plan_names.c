@@ -33,13 +33,23 @@
 /* Names sort by their sequence only while it has ten digits. */
 #define SEQUENCE_MAX UINT64_C(9999999999)
 
+/* Changes of access add no revision, so a later incremental backup can have the same one. */
+static bool is_later_archive(const struct sr_object_parts *a, const struct sr_object_parts *b)
+{
+    if (a->revision != b->revision) {
+        return a->revision > b->revision;
+    }
+    return a->kind == SR_ARCHIVE_INCREMENTAL &&
+           (b->kind != SR_ARCHIVE_INCREMENTAL || a->sequence > b->sequence);
+}
+
 static void add_archive(struct sr_planner *planner, const struct sr_object_parts *parts)
 {
     struct sr_object_parts *list = (void *)planner->last_archives.data;
     size_t count = planner->last_archives.size / sizeof(*list);
     if (count == 0 || list[count - 1].cluster_id != parts->cluster_id) {
         sr_buf_append(&planner->last_archives, parts, sizeof(*parts));
-    } else if (parts->revision > list[count - 1].revision) {
+    } else if (is_later_archive(parts, &list[count - 1])) {
         list[count - 1] = *parts;
     }
 }
@@ -73,24 +83,26 @@ void sr_plan_note_last_archive(const struct sr_planner *planner)
 {
     struct sr_plan *plan = planner->plan;
     const struct sr_object_parts *list = (const void *)planner->last_archives.data;
-    int64_t archived = 0;
+    struct sr_object_parts last = {0};
     for (size_t i = 0; i < planner->last_archives.size / sizeof(*list); i++) {
-        if (list[i].cluster_id == plan->cluster_id && list[i].revision > archived) {
-            archived = list[i].revision;
+        if (list[i].cluster_id == plan->cluster_id && is_later_archive(&list[i], &last)) {
+            last = list[i];
         }
     }
     for (size_t i = 0; i < plan->cluster_count; i++) {
-        if (plan->clusters[i].id == plan->cluster_id &&
-            plan->clusters[i].newest_revision < archived) {
+        const struct sr_object_parts completed = {.kind = SR_ARCHIVE_INCREMENTAL,
+                                                  .sequence = plan->clusters[i].last_incremental,
+                                                  .revision = plan->clusters[i].newest_revision};
+        if (plan->clusters[i].id == plan->cluster_id && is_later_archive(&last, &completed)) {
             sr_plan_warn(plan,
-                         "the writes from revision %" PRId64 " to %" PRId64
-                         " are not included: their backup is unfinished, or has lost its manifest",
-                         plan->clusters[i].newest_revision + 1, archived);
+                         "the last backup, up to revision %" PRId64
+                         ", is not included: it is unfinished, or has lost its manifest",
+                         last.revision);
         }
     }
 }
 
-struct sr_manifest *sr_plan_read_untrusted(const struct sr_planner *planner,
+struct sr_manifest *sr_plan_read_untrusted(struct sr_target *target,
                                            const struct sr_object_parts *parts)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
@@ -101,7 +113,7 @@ struct sr_manifest *sr_plan_read_untrusted(const struct sr_planner *planner,
     size_t size = 0;
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_MANIFEST, name);
-    if (sr_manifest_download(planner->target, parts, &data, &size, &ignored) == SR_OK) {
+    if (sr_manifest_download(target, parts, &data, &size, &ignored) == SR_OK) {
         (void)sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored);
     }
     return manifest;
@@ -298,7 +310,8 @@ static uint64_t read_contained_sequence(const struct sr_planner *planner, uint64
         }
     }
     SR_AUTO_PTR(sr_manifest_free)
-    struct sr_manifest *manifest = newest != NULL ? sr_plan_read_untrusted(planner, newest) : NULL;
+    struct sr_manifest *manifest =
+        newest != NULL ? sr_plan_read_untrusted(planner->target, newest) : NULL;
     uint64_t sequence = manifest != NULL ? manifest->body->incremental_sequence : 0;
     return sequence <= SEQUENCE_MAX ? sequence : 0;
 }

@@ -52,11 +52,20 @@ const char *sr_announcement_name(const Strongroom__Generation *generation,
     return out;
 }
 
+/* It sorts right after the primary. A node of 0.9.0 ignores it. */
+const char *sr_announcement_mirror_name(const Strongroom__Generation *generation,
+                                        char out[SR_TARGET_NAME_MAX])
+{
+    size_t length = strlen(sr_announcement_name(generation, out));
+    (void)snprintf(out + length, SR_TARGET_NAME_MAX - length, ".mirror");
+    return out;
+}
+
 static bool parse_name(const char *name, Strongroom__Generation *ret)
 {
     const char *fields = name + strlen(SR_ANNOUNCEMENT_PREFIX);
     char canonical[SR_TARGET_NAME_MAX];
-    if (strlen(fields) != 4 * FIELD_CHARS - 1) {
+    if (strlen(fields) < 4 * FIELD_CHARS - 1) {
         return false;
     }
     strongroom__generation__init(ret);
@@ -66,7 +75,9 @@ static bool parse_name(const char *name, Strongroom__Generation *ret)
     ret->cluster_id = strtoull(fields + 3 * FIELD_CHARS, NULL, 16);
     /* strtoull accepts other spellings too. Such a name would sort wrongly, and a download by its
      * generation would not find it. */
-    return sr_generation_is_valid(ret) && strcmp(sr_announcement_name(ret, canonical), name) == 0;
+    return sr_generation_is_valid(ret) &&
+           (strcmp(sr_announcement_name(ret, canonical), name) == 0 ||
+            strcmp(sr_announcement_mirror_name(ret, canonical), name) == 0);
 }
 
 static int list_names(struct sr_target *target, uint64_t store_id, sr_target_each_cb each,
@@ -104,11 +115,18 @@ int sr_announcements_each(struct sr_target *target, uint64_t store_id, sr_genera
 static void add_generation(void *arg, const Strongroom__Generation *generation)
 {
     struct sr_announced *announced = arg;
+    if (announced->count > 0 &&
+        sr_generation_equals(&announced->list[announced->count - 1], generation)) {
+        announced->has_both[announced->count - 1] = true;
+        return;
+    }
     /* Drop the lowest, because the highest generations decide which cluster is current. */
     if (announced->count == SR_ANNOUNCED_MAX) {
         announced->count--;
         memmove(announced->list, announced->list + 1, announced->count * sizeof(*generation));
+        memmove(announced->has_both, announced->has_both + 1, announced->count * sizeof(bool));
     }
+    announced->has_both[announced->count] = false;
     announced->list[announced->count++] = *generation;
 }
 
@@ -223,15 +241,14 @@ static void unpack(struct sr_bytes file, struct sr_announcement *ret)
     }
 }
 
-int sr_announcement_read(struct sr_target *target, const Strongroom__Generation *generation,
-                         struct sr_announcement *ret, struct sr_err *err)
+static int read_object(struct sr_target *target, const char *name,
+                       const Strongroom__Generation *generation, struct sr_announcement *ret,
+                       struct sr_err *err)
 {
-    char name[SR_TARGET_NAME_MAX];
     SR_AUTO_PTR(sr_free) uint8_t *file = NULL;
     size_t size = 0;
     *ret = (struct sr_announcement){0};
-    int status = sr_target_get_bytes(target, sr_announcement_name(generation, name),
-                                     OBJECT_BYTES_MAX, &file, &size, err);
+    int status = sr_target_get_bytes(target, name, OBJECT_BYTES_MAX, &file, &size, err);
     /* An oversized object is an invalid announcement, which callers skip, and no failure of the
      * target. */
     if (status != SR_LIMIT) {
@@ -243,6 +260,26 @@ int sr_announcement_read(struct sr_target *target, const Strongroom__Generation 
         return sr_err_set(err, SR_CORRUPT, "%s is not a valid announcement", name);
     }
     return SR_OK;
+}
+
+int sr_announcement_read(struct sr_target *target, const Strongroom__Generation *generation,
+                         struct sr_announcement *ret, struct sr_err *err)
+{
+    char name[SR_TARGET_NAME_MAX];
+    struct sr_err cause = {0};
+    int primary = read_object(target, sr_announcement_name(generation, name), generation, ret, err);
+    if (primary != SR_NOT_FOUND && primary != SR_CORRUPT && primary != SR_REJECTED) {
+        return primary;
+    }
+    int mirror =
+        read_object(target, sr_announcement_mirror_name(generation, name), generation, ret, &cause);
+    if (mirror == SR_OK) {
+        return SR_OK;
+    }
+    /* An invalid mirror alone is an invalid announcement, and an outage may hide a valid one. */
+    bool explains_more =
+        primary == SR_NOT_FOUND ? mirror != SR_NOT_FOUND : sr_target_is_outage(mirror);
+    return explains_more ? sr_err_set(err, mirror, "%s", cause.text) : primary;
 }
 
 void sr_announcement_close(struct sr_announcement *announcement)
@@ -335,6 +372,18 @@ int sr_announcement_read_current(struct sr_target *target, uint64_t cluster_id,
 
 /* ---- Writing ---- */
 
+/* Another member or an earlier attempt may have stored it. The existing object is not checked. */
+static int put_object(struct sr_target *target, const char *name, const struct sr_buf *file,
+                      unsigned lock_days, struct sr_err *err)
+{
+    /* The announcement is all that stops an old cluster, so it is locked against deletion like the
+     * backups (decision 0215). */
+    struct sr_target_put_options options = {
+        .retain_until_ms = lock_days != 0 ? sr_clock_wall_ms() + lock_days * SR_DAY_MS : 0};
+    int status = sr_target_put_bytes(target, name, file->data, file->size, &options, err);
+    return status == SR_EXISTS ? SR_OK : status;
+}
+
 int sr_announcement_write(struct sr_target *target, Strongroom__Generation generation,
                           Strongroom__Lineage lineage, const uint8_t seed[SR_SIGNING_BYTES],
                           const Strongroom__BackupCatalog *catalog, unsigned lock_days,
@@ -356,13 +405,10 @@ int sr_announcement_write(struct sr_target *target, Strongroom__Generation gener
     body.retired_keys = retired.list;
     body.n_retired_keys = retired.count;
     SR_TRY(sr_signed_pack(LABEL, seed, sr_message_append(&payload, &body.base), &file, err));
-    /* The announcement is all that stops an old cluster, so it is locked against deletion like the
-     * backups (decision 0215). */
-    struct sr_target_put_options options = {
-        .retain_until_ms = lock_days != 0 ? sr_clock_wall_ms() + lock_days * SR_DAY_MS : 0};
-    int status = sr_target_put_bytes(target, sr_announcement_name(&generation, name), file.data,
-                                     file.size, &options, err);
-    /* Another member or an earlier attempt may have stored it. The existing object is not
-     * checked. */
-    return status == SR_EXISTS ? SR_OK : status;
+    SR_TRY(put_object(target, sr_announcement_name(&generation, name), &file, lock_days, err));
+    /* A command leaves the mirror to its node, because a failure now would cost the takeover. */
+    return catalog != NULL && sr_announcement_is_mirrored(&generation)
+               ? put_object(target, sr_announcement_mirror_name(&generation, name), &file,
+                            lock_days, err)
+               : SR_OK;
 }

@@ -36,6 +36,7 @@
  * than fit, the last are kept, because the highest decide which cluster is current. */
 struct sr_announced {
     Strongroom__Generation list[SR_ANNOUNCED_MAX]; /* the last in the order of their names */
+    bool has_both[SR_ANNOUNCED_MAX];               /* the primary and the mirror */
     size_t count;
 };
 
@@ -52,8 +53,9 @@ struct sr_announcement {
 int sr_announcements_list(struct sr_target *target, uint64_t store_id, struct sr_announced *ret,
                           struct sr_err *err);
 /* Calls @each with every generation that sr_announcements_list would consider, however many there
- * are. @each must not call the target. Fails with the target's error. A caller that must find every
- * cluster uses this after a full list, whose names may all be forged. */
+ * are, and twice with a mirrored one. @each must not call the target. Fails with the target's
+ * error. A caller that must find every cluster uses this after a full list, whose names may all be
+ * forged. */
 typedef void (*sr_generation_cb)(void *arg, const Strongroom__Generation *generation);
 int sr_announcements_each(struct sr_target *target, uint64_t store_id, sr_generation_cb each,
                           void *arg, struct sr_err *err);
@@ -79,8 +81,8 @@ int sr_announcements_each_hidden(struct sr_target *target, uint64_t store_id, sr
 int sr_announcements_raise_to_hidden(struct sr_target *target, Strongroom__Generation *highest,
                                      struct sr_err *err);
 
-/* Downloads the announcement of @generation. Close @ret on success. SR_CORRUPT: it is malformed, or
- * announces another generation. Other errors are the target's. */
+/* Downloads the announcement of @generation, or else its mirror. Close @ret on success. SR_CORRUPT:
+ * it is malformed, or announces another generation. Other errors are the target's. */
 int sr_announcement_read(struct sr_target *target, const Strongroom__Generation *generation,
                          struct sr_announcement *ret, struct sr_err *err);
 /* Finds the highest generation that has served, which is the current one as far as @target shows.
@@ -96,13 +98,22 @@ void sr_announcement_close(struct sr_announcement *announcement);
 /* Writes the name of the announcement of @generation to @out, and returns that. */
 const char *sr_announcement_name(const Strongroom__Generation *generation,
                                  char out[SR_TARGET_NAME_MAX]);
+const char *sr_announcement_mirror_name(const Strongroom__Generation *generation,
+                                        char out[SR_TARGET_NAME_MAX]); /* likewise */
+/* Whether the members store a second copy of it (decision 0396). Without the announcement of a
+ * takeover, a restore would choose the superseded cluster. That of a first cluster decides nothing.
+ */
+static inline bool sr_announcement_is_mirrored(const Strongroom__Generation *generation)
+{
+    return generation->number > 1;
+}
 /* Announces @generation, unless an object of that name exists. That counts as success, because
  * several members may announce it at once. After a takeover, @lineage has the operator's signatures
  * of it, if any. The object is signed with @seed, and lists the keys that precede that one in
  * @catalog, which is NULL for a restore or a recovery, whose key has no predecessor. It is locked
  * for @lock_days, unless that is 0. SR_CRYPTO, or the target's error. The earlier keys let an old
  * cluster verify that the signer succeeds a key that it knows. The lock keeps an attacker from
- * destroying the object that stops that cluster. */
+ * destroying the object that stops that cluster. With a @catalog, this also stores the mirror. */
 int sr_announcement_write(struct sr_target *target, Strongroom__Generation generation,
                           Strongroom__Lineage lineage, const uint8_t seed[SR_SIGNING_BYTES],
                           const Strongroom__BackupCatalog *catalog, unsigned lock_days,

@@ -14,7 +14,14 @@ from harness.audit import cluster as audited
 from harness.backup.access import back_up_changes, erase, holds, readable, run, users
 from harness.backup.restore import time_between_writes
 from harness.backup.site import Site
-from harness.backup.takeover import JUST_STOPPED, SERVED_SINCE, SKIPPED_BACKUPS, accept_losses, wait_announced
+from harness.backup.takeover import (
+    JUST_STOPPED,
+    SERVED_SINCE,
+    SKIPPED_BACKUPS,
+    UNREADABLE_BACKUPS,
+    accept_losses,
+    wait_announced,
+)
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 from harness.erasure.cluster import PATTERN, put
@@ -203,6 +210,23 @@ def test_the_first_full_backup_ends_the_dependence_on_the_predecessor(site):
     shutil.rmtree(site.target / site.old)
     second.strongroom("backup", "verify", "--from", site.url, "--cluster", new, "--recovery-key", site.key)
     assert readable(restore(site, "--rehearsal")[0]) == [1, 2, 4, 5]
+
+
+def test_neither_a_bad_announcement_nor_added_names_hide_the_new_cluster(site):
+    site.first.kill()
+    second, _ = restore(site)
+    run(second, "put person/3/notes c", "user delete leaver")
+    wait_for(lambda: any(site.target.glob("generations/*.mirror")), "the mirror of the announcement")
+    new = lose(site, second)
+    [announcement] = site.target.glob(f"generations/*-{new}")
+    with corrupt(announcement):
+        assert f"cluster {new} has no full backup here yet" in plan(site).stdout
+    announcement.unlink()
+    last = max(site.target.glob(f"{new}/incremental/*.srm"))
+    for name in "0000000001-1.srm", "0000099999" + last.name[10:]:  # the first name, and the last
+        last.with_name(name).write_text("junk")
+    third, _ = restore(site, "--rehearsal", losses=(SKIPPED_BACKUPS, UNREADABLE_BACKUPS))
+    assert (readable(third), users(third)) == ([1, 2, 3], [])
 
 
 def test_a_hold_survives_the_loss_of_the_backups_that_were_continued(site):

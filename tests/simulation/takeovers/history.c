@@ -455,6 +455,9 @@ static void add_announcement(unsigned target, const struct process *sender, cons
     for (size_t i = 0; i < 4; i++) {
         fields[i] = strtoull(at + 1, &at, 16);
     }
+    if (*at != 0) {
+        return; /* a mirror, which follows its primary */
+    }
     sr_check(history.announcement_count < ANNOUNCEMENTS_MAX);
     history.announcements[history.announcement_count++] = (struct announcement){
         .generation = {.number = fields[1], .start_ms = fields[2], .cluster_id = fields[3]},

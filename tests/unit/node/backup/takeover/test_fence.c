@@ -138,6 +138,11 @@ static void only_a_successor_with_the_clusters_own_key_stops_it(void **state)
                    SR_ANNOUNCEMENT_PREFIX "%016" PRIx64 "-%016" PRIx64 "-%016x-%016" PRIx64,
                    (uint64_t)FIXTURE_CLUSTER, number, 0U, OTHER);
     struct sr_buf file = uploaded_read(world, name);
+    uploaded_write(world, name, "corrupt", 7);
+    assert_true(is_stopped(world)); /* by the mirror */
+    char mirror[SR_TARGET_NAME_MAX + 8];
+    (void)snprintf(mirror, sizeof(mirror), "%s.mirror", name);
+    uploaded_write(world, mirror, "corrupt", 7);
     for (size_t i = 0; i < file.size; i += 3) {
         file.data[i] ^= 1;
         uploaded_write(world, name, file.data, file.size);
