@@ -137,33 +137,6 @@ static void list_later_backups(struct takeover *takeover, const struct takeover_
     }
 }
 
-/* Whether the source or a target has @revision of the parent, or another loss already names it. */
-static bool is_accounted_for(const struct takeover *takeover, const struct takeover_parent *parent,
-                             int64_t revision)
-{
-    bool is_found = revision <= parent->revision || revision <= parent->listed_revision;
-    for (size_t i = 0; i < takeover->reader.target_count; i++) {
-        is_found |= revision <= takeover->targets[i].read->newest_revision;
-    }
-    return is_found;
-}
-
-/* Deleting the last backups leaves no gap, so only the parent's last heartbeat shows that there
- * were more. That of a running cluster is read after the backups, and so is usually ahead of them.
- */
-static void list_missing_backups(struct takeover *takeover, const struct takeover_target *target,
-                                 const struct takeover_parent *parent)
-{
-    const struct sr_heartbeat *heartbeat = &target->heartbeat;
-    if (takeover->running_cluster_id == 0 && target->read->is_readable &&
-        !sr_reader_target_is_empty(target->read) &&
-        heartbeat->cluster_id == parent->generation.cluster_id &&
-        !is_accounted_for(takeover, parent, heartbeat->backed_up_revision)) {
-        losses_list(&takeover->losses, SR_LOSS(MISSING_BACKUPS, NULL, target->read->settings.url,
-                                               heartbeat->backed_up_revision));
-    }
-}
-
 static void list_target_losses(struct takeover *takeover, const struct takeover_target *target,
                                const struct takeover_parent *parent)
 {
@@ -177,7 +150,6 @@ static void list_target_losses(struct takeover *takeover, const struct takeover_
     if (target->read->newest_revision > parent->revision) {
         list_later_backups(takeover, target, parent);
     }
-    list_missing_backups(takeover, target, parent);
 }
 
 /* Returns the keys that the cluster @cluster_id accepts. Each node verifies a takeover with its own

@@ -45,9 +45,6 @@ struct takeover_parent {
     Strongroom__Generation generation;
     /* The last revision that the source has. Later backups at a target are a loss. */
     int64_t revision;
-    /* The last revision in the names of the source's backups; 0 for a disk. The caller lists the
-     * loss of any that it skips. */
-    int64_t listed_revision;
     uint64_t index; /* the log index that the source has reached */
     /* The caller has all control rows up to that index, so earlier backups need not be read. A disk
      * may not, because its last entries may never have been committed. */

@@ -29,7 +29,8 @@ struct sr_reader_target *takeover_add_source(struct takeover *takeover,
     sr_check(takeover->reader.target_count == 0); /* the plan looks for the source in targets[0] */
     struct sr_reader_target *read = sr_takeover_reader_add_target(&takeover->reader, &settings);
     read->is_source = true;
-    takeover->targets[0] = (struct takeover_target){.read = read, .keys_url = keys_url};
+    read->keys_url = keys_url;
+    takeover->targets[0] = (struct takeover_target){.read = read};
     return read;
 }
 
@@ -53,8 +54,8 @@ static void add_targets(struct takeover *takeover, const struct sr_config *confi
          * survey, which has already opened keys_url. */
         target->lock_mode = backup->targets[i].settings.object_lock_mode;
         target->lock_days = backup->targets[i].object_lock_days;
-        if (target->keys == NULL) { /* it has not been surveyed yet */
-            target->keys_url = backup->targets[i].subject_keys_url;
+        if (read->keys == NULL) { /* it has not been surveyed yet */
+            read->keys_url = backup->targets[i].subject_keys_url;
         }
         target->read->is_in_policy |= is_of_cluster;
     }
@@ -101,7 +102,7 @@ void takeover_list_locations(const struct takeover *takeover, struct takeover_lo
     for (size_t i = 0; i < takeover->reader.target_count; i++) {
         const struct takeover_target *target = &takeover->targets[i];
         if (target->read->is_readable) {
-            ret->keys[ret->keys_count++] = target->keys;
+            ret->keys[ret->keys_count++] = target->read->keys;
         }
         if (target->read->is_readable && !target->read->is_source) {
             ret->backups[ret->backups_count++] = target->read->connections[0];
@@ -123,7 +124,7 @@ static void prepare_targets(struct survey *survey)
             settings->file_owner = survey->dest->owner;
         }
         if (!may_contact(takeover, survey->config, settings->url, settings->endpoint) ||
-            !may_contact(takeover, survey->config, target->keys_url, settings->endpoint)) {
+            !may_contact(takeover, survey->config, target->read->keys_url, settings->endpoint)) {
             (void)sr_err_set(&target->read->err, SR_REJECTED,
                              "only an unverified backup names its endpoint: pass --signed-by, "
                              "or add the target to cluster.initial_policy");
@@ -166,6 +167,7 @@ static void read_targets(struct survey *survey)
         .keyring_count = parent->keyring_count,
         .skipped_index = parent->has_rows ? parent->index : 0,
         .reached_index = parent->index,
+        .revision = parent->revision,
         .policy = parent->policy != NULL ? parent->policy : &survey->config->policy,
         .policy_stamp = parent->policy_stamp};
     /* A target that closes its connection must give an error, and not kill the command. */

@@ -31,7 +31,8 @@ static int read_clusters(struct takeover_target *target, const Strongroom__Gener
     for (size_t i = 0; i < target->read->announced.count; i++) {
         struct takeover_cluster found = {.generation = target->read->announced.list[i]};
         if (sr_heartbeats_of(heartbeats, found.generation.cluster_id) != 0) {
-            SR_TRY(sr_heartbeat_read_last(target->keys, &found.generation, &found.heartbeat, err));
+            SR_TRY(sr_heartbeat_read_last(target->read->keys, &found.generation, &found.heartbeat,
+                                          err));
         }
         /* A restore can get a target without its heartbeats, which are in another location. So the
          * current cluster, as the announcements and the backups show it, counts as having served
@@ -48,14 +49,8 @@ int takeover_target_inspect(struct takeover_target *target, const Strongroom__Ge
                             struct sr_err *err)
 {
     struct sr_heartbeats heartbeats;
-    struct sr_target_config settings = target->read->settings;
-    /* Heartbeats must be deletable, so they are stored with the subject keys. */
-    if (target->keys_url != NULL) {
-        settings = sr_target_config_for_url(settings, target->keys_url);
-    }
-    SR_TRY(sr_takeover_open_target(settings, &target->keys, err));
-    SR_TRY(
-        sr_heartbeats_read(target->keys, parent->store_id, &heartbeats, &target->heartbeat, err));
+    SR_TRY(sr_heartbeats_read(target->read->keys, parent->store_id, &heartbeats, &target->heartbeat,
+                              err));
     /* No cluster has the ID 0, so this value changes with a heartbeat of any cluster. */
     target->heartbeats = sr_heartbeats_except(&heartbeats, 0);
     SR_TRY(read_clusters(target, parent, &heartbeats, err));
@@ -77,7 +72,7 @@ void takeover_target_watch(struct takeover_target *target, uint64_t store_id)
     if (!target->read->is_readable || target->is_live) {
         return;
     }
-    if (sr_heartbeats_read(target->keys, store_id, &heartbeats, &newest, &err) != SR_OK) {
+    if (sr_heartbeats_read(target->read->keys, store_id, &heartbeats, &newest, &err) != SR_OK) {
         target->read->err = err;
         /* A failed read must not pass for the silence of a cluster that is down. */
         target->read->is_readable = false;
@@ -171,6 +166,4 @@ void takeover_target_announce(struct takeover_target *target,
 void takeover_target_close(struct takeover_target *target)
 {
     takeover_clusters_close(&target->clusters);
-    sr_target_close(target->keys);
-    target->keys = NULL;
 }

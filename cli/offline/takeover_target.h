@@ -23,9 +23,6 @@
 struct takeover_target {
     /* Set by the caller, whose strings are borrowed. The rest is zero at first. */
     struct sr_reader_target *read; /* its settings, and what the reader has found */
-    /* Its subject_keys_url, where the heartbeats are too, because they must be deletable. NULL:
-     * they are with the backups. */
-    const char *keys_url;
     /* For a rehearsal, which is an exercise, and does not even probe whether it can write. */
     bool is_read_only;
     /* The object lock that protects the announcement from deletion, from the latest policy that
@@ -33,7 +30,6 @@ struct takeover_target {
     enum sr_target_lock lock_mode;
     unsigned lock_days;
 
-    struct sr_target *keys; /* the location of the heartbeats; can be NULL after a failure */
     struct takeover_clusters clusters; /* those that it announces */
     /* The newest heartbeat of the store. Its timeout determines how long the takeover must watch
      * for another. */
@@ -52,7 +48,7 @@ static inline bool takeover_target_is_usable(const struct takeover_target *targe
  * heartbeats are forged. */
 static inline const char *takeover_target_heartbeats_url(const struct takeover_target *target)
 {
-    return target->keys_url != NULL ? target->keys_url : target->read->settings.url;
+    return target->read->keys_url != NULL ? target->read->keys_url : target->read->settings.url;
 }
 
 /* Reads the heartbeats of the store of @parent, once the reader has listed the announcements. Fails

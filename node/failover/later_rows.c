@@ -176,6 +176,9 @@ static void add_targets(void *arg, const struct sr_policy *policy)
         struct sr_reader_target *target =
             sr_takeover_reader_add_target(&search->reader, &backup->targets[i].settings);
         target->is_in_policy = true;
+        if (target->keys_url == NULL) {
+            target->keys_url = policy->backup->targets[i].subject_keys_url;
+        }
         /* In a later policy, the same name can stand for another location. */
         if (policy == &search->policy && target->catalog_name == NULL) {
             target->catalog_name = policy->backup->targets[i].name;
@@ -232,6 +235,7 @@ static struct sr_reader_parent find_position(struct search *search)
     return (struct sr_reader_parent){.generation = generation,
                                      .skipped_index = options->committed_index,
                                      .reached_index = sr_store_applied_index(options->store),
+                                     .revision = sr_store_revision(options->store),
                                      .policy = &search->policy,
                                      .policy_stamp = {generation.number, generation.start_ms,
                                                       generation.cluster_id,

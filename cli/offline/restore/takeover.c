@@ -149,7 +149,6 @@ static void describe_parent(struct restore *restore, bool has_rows)
         .revision = is_salvaged && restore_ends_early(plan, plan->newest_revision)
                         ? plan->revision
                         : plan->newest_revision,
-        .listed_revision = restore_last_listed_revision(plan),
         .index = plan->newest->body->index,
         /* Another target may have the rows that were missed, so its backups must not be skipped. */
         .has_rows = has_rows && !is_salvaged,

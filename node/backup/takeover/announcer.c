@@ -159,19 +159,25 @@ static int read_heartbeats(struct sr_announcer *announcer, const Strongroom__Gen
     return status;
 }
 
-static int64_t backed_up_revision(const struct sr_announcer *announcer)
+/* Consolidated backups do not count, because a takeover looks for the last backup only among the
+ * others. */
+static void describe_backups(const struct sr_announcer *announcer, Strongroom__Heartbeat *body)
 {
     SR_SHARED const Strongroom__BackupCatalog *catalog =
         sr_store_catalog(announcer->context->store);
-    int64_t revision = 0;
     for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];
-        if (strcmp(chain->target, announcer->config->name) == 0 &&
-            chain->until_revision > revision) {
-            revision = chain->until_revision;
+        if (strcmp(chain->target, announcer->config->name) != 0 ||
+            chain->kind == SR_ARCHIVE_CONSOLIDATED) {
+            continue;
+        }
+        if (chain->until_revision > body->backed_up_revision) {
+            body->backed_up_revision = chain->until_revision;
+        }
+        if (chain->last_index > body->backed_up_index) {
+            body->backed_up_index = chain->last_index;
         }
     }
-    return revision;
 }
 
 static int write_heartbeat(struct sr_announcer *announcer, const Strongroom__Generation *own,
@@ -191,7 +197,7 @@ static int write_heartbeat(struct sr_announcer *announcer, const Strongroom__Gen
     body.timeout_ms = (uint32_t)timeout_ms(announcer);
     /* These fields inform a takeover that cannot reach this cluster: how far the backups are, which
      * announcement has failed to stop it, and which keys it accepts for one. */
-    body.backed_up_revision = backed_up_revision(announcer);
+    describe_backups(announcer, &body);
     body.ignored = ignored.number != 0 ? &ignored : NULL;
     sr_policy_cache_refresh(&announcer->policy, announcer->context->store);
     struct sr_takeover_keys keys = sr_takeover_keys_of(&announcer->policy.policy);

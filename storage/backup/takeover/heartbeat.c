@@ -132,6 +132,7 @@ static void describe(const Strongroom__Heartbeat *body, struct sr_heartbeat *hea
     /* The revision shows what a takeover would lose. A cluster that runs in spite of a higher
      * generation names it, because it may have writes which that one lacks. */
     heartbeat->backed_up_revision = body->backed_up_revision;
+    heartbeat->backed_up_index = body->backed_up_index;
     if (sr_generation_is_valid(body->ignored)) {
         /* A valid generation has no unknown fields, so the copy has no pointer into @body. */
         heartbeat->ignored = *body->ignored;

@@ -59,6 +59,7 @@ struct sr_heartbeat {
     uint32_t timeout_ms;
     /* The end of the cluster's backups at the target, which shows what a takeover would lose. */
     int64_t backed_up_revision;
+    uint64_t backed_up_index; /* of the Raft log; 0: unknown */
     /* A higher generation in spite of which the cluster runs; zero: none. The cluster may then have
      * writes that the higher one lacks. */
     Strongroom__Generation ignored;

@@ -53,6 +53,11 @@
     X(UNCHECKED_MARKERS, true,                                                                     \
       "%.300s cannot be checked for delete markers: any changes that they hide are not included",  \
       "run the command again")                                                                     \
+    X(MISSING_BACKUPS, true,                                                                       \
+      "%.300s has lost the last backups of cluster %016" PRIx64 ", up to revision %" PRId64        \
+      ": their writes, and their changes of users, the policy, holds, and erasures, are not "      \
+      "included",                                                                                  \
+      "a heartbeat shows them: put them back from a copy, or repeat the last changes of access")   \
     X(TOO_MANY_ANNOUNCEMENTS, true,                                                                \
       "%.300s has too many announcements to find every later cluster: the changes of such a "      \
       "cluster are not included",                                                                  \
@@ -113,10 +118,6 @@
       "%.300s has corrupt or missing backups, which are skipped: the others have every "           \
       "revision, but may lack entries of the audit log",                                           \
       "repair them, or restore from another target")                                               \
-    X(MISSING_BACKUPS, false,                                                                      \
-      "%.300s has lost its last backups, which reached revision %" PRId64 ": their writes, and "   \
-      "their changes of users, the policy, holds, and erasures, are not included",                 \
-      "a heartbeat shows that revision: restore from a copy of the target that has it")            \
     X(LATER_FORMAT, false,                                                                         \
       "%.300s has backups that need a later version of this command: they are skipped, like any"   \
       " corrupt ones, and the restore ends at revision %" PRId64,                                  \

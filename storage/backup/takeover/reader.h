@@ -29,8 +29,8 @@
 /* Those of the old policy, of the configuration, and of the later policies, and the source. */
 #define SR_READER_TARGETS_MAX ((2 + SR_LATER_POLICIES_MAX) * SR_BACKUP_TARGETS_MAX + 1)
 /* There can be two thousand incremental backups after the last scheduled one. With this many
- * connections, their manifests take four seconds at 60 ms each. */
-#define SR_PROMOTION_CONNECTIONS 32
+ * connections, their manifests take two seconds at 60 ms each. */
+#define SR_PROMOTION_CONNECTIONS 64
 /* A command has no deadline, and may be limited to 1,024 open files for all of its targets. */
 #define SR_COMMAND_CONNECTIONS 16
 
@@ -44,6 +44,9 @@ struct sr_later_cluster {
 struct sr_reader_target {
     /* The caller may set these until the target is read. Strings are borrowed. */
     struct sr_target_config settings;
+    /* Its subject_keys_url, where the heartbeats are too, because they must be deletable. NULL:
+     * they are with the backups. */
+    const char *keys_url;
     bool is_source; /* a restore gets its records from here */
     /* The parent's policy, or a later one, names it, so it should have backups. A target that only
      * the new configuration names may rightly be empty. */
@@ -66,6 +69,7 @@ struct sr_reader_target {
     /* If it is readable, the caller may use these between the reader's calls, except in a
      * promotion. */
     struct sr_target *connections[SR_PROMOTION_CONNECTIONS];
+    struct sr_target *keys; /* likewise, to the location of the heartbeats; NULL before its visit */
 
     /* Private. */
     const struct sr_takeover_reader *reader;
@@ -91,6 +95,13 @@ struct sr_reader_item {
     struct sr_cluster_read read;       /* its rows have moved to the reader */
     /* Private. */
     bool is_pending;
+    /* The end of these backups according to the cluster's last heartbeat, if the target lacks it.
+     */
+    struct sr_backups_end {
+        int64_t revision; /* 0: nothing is missing */
+        uint64_t index;   /* of the Raft log */
+    } missing;
+    bool has_checked_end;
     bool is_abandoned;      /* its failure has made the target unreadable, whose loss covers it */
     struct sr_buf erasures; /* its rows of that kind, unsorted */
 };
@@ -120,6 +131,7 @@ struct sr_reader_parent {
     const struct sr_archive_keyring *keyrings; /* tried before the operator's keys */
     size_t keyring_count;                      /* at most SR_RECOVERY_KEYS_MAX */
     uint64_t skipped_index, reached_index;     /* as in struct sr_control_source */
+    int64_t revision;                          /* the last one that the caller has */
     const struct sr_policy *policy;            /* its takeover keys verify later clusters */
     struct sr_control_stamp policy_stamp;      /* a policy with a higher one is later */
     const struct sr_reader_standby *standby;   /* NULL, except in a promotion */

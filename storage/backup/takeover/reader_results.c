@@ -7,6 +7,7 @@
  * erasures, until the new cluster's survey has found those backups as an unread remainder.
  */
 #include "storage/backup/takeover/reader.h"
+#include "storage/backup/takeover/reader_visit.h"
 #include "storage/state/history/time_search.h"
 
 /* ---- Losses ---- */
@@ -46,6 +47,30 @@ static void list_access_loss(const struct sr_reader_target *target, struct sink 
     }
 }
 
+/* Another target can have the same changes. So can the backups of a later cluster, which deletes
+ * those of its predecessors when they expire. */
+static bool is_replaced_by(const struct sr_reader_item *item, const struct sr_reader_item *other)
+{
+    bool is_same_cluster = item->is_of_parent
+                               ? other->is_of_parent
+                               : other->read.source.cluster_id == item->read.source.cluster_id;
+    if (is_same_cluster) {
+        return sr_visit_has_reached(other, item->missing);
+    }
+    return !other->is_of_parent && other->read.fetched.digest_count > 0 &&
+           (item->is_of_parent || sr_generation_is_higher(&other->generation, &item->generation));
+}
+
+static bool lacks_last_backups(const struct sr_reader_item *item)
+{
+    bool is_lacking = item->missing.revision != 0 && !sr_reader_target_is_empty(item->target);
+    for (const struct sr_reader_item *other = item->target->reader->items;
+         is_lacking && other != NULL; other = other->next) {
+        is_lacking = !is_replaced_by(item, other);
+    }
+    return is_lacking;
+}
+
 static void list_item_loss(const struct sr_reader_item *item, struct sink *sink)
 {
     const char *url = item->target->settings.url;
@@ -60,6 +85,8 @@ static void list_item_loss(const struct sr_reader_item *item, struct sink *sink)
             (void)sr_err_prefix(&failure, "pass a later recovery key as --takeover-key");
         }
         add(sink, SR_LOSS(UNREADABLE_BACKUPS, failure.text, url, cluster_id));
+    } else if (lacks_last_backups(item)) {
+        add(sink, SR_LOSS(MISSING_BACKUPS, NULL, url, cluster_id, item->missing.revision));
     }
 }
 

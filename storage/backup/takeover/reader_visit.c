@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/thread.h"
+#include "storage/backup/takeover/heartbeat.h"
 #include "storage/state/backup/backups.h"
 
 /* A promoted cluster serves only after the targets are read, and one that was lost with its region
@@ -105,6 +106,49 @@ static struct sr_reader_item *parent_item_of(const struct sr_reader_target *targ
     return item;
 }
 
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* Deleting the last backups leaves no gap, so only the cluster's last heartbeat shows that there
+ * were more. An error leaves no evidence of that, and so is no loss. */
+static void check_end(const struct sr_reader_target *target, struct sr_reader_item *item)
+{
+    const struct sr_fetched_backups *fetched = &item->read.fetched;
+    Strongroom__Generation generation = target->reader->parent.generation;
+    struct sr_heartbeat heartbeat;
+    struct sr_newest_names names;
+    struct sr_err ignored = {0};
+    if (!item->is_of_parent) {
+        generation.cluster_id = item->read.source.cluster_id;
+    }
+    if (sr_heartbeat_read_last(target->keys, &generation, &heartbeat, &ignored) != SR_OK) {
+        return;
+    }
+    struct sr_backups_end end = {heartbeat.backed_up_revision, heartbeat.backed_up_index};
+    if (sr_visit_has_reached(item, end)) {
+        return;
+    }
+    /* A running cluster may have stored both a backup and a heartbeat since the read. */
+    if (sr_list_all_names(target->connections[0], item->read.source.cluster_id,
+                          larger(fetched->last_full, fetched->known.last_full),
+                          larger(fetched->last_incremental, fetched->known.last_incremental),
+                          &names, &ignored) == SR_OK &&
+        !names.has_later) {
+        item->missing = end;
+    }
+}
+
+bool sr_visit_has_reached(const struct sr_reader_item *item, struct sr_backups_end end)
+{
+    const struct sr_reader_parent *parent = &item->target->reader->parent;
+    const struct sr_fetched_backups *fetched = &item->read.fetched;
+    return (fetched->revision >= end.revision && fetched->index >= end.index) ||
+           (item->is_of_parent && parent->revision >= end.revision &&
+            parent->reached_index >= end.index);
+}
+
 /* Returns whether every read has succeeded. */
 static bool read_pending(const struct sr_reader_target *target)
 {
@@ -113,6 +157,13 @@ static bool read_pending(const struct sr_reader_target *target)
         if (item->target == target && item->is_pending) {
             sr_cluster_read_run(&item->read);
             is_complete &= item->read.failure.status == SR_OK;
+        }
+        /* This includes the source of a restore, which was read before the visit. Backups that were
+         * not read are a loss already. */
+        if (item->target == target && !item->has_checked_end && !item->read.is_distrusted &&
+            item->read.failure.status == SR_OK) {
+            item->has_checked_end = true;
+            check_end(target, item);
         }
     }
     return is_complete;
@@ -259,6 +310,17 @@ struct sr_targets sr_visit_connections(struct sr_reader_target *target)
                                is_promotion ? SR_PROMOTION_CONNECTIONS : SR_COMMAND_CONNECTIONS};
 }
 
+static int connect_all(struct sr_reader_target *target, struct sr_err *err)
+{
+    for (size_t i = 0; i < sr_visit_connections(target).count; i++) {
+        SR_TRY(sr_takeover_open_target(target->settings, &target->connections[i], err));
+    }
+    return sr_takeover_open_target(
+        target->keys_url != NULL ? sr_target_config_for_url(target->settings, target->keys_url)
+                                 : target->settings,
+        &target->keys, err);
+}
+
 void sr_visit_start(struct sr_reader_target *target)
 {
     bool is_first = !target->is_visited;
@@ -267,13 +329,11 @@ void sr_visit_start(struct sr_reader_target *target)
     target->is_visited = true;
     target->started_ms = sr_clock_monotonic_ms();
     /* They are opened before the thread starts, so that they can be canceled without a lock. */
-    for (size_t i = 0; is_first && i < sr_visit_connections(target).count; i++) {
-        struct sr_err err = {0};
-        if (sr_takeover_open_target(target->settings, &target->connections[i], &err) != SR_OK) {
-            target->err = err;
-            sr_visit_disconnect(target);
-            return;
-        }
+    struct sr_err err = {0};
+    if (is_first && connect_all(target, &err) != SR_OK) {
+        target->err = err;
+        sr_visit_disconnect(target);
+        return;
     }
     sr_check(sr_thread_start(&target->thread, "sr-takeover", is_first ? visit_first : visit_again,
                              target) == 0);
@@ -304,6 +364,7 @@ static void join_by_deadline(struct sr_reader_target *target, const atomic_bool 
     for (size_t i = 0; i < sr_visit_connections(target).count; i++) {
         sr_target_cancel(target->connections[i]);
     }
+    sr_target_cancel(target->keys);
     pthread_join(target->thread, NULL);
     sr_visit_disconnect(target);
     name_timeout(target, &target->err);
@@ -333,4 +394,5 @@ void sr_visit_disconnect(struct sr_reader_target *target)
         sr_target_close(target->connections[i]);
         target->connections[i] = NULL;
     }
+    sr_target_close(SR_TAKE(target->keys));
 }

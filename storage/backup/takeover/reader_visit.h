@@ -17,5 +17,7 @@ void sr_visit_finish(struct sr_reader_target *target);
 void sr_visit_disconnect(struct sr_reader_target *target);
 /* Adds the result of a search for delete markers to target->markers. */
 void sr_visit_note_markers(struct sr_reader_target *target, const struct sr_err *markers);
+/* Whether the backups that @item has read, or the parent's own state, have all up to @end. */
+bool sr_visit_has_reached(const struct sr_reader_item *item, struct sr_backups_end end);
 
 #endif

@@ -77,23 +77,23 @@ def test_a_corrupt_backup_is_skipped_only_with_consent(site, suffix):
     assert (new.get("bed/7"), new.get("person/1/notes")) == ("free", "a")
 
 
-def test_deleted_last_backups_are_a_loss(site):
-    """They leave no gap, so only the heartbeat shows them."""
+@pytest.mark.parametrize("change", ["put bed/7 taken", "user add joiner --no-password"])
+def test_a_deleted_last_manifest_is_a_loss(site, change):
+    """It leaves no gap, so only its archive and the heartbeat show it. A change of access adds no revision."""
     site.run()
-    before = site.cluster.revision()
-    site.cluster.put("bed/7", "taken")
+    back_up_changes(site.cluster)
+    earlier = set(site.target.glob("*/*/*.srm"))
+    run(site.cluster, change)
     site.back_up(site.cluster)
-    revision = site.cluster.revision()
     for _ in range(2):  # the first one may have been prepared before the backup
         newest = max(site.target.glob("heartbeats/*"))
         wait_for(lambda newest=newest: max(site.target.glob("heartbeats/*")) > newest, "another heartbeat")
     site.first.kill()
-    for path in [*site.target.glob("*/incremental/*.sr?"), *site.target.glob("*/full/*.sr?")]:
-        if int(path.stem.split("-")[1]) > before:
-            path.unlink()
+    for path in set(site.target.glob("*/*/*.srm")) - earlier:
+        path.unlink()
     new = site.spare()
     rejected = site.restore_on(new)
-    assert [f"which reached revision {revision}:" in loss for loss in losses(rejected)] == [True], rejected.stdout
+    assert "has lost its manifest" in rejected.stdout
     assert_unchanged(site, new)
     assert_restored(accept_losses(rejected, MISSING_BACKUPS))
     new.start()

@@ -109,7 +109,7 @@ def test_consent_does_not_cover_a_cluster_that_starts_meanwhile(site):
             waiting.kill()
             os.close(terminal)
             os.close(stdin)
-    assert len(listing(site.target / "generations")) == 2
+    assert len([name for name in listing(site.target / "generations") if not name.endswith(".mirror")]) == 2
     fast.still_serves()
 
 
@@ -168,7 +168,8 @@ def test_a_later_cluster_counts_without_a_backup_and_with_its_own_keys(site):
         wait_for(lambda: listing(site.target / "heartbeats").keys() - heartbeats, "a heartbeat")
     second.nodes[0].kill()
     shutil.rmtree(site.target / later)
-    served, unsigned = losses(site.restore_on(site.spare()))
+    missing, served, unsigned = losses(site.restore_on(site.spare()))
+    assert f"has lost the last backups of cluster {later}" in missing
     assert f"{later} (generation 100) {SERVED_SINCE}" in served and f"no takeover key of cluster {later}" in unsigned
 
 
@@ -207,7 +208,7 @@ def test_a_target_that_was_unreachable_gets_the_announcement_later(site):
     with unreachable(second):
         assert accept_losses(site.restore_on(spare), "cannot be read").returncode == 0
     spare.start()
-    wait_for(lambda: len(listing(second / "generations")) == 2, "the announcement")
+    wait_for(lambda: len(listing(second / "generations")) == 3, "the announcement and its mirror")
     spare.nodes[0].kill()
     with unreachable(site.target):
         site.first.start()

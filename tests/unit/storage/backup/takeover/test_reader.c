@@ -3,6 +3,7 @@
  * Tests which rows, losses, and inherited backups the reader of a takeover reports, and which
  * requests it makes. Two buckets have the same backups, the last of which adds a user.
  */
+#include "storage/backup/takeover/heartbeat.h"
 #include "storage/backup/takeover/reader.h"
 #include "storage/state/control/values.h"
 #include "tests/unit/storage/backup/uploaded.h"
@@ -110,6 +111,26 @@ static void add_announcement(struct memory_bucket *bucket, uint64_t cluster_id)
     memory_add(bucket, sr_announcement_name(&generation, (char[SR_TARGET_NAME_MAX]){0}));
 }
 
+/* Stores a heartbeat that shows the last backup, and then removes that backup's manifest. Only the
+ * log index shows its loss. */
+static void lose_last_backup(struct server *server)
+{
+    SR_SHARED const Strongroom__BackupCatalog *catalog = world_record(world);
+    Strongroom__Generation generation = sr_generation_first(FIXTURE_CLUSTER);
+    Strongroom__Heartbeat body = STRONGROOM__HEARTBEAT__INIT;
+    struct sr_target *target = memory_target(&server->bucket);
+    struct sr_err err = {0};
+    bool is_paused = false;
+    body.backed_up_revision = 1;
+    body.backed_up_index =
+        sr_backup_chain(catalog, world->target.name, SR_ARCHIVE_INCREMENTAL)->last_index;
+    fixture_ok(
+        sr_heartbeat_write(target, &generation, &(struct sr_heartbeats){0}, body, &is_paused, &err),
+        &err);
+    sr_target_close(target);
+    drop_last_manifest(server);
+}
+
 /* ---- Fixture ---- */
 
 static int open_world(void **state)
@@ -195,6 +216,7 @@ static void run(const struct sr_reader_standby *standby)
                                       .standby = standby};
     if (standby != NULL && standby->catalog == lagging_catalog) {
         parent.skipped_index = parent.reached_index = lagging_index;
+        parent.revision = 1;
     }
     sr_takeover_reader_run(&reader, &parent,
                            &(struct sr_reader_hooks){.add_targets = add_no_targets});
@@ -257,6 +279,23 @@ static void targets_are_read_once_and_at_the_same_time(void **state)
     assert_int_equal(reader.targets[1]->newest_revision, sr_store_revision(world->fixture.store));
     assert_true(reader.targets[0]->newest_revision < reader.targets[1]->newest_revision);
     assert_int_equal(count_inherited(), 3); /* the full backup, and the last one at each */
+}
+
+static void a_lost_last_backup_is_no_loss_if_another_target_has_it(void **state)
+{
+    (void)state;
+    lose_last_backup(&servers[0]);
+    run(NULL);
+    assert_int_equal(loss_count, 0);
+}
+
+static void a_heartbeat_shows_a_lost_last_backup(void **state)
+{
+    (void)state;
+    lose_last_backup(&servers[0]);
+    drop_last_manifest(&servers[1]);
+    run(NULL);
+    assert_one_loss(SR_LOSS_MISSING_BACKUPS, urls[0]);
 }
 
 static void unreachable_and_empty_targets_are_losses(void **state)
@@ -388,6 +427,15 @@ static void a_gap_right_after_the_known_backups_is_a_loss(void **state)
     assert_one_loss(SR_LOSS_STANDBY_UNREADABLE, urls[0]);
 }
 
+static void a_heartbeat_shows_a_standby_that_it_lacks_a_lost_backup(void **state)
+{
+    (void)state;
+    lose_last_backup(&servers[0]);
+    drop_last_manifest(&servers[1]);
+    run_lagging_promotion();
+    assert_one_loss(SR_LOSS_MISSING_BACKUPS, urls[0]);
+}
+
 static void a_silent_target_times_out_and_the_other_is_read(void **state)
 {
     (void)state;
@@ -433,6 +481,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(targets_are_read_once_and_at_the_same_time),
+        TEST(a_lost_last_backup_is_no_loss_if_another_target_has_it),
+        TEST(a_heartbeat_shows_a_lost_last_backup),
         TEST(unreachable_and_empty_targets_are_losses),
         TEST(backups_that_cannot_be_listed_do_not_fail_the_second_read),
         TEST(the_name_of_an_unreadable_backup_shows_its_writes),
@@ -444,6 +494,7 @@ int main(void)
         TEST(a_standby_downloads_nothing_that_its_catalog_has),
         TEST(a_lagging_standby_downloads_only_what_it_lacks),
         TEST(a_gap_right_after_the_known_backups_is_a_loss),
+        TEST(a_heartbeat_shows_a_standby_that_it_lacks_a_lost_backup),
         TEST(a_silent_target_times_out_and_the_other_is_read),
         TEST(forged_names_are_a_loss_once_they_could_hide_a_restore),
         TEST(rejected_rows_are_neither_merged_nor_inherited),
