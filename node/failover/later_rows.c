@@ -208,6 +208,11 @@ static void read_targets(struct search *search, const struct sr_reader_parent *p
                    "cannot check whether delete markers hide later backups", "reason=\"%s\"",
                    reader->targets[i]->markers.text);
         }
+        if (reader->targets[i]->heartbeat_err.status != SR_OK) {
+            sr_log(SR_LOG_WARN, "failover", "cannot check whether the last backups are missing",
+                   "url=\"%s\" reason=\"%s\"", reader->targets[i]->settings.url,
+                   reader->targets[i]->heartbeat_err.text);
+        }
     }
 }
 

@@ -66,6 +66,7 @@ struct sr_reader_target {
     uint64_t highest_number;
     int64_t newest_revision; /* the end of the parent's backups; 0 at the source, or without any */
     struct sr_err markers;   /* the first finding or failure of a search for delete markers */
+    struct sr_err heartbeat_err; /* why the end of the backups was not compared with a heartbeat */
     /* If it is readable, the caller may use these between the reader's calls, except in a
      * promotion. */
     struct sr_target *connections[SR_PROMOTION_CONNECTIONS];
@@ -82,6 +83,7 @@ struct sr_reader_target {
     pthread_t thread;
     bool has_thread;
     uint64_t started_ms;
+    _Atomic(uint64_t) heartbeat_deadline_ms; /* monotonic; 0: none is being read */
     atomic_bool has_responded;
     atomic_bool is_done;
 };
@@ -109,7 +111,7 @@ struct sr_reader_item {
 /* What a standby knows. A failover must take seconds, so the reader then differs in these ways:
  *
  * - It compares the newest names with the catalog, and opens backups only if one is later.
- * - A target has 5 seconds to respond, and 30 in all.
+ * - A target has 5 seconds to respond, and 30 in all. The read of a heartbeat has 3.
  * - A later restore or recovery is a loss, because the standby cannot decrypt its backups.
  * - A target has at most one loss, because the new cluster's first log entry must hold them all. */
 struct sr_reader_standby {

@@ -23,7 +23,9 @@
  * gets more time, for its downloads. */
 #define LIST_TIMEOUT_MS  5000
 #define TOTAL_TIMEOUT_MS 30000
-#define POLL_MS          5
+/* The heartbeats can be at another location, whose outage must not delay a failover for long. */
+#define HEARTBEAT_TIMEOUT_MS 3000
+#define POLL_MS              5
 
 /* One finding is enough, because the loss and its remedy concern the whole target. But a search
  * that is merely unsupported must not mask it. */
@@ -111,9 +113,22 @@ static uint64_t larger(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
+static int read_heartbeat(struct sr_reader_target *target, const Strongroom__Generation *generation,
+                          struct sr_heartbeat *ret)
+{
+    struct sr_err err = {0};
+    target->heartbeat_deadline_ms = sr_clock_monotonic_ms() + HEARTBEAT_TIMEOUT_MS;
+    int status = sr_heartbeat_read_last(target->keys, generation, ret, &err);
+    target->heartbeat_deadline_ms = 0;
+    if (status != SR_OK) {
+        target->heartbeat_err = err;
+    }
+    return status;
+}
+
 /* Deleting the last backups leaves no gap, so only the cluster's last heartbeat shows that there
  * were more. An error leaves no evidence of that, and so is no loss. */
-static void check_end(const struct sr_reader_target *target, struct sr_reader_item *item)
+static void check_end(struct sr_reader_target *target, struct sr_reader_item *item)
 {
     const struct sr_fetched_backups *fetched = &item->read.fetched;
     Strongroom__Generation generation = target->reader->parent.generation;
@@ -123,7 +138,7 @@ static void check_end(const struct sr_reader_target *target, struct sr_reader_it
     if (!item->is_of_parent) {
         generation.cluster_id = item->read.source.cluster_id;
     }
-    if (sr_heartbeat_read_last(target->keys, &generation, &heartbeat, &ignored) != SR_OK) {
+    if (read_heartbeat(target, &generation, &heartbeat) != SR_OK) {
         return;
     }
     struct sr_backups_end end = {heartbeat.backed_up_revision, heartbeat.backed_up_index};
@@ -150,7 +165,7 @@ bool sr_visit_has_reached(const struct sr_reader_item *item, struct sr_backups_e
 }
 
 /* Returns whether every read has succeeded. */
-static bool read_pending(const struct sr_reader_target *target)
+static bool read_pending(struct sr_reader_target *target)
 {
     bool is_complete = true;
     for (struct sr_reader_item *item = target->reader->items; item != NULL; item = item->next) {
@@ -360,6 +375,10 @@ static void join_by_deadline(struct sr_reader_target *target, const atomic_bool 
 {
     while (!target->is_done && sr_clock_monotonic_ms() < target->started_ms + timeout_ms(target) &&
            sr_clock_sleep(POLL_MS, stopping)) {
+        uint64_t deadline_ms = target->heartbeat_deadline_ms;
+        if (deadline_ms != 0 && sr_clock_monotonic_ms() > deadline_ms) {
+            sr_target_cancel(target->keys);
+        }
     }
     for (size_t i = 0; i < sr_visit_connections(target).count; i++) {
         sr_target_cancel(target->connections[i]);
@@ -369,6 +388,10 @@ static void join_by_deadline(struct sr_reader_target *target, const atomic_bool 
     sr_visit_disconnect(target);
     name_timeout(target, &target->err);
     name_timeout(target, &target->markers);
+    if (target->heartbeat_err.status == SR_CLOSED) {
+        (void)sr_err_set(&target->heartbeat_err, SR_TIMEOUT,
+                         "the read of the heartbeats has timed out");
+    }
     for (struct sr_reader_item *item = target->reader->items; item != NULL; item = item->next) {
         if (item->target == target) {
             name_timeout(target, &item->read.failure);

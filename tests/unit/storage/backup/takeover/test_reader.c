@@ -23,6 +23,7 @@ static struct server {
     int markers_status; /* of their listing */
     const struct server *awaits; /* it responds only once that one has had a request */
     bool is_silent;
+    bool are_heartbeats_silent;
     bool lists_only_announcements;
     atomic_uint listings, downloads, downloads_of_last;
 } servers[SERVERS];
@@ -52,7 +53,8 @@ static int list(struct sr_target *target, const char *prefix, sr_target_each_cb 
     struct server *server = server_of(target);
     server->listings++;
     WAIT_UNTIL(server->awaits == NULL || server->awaits->listings > 0);
-    if (server->is_silent) {
+    if (server->is_silent ||
+        (server->are_heartbeats_silent && strstr(prefix, SR_HEARTBEAT_PREFIX) != NULL)) {
         while (!target->canceled) {
             (void)sr_clock_sleep(100, NULL);
         }
@@ -446,6 +448,15 @@ static void a_silent_target_times_out_and_the_other_is_read(void **state)
     assert_true(has_user(&reader.rows));
 }
 
+static void silent_heartbeats_are_no_loss_of_their_target(void **state)
+{
+    (void)state;
+    servers[0].are_heartbeats_silent = true;
+    run_promotion();
+    assert_int_equal(loss_count, 0);
+    assert_int_equal(reader.targets[0]->heartbeat_err.status, SR_TIMEOUT);
+}
+
 static void forged_names_are_a_loss_once_they_could_hide_a_restore(void **state)
 {
     (void)state;
@@ -496,6 +507,7 @@ int main(void)
         TEST(a_gap_right_after_the_known_backups_is_a_loss),
         TEST(a_heartbeat_shows_a_standby_that_it_lacks_a_lost_backup),
         TEST(a_silent_target_times_out_and_the_other_is_read),
+        TEST(silent_heartbeats_are_no_loss_of_their_target),
         TEST(forged_names_are_a_loss_once_they_could_hide_a_restore),
         TEST(rejected_rows_are_neither_merged_nor_inherited),
     };
