@@ -37,6 +37,12 @@ def backed_up(tmp_path):
     deployment.cluster.close()
 
 
+def remove_incremental_backups(target):
+    """Also removes the heartbeats, which may show one that is later than the last full backup."""
+    for path in [*target.glob("*/incremental"), *target.glob("heartbeats")]:
+        shutil.rmtree(path)
+
+
 def read_at(node, revision):
     """Returns the error of a read at this revision."""
     with node.channel() as channel, pytest.raises(grpc.RpcError) as rejected:
@@ -458,7 +464,7 @@ def test_a_restore_to_an_earlier_point_revives_no_access(tmp_path, newest):
                 erasing.put(cluster.nodes[0], b"large", os.urandom(1 << 20))
             cluster.strongroom("backup", "create")
             cluster.nodes[0].kill()
-            shutil.rmtree(next(deployment.target.glob("*/incremental")))
+            remove_incremental_backups(deployment.target)
 
         restored = restore_new_cluster(deployment, "--at", str(point))
         assert "later changes: 11 of users and roles, 0 of the policy" in restored.stdout, (
@@ -565,8 +571,7 @@ def test_a_restore_to_a_time_has_the_latest_users(tmp_path, kind):
             run("backup create")
         node.kill()
         if kind == "only full":
-            for path in deployment.target.glob("*/incremental"):
-                shutil.rmtree(path)
+            remove_incremental_backups(deployment.target)
         restored = restore_new_cluster(deployment, "--at", point)
         assert restored.returncode == 0, restored.stderr
         deployment.start()

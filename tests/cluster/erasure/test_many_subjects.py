@@ -223,7 +223,7 @@ def test_backups_outside_the_catalog_keep_their_subjects_and_never_undo_an_erasu
     wait_for(lambda: back_up() or not query(node, 0).page, "the removal of the erased subject")
     back_up()
     node.kill()
-    for path in deployment.target.glob("*/*/*.sr[am]"):
+    for path in [*deployment.target.glob("*/*/*.sr[am]"), *deployment.target.glob("heartbeats/*")]:
         path.unlink()
     for path, content in old.items():  # from a copy that has outlived them
         path.write_bytes(content)
