@@ -113,8 +113,8 @@ def check_alerts(metrics):
         assert samples or is_declared, f"no metric {name}"
         for label, how, values in re.findall(r'(\w+)(=~|!=|=)"([^"]*)"', labels):
             for value in values.split("|") if how == "=~" else [values]:
-                # These nodes have no revocation list.
-                assert value == "crl" or any(f'{label}="{value}"' in sample for sample in samples), (
+                # These nodes have no revocation list, and their store is small. test_consolidation.py has a large one.
+                assert value in ("crl", "consolidated") or any(f'{label}="{value}"' in sample for sample in samples), (
                     f'{name}: no {label}="{value}"'
                 )
 
