@@ -49,7 +49,7 @@ static uint64_t window_end(const struct sr_config_backup *config, uint64_t time_
 static const struct sr_config_target *find_target(const struct sr_config_backup *config,
                                                   const char *name)
 {
-    for (unsigned i = 0; config != NULL && i < config->targets_count; i++) {
+    for (unsigned i = 0; i < config->targets_count; i++) {
         if (strcmp(config->targets[i].name, name) == 0) {
             return &config->targets[i];
         }
@@ -178,11 +178,10 @@ struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *c
                                                 uint64_t now_ms)
 {
     struct sr_readable_backups *readable = sr_alloc(sizeof(*readable));
-    struct sr_config_backup effective;
-    if (config != NULL) {
-        effective = with_consolidation(config, catalog);
-        config = &effective;
-    }
+    /* Without a configuration there is no target, so no backup has an expiry. */
+    const struct sr_config_backup effective =
+        config != NULL ? with_consolidation(config, catalog) : (struct sr_config_backup){0};
+    config = &effective;
     readable->count = 0;
     for (size_t i = 0; erasure != NULL && i < catalog->n_superseded; i++) {
         add_superseded(readable, config, catalog, catalog->superseded[i]);
@@ -199,7 +198,7 @@ struct sr_readable_backups *sr_readable_backups(const struct sr_config_backup *c
         backup.target = entry->target;
         backup.sequence = entry->sequence;
         backup.revision = entry->revision;
-        if (config != NULL && find_target(config, entry->target) != NULL) {
+        if (find_target(config, entry->target) != NULL) {
             backup.expires_ms = expiry(config, entry, successor_of(catalog, i));
         }
         add(readable, backup);
