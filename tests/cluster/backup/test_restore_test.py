@@ -114,7 +114,8 @@ def check_alerts(metrics):
         for label, how, values in re.findall(r'(\w+)(=~|!=|=)"([^"]*)"', labels):
             for value in values.split("|") if how == "=~" else [values]:
                 # These nodes have no revocation list, and their store is small. test_consolidation.py has a large one.
-                assert value in ("crl", "consolidated") or any(f'{label}="{value}"' in sample for sample in samples), (
+                is_absent = value == "crl" or (value == "consolidated" and "_last_success_timestamp_" in name)
+                assert is_absent or any(f'{label}="{value}"' in sample for sample in samples), (
                     f'{name}: no {label}="{value}"'
                 )
 
