@@ -131,7 +131,11 @@ int sr_plan_list_omitted(struct sr_planner *planner, uint64_t cluster_id, uint64
                          struct sr_err *err);
 /* After sr_plan_list: warns if the chosen cluster has an archive beyond all of its manifests. */
 void sr_plan_note_last_archive(const struct sr_planner *planner);
-/* Returns the manifest with a valid signature by any key, or NULL after any error. It is for the
+/* Downloads a manifest, and accepts a valid signature by any key. *@ret is NULL after an error,
+ * which is the target's, or as for sr_manifest_open. */
+int sr_plan_open_untrusted(struct sr_target *target, const struct sr_object_parts *parts,
+                           struct sr_manifest **ret, struct sr_err *err);
+/* The same, but returns the manifest, or NULL after any error. It is for the
  * stages before a signer is chosen, in which a corrupt backup of another cluster must not fail the
  * plan. */
 struct sr_manifest *sr_plan_read_untrusted(struct sr_target *target,
@@ -142,7 +146,8 @@ struct sr_manifest *sr_plan_read_untrusted(struct sr_target *target,
  * earlier build. SR_LIMIT: there are too many. Other errors are the target's. */
 int sr_plan_list(struct sr_planner *planner, struct sr_err *err);
 /* After sr_plan_list: whether the incremental backups of the chosen cluster claim to continue those
- * of its predecessor. It downloads manifests until one does, and does not check their signer. */
+ * of its predecessor. It downloads manifests until one does, and does not check their signer.
+ * False after an outage of the target. */
 bool sr_plan_claims_predecessor(const struct sr_planner *planner);
 /* Lists the omitted incremental backups that may follow the trusted @base. Moves planner->full and
  * the other lists of names. Errors as for sr_plan_list_names. */

@@ -218,58 +218,70 @@ static bool has_unrelated_cluster(const struct sr_planner *planner,
     return plan->cluster_count == SR_PLAN_CLUSTERS_MAX; /* there may be more */
 }
 
-/* Runs on several threads. SR_EXISTS ends the search. */
+/* Runs on several threads. SR_EXISTS ends the search. So does an outage, or each of the remaining
+ * manifests would wait for its own timeout. */
 static int stop_at_predecessor(void *arg, struct sr_target *target, size_t index,
                                struct sr_err *err)
 {
     const struct sr_object_parts *names = arg;
-    SR_AUTO_PTR(sr_manifest_free)
-    struct sr_manifest *manifest = sr_plan_read_untrusted(target, &names[index]);
-    return manifest != NULL && manifest->body->predecessor != NULL
+    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+    int status = sr_plan_open_untrusted(target, &names[index], &manifest, err);
+    if (status != SR_OK) {
+        return sr_target_is_outage(status) ? status : SR_OK;
+    }
+    return manifest->body->predecessor != NULL
                ? sr_err_set(err, SR_EXISTS, "it names a predecessor")
                : SR_OK;
 }
 
-/* Whether any incremental backup of @cluster claims to continue those of its predecessor. Usually
- * the first one does. A sample would not do, because a writer of the target can add names at any
- * position, and so could make locked backups unusable. */
-static bool claims_predecessor(const struct sr_planner *planner,
-                               const struct sr_plan_cluster *cluster)
+/* Finds out whether any incremental backup of @cluster claims to continue those of its predecessor.
+ * Usually the first one does. A sample would not do, because a writer of the target can add names
+ * at any position, and so could make locked backups unusable. */
+static int find_predecessor_claim(const struct sr_planner *planner,
+                                  const struct sr_plan_cluster *cluster, bool *ret,
+                                  struct sr_err *err)
 {
     struct sr_parallel parallel = {.targets = planner->targets,
                                    .call = stop_at_predecessor,
                                    .arg = end_of(planner, cluster) - cluster->full_backups -
                                           cluster->incrementals};
-    return sr_parallel_run(&parallel, cluster->incrementals, NULL, &(struct sr_err){0}) ==
-           SR_EXISTS;
+    int status = sr_parallel_run(&parallel, cluster->incrementals, NULL, err);
+    *ret = status == SR_EXISTS;
+    return *ret ? SR_OK : status;
 }
 
 bool sr_plan_claims_predecessor(const struct sr_planner *planner)
 {
     const struct sr_plan *plan = planner->plan;
+    bool claims = false;
     for (size_t i = 0; i < plan->cluster_count; i++) {
         if (plan->clusters[i].id == plan->cluster_id) {
-            return claims_predecessor(planner, &plan->clusters[i]);
+            /* The plan has failed already, and keeps that error. */
+            (void)find_predecessor_claim(planner, &plan->clusters[i], &claims, &(struct sr_err){0});
         }
     }
-    return false;
+    return claims;
 }
 
-/* Returns the cluster of the current generation, if it has a full backup at the target, or
- * continues its predecessor's. Otherwise it cannot be restored. The operator must then choose,
- * because any other cluster lacks its writes. */
-static const struct sr_plan_cluster *find_current(const struct sr_planner *planner)
+/* Finds the cluster of the current generation, if it has a full backup at the target, or continues
+ * its predecessor's. Otherwise it cannot be restored, and *@ret is NULL. The operator must then
+ * choose, because any other cluster lacks its writes. */
+static int find_current(const struct sr_planner *planner, const struct sr_plan_cluster **ret,
+                        struct sr_err *err)
 {
     const struct sr_plan *plan = planner->plan;
     const Strongroom__Generation *current = planner->options->current;
+    *ret = NULL;
     for (size_t i = 0; current != NULL && i < plan->cluster_count; i++) {
-        if (plan->clusters[i].id == current->cluster_id &&
-            (plan->clusters[i].full_backups > 0 ||
-             claims_predecessor(planner, &plan->clusters[i]))) {
-            return &plan->clusters[i];
+        const struct sr_plan_cluster *cluster = &plan->clusters[i];
+        if (cluster->id == current->cluster_id) {
+            bool is_restorable = cluster->full_backups > 0;
+            SR_TRY(is_restorable ? SR_OK
+                                 : find_predecessor_claim(planner, cluster, &is_restorable, err));
+            *ret = is_restorable ? cluster : NULL;
         }
     }
-    return NULL;
+    return SR_OK;
 }
 
 /* Warns if the announcement of the current cluster affects the choice, or contradicts it. It cannot
@@ -311,8 +323,9 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
     }
     /* Revisions and signers do not show which cluster was used last. A promotion that was undone
      * has the highest revisions and the latest signer. */
-    *ret = plan->cluster_count == 1 ? &plan->clusters[0] : find_current(planner);
     bool is_announced = plan->cluster_count > 1;
+    *ret = &plan->clusters[0];
+    SR_TRY(is_announced ? find_current(planner, ret, err) : SR_OK);
     if (is_announced && *ret != NULL && (*ret)->full_backups == 0 && !planner->may_continue) {
         /* The choice is then the same as before that cluster had any backup. */
         *ret =
@@ -324,9 +337,9 @@ static int choose_cluster(struct sr_planner *planner, const struct sr_plan_clust
                           plan->cluster_count);
     }
     plan->cluster_id = (*ret)->id;
-    planner->is_continuing = planner->may_continue &&
-                             ((*ret)->full_backups == 0 || planner->ignores_full) &&
-                             claims_predecessor(planner, *ret);
+    if (planner->may_continue && ((*ret)->full_backups == 0 || planner->ignores_full)) {
+        SR_TRY(find_predecessor_claim(planner, *ret, &planner->is_continuing, err));
+    }
     if (is_announced) {
         note_predecessors(planner, *ret);
         plan->has_unrelated_cluster = has_unrelated_cluster(planner, *ret);

@@ -102,20 +102,25 @@ void sr_plan_note_last_archive(const struct sr_planner *planner)
     }
 }
 
-struct sr_manifest *sr_plan_read_untrusted(struct sr_target *target,
-                                           const struct sr_object_parts *parts)
+int sr_plan_open_untrusted(struct sr_target *target, const struct sr_object_parts *parts,
+                           struct sr_manifest **ret, struct sr_err *err)
 {
     char name[SR_OBJECT_NAME_BYTES_MAX];
     const struct sr_manifest_expect expect = {.name = name, .cluster_id = parts->cluster_id};
-    struct sr_manifest *manifest = NULL;
-    struct sr_err ignored = {0};
     SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
     size_t size = 0;
+    *ret = NULL;
     sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
                    SR_OBJECT_MANIFEST, name);
-    if (sr_manifest_download(target, parts, &data, &size, &ignored) == SR_OK) {
-        (void)sr_manifest_open((struct sr_bytes){data, size}, &expect, &manifest, &ignored);
-    }
+    SR_TRY(sr_manifest_download(target, parts, &data, &size, err));
+    return sr_manifest_open((struct sr_bytes){data, size}, &expect, ret, err);
+}
+
+struct sr_manifest *sr_plan_read_untrusted(struct sr_target *target,
+                                           const struct sr_object_parts *parts)
+{
+    struct sr_manifest *manifest = NULL;
+    (void)sr_plan_open_untrusted(target, parts, &manifest, &(struct sr_err){0});
     return manifest;
 }
 
