@@ -274,11 +274,11 @@ groups:
           description: "{{ $value }} audit entries are missing or corrupt at {{ $labels.target }}."
           runbook_url: "docs/operations/alerts.md#strongroombackupmissing"
       - alert: StrongroomBackupMissing
-        expr: time() - max by (cluster, cluster_id, target) (strongroom_backup_keys_lost_timestamp_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader > 0) < 6 * 3600
-        labels: {severity: critical, condition: keys}
+        expr: time() - max by (cluster, cluster_id, target) (strongroom_backup_repaired_timestamp_seconds * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader > 0) < 6 * 3600
+        labels: {severity: critical, condition: repaired}
         annotations:
-          summary: Subject keys were missing or corrupt at a target.
-          description: "{{ $labels.cluster }} is storing its subject keys at {{ $labels.target }} again. Something deletes or changes objects there."
+          summary: Subject keys or an announcement were missing or corrupt at a target.
+          description: "{{ $labels.cluster }} is storing an object at {{ $labels.target }} again. Something deletes or changes objects there."
           runbook_url: "docs/operations/alerts.md#strongroombackupmissing"
       - alert: StrongroomBackupFailing
         expr: max by (cluster, cluster_id, target) (strongroom_backup_lock_renewal_failed * on (job, instance) group_left (cluster, cluster_id) strongroom:node_with_leader) > 0

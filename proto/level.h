@@ -28,6 +28,8 @@
 #define SR_LEVEL_CONSOLIDATION 2
 /* It also lets the first incremental backups of a new cluster continue its predecessor's. */
 #define SR_LEVEL_CONTINUED_BACKUPS 2
+/* It also lets erasures wait until backups that a takeover has found missing are discarded. */
+#define SR_LEVEL_MISSING_BACKUPS 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

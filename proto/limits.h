@@ -340,6 +340,9 @@
 /* Entries of BackupCatalog.inherited. Beyond it, the oldest are forgotten, and their backups become
  * remainders again. */
 #define SR_INHERITED_MAX 256
+/* Entries of BackupCatalog.missing_backups_of. Further clusters are not recorded, but erasures wait
+ * until all of these are discarded. */
+#define SR_MISSING_BACKUPS_MAX 128
 /* A node keeps its previous policy for at most this long, so that a target that the new one drops
  * gets a last backup. */
 #define SR_LAST_BACKUP_TIMEOUT_MS 10000

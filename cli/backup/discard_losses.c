@@ -176,20 +176,30 @@ static void list_losses(const struct held_subjects *held, uint64_t cluster_id,
     }
 }
 
-/* Whether any target has an unread remainder of @cluster_id. */
-static bool is_unread(struct command_context *ctx, uint64_t cluster_id)
+/* Lists the backups of @cluster_id whose changes of access this cluster may lack. */
+static void list_unread(struct command_context *ctx, uint64_t cluster_id, struct losses *losses)
 {
     Strongroom__V1__BackupStatusRequest request = STRONGROOM__V1__BACKUP_STATUS_REQUEST__INIT;
     const Strongroom__V1__BackupStatusResponse *status =
         command_call(ctx, SR_METHOD_BACKUP_STATUS, REMOTE_READ, &request.base);
     const Strongroom__BackupCatalog *catalog = status->catalog;
+    bool is_unread = false;
     for (size_t i = 0; catalog != NULL && i < catalog->n_superseded; i++) {
-        if (catalog->superseded[i]->cluster_id == cluster_id &&
-            sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_UNREAD) {
-            return true;
-        }
+        is_unread |= catalog->superseded[i]->cluster_id == cluster_id &&
+                     sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_UNREAD;
     }
-    return false;
+    if (is_unread) {
+        losses_add(losses, "to keep them, first run `strongroom access merge`",
+                   "the backups of cluster %016" PRIx64
+                   " are unread: their legal holds and other changes of access are lost",
+                   cluster_id);
+    }
+    if (catalog != NULL && sr_backup_has_missing(catalog, cluster_id)) {
+        losses_add(losses, "first place those holds again, with `strongroom hold place`",
+                   "the last backups of cluster %016" PRIx64
+                   " are missing: erasures continue without any legal holds that they had",
+                   cluster_id);
+    }
 }
 
 int discard_list_losses(struct command_context *ctx, uint64_t cluster_id, struct losses *losses,
@@ -218,12 +228,7 @@ int discard_list_losses(struct command_context *ctx, uint64_t cluster_id, struct
                        "backup restore --rehearsal --cluster %016" PRIx64 "`",
                        cluster_id);
     }
-    if (is_unread(ctx, cluster_id)) {
-        losses_add(losses, "to keep them, first run `strongroom access merge`",
-                   "the backups of cluster %016" PRIx64
-                   " are unread: their legal holds and other changes of access are lost",
-                   cluster_id);
-    }
+    list_unread(ctx, cluster_id, losses);
     return EXIT_DONE;
 }
 

@@ -178,9 +178,9 @@ static void print_protection(const Strongroom__BackupChain *chain)
     if (chain->lock_failure[0] != 0) {
         printf("  WARNING: the locks are not renewed: %s\n", chain->lock_failure);
     }
-    if (chain->keys_lost_ms != 0) {
-        printf("  subject keys: last found missing or corrupt %s\n",
-               time_text(text, chain->keys_lost_ms));
+    if (chain->repaired_ms != 0) {
+        printf("  last found missing or corrupt: %s, %s\n", chain->repaired_object,
+               time_text(text, chain->repaired_ms));
     }
 }
 
@@ -235,10 +235,9 @@ static void print_target(const BackupStatus *status, const Strongroom__V1__Backu
             print_superseded(status->catalog, backups);
         }
     }
-    if (status->rehearsal == NULL && sr_backup_has_unread(status->catalog, target->name)) {
-        puts(
-            "  erasures and purges WAIT, because this target may have legal holds that the cluster "
-            "lacks: see Remainders in docs/operations/takeovers.md");
+    if (status->rehearsal == NULL && sr_backup_blocks_erasures(status->catalog, target->name)) {
+        puts("  erasures and purges WAIT, because the cluster may lack legal holds of a superseded "
+             "one: see Remainders in docs/operations/takeovers.md");
     }
 }
 
@@ -256,8 +255,18 @@ static void print_signer(const BackupStatus *status)
     }
 }
 
+static void print_missing_backups(const Strongroom__BackupCatalog *catalog)
+{
+    for (size_t i = 0; catalog != NULL && i < catalog->n_missing_backups_of; i++) {
+        printf("the last backups of cluster %016" PRIx64
+               " are MISSING, so erasures and purges wait: see `strongroom takeover status`\n",
+               catalog->missing_backups_of[i]);
+    }
+}
+
 void backup_print_status(const BackupStatus *status)
 {
+    print_missing_backups(status->catalog);
     if (status->rehearsal != NULL) {
         puts("rehearsal: this cluster makes no backups");
     }

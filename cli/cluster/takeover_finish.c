@@ -52,8 +52,8 @@ static uint64_t id_at(const struct sr_buf *ids, size_t index)
 
 /* ---- Listing ---- */
 
-/* An unread remainder can have legal holds that this cluster lacks. Giving those up is no routine
- * step, so it must not be one line among the wipes. */
+/* An unread remainder can have legal holds that this cluster lacks, and so can missing backups.
+ * Giving those up is no routine step, so it must not be one line among the wipes. */
 static int check_all_read(const struct command_context *ctx, const BackupStatus *status)
 {
     for (size_t i = 0; i < status->n_targets; i++) {
@@ -73,6 +73,13 @@ static int check_all_read(const struct command_context *ctx, const BackupStatus 
                                   "%s has an unread remainder of cluster %016" PRIx64,
                                   backups->target, backups->cluster_id);
         }
+    }
+    if (status->catalog->n_missing_backups_of > 0) {
+        return output_failure(ctx->command, EXIT_FAILED,
+                              "place their legal holds again, and discard them; `strongroom "
+                              "takeover status` has the command",
+                              "the last backups of cluster %016" PRIx64 " are missing",
+                              status->catalog->missing_backups_of[0]);
     }
     return EXIT_DONE;
 }

@@ -129,6 +129,44 @@ static void list_backups(struct leftovers *left)
     }
 }
 
+/* Returns the ID of the pending action that gives up the missing backups of @cluster_id, or 0. */
+static uint64_t find_discard_of_missing(const struct leftovers *left, uint64_t cluster_id)
+{
+    for (size_t i = 0; i < left->policy->n_pending; i++) {
+        const Strongroom__V1__PendingAction *action = left->policy->pending[i];
+        if (action->kind_case == SR_ACTION_KIND(DISCARD) &&
+            action->discard->cluster_id == cluster_id && action->discard->has_missing_backups) {
+            return action->id;
+        }
+    }
+    return 0;
+}
+
+static void list_missing_backups(struct leftovers *left)
+{
+    const Strongroom__BackupCatalog *catalog = left->backups->catalog;
+    char text[TEXT_BYTES];
+    char command[TEXT_BYTES];
+    for (size_t i = 0; i < catalog->n_missing_backups_of; i++) {
+        uint64_t cluster_id = catalog->missing_backups_of[i];
+        uint64_t action_id = find_discard_of_missing(left, cluster_id);
+        (void)snprintf(text, sizeof(text),
+                       "the last backups of cluster %016" PRIx64
+                       " are missing, so erasures and purges wait: first place any legal holds "
+                       "again that they may have had",
+                       cluster_id);
+        if (action_id != 0) {
+            (void)snprintf(command, sizeof(command), "strongroom pending confirm %" PRIu64,
+                           action_id);
+        } else {
+            (void)snprintf(command, sizeof(command), "strongroom backup discard %016" PRIx64,
+                           cluster_id);
+        }
+        print_item(left, "missing_backups", json_pack("{so}", "cluster", sr_json_id(cluster_id)),
+                   text, command);
+    }
+}
+
 bool takeover_awaits_survey(const BackupStatus *status, const char *target)
 {
     /* A first cluster has superseded none, and a rehearsal never surveys. */
@@ -219,6 +257,7 @@ static int run_status(struct command_context *ctx)
         command_call(ctx, SR_METHOD_ERASURE_STATUS, REMOTE_READ, NULL);
     struct leftovers left = {.backups = backups, .policy = policy->state};
     list_unsurveyed_targets(&left);
+    list_missing_backups(&left);
     list_backups(&left);
     list_dropped_targets(&left, erasure);
     for (size_t i = 0; i < erasure->n_former_holders; i++) {
@@ -226,7 +265,7 @@ static int run_status(struct command_context *ctx)
     }
     if (left.count == 0) {
         output_result(NULL, "nothing is left of a superseded cluster\n");
-    } else if (left.can_finish) {
+    } else if (left.can_finish && backups->catalog->n_missing_backups_of == 0) {
         output_result(
             NULL,
             "`strongroom takeover finish` makes all discards and records all wipes at once\n");

@@ -121,9 +121,13 @@ static int write_announcement(const struct takeover_target *target,
     struct sr_target *connection = NULL;
     settings.object_lock_mode = target->lock_mode;
     SR_TRY(sr_takeover_open_target(settings, &connection, err));
-    int status = sr_announcement_write(connection, *generation->generation,
-                                       sr_lineage_with(NULL, generation), seed, NULL,
-                                       target->lock_days, err);
+    /* The mirror is left to the node, because a failure now would cost the takeover. */
+    struct sr_announcement_options options = {.generation = *generation->generation,
+                                              .lineage = sr_lineage_with(NULL, generation),
+                                              .seed = seed,
+                                              .lock_days = target->lock_days,
+                                              .copy = SR_ANNOUNCEMENT_PRIMARY};
+    int status = sr_announcement_write(connection, &options, err);
     sr_target_close(connection);
     return status;
 }

@@ -88,10 +88,19 @@ static void print_discard(json_t *object, const Strongroom__V1__PendingDiscard *
 {
     json_object_set_new(object, "cluster", sr_json_id(discard->cluster_id));
     json_object_set_new(object, "revision", json_integer(discard->revision));
-    output_result(NULL,
-                  "- what only the backups of cluster %016" PRIx64 " have, up to revision %" PRId64
-                  "\n",
-                  discard->cluster_id, discard->revision);
+    sr_json_set_bool(object, "has_missing_backups", discard->has_missing_backups);
+    if (discard->n_manifest_sha256 > 0) {
+        output_result(NULL,
+                      "- what only the backups of cluster %016" PRIx64
+                      " have, up to revision %" PRId64 "\n",
+                      discard->cluster_id, discard->revision);
+    }
+    if (discard->has_missing_backups) {
+        output_result(NULL,
+                      "- the missing last backups of cluster %016" PRIx64
+                      ": erasures continue without any legal holds that they had\n",
+                      discard->cluster_id);
+    }
     json_object_set_new(object, "holds", json_integer((json_int_t)hold_count));
     if (hold_count > 0) {
         output_result(NULL,

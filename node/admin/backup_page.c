@@ -72,7 +72,7 @@ SR_FINDING_KIND(backup_missing, SR_WARNING,
                 "find out what deletes objects at the target, and run `strongroom backup create`");
 /* A notice, because the cluster has repaired the loss, and a rolling restart need not wait a day.
  */
-SR_FINDING_KIND(subject_keys_repaired, SR_NOTICE,
+SR_FINDING_KIND(target_repaired, SR_NOTICE,
                 "find out what deletes or changes objects there; see StrongroomBackupMissing in "
                 "docs/operations/alerts.md");
 SR_FINDING_KIND(target_not_shared, SR_WARNING, SR_UNSHARED_REMEDY);
@@ -178,10 +178,10 @@ static void check_protection(const Strongroom__BackupCatalog *catalog, const cha
                         "so a restore may fail",
                         name, chain->unshared_member);
     }
-    if (chain != NULL && chain->keys_lost_ms + SR_DAY_MS > sr_clock_wall_ms()) {
-        sr_findings_add(findings, &subject_keys_repaired, name,
-                        "subject keys at target %s were missing or corrupt in the last 24 hours",
-                        name);
+    if (chain != NULL && chain->repaired_ms + SR_DAY_MS > sr_clock_wall_ms()) {
+        sr_findings_add(findings, &target_repaired, name,
+                        "an object at target %s was missing or corrupt in the last 24 hours: %s",
+                        name, chain->repaired_object);
     }
     if (chain != NULL && chain->lock_failure[0] != 0) {
         sr_findings_add(findings, &lock_renewal_failing, name,
@@ -274,11 +274,12 @@ enum scope {
     X(PREFIX_CONFLICT, GAUGE, FULL, "backup_prefix_conflict",                                      \
       "Whether another cluster uses the default prefix, so that backups go to another one.")       \
     X(UNREAD, GAUGE, TARGET, "backup_remainder_unread",                                            \
-      "Whether the target may have unread backups of a superseded cluster.")                       \
+      "Whether the target may have unread backups of a superseded cluster, or some are missing.")  \
     X(DELETION_WARNING, GAUGE, TARGET, "backup_deletion_warning",                                  \
       "Whether a setting of the target's bucket defeats erasure or pruning.")                      \
-    X(KEYS_LOST, GAUGE, TARGET, "backup_keys_lost_timestamp_seconds",                              \
-      "Time at which the subject keys were last found missing or corrupt; 0 if never.")            \
+    X(REPAIRED, GAUGE, TARGET, "backup_repaired_timestamp_seconds",                                \
+      "Time at which subject keys or an announcement were last found missing or corrupt; 0 if "    \
+      "never.")                                                                                    \
     X(PROTECTED, GAUGE, TARGET, "backup_protected_until_timestamp_seconds",                        \
       "Time until which locks protect the newest state, with its subject keys; 0 if they do not.") \
     X(LOCK_FAILED, GAUGE, TARGET, "backup_lock_renewal_failed",                                    \
@@ -351,10 +352,10 @@ static void compute(const struct view *backup, const struct sr_backup_target *ta
         target->segments == NULL ? -1 : (double)sr_gauge_read(&target->segments->failed);
     ret[PREFIX_CONFLICT] = sr_backup_prefix_id(backup->catalog, target->name, backup->cluster_id) !=
                            backup->cluster_id;
-    ret[UNREAD] = sr_backup_has_unread(backup->catalog, target->name);
+    ret[UNREAD] = sr_backup_blocks_erasures(backup->catalog, target->name);
     ret[DELETION_WARNING] = *sr_backup_deletion_warning(backup->catalog, target->name) != 0;
     /* A metric of the whole target is taken from its full backups. */
-    ret[KEYS_LOST] = chain == NULL ? 0 : (double)chain->keys_lost_ms / 1000;
+    ret[REPAIRED] = chain == NULL ? 0 : (double)chain->repaired_ms / 1000;
     ret[PROTECTED] = (double)sr_backup_protected_until(chain) / 1000;
     ret[LOCK_FAILED] = chain != NULL && chain->lock_failure[0] != 0;
     ret[TEST_LAST_SUCCESS] = passed == NULL ? 0 : (double)passed->tested_ms / 1000;

@@ -260,9 +260,8 @@ static void renew_backups(struct renewal *renewal)
     renew_full_backups(renewal);
     renew_incrementals(renewal, SR_ARCHIVE_CONSOLIDATED);
     renew_incrementals(renewal, SR_ARCHIVE_INCREMENTAL);
-    (void)renew_object(renewal, sr_announcement_name(&generation, name));
-    if (sr_announcement_is_mirrored(&generation)) {
-        (void)renew_object(renewal, sr_announcement_mirror_name(&generation, name));
+    for (unsigned copy = 0; copy < sr_announcement_copies(&generation); copy++) {
+        (void)renew_object(renewal, sr_announcement_name(&generation, copy, name));
     }
     renew_segments(renewal);
 }

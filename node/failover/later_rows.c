@@ -197,6 +197,10 @@ static void read_targets(struct search *search, const struct sr_reader_parent *p
     sr_takeover_reader_run(reader, parent, &hooks);
     sr_takeover_reader_list_losses(reader, add_loss, search->result);
     sr_takeover_reader_list_inherited(reader, &history, &search->result->inherited);
+    /* The log entry must not have a field that another standby may not know. */
+    if (sr_store_feature_level(search->options->store) < SR_LEVEL_MISSING_BACKUPS) {
+        search->result->inherited.missing_count = 0;
+    }
     for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
         if (item->is_of_parent && item->read.fetched.revision > search->result->parent_revision) {
             search->result->parent_revision = item->read.fetched.revision;
@@ -207,11 +211,6 @@ static void read_targets(struct search *search, const struct sr_reader_parent *p
             sr_log(SR_LOG_WARN, "failover",
                    "cannot check whether delete markers hide later backups", "reason=\"%s\"",
                    reader->targets[i]->markers.text);
-        }
-        if (reader->targets[i]->heartbeat_err.status != SR_OK) {
-            sr_log(SR_LOG_WARN, "failover", "cannot check whether the last backups are missing",
-                   "url=\"%s\" reason=\"%s\"", reader->targets[i]->settings.url,
-                   reader->targets[i]->heartbeat_err.text);
         }
     }
 }

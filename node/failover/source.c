@@ -82,6 +82,8 @@ static void add_install(struct sr_later_rows *later, const Strongroom__Promotion
     install.purged_keys = sr_binary_from(sr_buf_bytes(&later->changes.purged_keys));
     install.inherited = later->inherited.list;
     install.n_inherited = later->inherited.count;
+    install.missing_backups_of = later->inherited.missing_backups_of;
+    install.n_missing_backups_of = later->inherited.missing_count;
     install.losses = losses;
     for (size_t i = 0; i < later->loss_count; i++) {
         losses[install.n_losses++] = later->losses[i].text;

@@ -140,12 +140,11 @@ static void check_protection(struct report *report, const Strongroom__BackupChai
         report_not_met(report, "Repair the target; see `strongroom backup status`.",
                        "The locks at %s are not renewed: %s", chain->target, chain->lock_failure);
     }
-    if (chain->keys_lost_ms != 0 && chain->keys_lost_ms >= report->query.since_ms) {
+    if (chain->repaired_ms != 0 && chain->repaired_ms >= report->query.since_ms) {
         report_not_met(
-            report,
-            "Find out what deleted or changed them. The cluster stores them again by itself.",
-            "The target %s has lost subject keys, as found on %s.", chain->target,
-            report_date(report, chain->keys_lost_ms));
+            report, "Find out what deleted or changed it. The cluster stores it again by itself.",
+            "The target %s has lost the object %s, as found on %s.", chain->target,
+            chain->repaired_object, report_date(report, chain->repaired_ms));
     }
 }
 

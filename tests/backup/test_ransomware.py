@@ -244,7 +244,7 @@ def test_an_erasure_completes_when_the_lock_of_the_old_keys_expires(fleet_on):
     wait_complete(node, 1)
     assert not is_readable(b"person/1/") and is_readable(b"person/2/")
     assert "failed to destroy subject keys" not in node.log()
-    assert metric(node, 'backup_keys_lost_timestamp_seconds{target="far"}') == 0
+    assert metric(node, 'backup_repaired_timestamp_seconds{target="far"}') == 0
 
 
 def test_an_erasure_that_waits_for_its_lock_is_on_schedule(fleet_on):
@@ -324,7 +324,7 @@ def test_an_unreadable_version_on_top_of_the_head_is_repaired(fleet_on):
     fleet.cluster.strongroom("backup", "create")
     for key in current_keys(s3, r"\.srk")[-2:]:
         plant(s3, key, **UNREADABLE, **lock_headers())
-    wait_for(lambda: metric(node, 'backup_keys_lost_timestamp_seconds{target="far"}'), "the loss to be reported")
+    wait_for(lambda: metric(node, 'backup_repaired_timestamp_seconds{target="far"}'), "the loss to be reported")
     fleet.cluster.strongroom("backup", "create")
     fleet.wait_backed_up(put(node, b"person/new/a", b"x"))
     fleet.destroy()

@@ -469,6 +469,15 @@ static void add_reinstatement(struct api_effects *effects, const char *name)
 
 static void add_discard(struct api_effects *effects, const Strongroom__V1__PendingDiscard *discard)
 {
+    if (discard->has_missing_backups) {
+        WARN(effects,
+             "Give up the missing last backups of the superseded cluster %016" PRIx64
+             ". Erasures then continue, so check that any legal holds in them were placed again.",
+             discard->cluster_id);
+    }
+    if (discard->n_manifest_sha256 == 0) {
+        return;
+    }
     WARN(effects,
          "Give up what only the backups of the superseded cluster %016" PRIx64
          " have, up to revision %" PRId64

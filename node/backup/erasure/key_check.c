@@ -10,14 +10,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/clock.h"
-#include "base/log.h"
-#include "proto/command.h"
+#include "node/backup/protection/repair_report.h"
 
 /* A head can be replaced between a listing and its download, so a loss must show in this many. */
 #define CHECKS_PER_LOSS 3
-/* A repair that keeps failing is reported once in this many claim timeouts. */
-#define REPORT_INTERVAL_FACTOR 10
 
 void sr_subject_keys_url(const struct sr_target *target, const char *head,
                          char out[SR_KEYS_URL_BYTES])
@@ -100,36 +96,16 @@ int sr_subject_keys_check(const struct sr_key_target *to, struct sr_page_cache *
     return sr_err_set(err, SR_AGAIN, "this cluster's subject keys are not at the target yet");
 }
 
-static bool was_reported_recently(const struct sr_key_target *to, uint64_t now_ms)
-{
-    SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(to->context->store);
-    const Strongroom__BackupChain *chain =
-        sr_backup_chain(catalog, to->config->name, SR_ARCHIVE_FULL);
-    uint64_t interval_ms = REPORT_INTERVAL_FACTOR * to->context->config->claim_timeout_ms;
-    return chain != NULL && chain->keys_lost_ms + interval_ms > now_ms &&
-           chain->keys_lost_ms < now_ms + interval_ms;
-}
-
 void sr_subject_keys_report_loss(const struct sr_key_target *to, struct sr_page_cache *cache)
 {
     char needed[SR_TARGET_NAME_MAX];
     sr_subject_keys_needed(to, needed);
-    bool is_lost = needed[0] != 0 && !was_reported_recently(to, sr_clock_wall_ms());
+    bool is_lost = needed[0] != 0 && sr_target_repair_report_is_due(to->context, to->config);
     for (int i = 0; is_lost && i < CHECKS_PER_LOSS; i++) {
         is_lost = false;
         (void)sr_subject_keys_check(to, cache, &is_lost, &(struct sr_err){0});
     }
-    if (!is_lost) {
-        return;
+    if (is_lost) {
+        sr_target_repair_report(to->context, to->config, needed);
     }
-    sr_log(SR_LOG_ERROR, "backup",
-           "subject keys are missing or corrupt at a target; storing them again",
-           "target=%s head=%s hint=\"find out what changes objects there\"", to->config->name,
-           needed);
-    Strongroom__BackupKeysLost loss = STRONGROOM__BACKUP_KEYS_LOST__INIT;
-    loss.target = to->config->name;
-    loss.now_ms = sr_clock_wall_ms();
-    Strongroom__BackupChange change = SR_BACKUP_CHANGE(KEYS_LOST, keys_lost, &loss);
-    /* The repair must not wait for a quorum. Without one, only the log has the loss. */
-    (void)to->context->env.change(to->context->env.arg, &change);
 }

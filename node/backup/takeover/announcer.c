@@ -8,7 +8,7 @@
  *
  *   1. reads the announcements of generations, and stops the node if a valid one is higher;
  *   2. reads the heartbeats, which are small objects that show that a cluster is running;
- *   3. stores this cluster's announcement if it is missing, and its next heartbeat.
+ *   3. stores this cluster's announcement if it is missing or corrupt, and its next heartbeat.
  *
  * All nodes read, but only voters with a leader write, so heartbeats end when the quorum is lost.
  * They work independently. The first that finds the cluster's heartbeat unchanged for a quarter of
@@ -22,6 +22,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "node/backup/protection/repair_report.h"
 #include "node/backup/takeover/fence.h"
 #include "node/backup/takeover/heartbeat_lookup.h"
 #include "proto/lineage.h"
@@ -37,6 +38,9 @@
 /* If the next step is this late, the current one counts as hung. A short claim timeout does not
  * shorten this, because it makes no target faster. */
 #define LATE_MS_MAX SR_HEARTBEAT_TIMEOUT_MS_MAX
+/* Each step's listing shows a missing announcement, but only a download shows a corrupt one. By
+ * default, that is repeated once an hour. */
+#define TIMEOUTS_PER_VERIFICATION 120
 
 /* Guards the summaries of all announcers, and their due_ms and was_ready, which only the
  * announcer's own thread may read without it. It is static, so a summary can also be read from a
@@ -220,28 +224,80 @@ static int write_heartbeat(struct sr_announcer *announcer, const Strongroom__Gen
 
 /* ---- The announcement ---- */
 
-/* Stores the announcement of this cluster's generation. The command of a restore or a recovery has
- * announced it at each target that it could reach. This covers the other targets, those that are
- * added later, and all other kinds of clusters. */
-static int announce(struct sr_announcer *announcer, const Strongroom__Generation *own,
-                    struct sr_err *err)
+static int write_copy(struct sr_announcer *announcer, const Strongroom__Generation *own,
+                      enum sr_announcement_copy copy, bool replaces, struct sr_err *err)
 {
     struct sr_store *store = announcer->context->store;
     SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
     char text[SR_GENERATION_TEXT_BYTES];
-    if (sr_store_catalog_epoch(store) == 0) {
-        return SR_OK; /* there is no signing key yet */
-    }
     SR_TRY(sr_store_backup_secret(store, &secret, err));
     /* The catalog is read after the secret, so it lists the key that the secret replaced. */
     SR_SHARED const Strongroom__BackupCatalog *catalog = sr_store_catalog(store);
     SR_SHARED const Strongroom__Membership *membership = sr_store_membership(store);
-    SR_TRY(sr_announcement_write(
-        announcer->backups, *own, sr_lineage_with(membership->lineage, membership->restored),
-        secret->signing_seed, catalog, announcer->config->object_lock_days, err));
-    sr_log(SR_LOG_INFO, "backup", "announced the generation", "target=%s generation=\"%s\"",
-           announcer->config->name, sr_generation_text(own, text));
+    struct sr_announcement_options options = {
+        .generation = *own,
+        .lineage = sr_lineage_with(membership->lineage, membership->restored),
+        .seed = secret->signing_seed,
+        .catalog = catalog,
+        .lock_days = announcer->config->object_lock_days,
+        .copy = copy,
+        .replaces = replaces};
+    SR_TRY(sr_announcement_write(announcer->backups, &options, err));
+    if (copy == SR_ANNOUNCEMENT_PRIMARY) {
+        sr_log(SR_LOG_INFO, "backup", "announced the generation", "target=%s generation=\"%s\"",
+               announcer->config->name, sr_generation_text(own, text));
+    }
     return SR_OK;
+}
+
+/* Stores @copy if it is missing or corrupt. */
+static int keep_copy(struct sr_announcer *announcer, const Strongroom__Generation *own,
+                     enum sr_announcement_copy copy, struct sr_err *err)
+{
+    char name[SR_TARGET_NAME_MAX];
+    int status = sr_announcement_check(announcer->backups, own, copy, err);
+    if (status != SR_NOT_FOUND && status != SR_CORRUPT) {
+        return status;
+    }
+    /* A copy that this node has never seen may not have been stored yet. */
+    if (status == SR_CORRUPT || announcer->was_announced) {
+        sr_target_repair_report(announcer->context, announcer->config,
+                                sr_announcement_name(own, copy, name));
+    }
+    return write_copy(announcer, own, copy, status == SR_CORRUPT, err);
+}
+
+/* Keeps the announcement of this cluster's generation intact. The command of a restore or a
+ * recovery has announced it at each target that it could reach. This covers the other targets,
+ * those that are added later, all other kinds of clusters, and the mirror. @is_listed: all copies
+ * are. */
+static int announce(struct sr_announcer *announcer, const Strongroom__Generation *own,
+                    bool is_listed, struct sr_err *err)
+{
+    uint64_t now_ms = sr_clock_monotonic_ms();
+    int status = SR_OK;
+    announcer->was_announced |= is_listed;
+    /* Without a catalog, there is no signing key yet. */
+    if (sr_store_catalog_epoch(announcer->context->store) == 0 ||
+        (is_listed && now_ms < announcer->verification_due_ms)) {
+        return SR_OK;
+    }
+    announcer->verification_due_ms = now_ms + TIMEOUTS_PER_VERIFICATION * timeout_ms(announcer);
+    /* A copy that cannot be replaced must not keep the other one from being stored. */
+    for (unsigned copy = 0; copy < sr_announcement_copies(own) && !sr_target_is_outage(status);
+         copy++) {
+        struct sr_err cause = {0};
+        if (keep_copy(announcer, own, copy, &cause) != SR_OK) {
+            *err = cause;
+            status = cause.status;
+        }
+    }
+    /* A lock can prevent the replacement for weeks, and the heartbeats must not stop for that. */
+    if (status != SR_OK && status != SR_CLOSED && is_listed) {
+        log_problem(announcer, "failed to verify or replace the announcement", err->text);
+        return SR_OK;
+    }
+    return status;
 }
 
 /* ---- A step ---- */
@@ -278,11 +334,13 @@ static int run_step(struct sr_announcer *announcer, struct sr_err *err)
         return status;
     }
     /* An announcement does not wait for the location of the heartbeats, which may be another. */
-    if (!fence.is_announced) {
-        SR_TRY(announce(announcer, &own, err));
-    }
+    struct sr_err heartbeats_err = *err;
+    SR_TRY(announce(announcer, &own, fence.is_announced, err));
     /* A heartbeat cannot be stored without the listing, which shows the old ones to delete. */
-    SR_TRY(status);
+    if (status != SR_OK) {
+        *err = heartbeats_err;
+        return status;
+    }
     return write_heartbeat(announcer, &own, fence.ignored, &heartbeats, err);
 }
 

@@ -10,7 +10,8 @@
  *
  *   1. checks whether a higher generation is announced (fence.h), also without a leader;
  *   2. reads the heartbeats, which show whether another cluster runs;
- *   3. on a voter with a leader, stores the next heartbeat, and the announcement if it is missing.
+ *   3. on a voter with a leader, stores the next heartbeat, and the announcement if it is missing
+ * or corrupt.
  *
  * It has a thread of its own, because a backup or a deletion that delayed the heartbeats would make
  * the cluster appear stopped. They need a leader, so that they end when the quorum is lost. A step
@@ -64,6 +65,9 @@ struct sr_announcer {
     /* The node could write at the last call. A step is due as soon as it can, because a takeover
      * does not notice this cluster before its first heartbeat. */
     bool was_ready;
+    /* A listing has shown every copy of the announcement, so a missing one was deleted. */
+    bool was_announced;
+    uint64_t verification_due_ms; /* monotonic: when those copies are downloaded again */
     /* Both locations are known to be in an allowed region. Nothing is written before that. */
     bool is_probed;
     /* The target rejects the deletion of old heartbeats, so no more are stored, or they would

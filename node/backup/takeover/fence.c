@@ -100,7 +100,7 @@ int sr_fence_check(const struct sr_backup_context *context, const struct sr_conf
         /* The announcer stores this cluster's announcement if it is missing, as at a new target or
          * after a deletion. */
         ret->is_announced |= sr_generation_equals(generation, &own) &&
-                             (announced.has_both[i] || !sr_announcement_is_mirrored(&own));
+                             (announced.has_both[i] || sr_announcement_copies(&own) == 1);
         if (sr_generation_is_higher(generation, &own)) {
             SR_TRY(check_candidate(context, target, generation, err));
             /* The list is in ascending order. Heartbeats name its highest entry, so that a takeover

@@ -43,21 +43,14 @@
 /* The fields have a fixed width, and are in the order in which generations are compared. So a
  * listing returns the generations of each store in ascending order. */
 const char *sr_announcement_name(const Strongroom__Generation *generation,
-                                 char out[SR_TARGET_NAME_MAX])
+                                 enum sr_announcement_copy copy, char out[SR_TARGET_NAME_MAX])
 {
-    (void)snprintf(
-        out, SR_TARGET_NAME_MAX,
-        SR_ANNOUNCEMENT_PREFIX "%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64,
-        generation->store_id, generation->number, generation->start_ms, generation->cluster_id);
-    return out;
-}
-
-/* It sorts right after the primary. A node of 0.9.0 ignores it. */
-const char *sr_announcement_mirror_name(const Strongroom__Generation *generation,
-                                        char out[SR_TARGET_NAME_MAX])
-{
-    size_t length = strlen(sr_announcement_name(generation, out));
-    (void)snprintf(out + length, SR_TARGET_NAME_MAX - length, ".mirror");
+    /* The mirror sorts right after the primary. A node of 0.9.0 ignores it. */
+    (void)snprintf(out, SR_TARGET_NAME_MAX,
+                   SR_ANNOUNCEMENT_PREFIX "%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64 "-%016" PRIx64
+                                          "%s",
+                   generation->store_id, generation->number, generation->start_ms,
+                   generation->cluster_id, copy == SR_ANNOUNCEMENT_MIRROR ? ".mirror" : "");
     return out;
 }
 
@@ -76,8 +69,8 @@ static bool parse_name(const char *name, Strongroom__Generation *ret)
     /* strtoull accepts other spellings too. Such a name would sort wrongly, and a download by its
      * generation would not find it. */
     return sr_generation_is_valid(ret) &&
-           (strcmp(sr_announcement_name(ret, canonical), name) == 0 ||
-            strcmp(sr_announcement_mirror_name(ret, canonical), name) == 0);
+           (strcmp(sr_announcement_name(ret, SR_ANNOUNCEMENT_PRIMARY, canonical), name) == 0 ||
+            strcmp(sr_announcement_name(ret, SR_ANNOUNCEMENT_MIRROR, canonical), name) == 0);
 }
 
 static int list_names(struct sr_target *target, uint64_t store_id, sr_target_each_cb each,
@@ -241,12 +234,14 @@ static void unpack(struct sr_bytes file, struct sr_announcement *ret)
     }
 }
 
-static int read_object(struct sr_target *target, const char *name,
-                       const Strongroom__Generation *generation, struct sr_announcement *ret,
-                       struct sr_err *err)
+static int read_copy(struct sr_target *target, const Strongroom__Generation *generation,
+                     enum sr_announcement_copy copy, struct sr_announcement *ret,
+                     struct sr_err *err)
 {
     SR_AUTO_PTR(sr_free) uint8_t *file = NULL;
     size_t size = 0;
+    char name[SR_TARGET_NAME_MAX];
+    (void)sr_announcement_name(generation, copy, name);
     *ret = (struct sr_announcement){0};
     int status = sr_target_get_bytes(target, name, OBJECT_BYTES_MAX, &file, &size, err);
     /* An oversized object is an invalid announcement, which callers skip, and no failure of the
@@ -265,14 +260,12 @@ static int read_object(struct sr_target *target, const char *name,
 int sr_announcement_read(struct sr_target *target, const Strongroom__Generation *generation,
                          struct sr_announcement *ret, struct sr_err *err)
 {
-    char name[SR_TARGET_NAME_MAX];
     struct sr_err cause = {0};
-    int primary = read_object(target, sr_announcement_name(generation, name), generation, ret, err);
+    int primary = read_copy(target, generation, SR_ANNOUNCEMENT_PRIMARY, ret, err);
     if (primary != SR_NOT_FOUND && primary != SR_CORRUPT && primary != SR_REJECTED) {
         return primary;
     }
-    int mirror =
-        read_object(target, sr_announcement_mirror_name(generation, name), generation, ret, &cause);
+    int mirror = read_copy(target, generation, SR_ANNOUNCEMENT_MIRROR, ret, &cause);
     if (mirror == SR_OK) {
         return SR_OK;
     }
@@ -280,6 +273,13 @@ int sr_announcement_read(struct sr_target *target, const Strongroom__Generation 
     bool explains_more =
         primary == SR_NOT_FOUND ? mirror != SR_NOT_FOUND : sr_target_is_outage(mirror);
     return explains_more ? sr_err_set(err, mirror, "%s", cause.text) : primary;
+}
+
+int sr_announcement_check(struct sr_target *target, const Strongroom__Generation *generation,
+                          enum sr_announcement_copy copy, struct sr_err *err)
+{
+    SR_AUTO(sr_announcement_close) struct sr_announcement announcement = {0};
+    return read_copy(target, generation, copy, &announcement, err);
 }
 
 void sr_announcement_close(struct sr_announcement *announcement)
@@ -372,43 +372,36 @@ int sr_announcement_read_current(struct sr_target *target, uint64_t cluster_id,
 
 /* ---- Writing ---- */
 
-/* Another member or an earlier attempt may have stored it. The existing object is not checked. */
-static int put_object(struct sr_target *target, const char *name, const struct sr_buf *file,
-                      unsigned lock_days, struct sr_err *err)
-{
-    /* The announcement is all that stops an old cluster, so it is locked against deletion like the
-     * backups (decision 0215). */
-    struct sr_target_put_options options = {
-        .retain_until_ms = lock_days != 0 ? sr_clock_wall_ms() + lock_days * SR_DAY_MS : 0};
-    int status = sr_target_put_bytes(target, name, file->data, file->size, &options, err);
-    return status == SR_EXISTS ? SR_OK : status;
-}
-
-int sr_announcement_write(struct sr_target *target, Strongroom__Generation generation,
-                          Strongroom__Lineage lineage, const uint8_t seed[SR_SIGNING_BYTES],
-                          const Strongroom__BackupCatalog *catalog, unsigned lock_days,
+int sr_announcement_write(struct sr_target *target, const struct sr_announcement_options *options,
                           struct sr_err *err)
 {
     struct sr_retired_keys retired = {0};
+    Strongroom__Generation generation = options->generation;
+    Strongroom__Lineage lineage = options->lineage;
     Strongroom__Announcement body = STRONGROOM__ANNOUNCEMENT__INIT;
     SR_AUTO(sr_buf_close) struct sr_buf payload = {0};
     SR_AUTO(sr_buf_close) struct sr_buf file = {0};
     uint8_t public_key[SR_SIGNING_BYTES];
     char name[SR_TARGET_NAME_MAX];
     /* The retired keys let an old cluster verify that this signer succeeds a key that it knows. */
-    if (catalog != NULL) {
-        SR_TRY(sr_ed25519_public(seed, public_key, err));
-        sr_signers_list_retired(catalog, public_key, SR_BACKUP_RETIRED_KEYS_MAX, &retired);
+    if (options->catalog != NULL) {
+        SR_TRY(sr_ed25519_public(options->seed, public_key, err));
+        sr_signers_list_retired(options->catalog, public_key, SR_BACKUP_RETIRED_KEYS_MAX, &retired);
     }
     body.generation = &generation;
     body.lineage = &lineage;
     body.retired_keys = retired.list;
     body.n_retired_keys = retired.count;
-    SR_TRY(sr_signed_pack(LABEL, seed, sr_message_append(&payload, &body.base), &file, err));
-    SR_TRY(put_object(target, sr_announcement_name(&generation, name), &file, lock_days, err));
-    /* A command leaves the mirror to its node, because a failure now would cost the takeover. */
-    return catalog != NULL && sr_announcement_is_mirrored(&generation)
-               ? put_object(target, sr_announcement_mirror_name(&generation, name), &file,
-                            lock_days, err)
-               : SR_OK;
+    SR_TRY(
+        sr_signed_pack(LABEL, options->seed, sr_message_append(&payload, &body.base), &file, err));
+    /* The announcement is all that stops an old cluster, so it is locked against deletion like the
+     * backups (decision 0215). */
+    struct sr_target_put_options put = {
+        .retain_until_ms =
+            options->lock_days != 0 ? sr_clock_wall_ms() + options->lock_days * SR_DAY_MS : 0,
+        .replace = options->replaces};
+    int status = sr_target_put_bytes(target, sr_announcement_name(&generation, options->copy, name),
+                                     file.data, file.size, &put, err);
+    /* Another member or an earlier attempt may have stored it. */
+    return status == SR_EXISTS && !options->replaces ? SR_OK : status;
 }

@@ -7,7 +7,7 @@
  * all that have replaced it. A lineage records the takeovers that led to a cluster.
  *
  * A target is often all that two clusters of one store share. So each generation is announced there
- * in one object, which no node or command replaces or deletes:
+ * in one object, which no node or command deletes, or replaces unless it is corrupt:
  *
  *   generations/STORE-NUMBER-START-CLUSTER
  *
@@ -95,28 +95,41 @@ int sr_announcement_read_current(struct sr_target *target, uint64_t cluster_id,
                                  struct sr_announcement *ret, struct sr_err *err);
 void sr_announcement_close(struct sr_announcement *announcement);
 
-/* Writes the name of the announcement of @generation to @out, and returns that. */
-const char *sr_announcement_name(const Strongroom__Generation *generation,
-                                 char out[SR_TARGET_NAME_MAX]);
-const char *sr_announcement_mirror_name(const Strongroom__Generation *generation,
-                                        char out[SR_TARGET_NAME_MAX]); /* likewise */
-/* Whether the members store a second copy of it (decision 0396). Without the announcement of a
- * takeover, a restore would choose the superseded cluster. That of a first cluster decides nothing.
- */
-static inline bool sr_announcement_is_mirrored(const Strongroom__Generation *generation)
+/* The objects of one announcement. Without that of a takeover, a restore would choose the
+ * superseded cluster, so the members store a mirror (decision 0396). */
+enum sr_announcement_copy { SR_ANNOUNCEMENT_PRIMARY, SR_ANNOUNCEMENT_MIRROR };
+
+/* Returns how many of those copies @generation has. A first cluster's announcement decides nothing,
+ * and has no mirror. */
+static inline unsigned sr_announcement_copies(const Strongroom__Generation *generation)
 {
-    return generation->number > 1;
+    return generation->number > 1 ? 2 : 1;
 }
-/* Announces @generation, unless an object of that name exists. That counts as success, because
- * several members may announce it at once. After a takeover, @lineage has the operator's signatures
- * of it, if any. The object is signed with @seed, and lists the keys that precede that one in
- * @catalog, which is NULL for a restore or a recovery, whose key has no predecessor. It is locked
- * for @lock_days, unless that is 0. SR_CRYPTO, or the target's error. The earlier keys let an old
- * cluster verify that the signer succeeds a key that it knows. The lock keeps an attacker from
- * destroying the object that stops that cluster. With a @catalog, this also stores the mirror. */
-int sr_announcement_write(struct sr_target *target, Strongroom__Generation generation,
-                          Strongroom__Lineage lineage, const uint8_t seed[SR_SIGNING_BYTES],
-                          const Strongroom__BackupCatalog *catalog, unsigned lock_days,
+/* Writes the name of @copy of the announcement of @generation to @out, and returns that. */
+const char *sr_announcement_name(const Strongroom__Generation *generation,
+                                 enum sr_announcement_copy copy, char out[SR_TARGET_NAME_MAX]);
+/* Downloads only @copy, and validates it. SR_CORRUPT as for sr_announcement_read, or the target's
+ * error. */
+int sr_announcement_check(struct sr_target *target, const Strongroom__Generation *generation,
+                          enum sr_announcement_copy copy, struct sr_err *err);
+
+/* All is borrowed. */
+struct sr_announcement_options {
+    Strongroom__Generation generation;
+    Strongroom__Lineage lineage; /* after a takeover, it has the operator's signatures, if any */
+    const uint8_t *seed;         /* of the signing key; SR_SIGNING_BYTES */
+    /* Has the keys that precede that one, by which an old cluster verifies that the signer succeeds
+     * a key that it knows. NULL for a restore or a recovery, whose key has no predecessor. */
+    const Strongroom__BackupCatalog *catalog;
+    /* The lock keeps an attacker from destroying the object that stops an old cluster. 0: none. */
+    unsigned lock_days;
+    enum sr_announcement_copy copy;
+    bool replaces; /* the existing object, which is corrupt */
+};
+
+/* Stores one copy of an announcement. An object of that name counts as success, because several
+ * members may announce it at once. SR_CRYPTO, or the target's error. */
+int sr_announcement_write(struct sr_target *target, const struct sr_announcement_options *options,
                           struct sr_err *err);
 
 /* Whether @announcement is signed by @key, or by a later key of the same key rotation chain. This

@@ -312,6 +312,7 @@ void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups
     describe_names(plan, plan->cluster_id, ret);
     ret->index = plan->newest->body->index;
     ret->revision = plan->newest->body->until_revision;
+    ret->has_missing_backups = plan->newest->body->n_missing_backups_of > 0;
     memcpy(ret->fingerprint, plan->fingerprint, sizeof(ret->fingerprint));
     /* The search for backups behind delete markers starts from these. They come from trusted
      * manifests, because an attacker can add a higher name. */

@@ -18,7 +18,8 @@
  *
  * A loss blocks erasures if a target may have control rows that were not read, such as a legal
  * hold. The new cluster then erases nothing until it has surveyed its targets, and has no unread
- * remainder. URLs and patterns are truncated, so that the end of the sentence fits.
+ * remainder. Missing backups need a discard. URLs and patterns are truncated, so that the end of
+ * the sentence fits.
  *
  * Scripts depend on the names. tests/docs/test_losses.py compares the guides with this table. */
 #define SR_LOSSES(X)                                                                               \
@@ -58,6 +59,9 @@
       ": their writes, and their changes of users, the policy, holds, and erasures, are not "      \
       "included",                                                                                  \
       "a heartbeat shows them: put them back from a copy, or repeat the last changes of access")   \
+    X(UNCHECKED_END, true,                                                                         \
+      "%.300s cannot be checked for missing backups: any changes that those had are not included", \
+      "restore access to its heartbeats, which are with its subject keys")                         \
     X(TOO_MANY_ANNOUNCEMENTS, true,                                                                \
       "%.300s has too many announcements to find every later cluster: the changes of such a "      \
       "cluster are not included",                                                                  \

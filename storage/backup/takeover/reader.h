@@ -66,7 +66,6 @@ struct sr_reader_target {
     uint64_t highest_number;
     int64_t newest_revision; /* the end of the parent's backups; 0 at the source, or without any */
     struct sr_err markers;   /* the first finding or failure of a search for delete markers */
-    struct sr_err heartbeat_err; /* why the end of the backups was not compared with a heartbeat */
     /* If it is readable, the caller may use these between the reader's calls, except in a
      * promotion. */
     struct sr_target *connections[SR_PROMOTION_CONNECTIONS];
@@ -76,6 +75,7 @@ struct sr_reader_target {
     const struct sr_takeover_reader *reader;
     struct sr_later_cluster later[SR_ANNOUNCED_MAX];
     size_t later_count;
+    struct sr_err end_err; /* why the end of the backups was not compared with a heartbeat */
     bool has_nothing;
     bool announces_restore; /* or a recovery, after the parent */
     bool is_visited;
@@ -217,7 +217,8 @@ struct sr_reader_history {
     int64_t revision;
     uint64_t commit_ms;
 };
-/* Adds the backups whose rows were all read to @inherited. All others become unread remainders. */
+/* Adds the backups whose rows were all read to @inherited. All others become unread remainders.
+ * Also adds the clusters whose last backups are missing. */
 void sr_takeover_reader_list_inherited(const struct sr_takeover_reader *reader,
                                        const struct sr_reader_history *history,
                                        struct sr_inherited *inherited);

@@ -4,7 +4,8 @@
  * operator must accept, and the inherited backups, whose contents the new cluster has.
  *
  * Backups that could not be read are a loss, and are not inherited. Every loss here blocks
- * erasures, until the new cluster's survey has found those backups as an unread remainder.
+ * erasures, until the new cluster's survey has found those backups as an unread remainder. No
+ * survey finds backups that are missing, so the new cluster gets a list of those.
  */
 #include "storage/backup/takeover/reader.h"
 #include "storage/backup/takeover/reader_visit.h"
@@ -48,7 +49,7 @@ static void list_access_loss(const struct sr_reader_target *target, struct sink 
 }
 
 /* Another target can have the same changes. So can the backups of a later cluster, which deletes
- * those of its predecessors when they expire. */
+ * those of its predecessors when they expire, unless its own takeover has found backups missing. */
 static bool is_replaced_by(const struct sr_reader_item *item, const struct sr_reader_item *other)
 {
     bool is_same_cluster = item->is_of_parent
@@ -58,6 +59,7 @@ static bool is_replaced_by(const struct sr_reader_item *item, const struct sr_re
         return sr_visit_has_reached(other, item->missing);
     }
     return !other->is_of_parent && other->read.fetched.digest_count > 0 &&
+           !other->read.fetched.has_missing_backups &&
            (item->is_of_parent || sr_generation_is_higher(&other->generation, &item->generation));
 }
 
@@ -110,6 +112,9 @@ static void list_target_losses(const struct sr_reader_target *target, struct sin
     if (target->is_readable) { /* otherwise the first loss covers whatever is hidden */
         sr_markers_list_loss(&target->markers, url, add, sink);
     }
+    if (target->is_readable && target->end_err.status != SR_OK) {
+        add(sink, SR_LOSS(UNCHECKED_END, target->end_err.text, url));
+    }
 }
 
 void sr_takeover_reader_list_losses(const struct sr_takeover_reader *reader, sr_loss_cb each,
@@ -148,6 +153,9 @@ void sr_takeover_reader_list_inherited(const struct sr_takeover_reader *reader,
     for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
         if (item->read.fetched.digest_count > 0) {
             sr_inherited_add_fetched(inherited, &item->read.fetched, has_records(item, history));
+        }
+        if (lacks_last_backups(item)) {
+            sr_inherited_add_missing(inherited, &item->read.source.cluster_id, 1);
         }
     }
 }

@@ -114,45 +114,40 @@ static uint64_t larger(uint64_t a, uint64_t b)
 }
 
 static int read_heartbeat(struct sr_reader_target *target, const Strongroom__Generation *generation,
-                          struct sr_heartbeat *ret)
+                          struct sr_heartbeat *ret, struct sr_err *err)
 {
-    struct sr_err err = {0};
     target->heartbeat_deadline_ms = sr_clock_monotonic_ms() + HEARTBEAT_TIMEOUT_MS;
-    int status = sr_heartbeat_read_last(target->keys, generation, ret, &err);
+    int status = sr_heartbeat_read_last(target->keys, generation, ret, err);
     target->heartbeat_deadline_ms = 0;
-    if (status != SR_OK) {
-        target->heartbeat_err = err;
-    }
     return status;
 }
 
 /* Deleting the last backups leaves no gap, so only the cluster's last heartbeat shows that there
- * were more. An error leaves no evidence of that, and so is no loss. */
-static void check_end(struct sr_reader_target *target, struct sr_reader_item *item)
+ * were more. */
+static int check_end(struct sr_reader_target *target, struct sr_reader_item *item,
+                     struct sr_err *err)
 {
     const struct sr_fetched_backups *fetched = &item->read.fetched;
     Strongroom__Generation generation = target->reader->parent.generation;
     struct sr_heartbeat heartbeat;
     struct sr_newest_names names;
-    struct sr_err ignored = {0};
     if (!item->is_of_parent) {
         generation.cluster_id = item->read.source.cluster_id;
     }
-    if (read_heartbeat(target, &generation, &heartbeat) != SR_OK) {
-        return;
-    }
+    SR_TRY(read_heartbeat(target, &generation, &heartbeat, err));
     struct sr_backups_end end = {heartbeat.backed_up_revision, heartbeat.backed_up_index};
     if (sr_visit_has_reached(item, end)) {
-        return;
+        return SR_OK;
     }
     /* A running cluster may have stored both a backup and a heartbeat since the read. */
-    if (sr_list_all_names(target->connections[0], item->read.source.cluster_id,
-                          larger(fetched->last_full, fetched->known.last_full),
-                          larger(fetched->last_incremental, fetched->known.last_incremental),
-                          &names, &ignored) == SR_OK &&
-        !names.has_later) {
+    SR_TRY(sr_list_all_names(target->connections[0], item->read.source.cluster_id,
+                             larger(fetched->last_full, fetched->known.last_full),
+                             larger(fetched->last_incremental, fetched->known.last_incremental),
+                             &names, err));
+    if (!names.has_later) {
         item->missing = end;
     }
+    return SR_OK;
 }
 
 bool sr_visit_has_reached(const struct sr_reader_item *item, struct sr_backups_end end)
@@ -177,8 +172,11 @@ static bool read_pending(struct sr_reader_target *target)
          * not read are a loss already. */
         if (item->target == target && !item->has_checked_end && !item->read.is_distrusted &&
             item->read.failure.status == SR_OK) {
+            struct sr_err err = {0};
             item->has_checked_end = true;
-            check_end(target, item);
+            if (check_end(target, item, &err) != SR_OK) {
+                target->end_err = err;
+            }
         }
     }
     return is_complete;
@@ -388,9 +386,8 @@ static void join_by_deadline(struct sr_reader_target *target, const atomic_bool 
     sr_visit_disconnect(target);
     name_timeout(target, &target->err);
     name_timeout(target, &target->markers);
-    if (target->heartbeat_err.status == SR_CLOSED) {
-        (void)sr_err_set(&target->heartbeat_err, SR_TIMEOUT,
-                         "the read of the heartbeats has timed out");
+    if (target->end_err.status == SR_CLOSED) {
+        (void)sr_err_set(&target->end_err, SR_TIMEOUT, "the read of the heartbeats has timed out");
     }
     for (struct sr_reader_item *item = target->reader->items; item != NULL; item = item->next) {
         if (item->target == target) {

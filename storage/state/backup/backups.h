@@ -57,6 +57,9 @@ struct sr_inherited;
  * fails. */
 int sr_backup_inherit(struct sr_store *store, const struct sr_inherited *added,
                       bool has_missed_sources, struct sr_err *err);
+/* Apply thread: records that the missing backups of @cluster_id, if any, are given up, and so no
+ * longer block erasures. Fails only if the store fails. */
+int sr_backup_discard_missing(struct sr_store *store, uint64_t cluster_id, struct sr_err *err);
 
 /* For a store without threads that has a catalog: records that the old cluster has used the targets
  * of @backup, so that an unmounted disk is not mistaken for a new target. The subject keys on it

@@ -215,8 +215,8 @@ static enum sr_api_error execute(const Strongroom__BackupCatalog *catalog,
         return sr_backup_confirm_key(catalog, command->confirm_key, ret_packed);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_LOCKS:
         return sr_backup_record_locks(catalog, command->locks, ret_packed);
-    case STRONGROOM__BACKUP_CHANGE__CHANGE_KEYS_LOST:
-        return sr_backup_record_keys_lost(catalog, command->keys_lost, ret_packed);
+    case STRONGROOM__BACKUP_CHANGE__CHANGE_REPAIR:
+        return sr_backup_record_repair(catalog, command->repair, ret_packed);
     case STRONGROOM__BACKUP_CHANGE__CHANGE_UNSHARED:
         return sr_backup_record_unshared(catalog, command->unshared, ret_packed);
     default:
@@ -264,10 +264,25 @@ int sr_backup_inherit(struct sr_store *store, const struct sr_inherited *added,
     }
     SR_SHARED const Strongroom__BackupCatalog *before =
         sr_system_record_current(store, SR_SYSTEM_CATALOG);
-    sr_backup_execute_inherit(before, added, has_missed_sources, &packed);
+    sr_backup_execute_inherit(before, added, has_missed_sources, sr_apply_feature_level(store),
+                              &packed);
     /* Make a backup due at once, because its manifest carries the list of inherited backups.
      * Without it, a restored cluster would have to merge or discard the same old backups again. */
     sr_control_note_change(store);
+    return replace_catalog(store, store->apply_context->hash, &packed, err);
+}
+
+int sr_backup_discard_missing(struct sr_store *store, uint64_t cluster_id, struct sr_err *err)
+{
+    struct sr_buf packed = {0};
+    SR_SHARED const Strongroom__BackupCatalog *before =
+        sr_system_record_current(store, SR_SYSTEM_CATALOG);
+    /* A pending discard can come from the control rows of another cluster, or into a rehearsal. */
+    if (!sr_backup_has_missing(before, cluster_id)) {
+        return SR_OK;
+    }
+    sr_backup_execute_discard_missing(before, cluster_id, &packed);
+    sr_control_note_change(store); /* manifests carry the list, as above */
     return replace_catalog(store, store->apply_context->hash, &packed, err);
 }
 

@@ -93,18 +93,20 @@ enum sr_api_error sr_backup_record_locks(const Strongroom__BackupCatalog *catalo
     return SR_API_NONE;
 }
 
-enum sr_api_error sr_backup_record_keys_lost(const Strongroom__BackupCatalog *catalog,
-                                             const Strongroom__BackupKeysLost *loss,
-                                             struct sr_buf *ret_packed)
+enum sr_api_error sr_backup_record_repair(const Strongroom__BackupCatalog *catalog,
+                                          const Strongroom__BackupRepair *repair,
+                                          struct sr_buf *ret_packed)
 {
     struct edit edit;
-    if (loss->now_ms == 0) {
-        return SR_API_BACKUP_INVALID; /* it would erase an earlier report */
+    /* The time 0 would erase an earlier report. */
+    if (repair->now_ms == 0 || strlen(repair->object) > SR_BACKUP_REASON_BYTES_MAX) {
+        return SR_API_BACKUP_INVALID;
     }
-    if (!edit_chain(&edit, catalog, loss->target)) {
+    if (!edit_chain(&edit, catalog, repair->target)) {
         return SR_API_BACKUP_NOT_FOUND;
     }
-    edit.chain.keys_lost_ms = loss->now_ms;
+    edit.chain.repaired_ms = repair->now_ms;
+    edit.chain.repaired_object = repair->object;
     sr_message_append(ret_packed, &edit.catalog.base);
     return SR_API_NONE;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Records in the backup catalog how well each target is protected: until when its objects are
- * locked (decision 0373), when its subject keys were last found lost (decision 0374), and whether
+ * locked (decision 0373), when an object there was last repaired (decision 0374), and whether
  * the members see different objects there (decision 0384). Pure functions.
  */
 #ifndef SR_STORAGE_STATE_BACKUP_PROTECTION_H
@@ -40,9 +40,9 @@ static inline uint64_t sr_key_lock_bound_ms(uint64_t now_ms, uint64_t period_ms)
 enum sr_api_error sr_backup_record_locks(const Strongroom__BackupCatalog *catalog,
                                          const Strongroom__BackupLocks *locks,
                                          struct sr_buf *ret_packed);
-enum sr_api_error sr_backup_record_keys_lost(const Strongroom__BackupCatalog *catalog,
-                                             const Strongroom__BackupKeysLost *loss,
-                                             struct sr_buf *ret_packed);
+enum sr_api_error sr_backup_record_repair(const Strongroom__BackupCatalog *catalog,
+                                          const Strongroom__BackupRepair *repair,
+                                          struct sr_buf *ret_packed);
 enum sr_api_error sr_backup_record_unshared(const Strongroom__BackupCatalog *catalog,
                                             const Strongroom__BackupUnshared *report,
                                             struct sr_buf *ret_packed);

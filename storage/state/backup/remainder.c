@@ -15,6 +15,7 @@
 
 #include <string.h>
 
+#include "proto/level.h"
 #include "proto/message.h"
 #include "storage/state/backup/backup_command.h"
 
@@ -71,10 +72,24 @@ enum sr_remainder sr_backup_remainder(const Strongroom__BackupCatalog *catalog,
     return remainder;
 }
 
+static bool includes(const uint64_t *ids, size_t count, uint64_t id)
+{
+    bool is_found = false;
+    for (size_t i = 0; !is_found && i < count; i++) {
+        is_found = ids[i] == id;
+    }
+    return is_found;
+}
+
+bool sr_backup_has_missing(const Strongroom__BackupCatalog *catalog, uint64_t cluster_id)
+{
+    return includes(catalog->missing_backups_of, catalog->n_missing_backups_of, cluster_id);
+}
+
 /* A takeover that has read every source after announcing itself has every change of access that the
  * old cluster has reported as safe. So only one that has missed a source must assume the worst of a
  * target until it is surveyed. */
-bool sr_backup_has_unread(const Strongroom__BackupCatalog *catalog, const char *target)
+bool sr_backup_blocks_erasures(const Strongroom__BackupCatalog *catalog, const char *target)
 {
     const Strongroom__BackupChain *chain = sr_backup_chain(catalog, target, SR_ARCHIVE_FULL);
     bool has_unread = catalog->has_missed_sources && (chain == NULL || !chain->is_surveyed);
@@ -82,7 +97,7 @@ bool sr_backup_has_unread(const Strongroom__BackupCatalog *catalog, const char *
         has_unread = strcmp(catalog->superseded[i]->target, target) == 0 &&
                      sr_backup_remainder(catalog, catalog->superseded[i]) == SR_REMAINDER_UNREAD;
     }
-    return has_unread;
+    return has_unread || catalog->n_missing_backups_of > 0;
 }
 
 /* Computes has_missed_sources for a cluster that takes over from the one with @catalog. That
@@ -106,6 +121,9 @@ bool sr_backup_may_lack_holds(const Strongroom__Membership *membership,
     if (membership->rehearsal != NULL) {
         return false;
     }
+    if (catalog->n_missing_backups_of > 0) {
+        return true;
+    }
     /* A known remainder counts even at a target that the policy has dropped. Only a discard gives
      * it up, because only that gets the operator's consent to the loss of its holds. */
     for (size_t i = 0; i < catalog->n_superseded; i++) {
@@ -116,7 +134,7 @@ bool sr_backup_may_lack_holds(const Strongroom__Membership *membership,
     /* This adds the targets that are not surveyed yet. Only the policy lists all of those, because
      * a target has no chain before its first claim. */
     for (unsigned i = 0; backup != NULL && i < backup->targets_count; i++) {
-        if (sr_backup_has_unread(catalog, backup->targets[i].name)) {
+        if (sr_backup_blocks_erasures(catalog, backup->targets[i].name)) {
             return true;
         }
     }
@@ -173,12 +191,23 @@ void sr_inherited_add_all(struct sr_inherited *inherited, Strongroom__InheritedB
     }
 }
 
+void sr_inherited_add_missing(struct sr_inherited *inherited, const uint64_t *cluster_ids,
+                              size_t count)
+{
+    for (size_t i = 0; i < count && inherited->missing_count < SR_MISSING_BACKUPS_MAX; i++) {
+        if (!includes(inherited->missing_backups_of, inherited->missing_count, cluster_ids[i])) {
+            inherited->missing_backups_of[inherited->missing_count++] = cluster_ids[i];
+        }
+    }
+}
+
 /* The catalog records a backup only after the state that the backup contains. So a cluster that
  * continues a log with that record has all of the backup's contents, without reading it. */
 void sr_inherited_add_catalog(struct sr_inherited *inherited,
                               const Strongroom__BackupCatalog *catalog, uint64_t cluster_id)
 {
     sr_inherited_add_all(inherited, catalog->inherited, catalog->n_inherited);
+    sr_inherited_add_missing(inherited, catalog->missing_backups_of, catalog->n_missing_backups_of);
     for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];
         /* A survey ignores these, because incremental backups have the same changes first. */
@@ -266,17 +295,41 @@ enum sr_api_error sr_backup_execute_survey(const Strongroom__BackupCatalog *cata
 
 void sr_backup_execute_inherit(const Strongroom__BackupCatalog *catalog,
                                const struct sr_inherited *added, bool has_missed_sources,
-                               struct sr_buf *ret_packed)
+                               unsigned level, struct sr_buf *ret_packed)
 {
     Strongroom__BackupCatalog next = *catalog;
     SR_AUTO_PTR(sr_free) struct sr_inherited *all = sr_zalloc(sizeof(*all));
     sr_inherited_add_all(all, catalog->inherited, catalog->n_inherited);
     sr_inherited_add_all(all, added->list, added->count);
+    sr_inherited_add_missing(all, catalog->missing_backups_of, catalog->n_missing_backups_of);
+    /* A member of 0.9.0 would not know the list, and would apply an erasure that the others reject.
+     */
+    if (level >= SR_LEVEL_MISSING_BACKUPS) {
+        sr_inherited_add_missing(all, added->missing_backups_of, added->missing_count);
+    }
     next.epoch++;
+    next.missing_backups_of = all->missing_backups_of;
+    next.n_missing_backups_of = all->missing_count;
     next.inherited = all->list;
     next.n_inherited = all->count;
     /* Merges and discards pass false. They deal only with known backups, so they must not end the
      * wait for a target that is not surveyed yet. */
     next.has_missed_sources = catalog->has_missed_sources || has_missed_sources;
+    sr_message_append(ret_packed, &next.base);
+}
+
+void sr_backup_execute_discard_missing(const Strongroom__BackupCatalog *catalog,
+                                       uint64_t cluster_id, struct sr_buf *ret_packed)
+{
+    Strongroom__BackupCatalog next = *catalog;
+    uint64_t kept[SR_MISSING_BACKUPS_MAX];
+    next.epoch++;
+    next.missing_backups_of = kept;
+    next.n_missing_backups_of = 0;
+    for (size_t i = 0; i < catalog->n_missing_backups_of; i++) {
+        if (catalog->missing_backups_of[i] != cluster_id) {
+            kept[next.n_missing_backups_of++] = catalog->missing_backups_of[i];
+        }
+    }
     sr_message_append(ret_packed, &next.base);
 }

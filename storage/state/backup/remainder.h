@@ -15,6 +15,10 @@
  *    unread ──access merge──► records ──backup discard──► inherited: its keys are deleted
  *       └──────────────────backup discard─────────────────────▲
  *
+ * A takeover can also find that the last backups of a cluster are missing. No survey will find
+ * those, so the catalog lists that cluster in `missing_backups_of`, until a discard (decision
+ * 0398).
+ *
  * Revisions and times decide nothing here, because a cluster whose disks were rolled back reuses
  * them. The functions are pure.
  */
@@ -48,19 +52,22 @@ enum sr_remainder sr_backup_remainder_of_digest(const Strongroom__BackupCatalog 
  * @catalog. Older backups need no check, because a manifest is chained to the earlier ones. */
 enum sr_remainder sr_backup_remainder(const Strongroom__BackupCatalog *catalog,
                                       const Strongroom__SupersededBackups *backups);
+/* Whether a takeover has found the last backups of @cluster_id missing, and no discard has
+ * followed. */
+bool sr_backup_has_missing(const Strongroom__BackupCatalog *catalog, uint64_t cluster_id);
 /* Whether @target has an unread remainder, or may have one that no member has found yet. The latter
  * holds from a takeover that could not read all of its sources until a member has surveyed the
- * target, which means listing the other clusters' backups there. The status uses this to show which
- * target blocks erasures. */
-bool sr_backup_has_unread(const Strongroom__BackupCatalog *catalog, const char *target);
+ * target, which means listing the other clusters' backups there. Missing backups count for every
+ * target, because none has them. The status and the alerts show this. */
+bool sr_backup_blocks_erasures(const Strongroom__BackupCatalog *catalog, const char *target);
 /* Whether a cluster that continues the one with @catalog may lack control rows that a target has.
  * Its takeover does not read the backups of still earlier clusters, so it must survey its targets
  * before it erases anything. */
 bool sr_backup_has_missed_sources(const Strongroom__BackupCatalog *catalog);
 /* Whether a target of @backup, which may be NULL, may have an unread remainder, or a former target
- * is known to have one. Nothing irreversible may happen then, because it could violate a legal
- * hold. False in a rehearsal, which never surveys its targets, and whose erasures destroy only its
- * own copy. */
+ * is known to have one, or backups are missing. Nothing irreversible may happen then, because it
+ * could violate a legal hold. False in a rehearsal, which never surveys its targets, and whose
+ * erasures destroy only its own copy. */
 bool sr_backup_may_lack_holds(const Strongroom__Membership *membership,
                               const Strongroom__BackupCatalog *catalog,
                               const struct sr_config_backup *backup);
@@ -77,6 +84,9 @@ struct sr_inherited {
         Strongroom__InheritedBackup entry;
         uint8_t sha256[SR_SHA256_BYTES];
     } slots[SR_INHERITED_MAX];
+    /* A cluster also inherits its predecessors' gaps: as in BackupCatalog. */
+    uint64_t missing_backups_of[SR_MISSING_BACKUPS_MAX];
+    size_t missing_count;
 };
 
 /* Adds an entry, or raises has_records of the one with @sha256. A full list loses its oldest entry,
@@ -90,6 +100,9 @@ void sr_inherited_add(struct sr_inherited *inherited, uint64_t cluster_id, struc
 /* Calls sr_inherited_add for each of the @count entries of @list. */
 void sr_inherited_add_all(struct sr_inherited *inherited, Strongroom__InheritedBackup *const *list,
                           size_t count);
+/* Adds those of the @count @cluster_ids that missing_backups_of lacks, as far as they fit. */
+void sr_inherited_add_missing(struct sr_inherited *inherited, const uint64_t *cluster_ids,
+                              size_t count);
 /* Adds all that a cluster inherits by continuing the state that has @catalog: what @cluster_id had
  * inherited, and the last backups that it has recorded. Those need not be read, because a state
  * that has recorded a backup has all of its contents. */
@@ -109,9 +122,13 @@ enum sr_api_error sr_backup_execute_survey(const Strongroom__BackupCatalog *cata
                                            struct sr_buf *ret_packed);
 /* Adds @added to the inherited backups. @has_missed_sources records that a takeover could not read
  * all of its sources. False does not clear an earlier such record. Merges and discards pass false,
- * and must not end the wait for targets that are not surveyed yet. */
+ * and must not end the wait for targets that are not surveyed yet. The missing backups of @added
+ * are recorded only if the feature @level allows that. */
 void sr_backup_execute_inherit(const Strongroom__BackupCatalog *catalog,
                                const struct sr_inherited *added, bool has_missed_sources,
-                               struct sr_buf *ret_packed);
+                               unsigned level, struct sr_buf *ret_packed);
+/* Removes @cluster_id from missing_backups_of. */
+void sr_backup_execute_discard_missing(const Strongroom__BackupCatalog *catalog,
+                                       uint64_t cluster_id, struct sr_buf *ret_packed);
 
 #endif

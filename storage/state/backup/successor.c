@@ -94,7 +94,8 @@ static Strongroom__BackupChain restart_chain(const Strongroom__BackupChain *old)
     chain.completed = old->completed;
     chain.failed = old->failed;
     chain.lost_ms = old->lost_ms; /* the period of a compliance report can span a promotion */
-    chain.keys_lost_ms = old->keys_lost_ms;
+    chain.repaired_ms = old->repaired_ms;
+    chain.repaired_object = old->repaired_object;
     return chain;
 }
 

@@ -152,7 +152,7 @@ static json_t *target_json(const Strongroom__BackupCatalog *catalog,
     sr_json_set_id(json, "prefix_id", target->prefix_id);
     sr_json_set_bool(json, "prefix_conflict", target->prefix_conflict);
     /* Unread backups of a replaced cluster may have a legal hold, so no erasure is carried out. */
-    sr_json_set_bool(json, "blocks_erasures", sr_backup_has_unread(catalog, name));
+    sr_json_set_bool(json, "blocks_erasures", sr_backup_blocks_erasures(catalog, name));
     json_t *superseded = sr_json_set_array(json, "superseded");
     for (size_t i = 0; i < catalog->n_superseded; i++) {
         if (strcmp(catalog->superseded[i]->target, name) == 0) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Rows record no level, so it follows from their values. Level 2 added settings and a kind of rule.
- * Each can be in effect, or wait in a pending action.
+ * Each can be in effect, or wait in a pending action. It also added the discard of missing backups.
  */
 #include "storage/state/control/row_level.h"
 
@@ -29,6 +29,9 @@ static unsigned level_of_action(const Strongroom__V1__PendingAction *action)
 {
     if (action->kind_case == SR_ACTION_KIND(POLICY)) {
         return level_of_settings(action->policy->settings, action->policy->n_settings);
+    }
+    if (action->kind_case == SR_ACTION_KIND(DISCARD)) {
+        return action->discard->has_missing_backups ? SR_LEVEL_MISSING_BACKUPS : 1;
     }
     bool changes_rule = action->kind_case == SR_ACTION_KIND(ACCESS) &&
                         action->access->change_case == SR_AUTH_CHANGE_KIND(ROLE_RULE);

@@ -58,7 +58,7 @@ static bool is_valid_action(const Strongroom__V1__PendingAction *action)
         return action->policy->n_settings > 0 &&
                are_valid(action->policy->settings, action->policy->n_settings);
     case SR_ACTION_KIND(DISCARD):
-        return action->discard->n_manifest_sha256 > 0;
+        return action->discard->n_manifest_sha256 > 0 || action->discard->has_missing_backups;
     case SR_ACTION_KIND(MERGE):
         return sr_merge_action_is_valid(action->merge);
     case SR_ACTION_KIND(REINSTATE):

@@ -9,6 +9,9 @@
  *    into a pending action. A backup that is found later was not reviewed, and is not covered.
  * 2. Carrying the action out marks those backups as inherited. Apply deletes nothing itself. The
  *    members later delete the subject keys of inherited backups.
+ *
+ * A discard also gives up the last backups of that cluster if a takeover has found them missing.
+ * Erasures wait for that, so that their legal holds can first be placed again (decision 0398).
  */
 #include "storage/state/policy_change/discard.h"
 
@@ -46,6 +49,7 @@ static void select_remainders(struct sr_store *store, uint64_t cluster_id, struc
     strongroom__v1__pending_discard__init(&ret->action);
     ret->action.cluster_id = cluster_id;
     ret->action.manifest_sha256 = ret->digests;
+    ret->action.has_missing_backups = sr_backup_has_missing(catalog, cluster_id);
     for (size_t i = 0; i < catalog->n_superseded; i++) {
         if (catalog->superseded[i]->cluster_id == cluster_id &&
             sr_backup_remainder(catalog, catalog->superseded[i]) != SR_REMAINDER_NONE) {
@@ -68,7 +72,8 @@ static bool includes(const Strongroom__V1__PendingDiscard *action, ProtobufCBina
 static bool has_same_backups(const Strongroom__V1__PendingAction *a,
                              const Strongroom__V1__PendingAction *b)
 {
-    bool is_equal = a->discard->n_manifest_sha256 == b->discard->n_manifest_sha256;
+    bool is_equal = a->discard->n_manifest_sha256 == b->discard->n_manifest_sha256 &&
+                    a->discard->has_missing_backups == b->discard->has_missing_backups;
     for (size_t i = 0; is_equal && i < a->discard->n_manifest_sha256; i++) {
         is_equal = includes(b->discard, a->discard->manifest_sha256[i]);
     }
@@ -81,6 +86,9 @@ void sr_discard_describe(const struct sr_policy_step *step,
     struct sr_audit_description *description = sr_step_entry(step);
     sr_audit_detail(description, "discard", "%016" PRIx64, action->discard->cluster_id);
     sr_audit_detail(description, "until_revision", "%" PRId64, action->discard->revision);
+    if (action->discard->has_missing_backups) {
+        sr_audit_detail(description, "missing_backups", "%s", "true");
+    }
 }
 
 /* The legal holds are not compared again, because a command that places a new hold cancels the
@@ -96,6 +104,9 @@ int sr_discard_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAct
         sr_inherited_add(added, discard->cluster_id, sr_bytes_from(discard->manifest_sha256[i]),
                          true);
     }
+    if (discard->has_missing_backups) {
+        SR_TRY(sr_backup_discard_missing(step->store, discard->cluster_id, step->err));
+    }
     /* The argument false leaves unchanged whether a takeover has missed any of its sources. */
     return sr_backup_inherit(step->store, added, false, step->err);
 }
@@ -108,7 +119,7 @@ int sr_discard_request(struct sr_policy_step *step, const Strongroom__V1__Discar
     /* This precedes the checks, because a rejected request is audited too. */
     sr_discard_describe(step, &wanted);
     /* A state with an empty discard would count as corrupt, and fail the store. */
-    if (step->discard.action.n_manifest_sha256 == 0) {
+    if (step->discard.action.n_manifest_sha256 == 0 && !step->discard.action.has_missing_backups) {
         return sr_reject(step->err, SR_API_NO_REMAINDER);
     }
     /* The remainder can have records of any subject under a legal hold. The caller states which

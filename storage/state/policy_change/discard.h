@@ -33,7 +33,8 @@ struct sr_discard {
 
 struct sr_policy_step;
 
-/* Requests the discard of the remainders that the cluster of @request has at any target. It is
+/* Requests the discard of the remainders that the cluster of @request has at any target, and of its
+ * missing backups. It is
  * rejected if there are none, or if the legal holds differ from those that the caller has
  * considered, because a remainder can have the only records of a held subject. A new hold that is
  * placed while the action waits cancels it for the same reason. A retry keeps the action and its

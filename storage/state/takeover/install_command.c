@@ -304,6 +304,8 @@ static int record_inherited(const struct sr_control_install *install, struct sr_
     if (is_complete) {
         sr_inherited_add_all(added, install->command->inherited, install->command->n_inherited);
     }
+    sr_inherited_add_missing(added, install->command->missing_backups_of,
+                             install->command->n_missing_backups_of);
     return sr_backup_inherit(install->store, added, !is_complete || install->command->n_losses > 0,
                              err);
 }

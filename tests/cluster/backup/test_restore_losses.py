@@ -21,8 +21,9 @@ from harness.backup.takeover import (
     accept_losses,
     digest_of,
     losses,
+    wait_heartbeat,
 )
-from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
+from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN
 
@@ -85,9 +86,7 @@ def test_a_deleted_last_manifest_is_a_loss(site, change):
     earlier = set(site.target.glob("*/*/*.srm"))
     run(site.cluster, change)
     site.back_up(site.cluster)
-    for _ in range(2):  # the first one may have been prepared before the backup
-        newest = max(site.target.glob("heartbeats/*"))
-        wait_for(lambda newest=newest: max(site.target.glob("heartbeats/*")) > newest, "another heartbeat")
+    wait_heartbeat(site.target, site.first.stored_cluster_id())
     site.first.kill()
     for path in set(site.target.glob("*/*/*.srm")) - earlier:
         path.unlink()

@@ -60,7 +60,7 @@ CASES = {
     "BackupUntested:failed": (2, "restore_test_last_successful", "0", "1", {}),
     "BackupMissing:audit": (2, "audit_missing_entries", "1", "0", {}),
     "BackupFailing:audit": (32, "audit_segment_check_failed", "1", "1 0", {}),
-    "BackupMissing:keys": (2, "backup_keys_lost_timestamp_seconds", "1", "0", {}),
+    "BackupMissing:repaired": (2, "backup_repaired_timestamp_seconds", "1", "0", {}),
     "BackupFailing:locks": (62, "backup_lock_renewal_failed", "1", "1 0", {}),
     "BackupMissing:full": (2, "backup_full_missing", "1", "0", {}),
     "BackupMissing:incremental": (3, 'backup_missing_detected_total,type="incremental"', "0 1", "1", {}),

@@ -33,6 +33,14 @@ def wait_announced(target, cluster_id):
     )
 
 
+def wait_heartbeat(target, cluster_id):
+    """Waits until the directory target has a heartbeat that shows all of the cluster's backups so far."""
+    pattern = f"heartbeats/*-{cluster_id}-*"
+    for _ in range(2):  # the first one may have been prepared before the last backup
+        newest = max(target.glob(pattern))
+        wait_for(lambda newest=newest: max(target.glob(pattern)) > newest, "another heartbeat")
+
+
 def losses(result):
     """Returns the text of each loss that the command printed, as text or as JSON."""
     lines = [json.loads(line) for line in result.stdout.splitlines() if line.startswith("{")]

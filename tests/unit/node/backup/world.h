@@ -250,10 +250,10 @@ static inline void world_announce(struct world *world)
     SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
     fixture_ok(sr_store_backup_secret(world->fixture.store, &secret, &err), &err);
     fixture_ok(sr_target_open(&(struct sr_target_config){.url = world->url}, &target, &err), &err);
-    fixture_ok(sr_announcement_write(target, sr_generation_first(FIXTURE_CLUSTER),
-                                     sr_lineage_with(NULL, NULL), secret->signing_seed, NULL, 0,
-                                     &err),
-               &err);
+    struct sr_announcement_options options = {.generation = sr_generation_first(FIXTURE_CLUSTER),
+                                              .lineage = sr_lineage_with(NULL, NULL),
+                                              .seed = secret->signing_seed};
+    fixture_ok(sr_announcement_write(target, &options, &err), &err);
     sr_target_close(target);
 }
 

@@ -111,7 +111,7 @@ static void expect(struct world *world, enum sr_remainder remainder, uint64_t ba
     assert_non_null(entry);
     assert_string_equal(entry->error, "");
     assert_int_equal(sr_backup_remainder(catalog, entry), remainder);
-    assert_int_equal(sr_backup_has_unread(catalog, "far"), remainder == SR_REMAINDER_UNREAD);
+    assert_int_equal(sr_backup_blocks_erasures(catalog, "far"), remainder == SR_REMAINDER_UNREAD);
     assert_int_equal(entry->backups, backups);
 
     struct sr_superseded listed;
@@ -282,7 +282,7 @@ static int list_hidden_announcement(struct sr_target *target, const char *prefix
     (void)target;
     (void)after;
     generation.cluster_id = OTHER + 1;
-    (void)sr_announcement_name(&generation, object.name);
+    (void)sr_announcement_name(&generation, SR_ANNOUNCEMENT_PRIMARY, object.name);
     return strncmp(object.name, prefix, strlen(prefix)) == 0 ? each(arg, &object, err) : SR_OK;
 }
 

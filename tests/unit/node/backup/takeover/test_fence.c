@@ -78,9 +78,11 @@ static void announce_promotion(struct world *signer, uint64_t from)
     lineage.promotions = (Strongroom__Promotion *[]){&promotion};
     lineage.n_promotions = 1;
     fixture_ok(sr_store_backup_secret(signer->fixture.store, &secret, &failure), &failure);
-    fixture_ok(sr_announcement_write(target, sr_generation_of_promotion(&promotion), lineage,
-                                     secret->signing_seed, catalog, 0, &failure),
-               &failure);
+    struct sr_announcement_options options = {.generation = sr_generation_of_promotion(&promotion),
+                                              .lineage = lineage,
+                                              .seed = secret->signing_seed,
+                                              .catalog = catalog};
+    fixture_ok(sr_announcement_write(target, &options, &failure), &failure);
 }
 
 /* An announcement that does not stop the cluster must be reported. */

@@ -56,8 +56,9 @@ static void announce(Strongroom__Generation generation)
     const uint8_t seed[SR_SIGNING_BYTES] = {1};
     SR_AUTO_PTR(sr_message_free) Strongroom__SignedGeneration *restored = sign(&generation);
     Strongroom__Lineage lineage = sr_lineage_with(NULL, generation.number > 1 ? restored : NULL);
-    fixture_ok(sr_announcement_write(target, generation, lineage, seed, NULL, 0, &failure),
-               &failure);
+    struct sr_announcement_options options = {
+        .generation = generation, .lineage = lineage, .seed = seed};
+    fixture_ok(sr_announcement_write(target, &options, &failure), &failure);
 }
 
 static void generations_of_one_store_have_a_total_order_that_listings_follow(void **state)

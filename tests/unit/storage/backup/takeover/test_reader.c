@@ -110,7 +110,8 @@ static void add_announcement(struct memory_bucket *bucket, uint64_t cluster_id)
     generation.number = 100;
     generation.start_ms = 1;
     generation.cluster_id = cluster_id;
-    memory_add(bucket, sr_announcement_name(&generation, (char[SR_TARGET_NAME_MAX]){0}));
+    memory_add(bucket, sr_announcement_name(&generation, SR_ANNOUNCEMENT_PRIMARY,
+                                            (char[SR_TARGET_NAME_MAX]){0}));
 }
 
 /* Stores a heartbeat that shows the last backup, and then removes that backup's manifest. Only the
@@ -252,6 +253,14 @@ static size_t count_inherited(void)
     return inherited->count;
 }
 
+static size_t count_missing(void)
+{
+    SR_AUTO_PTR(sr_free) struct sr_inherited *inherited = sr_zalloc(sizeof(*inherited));
+    struct sr_reader_history history = {.store = world->fixture.store};
+    sr_takeover_reader_list_inherited(&reader, &history, inherited);
+    return inherited->missing_count;
+}
+
 static void assert_one_loss(enum sr_loss_kind kind, const char *url)
 {
     assert_int_equal(loss_count, 1);
@@ -289,6 +298,7 @@ static void a_lost_last_backup_is_no_loss_if_another_target_has_it(void **state)
     lose_last_backup(&servers[0]);
     run(NULL);
     assert_int_equal(loss_count, 0);
+    assert_int_equal(count_missing(), 0);
 }
 
 static void a_heartbeat_shows_a_lost_last_backup(void **state)
@@ -298,6 +308,7 @@ static void a_heartbeat_shows_a_lost_last_backup(void **state)
     drop_last_manifest(&servers[1]);
     run(NULL);
     assert_one_loss(SR_LOSS_MISSING_BACKUPS, urls[0]);
+    assert_int_equal(count_missing(), 1);
 }
 
 static void unreachable_and_empty_targets_are_losses(void **state)
@@ -436,6 +447,7 @@ static void a_heartbeat_shows_a_standby_that_it_lacks_a_lost_backup(void **state
     drop_last_manifest(&servers[1]);
     run_lagging_promotion();
     assert_one_loss(SR_LOSS_MISSING_BACKUPS, urls[0]);
+    assert_int_equal(count_missing(), 1);
 }
 
 static void a_silent_target_times_out_and_the_other_is_read(void **state)
@@ -448,13 +460,14 @@ static void a_silent_target_times_out_and_the_other_is_read(void **state)
     assert_true(has_user(&reader.rows));
 }
 
-static void silent_heartbeats_are_no_loss_of_their_target(void **state)
+static void silent_heartbeats_leave_only_the_end_unchecked(void **state)
 {
     (void)state;
     servers[0].are_heartbeats_silent = true;
     run_promotion();
-    assert_int_equal(loss_count, 0);
-    assert_int_equal(reader.targets[0]->heartbeat_err.status, SR_TIMEOUT);
+    assert_one_loss(SR_LOSS_UNCHECKED_END, urls[0]);
+    assert_string_equal(losses[0].detail, "the read of the heartbeats has timed out");
+    assert_true(reader.targets[0]->is_readable);
 }
 
 static void forged_names_are_a_loss_once_they_could_hide_a_restore(void **state)
@@ -507,7 +520,7 @@ int main(void)
         TEST(a_gap_right_after_the_known_backups_is_a_loss),
         TEST(a_heartbeat_shows_a_standby_that_it_lacks_a_lost_backup),
         TEST(a_silent_target_times_out_and_the_other_is_read),
-        TEST(silent_heartbeats_are_no_loss_of_their_target),
+        TEST(silent_heartbeats_leave_only_the_end_unchecked),
         TEST(forged_names_are_a_loss_once_they_could_hide_a_restore),
         TEST(rejected_rows_are_neither_merged_nor_inherited),
     };

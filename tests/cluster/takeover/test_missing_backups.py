@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that nobody is erased after a takeover has found the last backups missing, until those are discarded
+(decision 0398)."""
+
+import re
+
+import pytest
+
+from harness import failover
+from harness.admin import metric
+from harness.backup.access import back_up_changes, hidden, hide, holds, run
+from harness.backup.site import Site
+from harness.backup.takeover import MISSING_BACKUPS, SERVED_SINCE, accept_losses, losses, wait_heartbeat
+from harness.cluster import wait_for
+from harness.command import cli_json
+from harness.erasure.cluster import PATTERN
+
+HOLD = "hold place person/1/ --case claim --reason lawsuit"
+
+
+@pytest.fixture
+def site(tmp_path):
+    """A lost voter, whose last backups are gone. They had a legal hold, which its stopped standby lacks too."""
+    made = Site(tmp_path, standbys=1, claim_timeout="1s")
+    nodes = list(made.nodes)
+    for node in nodes:
+        node.subjects, node.grace_period_ms, node.administrators = [PATTERN], None, ["root", "app"]
+    made.cluster.pki.client("root")
+    try:
+        made.run()
+        run(made.cluster, "put person/1/notes a", "put person/2/notes b")
+        back_up_changes(made.cluster)
+        made.old, made.standby = made.first.stored_cluster_id(), nodes[-1]
+        index = failover.step(made.first, "Status").applied_index
+        wait_for(lambda: failover.step(made.standby, "Status").applied_index >= index, "the standby to catch up")
+        assert made.standby.stop() == 0
+        made.cluster.nodes = [made.first]
+        earlier = set(made.target.glob("*/*/*.srm"))
+        run(made.cluster, f"{HOLD} --timeout 3", check=False)  # the standby cannot witness it
+        back_up_changes(made.cluster)
+        wait_heartbeat(made.target, made.old)
+        made.first.kill()
+        for path in set(made.target.glob("*/*/*.srm")) - earlier:
+            path.unlink()
+        yield made
+    finally:
+        made.cluster.nodes = nodes
+        made.close()
+
+
+def spare(site):
+    new = site.spare()
+    new.pki.client("root")
+    return new
+
+
+def promote(site):
+    site.cluster.nodes = [site.standby]
+    site.standby.start()
+    failover.wait_leaderless([site.standby])
+    failover.promote(site.cluster, "--i-know-they-are-gone", "--force", loss=MISSING_BACKUPS)
+    return site.cluster
+
+
+def restore(site):
+    return site.restored(MISSING_BACKUPS, spare=spare(site))
+
+
+def restore_twice(site):
+    """Only the manifests of the first new cluster show the second one what is missing."""
+    first = restore(site)
+    first.nodes[0].kill()
+    return site.restored(spare=spare(site))
+
+
+def confirm_erasure(cluster, number):
+    confirm = f"pending confirm person/{number}/ --reason checked --yes --wait 0"
+    return cluster.strongroom(*confirm.split(), client="root", check=False)
+
+
+def leftovers(cluster):
+    return {item["type"]: item for item in cli_json(cluster, "takeover", "status")}
+
+
+@pytest.mark.parametrize("take_over", [promote, restore, restore_twice])
+def test_erasures_wait_for_a_discard(site, take_over):
+    new = take_over(site)
+    assert holds(new) == []
+    wait_for(lambda: "unchecked_target" not in leftovers(new), "the survey")
+    for number in 1, 2:
+        hide(new, number, "--wait 0")
+    assert "may have legal holds that this cluster lacks" in confirm_erasure(new, 1).stderr
+    assert hidden(new) == [1, 2]
+    assert metric(new.nodes[0], 'backup_remainder_unread{target="far"}') == 1
+    assert f"cluster {site.old} are MISSING" in new.strongroom("backup", "status", check=False).stdout
+    assert "are missing" in new.strongroom("takeover", "finish", "--reason", "done", check=False).stderr
+
+    run(new, HOLD)
+    discard = leftovers(new)["missing_backups"]["command"].split()[1:]
+    listed = new.strongroom(*discard, check=False)
+    assert any("erasures continue without any legal holds" in loss for loss in losses(listed))
+    new.strongroom(*discard, "--accept", re.search(r"--accept (\w+)", listed.stderr)[1])
+    assert "the missing last backups" in new.strongroom("pending", "list").stdout
+    assert confirm_erasure(new, 2).returncode != 0 and 2 in hidden(new)
+    new.strongroom(*leftovers(new)["missing_backups"]["command"].split()[1:], client="root")
+    assert "missing_backups" not in leftovers(new)
+    confirm_erasure(new, 2)
+    assert 2 not in hidden(new) and holds(new) == ["person/1/"]
+
+    back_up_changes(new)
+    new.nodes[0].kill()
+    assert "missing_backups" not in leftovers(site.restored())
+
+
+def test_a_later_cluster_that_lacks_them_too_does_not_hide_the_loss(site):
+    restore(site).nodes[0].kill()
+    new = site.spare()
+    rejected = site.restore_on(new, "--cluster", site.old)
+    assert any(MISSING_BACKUPS in loss for loss in losses(rejected))
+    assert accept_losses(rejected, MISSING_BACKUPS, SERVED_SINCE).returncode == 0
+    new.start()
+    assert "missing_backups" in leftovers(new)
