@@ -17,7 +17,7 @@ strongroom_library(sr_backup_jobs
         erasure/key_check.c erasure/page_cache.c erasure/connections.c
         erasure/history.c erasure/sweep.c erasure/subject_keys.c
         protection/key_locks.c protection/repair_report.c protection/segment_locks.c protection/shared_check.c
-        remainder/newest.c remainder/objects.c remainder/survey.c takeover/announcer.c takeover/empty_target.c
+        remainder/end_check.c remainder/newest.c remainder/objects.c remainder/survey.c takeover/announcer.c takeover/empty_target.c
         takeover/continuation.c takeover/fence.c takeover/gate.c
     LINK sr_backup_policy sr_backup_metrics sr_heartbeat_lookup)
 # Restore tests.

@@ -85,6 +85,7 @@ struct survey {
     bool skips_soft_deleted;
     /* Why soft-deleted copies could not be listed. No keys count as gone then. */
     struct sr_err unverified;
+    enum sr_end end; /* of the backups of catalog->unchecked_end_of */
 };
 
 static struct survey *survey_new(struct sr_survey_task *task,
@@ -206,6 +207,7 @@ static int find_clusters(struct survey *survey, struct sr_err *err)
     for (size_t i = 0; i < catalog->n_inherited; i++) {
         (void)add_cluster(survey, catalog->inherited[i]->cluster_id);
     }
+    (void)add_cluster(survey, catalog->unchecked_end_of);
     /* An omitted cluster may have a remainder, so nothing may be deleted or reported. */
     if (survey->has_omitted) {
         return sr_err_set(err, SR_LIMIT,
@@ -436,6 +438,7 @@ static bool is_in_catalog(const Strongroom__BackupCatalog *catalog,
     const Strongroom__BackupChain *chain =
         sr_backup_chain(catalog, report->target, SR_ARCHIVE_FULL);
     return listed_count == report->n_superseded && report->n_deleted_keys_of == 0 &&
+           (report->checked_end_of == 0 || catalog->unchecked_end_of == 0) &&
            (!report->is_final || (chain != NULL && chain->is_surveyed)) &&
            sr_bytes_equal(sr_buf_bytes(&found), sr_buf_bytes(&listed));
 }
@@ -454,6 +457,8 @@ static int report(struct survey *survey, struct sr_err *err)
     result.is_final = task->inputs.are_others_silent;
     result.deleted_keys_of = survey->deleted_keys_of;
     result.n_deleted_keys_of = survey->deleted_count;
+    result.checked_end_of = survey->end != SR_END_UNKNOWN ? survey->catalog->unchecked_end_of : 0;
+    result.is_end_missing = survey->end == SR_END_MISSING;
     for (size_t i = 0; i < survey->count; i++) {
         Strongroom__SupersededBackups *entry = &survey->clusters[i]->entry;
         /* A cluster that has no keys here, and was never seen with backups, needs none of the
@@ -484,6 +489,11 @@ static int run_survey(struct survey *survey, struct sr_err *err)
      * prevents every deletion. */
     for (size_t i = 0; i < survey->count; i++) {
         SR_TRY(sr_superseded_list(task, survey->catalog, survey->clusters[i], err));
+    }
+    /* This precedes the deletions, and is a part of the final report, for which erasures wait. */
+    const struct sr_superseded *unchecked = add_cluster(survey, survey->catalog->unchecked_end_of);
+    if (unchecked != NULL && task->inputs.are_others_silent) {
+        SR_TRY(sr_superseded_check_end(task, unchecked, &survey->end, err));
     }
     for (size_t i = 0; i < survey->count; i++) {
         SR_TRY(review(survey, survey->clusters[i], err));

@@ -12,6 +12,7 @@
  *   survey.c    finds the clusters, decides whether a deletion is safe, and reports to the catalog
  *   objects.c   lists and deletes the objects of one cluster
  *   newest.c    finds the manifests that stand for all of its backups
+ *   end_check.c finds out whether its last backups are missing
  *
  * It has a thread of its own, so that neither a backup nor a proposal without a quorum delays it.
  * All voters that have a leader do this independently, because each step can be repeated. Private
@@ -112,6 +113,20 @@ int sr_superseded_delete_keys(const struct sr_survey_task *task, uint64_t cluste
 int sr_superseded_expire(const struct sr_survey_task *task,
                          const Strongroom__BackupCatalog *catalog,
                          const struct sr_superseded *superseded, struct sr_err *err);
+
+/* ---- end_check.c ---- */
+
+enum sr_end {
+    SR_END_UNKNOWN, /* the target has no heartbeat of that cluster that states an end */
+    SR_END_REACHED,
+    SR_END_MISSING
+};
+
+/* Compares the listed backups of @superseded with its last heartbeat. That cluster must have
+ * stopped. Fails with the target's error. */
+int sr_superseded_check_end(const struct sr_survey_task *task,
+                            const struct sr_superseded *superseded, enum sr_end *ret,
+                            struct sr_err *err);
 
 /* ---- newest.c ---- */
 

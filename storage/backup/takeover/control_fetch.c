@@ -312,7 +312,11 @@ void sr_fetched_backups_of(const struct sr_plan *plan, struct sr_fetched_backups
     describe_names(plan, plan->cluster_id, ret);
     ret->index = plan->newest->body->index;
     ret->revision = plan->newest->body->until_revision;
-    ret->has_missing_backups = plan->newest->body->n_missing_backups_of > 0;
+    const Strongroom__Manifest *newest = plan->newest->body;
+    ret->missing_count = 0;
+    for (size_t i = 0; i < newest->n_missing_backups_of && i < SR_MISSING_BACKUPS_MAX; i++) {
+        ret->missing_backups_of[ret->missing_count++] = newest->missing_backups_of[i];
+    }
     memcpy(ret->fingerprint, plan->fingerprint, sizeof(ret->fingerprint));
     /* The search for backups behind delete markers starts from these. They come from trusted
      * manifests, because an attacker can add a higher name. */

@@ -74,8 +74,9 @@ struct sr_fetched_backups {
     int64_t revision;                           /* likewise */
     uint64_t commit_ms;                         /* of that revision; 0: unknown */
     char fingerprint[SR_FINGERPRINT_CHARS + 1]; /* of their signer, for the operator to review */
-    bool
-        has_missing_backups; /* their cluster lacks an earlier one's, and has not discarded those */
+    /* The clusters whose last backups this one lacks, and has not discarded. */
+    uint64_t missing_backups_of[SR_MISSING_BACKUPS_MAX];
+    size_t missing_count;
 };
 
 /* Appends the rows of @source to the list @out, which the caller merges, and describes the backups

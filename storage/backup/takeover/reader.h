@@ -104,6 +104,7 @@ struct sr_reader_item {
         uint64_t index;   /* of the Raft log */
     } missing;
     bool has_checked_end;
+    bool is_compared;       /* that check has found a heartbeat with an end, and has succeeded */
     bool is_abandoned;      /* its failure has made the target unreadable, whose loss covers it */
     struct sr_buf erasures; /* its rows of that kind, unsorted */
 };
@@ -218,7 +219,8 @@ struct sr_reader_history {
     uint64_t commit_ms;
 };
 /* Adds the backups whose rows were all read to @inherited. All others become unread remainders.
- * Also adds the clusters whose last backups are missing. */
+ * Also adds the clusters whose last backups are missing, and the parent if no target could show
+ * whether its own are. */
 void sr_takeover_reader_list_inherited(const struct sr_takeover_reader *reader,
                                        const struct sr_reader_history *history,
                                        struct sr_inherited *inherited);

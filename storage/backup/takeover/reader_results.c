@@ -59,7 +59,7 @@ static bool is_replaced_by(const struct sr_reader_item *item, const struct sr_re
         return sr_visit_has_reached(other, item->missing);
     }
     return !other->is_of_parent && other->read.fetched.digest_count > 0 &&
-           !other->read.fetched.has_missing_backups &&
+           other->read.fetched.missing_count == 0 &&
            (item->is_of_parent || sr_generation_is_higher(&other->generation, &item->generation));
 }
 
@@ -150,6 +150,7 @@ void sr_takeover_reader_list_inherited(const struct sr_takeover_reader *reader,
                                        const struct sr_reader_history *history,
                                        struct sr_inherited *inherited)
 {
+    bool is_end_checked = reader->target_count == 0;
     for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
         if (item->read.fetched.digest_count > 0) {
             sr_inherited_add_fetched(inherited, &item->read.fetched, has_records(item, history));
@@ -157,6 +158,17 @@ void sr_takeover_reader_list_inherited(const struct sr_takeover_reader *reader,
         if (lacks_last_backups(item)) {
             sr_inherited_add_missing(inherited, &item->read.source.cluster_id, 1);
         }
+        /* The caller has the parent's list, which may be later than that of its backups. */
+        if (!item->is_of_parent) {
+            sr_inherited_add_missing(inherited, item->read.fetched.missing_backups_of,
+                                     item->read.fetched.missing_count);
+        }
+        /* One target is enough, because a witnessed change is at all of them. */
+        is_end_checked |=
+            item->is_of_parent && item->is_compared && !sr_reader_target_is_empty(item->target);
+    }
+    if (!is_end_checked) {
+        inherited->unchecked_end_of = reader->parent.generation.cluster_id;
     }
 }
 

@@ -137,6 +137,7 @@ static int check_end(struct sr_reader_target *target, struct sr_reader_item *ite
     SR_TRY(read_heartbeat(target, &generation, &heartbeat, err));
     struct sr_backups_end end = {heartbeat.backed_up_revision, heartbeat.backed_up_index};
     if (sr_visit_has_reached(item, end)) {
+        item->is_compared = end.revision != 0;
         return SR_OK;
     }
     /* A running cluster may have stored both a backup and a heartbeat since the read. */
@@ -147,6 +148,7 @@ static int check_end(struct sr_reader_target *target, struct sr_reader_item *ite
     if (!names.has_later) {
         item->missing = end;
     }
+    item->is_compared = true;
     return SR_OK;
 }
 

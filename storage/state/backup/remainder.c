@@ -208,6 +208,7 @@ void sr_inherited_add_catalog(struct sr_inherited *inherited,
 {
     sr_inherited_add_all(inherited, catalog->inherited, catalog->n_inherited);
     sr_inherited_add_missing(inherited, catalog->missing_backups_of, catalog->n_missing_backups_of);
+    inherited->unchecked_end_of = catalog->unchecked_end_of;
     for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];
         /* A survey ignores these, because incremental backups have the same changes first. */
@@ -262,6 +263,22 @@ static enum sr_api_error replace_entries(const Strongroom__BackupCatalog *catalo
     return SR_API_NONE;
 }
 
+/* Records the result of the comparison in @survey. @next may then point to @missing. */
+static void record_end(const Strongroom__BackupSurvey *survey,
+                       uint64_t missing[SR_MISSING_BACKUPS_MAX], Strongroom__BackupCatalog *next)
+{
+    next->unchecked_end_of = 0;
+    if (!survey->is_end_missing || sr_backup_has_missing(next, survey->checked_end_of) ||
+        next->n_missing_backups_of == SR_MISSING_BACKUPS_MAX) {
+        return;
+    }
+    for (size_t i = 0; i < next->n_missing_backups_of; i++) {
+        missing[i] = next->missing_backups_of[i];
+    }
+    missing[next->n_missing_backups_of++] = survey->checked_end_of;
+    next->missing_backups_of = missing;
+}
+
 enum sr_api_error sr_backup_execute_survey(const Strongroom__BackupCatalog *catalog,
                                            const Strongroom__BackupSurvey *survey,
                                            struct sr_buf *ret_packed)
@@ -286,6 +303,11 @@ enum sr_api_error sr_backup_execute_survey(const Strongroom__BackupCatalog *cata
     for (size_t i = 0; i < catalog->n_chain; i++) {
         chains[i] = catalog->chain[i] == old ? &chain : catalog->chain[i];
     }
+    /* Only the first report of the end counts, so that a late one cannot undo a discard. */
+    uint64_t missing[SR_MISSING_BACKUPS_MAX];
+    if (survey->checked_end_of != 0 && survey->checked_end_of == catalog->unchecked_end_of) {
+        record_end(survey, missing, &next);
+    }
     next.epoch++;
     next.chain = chains;
     next.superseded = superseded;
@@ -306,6 +328,8 @@ void sr_backup_execute_inherit(const Strongroom__BackupCatalog *catalog,
      */
     if (level >= SR_LEVEL_MISSING_BACKUPS) {
         sr_inherited_add_missing(all, added->missing_backups_of, added->missing_count);
+        next.unchecked_end_of =
+            added->unchecked_end_of != 0 ? added->unchecked_end_of : catalog->unchecked_end_of;
     }
     next.epoch++;
     next.missing_backups_of = all->missing_backups_of;

@@ -87,6 +87,7 @@ struct sr_inherited {
     /* A cluster also inherits its predecessors' gaps: as in BackupCatalog. */
     uint64_t missing_backups_of[SR_MISSING_BACKUPS_MAX];
     size_t missing_count;
+    uint64_t unchecked_end_of;
 };
 
 /* Adds an entry, or raises has_records of the one with @sha256. A full list loses its oldest entry,

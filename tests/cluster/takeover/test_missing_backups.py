@@ -3,13 +3,14 @@
 (decision 0398)."""
 
 import re
+import shutil
 
 import pytest
 
 from harness import failover
 from harness.admin import metric
 from harness.backup.access import back_up_changes, hidden, hide, holds, run
-from harness.backup.site import Site
+from harness.backup.site import Site, unreachable
 from harness.backup.takeover import MISSING_BACKUPS, SERVED_SINCE, accept_losses, losses, wait_heartbeat
 from harness.cluster import wait_for
 from harness.command import cli_json
@@ -40,7 +41,8 @@ def site(tmp_path):
         back_up_changes(made.cluster)
         wait_heartbeat(made.target, made.old)
         made.first.kill()
-        for path in set(made.target.glob("*/*/*.srm")) - earlier:
+        made.deleted = {path: path.read_bytes() for path in set(made.target.glob("*/*/*.srm")) - earlier}
+        for path in made.deleted:
             path.unlink()
         yield made
     finally:
@@ -54,12 +56,17 @@ def spare(site):
     return new
 
 
-def promote(site):
+def promote(site, loss=MISSING_BACKUPS):
     site.cluster.nodes = [site.standby]
     site.standby.start()
     failover.wait_leaderless([site.standby])
-    failover.promote(site.cluster, "--i-know-they-are-gone", "--force", loss=MISSING_BACKUPS)
+    failover.promote(site.cluster, "--i-know-they-are-gone", "--force", loss=loss)
     return site.cluster
+
+
+def promote_during_an_outage(site):
+    with unreachable(site.target):
+        return promote(site, "cannot be read")
 
 
 def restore(site):
@@ -82,7 +89,7 @@ def leftovers(cluster):
     return {item["type"]: item for item in cli_json(cluster, "takeover", "status")}
 
 
-@pytest.mark.parametrize("take_over", [promote, restore, restore_twice])
+@pytest.mark.parametrize("take_over", [promote, promote_during_an_outage, restore, restore_twice])
 def test_erasures_wait_for_a_discard(site, take_over):
     new = take_over(site)
     assert holds(new) == []
@@ -112,11 +119,29 @@ def test_erasures_wait_for_a_discard(site, take_over):
     assert "missing_backups" not in leftovers(site.restored())
 
 
-def test_a_later_cluster_that_lacks_them_too_does_not_hide_the_loss(site):
+def test_a_target_that_returns_with_all_backups_needs_no_discard_of_missing_ones(site):
+    for path, content in site.deleted.items():
+        path.write_bytes(content)
+    new = promote_during_an_outage(site)
+    wait_for(lambda: "unchecked_target" not in leftovers(new), "the survey")
+    assert "unread_remainder" in leftovers(new) and "missing_backups" not in leftovers(new)
+
+
+def test_the_loss_of_all_backups_blocks_erasures_too(site):
+    shutil.rmtree(site.target / site.old)
+    new = promote(site, "has none of the backups")
+    wait_for(lambda: "unchecked_target" not in leftovers(new), "the survey")
+    assert "missing_backups" in leftovers(new)
+
+
+@pytest.mark.parametrize("has_heartbeats", [True, False])
+def test_a_later_cluster_that_lacks_them_too_does_not_hide_the_loss(site, has_heartbeats):
     restore(site).nodes[0].kill()
+    for path in () if has_heartbeats else site.target.glob(f"heartbeats/*-{site.old}-*"):
+        path.unlink()
     new = site.spare()
     rejected = site.restore_on(new, "--cluster", site.old)
-    assert any(MISSING_BACKUPS in loss for loss in losses(rejected))
+    assert any(MISSING_BACKUPS in loss for loss in losses(rejected)) == has_heartbeats
     assert accept_losses(rejected, MISSING_BACKUPS, SERVED_SINCE).returncode == 0
     new.start()
     assert "missing_backups" in leftovers(new)
