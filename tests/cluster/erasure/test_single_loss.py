@@ -166,13 +166,13 @@ def test_a_repair_of_an_announcement_is_reported(site, fault, suffix):
     assert metric(node, 'backup_repaired_timestamp_seconds{target="far"}') == 0
 
     FAULTS[fault](path)
-    damaged = path.read_bytes() if fault == "corrupt" else None
+    corrupted = path.read_bytes() if fault == "corrupt" else None
     if fault == "corrupt":  # a node downloads the copies at its start, and then only once an hour
         assert node.stop() == 0
         new.start()
     wait_for(lambda: metric(node, 'backup_repaired_timestamp_seconds{target="far"}'), "the repair to be recorded")
     assert f"generations/{path.name}," in new.strongroom("backup", "status", check=False).stdout
-    wait_for(lambda: path.exists() and path.read_bytes() != damaged, "the replacement")
+    wait_for(lambda: path.exists() and path.read_bytes() != corrupted, "the replacement")
 
     node.kill()
     for other in set(site.target.glob(f"generations/*-{cluster_id}*")) - {path}:

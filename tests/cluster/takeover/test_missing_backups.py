@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that nobody is erased after a takeover has found the last backups missing, until those are discarded
+"""Tests that no subject is erased after a takeover has found the last backups missing, until those are discarded
 (decision 0398)."""
 
 import re
