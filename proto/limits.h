@@ -343,6 +343,9 @@
 /* Entries of BackupCatalog.missing_backups_of. Further clusters are not recorded, but erasures wait
  * until all of these are discarded. */
 #define SR_MISSING_BACKUPS_MAX 128
+/* Entries of BackupCatalog.unchecked_ends. Each takeover adds at most one, and drops the oldest
+ * beyond this. */
+#define SR_UNCHECKED_ENDS_MAX 16
 /* A node keeps its previous policy for at most this long, so that a target that the new one drops
  * gets a last backup. */
 #define SR_LAST_BACKUP_TIMEOUT_MS 10000

@@ -164,7 +164,8 @@ static int sign(struct attempt *attempt, struct sr_manifest_builder *builder,
     manifest.n_inherited = catalog->n_inherited;
     manifest.missing_backups_of = catalog->missing_backups_of;
     manifest.n_missing_backups_of = catalog->n_missing_backups_of;
-    manifest.unchecked_end_of = catalog->unchecked_end_of;
+    manifest.unchecked_ends = catalog->unchecked_ends;
+    manifest.n_unchecked_ends = catalog->n_unchecked_ends;
     manifest.has_missed_sources = sr_backup_has_missed_sources(catalog);
     /* An earlier version would restore a later level's state without enforcing its rules (decision
      * 0314). The level is read after the archive was made, so it covers all of its contents. It is

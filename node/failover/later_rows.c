@@ -200,7 +200,7 @@ static void read_targets(struct search *search, const struct sr_reader_parent *p
     /* The log entry must not have a field that another standby may not know. */
     if (sr_store_feature_level(search->options->store) < SR_LEVEL_MISSING_BACKUPS) {
         search->result->inherited.missing_count = 0;
-        search->result->inherited.unchecked_end_of = 0;
+        search->result->inherited.unchecked_count = 0;
     }
     for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
         if (item->is_of_parent && item->read.fetched.revision > search->result->parent_revision) {

@@ -84,7 +84,8 @@ static void add_install(struct sr_later_rows *later, const Strongroom__Promotion
     install.n_inherited = later->inherited.count;
     install.missing_backups_of = later->inherited.missing_backups_of;
     install.n_missing_backups_of = later->inherited.missing_count;
-    install.unchecked_end_of = later->inherited.unchecked_end_of;
+    install.unchecked_ends = later->inherited.unchecked_ends;
+    install.n_unchecked_ends = later->inherited.unchecked_count;
     install.losses = losses;
     for (size_t i = 0; i < later->loss_count; i++) {
         losses[install.n_losses++] = later->losses[i].text;
@@ -130,7 +131,7 @@ int sr_source_begin(const struct sr_failover_storage *storage, Strongroom__Linea
     add_command(SR_COMMAND(CLUSTER, cluster, &change), promotion, client, &batch);
     if (later != NULL &&
         (later->changes.count + later->inherited.count + later->loss_count > 0 ||
-         later->inherited.missing_count > 0 || later->inherited.unchecked_end_of != 0)) {
+         later->inherited.missing_count > 0 || later->inherited.unchecked_count > 0)) {
         add_install(later, promotion, client, &batch);
     }
     return append(storage, promotion->term, SR_ENTRY_COMMAND, &batch, err);

@@ -200,7 +200,8 @@ static int survey_targets(struct restore *restore)
                          plan->newest->body->n_inherited);
     sr_inherited_add_missing(&restore->takeover.inherited, plan->newest->body->missing_backups_of,
                              plan->newest->body->n_missing_backups_of);
-    restore->takeover.inherited.unchecked_end_of = plan->newest->body->unchecked_end_of;
+    sr_inherited_add_unchecked(&restore->takeover.inherited, plan->newest->body->unchecked_ends,
+                               plan->newest->body->n_unchecked_ends);
     restore->takeover.has_missed_sources |= plan->newest->body->has_missed_sources != 0;
     for (size_t i = 0; i < plan->cluster_count; i++) {
         takeover_note_claimed_revision(&restore->takeover.shown_revision,

@@ -46,7 +46,8 @@ static int raise_index(struct sr_target *target, uint64_t cluster_id,
 }
 
 int sr_superseded_check_end(const struct sr_survey_task *task,
-                            const struct sr_superseded *superseded, enum sr_end *ret,
+                            const struct sr_superseded *superseded,
+                            const Strongroom__UncheckedEnd *end, bool *ret_is_missing,
                             struct sr_err *err)
 {
     const Strongroom__SupersededBackups *entry = &superseded->entry;
@@ -54,18 +55,18 @@ int sr_superseded_check_end(const struct sr_survey_task *task,
     struct sr_heartbeat heartbeat;
     uint64_t index = 0;
     generation.cluster_id = entry->cluster_id;
-    *ret = SR_END_UNKNOWN;
+    *ret_is_missing = false;
     SR_TRY(
         sr_heartbeat_read_last(task->separate_target != NULL ? task->separate_target : task->target,
                                &generation, &heartbeat, err));
-    if (heartbeat.backed_up_revision == 0) {
+    /* The takeover had everything. This also holds without a heartbeat, whose fields are then 0. */
+    if (end->revision >= heartbeat.backed_up_revision && end->index >= heartbeat.backed_up_index) {
         return SR_OK;
     }
     for (size_t i = 0; i < entry->n_newest; i++) {
         SR_TRY(raise_index(task->target, entry->cluster_id, entry->newest[i], &index, err));
     }
-    bool has_reached =
-        entry->revision >= heartbeat.backed_up_revision && index >= heartbeat.backed_up_index;
-    *ret = has_reached ? SR_END_REACHED : SR_END_MISSING;
+    *ret_is_missing =
+        entry->revision < heartbeat.backed_up_revision || index < heartbeat.backed_up_index;
     return SR_OK;
 }

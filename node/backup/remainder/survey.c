@@ -85,7 +85,9 @@ struct survey {
     bool skips_soft_deleted;
     /* Why soft-deleted copies could not be listed. No keys count as gone then. */
     struct sr_err unverified;
-    enum sr_end end; /* of the backups of catalog->unchecked_end_of */
+    /* Those of the catalog's unchecked_ends whose last backups the target lacks. */
+    uint64_t missing_backups_of[SR_UNCHECKED_ENDS_MAX];
+    size_t missing_count;
 };
 
 static struct survey *survey_new(struct sr_survey_task *task,
@@ -107,6 +109,16 @@ static void survey_free(struct survey *survey)
 }
 SR_DEFINE_AUTO_PTR(survey_free, struct survey *);
 
+static struct sr_superseded *find_cluster(const struct survey *survey, uint64_t cluster_id)
+{
+    for (size_t i = 0; i < survey->count; i++) {
+        if (survey->clusters[i]->entry.cluster_id == cluster_id) {
+            return survey->clusters[i];
+        }
+    }
+    return NULL;
+}
+
 /* Finds or adds the entry for @cluster_id. Returns NULL if there are too many, and for this cluster
  * itself, whose objects can also be stored under another ID than its own. That happens if objects
  * signed by another key were there first. */
@@ -118,10 +130,9 @@ static struct sr_superseded *add_cluster(struct survey *survey, uint64_t cluster
         cluster_id == sr_backup_prefix_id(survey->catalog, task->config->name, own_id)) {
         return NULL;
     }
-    for (size_t i = 0; i < survey->count; i++) {
-        if (survey->clusters[i]->entry.cluster_id == cluster_id) {
-            return survey->clusters[i];
-        }
+    struct sr_superseded *known = find_cluster(survey, cluster_id);
+    if (known != NULL) {
+        return known;
     }
     if (survey->count == CLUSTERS_MAX) {
         survey->has_omitted = true;
@@ -207,13 +218,39 @@ static int find_clusters(struct survey *survey, struct sr_err *err)
     for (size_t i = 0; i < catalog->n_inherited; i++) {
         (void)add_cluster(survey, catalog->inherited[i]->cluster_id);
     }
-    (void)add_cluster(survey, catalog->unchecked_end_of);
+    for (size_t i = 0; i < catalog->n_unchecked_ends; i++) {
+        (void)add_cluster(survey, catalog->unchecked_ends[i]->cluster_id);
+    }
     /* An omitted cluster may have a remainder, so nothing may be deleted or reported. */
     if (survey->has_omitted) {
         return sr_err_set(err, SR_LIMIT,
                           "the target names more than %d clusters: delete the invalid "
                           "announcements and subject keys",
                           CLUSTERS_MAX);
+    }
+    return SR_OK;
+}
+
+/* Makes the checks that takeovers have left. They are a part of the target's first final report,
+ * for which erasures wait. */
+static int check_ends(struct survey *survey, struct sr_err *err)
+{
+    const struct sr_survey_task *task = survey->task;
+    const Strongroom__BackupCatalog *catalog = survey->catalog;
+    const Strongroom__BackupChain *chain =
+        sr_backup_chain(catalog, task->config->name, SR_ARCHIVE_FULL);
+    if (!task->inputs.are_others_silent || chain == NULL || chain->is_surveyed) {
+        return SR_OK;
+    }
+    for (size_t i = 0; i < catalog->n_unchecked_ends; i++) {
+        const Strongroom__UncheckedEnd *end = catalog->unchecked_ends[i];
+        bool is_missing = false;
+        const struct sr_superseded *cluster = find_cluster(survey, end->cluster_id);
+        SR_TRY(cluster != NULL ? sr_superseded_check_end(task, cluster, end, &is_missing, err)
+                               : SR_OK);
+        if (is_missing) {
+            survey->missing_backups_of[survey->missing_count++] = end->cluster_id;
+        }
     }
     return SR_OK;
 }
@@ -438,7 +475,6 @@ static bool is_in_catalog(const Strongroom__BackupCatalog *catalog,
     const Strongroom__BackupChain *chain =
         sr_backup_chain(catalog, report->target, SR_ARCHIVE_FULL);
     return listed_count == report->n_superseded && report->n_deleted_keys_of == 0 &&
-           (report->checked_end_of == 0 || catalog->unchecked_end_of == 0) &&
            (!report->is_final || (chain != NULL && chain->is_surveyed)) &&
            sr_bytes_equal(sr_buf_bytes(&found), sr_buf_bytes(&listed));
 }
@@ -457,8 +493,8 @@ static int report(struct survey *survey, struct sr_err *err)
     result.is_final = task->inputs.are_others_silent;
     result.deleted_keys_of = survey->deleted_keys_of;
     result.n_deleted_keys_of = survey->deleted_count;
-    result.checked_end_of = survey->end != SR_END_UNKNOWN ? survey->catalog->unchecked_end_of : 0;
-    result.is_end_missing = survey->end == SR_END_MISSING;
+    result.missing_backups_of = survey->missing_backups_of;
+    result.n_missing_backups_of = survey->missing_count;
     for (size_t i = 0; i < survey->count; i++) {
         Strongroom__SupersededBackups *entry = &survey->clusters[i]->entry;
         /* A cluster that has no keys here, and was never seen with backups, needs none of the
@@ -490,11 +526,7 @@ static int run_survey(struct survey *survey, struct sr_err *err)
     for (size_t i = 0; i < survey->count; i++) {
         SR_TRY(sr_superseded_list(task, survey->catalog, survey->clusters[i], err));
     }
-    /* This precedes the deletions, and is a part of the final report, for which erasures wait. */
-    const struct sr_superseded *unchecked = add_cluster(survey, survey->catalog->unchecked_end_of);
-    if (unchecked != NULL && task->inputs.are_others_silent) {
-        SR_TRY(sr_superseded_check_end(task, unchecked, &survey->end, err));
-    }
+    SR_TRY(check_ends(survey, err)); /* before any backup expires */
     for (size_t i = 0; i < survey->count; i++) {
         SR_TRY(review(survey, survey->clusters[i], err));
     }

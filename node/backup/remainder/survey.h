@@ -116,16 +116,11 @@ int sr_superseded_expire(const struct sr_survey_task *task,
 
 /* ---- end_check.c ---- */
 
-enum sr_end {
-    SR_END_UNKNOWN, /* the target has no heartbeat of that cluster that states an end */
-    SR_END_REACHED,
-    SR_END_MISSING
-};
-
-/* Compares the listed backups of @superseded with its last heartbeat. That cluster must have
- * stopped. Fails with the target's error. */
+/* Finds out whether the last heartbeat of @superseded, which must have stopped, shows backups
+ * beyond both its listed ones and @end. Fails with the target's error. */
 int sr_superseded_check_end(const struct sr_survey_task *task,
-                            const struct sr_superseded *superseded, enum sr_end *ret,
+                            const struct sr_superseded *superseded,
+                            const Strongroom__UncheckedEnd *end, bool *ret_is_missing,
                             struct sr_err *err);
 
 /* ---- newest.c ---- */

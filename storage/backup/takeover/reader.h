@@ -219,7 +219,7 @@ struct sr_reader_history {
     uint64_t commit_ms;
 };
 /* Adds the backups whose rows were all read to @inherited. All others become unread remainders.
- * Also adds the clusters whose last backups are missing, and the parent if no target could show
+ * Also adds the clusters whose last backups are missing, and the parent if a target could not show
  * whether its own are. */
 void sr_takeover_reader_list_inherited(const struct sr_takeover_reader *reader,
                                        const struct sr_reader_history *history,

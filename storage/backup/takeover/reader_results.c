@@ -146,11 +146,37 @@ static bool has_records(const struct sr_reader_item *item, const struct sr_reade
     return sr_history_has(history->store, fetched->revision, fetched->commit_ms);
 }
 
+/* Leaves the parent's end to the surveys, unless it was compared at every target that the parent
+ * has used. One would not do, because it may have lagged behind the others. */
+static void list_unchecked_end(const struct sr_takeover_reader *reader,
+                               struct sr_inherited *inherited)
+{
+    Strongroom__UncheckedEnd end = STRONGROOM__UNCHECKED_END__INIT;
+    end.cluster_id = reader->parent.generation.cluster_id;
+    end.revision = reader->parent.revision;
+    end.index = reader->parent.reached_index;
+    size_t unchecked = 0;
+    for (size_t i = 0; i < reader->target_count; i++) {
+        unchecked += reader->targets[i]->is_in_policy;
+    }
+    for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
+        const struct sr_fetched_backups *fetched = &item->read.fetched;
+        if (item->is_of_parent) {
+            end.revision = fetched->revision > end.revision ? fetched->revision : end.revision;
+            end.index = fetched->index > end.index ? fetched->index : end.index;
+            unchecked -= item->target->is_in_policy && item->is_compared &&
+                         !sr_reader_target_is_empty(item->target);
+        }
+    }
+    if (unchecked > 0) {
+        sr_inherited_add_unchecked(inherited, (Strongroom__UncheckedEnd *[]){&end}, 1);
+    }
+}
+
 void sr_takeover_reader_list_inherited(const struct sr_takeover_reader *reader,
                                        const struct sr_reader_history *history,
                                        struct sr_inherited *inherited)
 {
-    bool is_end_checked = reader->target_count == 0;
     for (const struct sr_reader_item *item = reader->items; item != NULL; item = item->next) {
         if (item->read.fetched.digest_count > 0) {
             sr_inherited_add_fetched(inherited, &item->read.fetched, has_records(item, history));
@@ -163,13 +189,8 @@ void sr_takeover_reader_list_inherited(const struct sr_takeover_reader *reader,
             sr_inherited_add_missing(inherited, item->read.fetched.missing_backups_of,
                                      item->read.fetched.missing_count);
         }
-        /* One target is enough, because a witnessed change is at all of them. */
-        is_end_checked |=
-            item->is_of_parent && item->is_compared && !sr_reader_target_is_empty(item->target);
     }
-    if (!is_end_checked) {
-        inherited->unchecked_end_of = reader->parent.generation.cluster_id;
-    }
+    list_unchecked_end(reader, inherited);
 }
 
 void sr_takeover_reader_list_erasures(const struct sr_takeover_reader *reader, uint64_t cluster_id,

@@ -124,7 +124,8 @@ static bool is_routine_backup(const Strongroom__BackupChange *command)
     case STRONGROOM__BACKUP_CHANGE__CHANGE_COMPLETE:
         return command->complete->since_revision > 0;
     case STRONGROOM__BACKUP_CHANGE__CHANGE_SURVEY:
-        return command->survey->n_deleted_keys_of == 0 && !command->survey->is_end_missing;
+        return command->survey->n_deleted_keys_of == 0 &&
+               command->survey->n_missing_backups_of == 0;
     case STRONGROOM__BACKUP_CHANGE__CHANGE_CONFIRM_KEY:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_LOCKS:
     case STRONGROOM__BACKUP_CHANGE__CHANGE_UNSHARED:

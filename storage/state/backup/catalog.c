@@ -236,7 +236,7 @@ static int apply_other(struct sr_store *store, struct sr_statehash *hash,
     SR_TRY(sr_reject(err, execute(before, command, &packed)));
     /* Manifests carry the list of missing backups to a later restore, so one is due at once. */
     if (command->change_case == STRONGROOM__BACKUP_CHANGE__CHANGE_SURVEY &&
-        command->survey->is_end_missing) {
+        command->survey->n_missing_backups_of > 0) {
         sr_control_note_change(store);
     }
     return replace_catalog(store, hash, &packed, err);

@@ -110,6 +110,7 @@ bool sr_backup_catalog_is_valid(const Strongroom__BackupCatalog *catalog)
            chains_are_valid(catalog) && claims_are_valid(catalog) && entries_are_valid(catalog) &&
            catalog->n_superseded <= SR_SUPERSEDED_MAX && catalog->n_inherited <= SR_INHERITED_MAX &&
            catalog->n_missing_backups_of <= SR_MISSING_BACKUPS_MAX &&
+           catalog->n_unchecked_ends <= SR_UNCHECKED_ENDS_MAX &&
            catalog->n_used <= SR_USED_TARGETS_MAX && predecessors_are_valid(catalog);
 }
 

@@ -201,6 +201,34 @@ void sr_inherited_add_missing(struct sr_inherited *inherited, const uint64_t *cl
     }
 }
 
+static void add_unchecked(struct sr_inherited *inherited, const Strongroom__UncheckedEnd *end)
+{
+    Strongroom__UncheckedEnd *slots = inherited->end_slots;
+    size_t at = 0;
+    while (at < inherited->unchecked_count && slots[at].cluster_id != end->cluster_id) {
+        at++;
+    }
+    if (at == SR_UNCHECKED_ENDS_MAX) {
+        at--;
+        memmove(slots, slots + 1, at * sizeof(*slots));
+    } else if (at == inherited->unchecked_count) {
+        inherited->unchecked_ends[inherited->unchecked_count++] = &slots[at];
+    }
+    /* The fields are copied one by one, because @end can point to unknown ones. */
+    strongroom__unchecked_end__init(&slots[at]);
+    slots[at].cluster_id = end->cluster_id;
+    slots[at].revision = end->revision;
+    slots[at].index = end->index;
+}
+
+void sr_inherited_add_unchecked(struct sr_inherited *inherited,
+                                Strongroom__UncheckedEnd *const *ends, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        add_unchecked(inherited, ends[i]);
+    }
+}
+
 /* The catalog records a backup only after the state that the backup contains. So a cluster that
  * continues a log with that record has all of the backup's contents, without reading it. */
 void sr_inherited_add_catalog(struct sr_inherited *inherited,
@@ -208,7 +236,7 @@ void sr_inherited_add_catalog(struct sr_inherited *inherited,
 {
     sr_inherited_add_all(inherited, catalog->inherited, catalog->n_inherited);
     sr_inherited_add_missing(inherited, catalog->missing_backups_of, catalog->n_missing_backups_of);
-    inherited->unchecked_end_of = catalog->unchecked_end_of;
+    sr_inherited_add_unchecked(inherited, catalog->unchecked_ends, catalog->n_unchecked_ends);
     for (size_t i = 0; i < catalog->n_chain; i++) {
         const Strongroom__BackupChain *chain = catalog->chain[i];
         /* A survey ignores these, because incremental backups have the same changes first. */
@@ -263,20 +291,15 @@ static enum sr_api_error replace_entries(const Strongroom__BackupCatalog *catalo
     return SR_API_NONE;
 }
 
-/* Records the result of the comparison in @survey. @next may then point to @missing. */
-static void record_end(const Strongroom__BackupSurvey *survey,
-                       uint64_t missing[SR_MISSING_BACKUPS_MAX], Strongroom__BackupCatalog *next)
+static bool are_others_surveyed(const Strongroom__BackupCatalog *catalog,
+                                const Strongroom__BackupChain *own)
 {
-    next->unchecked_end_of = 0;
-    if (!survey->is_end_missing || sr_backup_has_missing(next, survey->checked_end_of) ||
-        next->n_missing_backups_of == SR_MISSING_BACKUPS_MAX) {
-        return;
+    bool are_surveyed = true;
+    for (size_t i = 0; i < catalog->n_chain; i++) {
+        const Strongroom__BackupChain *chain = catalog->chain[i];
+        are_surveyed &= chain == own || chain->kind != SR_ARCHIVE_FULL || chain->is_surveyed;
     }
-    for (size_t i = 0; i < next->n_missing_backups_of; i++) {
-        missing[i] = next->missing_backups_of[i];
-    }
-    missing[next->n_missing_backups_of++] = survey->checked_end_of;
-    next->missing_backups_of = missing;
+    return are_surveyed;
 }
 
 enum sr_api_error sr_backup_execute_survey(const Strongroom__BackupCatalog *catalog,
@@ -303,13 +326,20 @@ enum sr_api_error sr_backup_execute_survey(const Strongroom__BackupCatalog *cata
     for (size_t i = 0; i < catalog->n_chain; i++) {
         chains[i] = catalog->chain[i] == old ? &chain : catalog->chain[i];
     }
-    /* Only the first report of the end counts, so that a late one cannot undo a discard. */
-    uint64_t missing[SR_MISSING_BACKUPS_MAX];
-    if (survey->checked_end_of != 0 && survey->checked_end_of == catalog->unchecked_end_of) {
-        record_end(survey, missing, &next);
+    SR_AUTO_PTR(sr_free) struct sr_inherited *gaps = sr_zalloc(sizeof(*gaps));
+    sr_inherited_add_missing(gaps, catalog->missing_backups_of, catalog->n_missing_backups_of);
+    /* Only the first final report counts, so that a late one cannot undo a discard. */
+    if (!old->is_surveyed) {
+        sr_inherited_add_missing(gaps, survey->missing_backups_of, survey->n_missing_backups_of);
     }
     next.epoch++;
     next.chain = chains;
+    next.missing_backups_of = gaps->missing_backups_of;
+    next.n_missing_backups_of = gaps->missing_count;
+    /* A later takeover would otherwise repeat the checks, after those backups have expired. */
+    if (chain.is_surveyed && are_others_surveyed(catalog, old)) {
+        next.n_unchecked_ends = 0;
+    }
     next.superseded = superseded;
     sr_message_append(ret_packed, &next.base);
     return SR_API_NONE;
@@ -324,16 +354,18 @@ void sr_backup_execute_inherit(const Strongroom__BackupCatalog *catalog,
     sr_inherited_add_all(all, catalog->inherited, catalog->n_inherited);
     sr_inherited_add_all(all, added->list, added->count);
     sr_inherited_add_missing(all, catalog->missing_backups_of, catalog->n_missing_backups_of);
+    sr_inherited_add_unchecked(all, catalog->unchecked_ends, catalog->n_unchecked_ends);
     /* A member of 0.9.0 would not know the list, and would apply an erasure that the others reject.
      */
     if (level >= SR_LEVEL_MISSING_BACKUPS) {
         sr_inherited_add_missing(all, added->missing_backups_of, added->missing_count);
-        next.unchecked_end_of =
-            added->unchecked_end_of != 0 ? added->unchecked_end_of : catalog->unchecked_end_of;
+        sr_inherited_add_unchecked(all, added->unchecked_ends, added->unchecked_count);
     }
     next.epoch++;
     next.missing_backups_of = all->missing_backups_of;
     next.n_missing_backups_of = all->missing_count;
+    next.unchecked_ends = all->unchecked_ends;
+    next.n_unchecked_ends = all->unchecked_count;
     next.inherited = all->list;
     next.n_inherited = all->count;
     /* Merges and discards pass false. They deal only with known backups, so they must not end the

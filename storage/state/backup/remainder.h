@@ -87,7 +87,9 @@ struct sr_inherited {
     /* A cluster also inherits its predecessors' gaps: as in BackupCatalog. */
     uint64_t missing_backups_of[SR_MISSING_BACKUPS_MAX];
     size_t missing_count;
-    uint64_t unchecked_end_of;
+    Strongroom__UncheckedEnd *unchecked_ends[SR_UNCHECKED_ENDS_MAX]; /* points to end_slots */
+    Strongroom__UncheckedEnd end_slots[SR_UNCHECKED_ENDS_MAX];
+    size_t unchecked_count;
 };
 
 /* Adds an entry, or raises has_records of the one with @sha256. A full list loses its oldest entry,
@@ -104,6 +106,10 @@ void sr_inherited_add_all(struct sr_inherited *inherited, Strongroom__InheritedB
 /* Adds those of the @count @cluster_ids that missing_backups_of lacks, as far as they fit. */
 void sr_inherited_add_missing(struct sr_inherited *inherited, const uint64_t *cluster_ids,
                               size_t count);
+/* Copies the @count entries of @ends. Each replaces an earlier one of its cluster, and a full list
+ * loses its oldest. */
+void sr_inherited_add_unchecked(struct sr_inherited *inherited,
+                                Strongroom__UncheckedEnd *const *ends, size_t count);
 /* Adds all that a cluster inherits by continuing the state that has @catalog: what @cluster_id had
  * inherited, and the last backups that it has recorded. Those need not be read, because a state
  * that has recorded a backup has all of its contents. */

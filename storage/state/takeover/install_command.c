@@ -306,7 +306,8 @@ static int record_inherited(const struct sr_control_install *install, struct sr_
     }
     sr_inherited_add_missing(added, install->command->missing_backups_of,
                              install->command->n_missing_backups_of);
-    added->unchecked_end_of = install->command->unchecked_end_of;
+    sr_inherited_add_unchecked(added, install->command->unchecked_ends,
+                               install->command->n_unchecked_ends);
     return sr_backup_inherit(install->store, added, !is_complete || install->command->n_losses > 0,
                              err);
 }

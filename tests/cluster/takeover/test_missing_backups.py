@@ -10,6 +10,7 @@ import pytest
 from harness import failover
 from harness.admin import metric
 from harness.backup.access import back_up_changes, hidden, hide, holds, run
+from harness.backup.recover import backdate, recover
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import MISSING_BACKUPS, SERVED_SINCE, accept_losses, losses, wait_heartbeat
 from harness.cluster import wait_for
@@ -20,10 +21,11 @@ HOLD = "hold place person/1/ --case claim --reason lawsuit"
 
 
 @pytest.fixture
-def site(tmp_path):
-    """A lost voter, whose last backups are gone. They had a legal hold, which its stopped standby lacks too."""
+def running(tmp_path, request):
+    """A voter and a standby, optionally with a second target."""
     made = Site(tmp_path, standbys=1, claim_timeout="1s")
     nodes = list(made.nodes)
+    made.second = made.add_target("second") if getattr(request, "param", False) else None
     for node in nodes:
         node.subjects, node.grace_period_ms, node.administrators = [PATTERN], None, ["root", "app"]
     made.cluster.pki.client("root")
@@ -32,22 +34,40 @@ def site(tmp_path):
         run(made.cluster, "put person/1/notes a", "put person/2/notes b")
         back_up_changes(made.cluster)
         made.old, made.standby = made.first.stored_cluster_id(), nodes[-1]
-        index = failover.step(made.first, "Status").applied_index
-        wait_for(lambda: failover.step(made.standby, "Status").applied_index >= index, "the standby to catch up")
-        assert made.standby.stop() == 0
-        made.cluster.nodes = [made.first]
-        earlier = set(made.target.glob("*/*/*.srm"))
-        run(made.cluster, f"{HOLD} --timeout 3", check=False)  # the standby cannot witness it
-        back_up_changes(made.cluster)
-        wait_heartbeat(made.target, made.old)
-        made.first.kill()
-        made.deleted = {path: path.read_bytes() for path in set(made.target.glob("*/*/*.srm")) - earlier}
-        for path in made.deleted:
-            path.unlink()
+        made.earlier = set(made.target.glob("*/*/*.srm"))
         yield made
     finally:
         made.cluster.nodes = nodes
         made.close()
+
+
+def stop_standby(site):
+    index = failover.step(site.first, "Status").applied_index
+    wait_for(lambda: failover.step(site.standby, "Status").applied_index >= index, "the standby to catch up")
+    assert site.standby.stop() == 0
+    site.cluster.nodes = [site.first]
+
+
+def place_hold(site):
+    run(site.cluster, f"{HOLD} --timeout 3", check=False)  # the stopped standby cannot witness it
+    back_up_changes(site.cluster, slice(0, 1))
+
+
+def lose_last_backups(site):
+    wait_heartbeat(site.target, site.old)
+    site.first.kill()
+    site.deleted = {path: path.read_bytes() for path in set(site.target.glob("*/*/*.srm")) - site.earlier}
+    for path in site.deleted:
+        path.unlink()
+
+
+@pytest.fixture
+def site(running):
+    """A lost voter, whose last backups are gone. They had a legal hold, which its stopped standby lacks too."""
+    stop_standby(running)
+    place_hold(running)
+    lose_last_backups(running)
+    return running
 
 
 def spare(site):
@@ -89,11 +109,16 @@ def leftovers(cluster):
     return {item["type"]: item for item in cli_json(cluster, "takeover", "status")}
 
 
+def surveyed(cluster):
+    wait_for(lambda: "unchecked_target" not in leftovers(cluster), "the survey")
+    return leftovers(cluster)
+
+
 @pytest.mark.parametrize("take_over", [promote, promote_during_an_outage, restore, restore_twice])
 def test_erasures_wait_for_a_discard(site, take_over):
     new = take_over(site)
     assert holds(new) == []
-    wait_for(lambda: "unchecked_target" not in leftovers(new), "the survey")
+    assert "missing_backups" in surveyed(new)
     for number in 1, 2:
         hide(new, number, "--wait 0")
     assert "may have legal holds that this cluster lacks" in confirm_erasure(new, 1).stderr
@@ -122,16 +147,41 @@ def test_erasures_wait_for_a_discard(site, take_over):
 def test_a_target_that_returns_with_all_backups_needs_no_discard_of_missing_ones(site):
     for path, content in site.deleted.items():
         path.write_bytes(content)
-    new = promote_during_an_outage(site)
-    wait_for(lambda: "unchecked_target" not in leftovers(new), "the survey")
-    assert "unread_remainder" in leftovers(new) and "missing_backups" not in leftovers(new)
+    found = surveyed(promote_during_an_outage(site))
+    assert "unread_remainder" in found and "missing_backups" not in found
+
+
+def test_backups_whose_changes_the_standby_has_are_not_missed(running):
+    back_up_changes(running.cluster)
+    stop_standby(running)
+    lose_last_backups(running)
+    assert "missing_backups" not in surveyed(promote_during_an_outage(running))
+
+
+@pytest.mark.parametrize("running", [True], indirect=True)
+def test_a_lagging_target_does_not_replace_the_check_of_another(running):
+    stop_standby(running)
+    with unreachable(running.second):
+        place_hold(running)
+        lose_last_backups(running)
+    assert "missing_backups" in surveyed(promote_during_an_outage(running))
+
+
+def test_the_check_survives_a_second_takeover_in_the_same_outage(site):
+    new = site.spare()
+    with unreachable(site.target):
+        promote(site, "cannot be read")
+        assert site.standby.stop() == 0
+        backdate(site.standby.data_dir)
+        rejected = recover(new, new.nodes[0], [site.standby], "--takeover-key", site.key)
+        assert accept_losses(rejected, "cannot be read").returncode == 0
+    new.start()
+    assert "missing_backups" in surveyed(new)
 
 
 def test_the_loss_of_all_backups_blocks_erasures_too(site):
     shutil.rmtree(site.target / site.old)
-    new = promote(site, "has none of the backups")
-    wait_for(lambda: "unchecked_target" not in leftovers(new), "the survey")
-    assert "missing_backups" in leftovers(new)
+    assert "missing_backups" in surveyed(promote(site, "has none of the backups"))
 
 
 @pytest.mark.parametrize("has_heartbeats", [True, False])
