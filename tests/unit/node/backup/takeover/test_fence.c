@@ -82,7 +82,10 @@ static void announce_promotion(struct world *signer, uint64_t from)
                                               .lineage = lineage,
                                               .seed = secret->signing_seed,
                                               .catalog = catalog};
-    fixture_ok(sr_announcement_write(target, &options, &failure), &failure);
+    for (unsigned copy = 0; copy < sr_announcement_copies(&options.generation); copy++) {
+        options.copy = copy;
+        fixture_ok(sr_announcement_write(target, &options, &failure), &failure);
+    }
 }
 
 /* An announcement that does not stop the cluster must be reported. */
