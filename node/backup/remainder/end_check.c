@@ -4,43 +4,57 @@
  * could not (decision 0398). That is usual after the loss of a region, whose target returns later.
  *
  * Deleting the last backups leaves no gap. But each heartbeat states the revision and the log index
- * of its cluster's last backup at that target, so the newest manifests must reach both.
+ * of its cluster's last backup at that target, so the newest valid manifests must reach both.
  */
 #include "base/alloc.h"
 #include "node/backup/remainder/survey.h"
 #include "node/backup/takeover/fence.h"
 #include "storage/backup/restore/original.h"
 
-/* Raises *@index to that of the manifest of @digest. An invalid one shows nothing. */
-static int raise_index(struct sr_target *target, uint64_t cluster_id,
-                       const Strongroom__ManifestDigest *digest, uint64_t *index,
-                       struct sr_err *err)
+/* How far the backups at the target reach. */
+struct reach {
+    int64_t revision;
+    uint64_t index;
+};
+
+/* Reads the manifest with the name @parts. Sets @ret to NULL if the object is not that manifest. */
+static int read_manifest(struct sr_target *target, const struct sr_object_parts *parts,
+                         struct sr_manifest **ret, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_free) uint8_t *data = NULL;
-    SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+    char name[SR_OBJECT_NAME_BYTES_MAX];
     size_t size = 0;
-    struct sr_object_parts parts = {.cluster_id = cluster_id,
-                                    .kind = (enum sr_archive_kind)digest->kind,
-                                    .sequence = digest->sequence,
-                                    .revision = digest->revision,
-                                    .type = SR_OBJECT_MANIFEST};
-    int status = sr_manifest_download(target, &parts, &data, &size, err);
-    /* It was listed, so it may be behind a delete marker. */
-    if (status == SR_NOT_FOUND) {
-        parts.has_old_version = true;
-        status = sr_manifest_download(target, &parts, &data, &size, err);
-    }
+    *ret = NULL;
+    int status = sr_manifest_download(target, parts, &data, &size, err);
     if (status != SR_OK) {
         return status == SR_LIMIT || status == SR_NOT_FOUND || status == SR_REJECTED ? SR_OK
                                                                                      : status;
     }
+    sr_object_name(parts->cluster_id, parts->kind, parts->sequence, parts->revision,
+                   SR_OBJECT_MANIFEST, name);
     /* The signer need not be checked. A forged manifest is an unread remainder, which blocks
      * erasures too. */
-    if (sr_manifest_open((struct sr_bytes){data, size},
-                         &(struct sr_manifest_expect){.cluster_id = cluster_id}, &manifest,
-                         &(struct sr_err){0}) == SR_OK &&
-        manifest->body->index > *index) {
-        *index = manifest->body->index;
+    (void)sr_manifest_open((struct sr_bytes){data, size},
+                           &(struct sr_manifest_expect){.name = name}, ret, &(struct sr_err){0});
+    return SR_OK;
+}
+
+/* Extends @reach to the first valid manifest of @candidates. An invalid object can have the highest
+ * name. If the search ended there, the backups before it would be reported as missing. */
+static int extend_reach(struct sr_target *target,
+                        const struct sr_object_parts candidates[SR_END_CANDIDATES_MAX],
+                        struct reach *reach, struct sr_err *err)
+{
+    for (size_t i = 0; i < SR_END_CANDIDATES_MAX && candidates[i].sequence != 0; i++) {
+        SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
+        SR_TRY(read_manifest(target, &candidates[i], &manifest, err));
+        if (manifest != NULL) {
+            int64_t revision = candidates[i].revision;
+            uint64_t index = manifest->body->index;
+            reach->revision = revision > reach->revision ? revision : reach->revision;
+            reach->index = index > reach->index ? index : reach->index;
+            break;
+        }
     }
     return SR_OK;
 }
@@ -53,7 +67,7 @@ int sr_superseded_check_end(const struct sr_survey_task *task,
     const Strongroom__SupersededBackups *entry = &superseded->entry;
     Strongroom__Generation generation = sr_backup_generation(task->context);
     struct sr_heartbeat heartbeat;
-    uint64_t index = 0;
+    struct reach reach = {0};
     generation.cluster_id = entry->cluster_id;
     *ret_is_missing = false;
     SR_TRY(
@@ -63,10 +77,9 @@ int sr_superseded_check_end(const struct sr_survey_task *task,
     if (end->revision >= heartbeat.backed_up_revision && end->index >= heartbeat.backed_up_index) {
         return SR_OK;
     }
-    for (size_t i = 0; i < entry->n_newest; i++) {
-        SR_TRY(raise_index(task->target, entry->cluster_id, entry->newest[i], &index, err));
-    }
+    SR_TRY(extend_reach(task->target, superseded->last_full, &reach, err));
+    SR_TRY(extend_reach(task->target, superseded->last_incremental, &reach, err));
     *ret_is_missing =
-        entry->revision < heartbeat.backed_up_revision || index < heartbeat.backed_up_index;
+        reach.revision < heartbeat.backed_up_revision || reach.index < heartbeat.backed_up_index;
     return SR_OK;
 }

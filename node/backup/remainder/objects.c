@@ -92,6 +92,15 @@ static int add_to_listing(void *arg, const struct sr_target_object *object, stru
     return SR_OK;
 }
 
+static void copy_last(const struct sr_manifest_ring *ring,
+                      struct sr_object_parts ret[SR_END_CANDIDATES_MAX])
+{
+    for (size_t i = 0; i < SR_END_CANDIDATES_MAX; i++) {
+        ret[i] = i < ring->count ? ring->list[(ring->count - 1 - i) % SR_SURVEY_MANIFESTS_MAX]
+                                 : (struct sr_object_parts){0};
+    }
+}
+
 int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__BackupCatalog *catalog,
                        struct sr_superseded *superseded, struct sr_err *err)
 {
@@ -111,6 +120,8 @@ int sr_superseded_list(const struct sr_survey_task *task, const Strongroom__Back
     entry->newest_ms = known != NULL ? known->newest_ms : entry->newest_ms;
     /* A backup behind a delete marker can have a legal hold too. */
     SR_TRY(sr_target_list_readable(task->target, prefix, NULL, add_to_listing, &listing, err));
+    copy_last(&names->full, superseded->last_full);
+    copy_last(&names->incremental, superseded->last_incremental);
     return sr_superseded_find_newest(task, catalog, names, superseded, err);
 }
 

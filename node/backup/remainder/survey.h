@@ -74,6 +74,9 @@ void sr_survey_step(struct sr_survey_task *task);
 
 /* ---- objects.c: these fail with the target's error ---- */
 
+/* How many manifests of one kind the check of the end tries, until it finds a valid one. */
+#define SR_END_CANDIDATES_MAX 8
+
 /* The objects of one superseded cluster at the target. It points into itself, so it must not be
  * copied. Release it with sr_superseded_close. */
 struct sr_superseded {
@@ -84,6 +87,9 @@ struct sr_superseded {
     /* While any incremental backup is left, the newest full one is kept, because its digest shows
      * that the backups are inherited. */
     uint64_t incrementals;
+    /* The last manifests of each kind, highest sequence first. Unused elements have sequence 0. */
+    struct sr_object_parts last_full[SR_END_CANDIDATES_MAX];
+    struct sr_object_parts last_incremental[SR_END_CANDIDATES_MAX];
     bool has_removable_keys;
     /* Its soft-deleted head that expires last. The text is empty if it has none. */
     struct sr_subject_keys_name soft_deleted;

@@ -29,6 +29,7 @@ from harness.backup.takeover import (
     accept_losses,
     digest_of,
     losses,
+    wait_heartbeat,
 )
 from harness.backup.witnesses import unwitnessed, wait_witnessed
 from harness.cluster import wait_for
@@ -252,7 +253,7 @@ def recover_from(site, source, *expected):
 
 @pytest.mark.parametrize("planted", ["an inherited manifest", "a huge object"])
 def test_an_object_with_the_name_of_the_newest_manifest_is_a_remainder(site, planted):
-    """It neither hides the backups that it follows, nor blocks the erasures for good."""
+    """It does not hide the backups that it follows, make them seem missing, or block the erasures for good."""
     second = site.add_target("second")
     site.run()
     add_people(site, 1)
@@ -260,6 +261,7 @@ def test_an_object_with_the_name_of_the_newest_manifest_is_a_remainder(site, pla
     with unreachable(site.target):
         put(site.first, b"person/2/notes", b"only at the second target")
         back_up_changes(site.cluster, slice(1, None))
+        wait_heartbeat(second, old)  # with which the survey compares the end of the backups
         site.first.kill()
     new = site.spare()
     with unreachable(second):
