@@ -169,6 +169,32 @@ static int check_guard(const struct sr_target *target, struct sr_err *err)
                            : sr_err_set(err, status, "%s", cause.text + (has_title ? size + 2 : 0));
 }
 
+struct version_search {
+    const char *name;
+    bool is_found;
+};
+
+static int note_earlier_version(void *arg, const struct sr_target_object *object,
+                                struct sr_err *err)
+{
+    struct version_search *search = arg;
+    (void)err;
+    search->is_found |=
+        object->copy == SR_TARGET_COPY_VERSION && strcmp(object->name, search->name) == 0;
+    return SR_OK;
+}
+
+/* Whether @name is known to have a noncurrent version. */
+static bool has_earlier_version(struct sr_target *target, const char *name)
+{
+    struct version_search search = {.name = name};
+    if (target->operations->list_versions != NULL) {
+        (void)target->operations->list_versions(target, name, note_earlier_version, &search,
+                                                &(struct sr_err){0});
+    }
+    return search.is_found;
+}
+
 /* Removes @name if its writer was superseded during its upload. */
 static int withdraw(struct sr_target *target, const char *name, struct sr_err *err)
 {
@@ -176,7 +202,11 @@ static int withdraw(struct sr_target *target, const char *name, struct sr_err *e
     if (run_guard(target, &cause) != SR_EXISTS) {
         return SR_OK;
     }
-    (void)target->operations->remove(target, name, err);
+    /* A removal takes all versions, and a backup may need an earlier one, such as one that a delete
+     * marker had hidden. The successor has then not removed this name yet, and will find both. */
+    if (!has_earlier_version(target, name)) {
+        (void)target->operations->remove(target, name, err);
+    }
     return sr_err_set(err, SR_REJECTED, "%s", cause.text);
 }
 

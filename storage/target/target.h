@@ -232,7 +232,8 @@ struct sr_target_put_options {
     size_t single_request_bytes;
     /* An estimate of the size, or 0. Parts are enlarged so that 25 % more than this fits. */
     uint64_t expected_bytes;
-    /* Check the guard again afterward, and remove the object if the result is SR_EXISTS. */
+    /* Check the guard again afterward, and remove the object if the result is SR_EXISTS, unless it
+     * has an earlier version. */
     bool withdraw;
 };
 

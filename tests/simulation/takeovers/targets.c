@@ -36,6 +36,9 @@ struct upload {
 
 static struct memory_bucket buckets[TARGETS];
 static struct memory_bucket markers[TARGETS]; /* an empty object for each hidden name */
+/* Likewise for each name that was stored again while it was hidden, and so has a noncurrent
+ * version. */
+static struct memory_bucket replaced[TARGETS];
 static struct upload uploads[UPLOADS_MAX];
 
 uint64_t test_clock_ms(void)
@@ -65,11 +68,18 @@ static bool has_marker(unsigned target, const char *name)
     return memory_get_object(&markers[target], name) != NULL;
 }
 
-static void remove_marker(unsigned target, const char *name)
+static void remove_name(struct memory_bucket *names, const char *name)
 {
-    if (has_marker(target, name)) {
-        memory_drop(&markers[target], memory_find(&markers[target], name));
+    if (memory_get_object(names, name) != NULL) {
+        memory_drop(names, memory_find(names, name));
     }
+}
+
+/* The object itself is gone, with all of its versions. */
+static void forget_versions(unsigned target, const char *name)
+{
+    remove_name(&markers[target], name);
+    remove_name(&replaced[target], name);
 }
 
 static int check_visible(struct sr_target *target, const char *name, struct sr_err *err)
@@ -104,7 +114,7 @@ static void lose_object(unsigned target, size_t at)
 {
     const char *name = buckets[target].objects[at]->name;
     world_trace("%s/%s is lost", target_names[target], name);
-    remove_marker(target, name);
+    forget_versions(target, name);
     memory_drop(&buckets[target], at);
 }
 
@@ -190,7 +200,10 @@ static void deliver(struct upload *upload, struct sr_target_object *ret)
         history_add_object(connection->target, connection->process, put->name,
                            sr_buf_bytes(&((struct memory_put *)(void *)put)->data));
     }
-    remove_marker(connection->target, put->name);
+    if (has_marker(connection->target, put->name)) {
+        (void)memory_add(&replaced[connection->target], put->name);
+    }
+    remove_name(&markers[connection->target], put->name);
     sr_check(memory_put_finish(put, ret, NULL) == SR_OK);
 }
 
@@ -256,7 +269,7 @@ static int remove_object(struct sr_target *target, const char *name, struct sr_e
     SR_TRY(transmit(target, err));
     unsigned before = has_keys ? check_keys_at(connection->target) : 0;
     SR_TRY(memory_remove(target, name, err));
-    remove_marker(connection->target, name);
+    forget_versions(connection->target, name);
     if (!starts_with(name, SR_HEARTBEAT_PREFIX)) {
         world_trace("machine %u deletes %s/%s", connection->process->machine->number,
                     target_names[connection->target], name);
@@ -323,7 +336,18 @@ static int list_versions(struct sr_target *target, const char *prefix, sr_target
                          void *arg, struct sr_err *err)
 {
     struct sr_target_query query = {.prefix = prefix, .has_versions = true};
-    return list_from(target, &query, pass_object, &(struct receiver){each, arg, false}, err);
+    SR_TRY(list_from(target, &query, pass_object, &(struct receiver){each, arg, false}, err));
+    const struct memory_bucket *names = &replaced[connection_of(target)->target];
+    for (size_t i = memory_find(names, prefix);
+         i < names->count && starts_with(names->objects[i]->name, prefix); i++) {
+        struct sr_target_object object;
+        memory_describe(
+            memory_get_object(connection_of(target)->memory.bucket, names->objects[i]->name),
+            &object);
+        object.copy = SR_TARGET_COPY_VERSION;
+        SR_TRY(each(arg, &object, err));
+    }
+    return SR_OK;
 }
 
 static int list_hidden(struct sr_target *target, const char *prefix, const char *after,
