@@ -61,17 +61,18 @@ struct sr_backup_job {
     struct sr_shared_check shared; /* full */
     uint64_t failed_sequence;      /* a backup with this sequence failed; never use it again */
     bool probed;
-    atomic_bool compacted;         /* incremental: the next revisions have been compacted */
-    uint64_t pause_ms;             /* after the last attempt; 0: it succeeded */
-    uint64_t not_before_ns;        /* after a failure */
-    uint64_t tried_index;          /* sr_store_control_index at the last attempt */
-    uint64_t due_since_ns;         /* 0: nothing is due */
-    uint64_t last_attempt_ns;      /* incremental only */
-    uint64_t checked_ns;           /* when we last checked that the backups still exist */
-    uint64_t resume_sequence;      /* incremental: where that check continues; 0: at the last */
-    uint64_t older_sequence;       /* likewise, before the newest full backup; 0: not started */
-    uint64_t seen_sequence;        /* unless incremental: the newest in the catalog */
-    uint64_t seen_ns;              /* when this node first saw it */
+    bool is_announced;        /* the target has had this cluster's announcement before a manifest */
+    atomic_bool compacted;    /* incremental: the next revisions have been compacted */
+    uint64_t pause_ms;        /* after the last attempt; 0: it succeeded */
+    uint64_t not_before_ns;   /* after a failure */
+    uint64_t tried_index;     /* sr_store_control_index at the last attempt */
+    uint64_t due_since_ns;    /* 0: nothing is due */
+    uint64_t last_attempt_ns; /* incremental only */
+    uint64_t checked_ns;      /* when we last checked that the backups still exist */
+    uint64_t resume_sequence; /* incremental: where that check continues; 0: at the last */
+    uint64_t older_sequence;  /* likewise, before the newest full backup; 0: not started */
+    uint64_t seen_sequence;   /* unless incremental: the newest in the catalog */
+    uint64_t seen_ns;         /* when this node first saw it */
     uint64_t predecessor_check_ns; /* incremental: when continues_predecessor is next updated */
     bool has_predecessor_failed;  /* incremental: the last such check has failed, and logged that */
     bool keys_checked;            /* full: the newest one's recovery keys have been checked */

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "node/backup/attempt.h"
+#include "node/backup/takeover/announcer.h"
 #include "node/backup/takeover/fence.h"
 #include "storage/backup/verify/verify.h"
 #include "storage/mvcc/audit/audit_table.h"
@@ -248,9 +249,15 @@ static int reject_older_version(void *arg, const struct sr_target_object *object
 
 int attempt_upload_manifest(struct attempt *attempt, struct sr_err *err)
 {
-    struct sr_target *target = attempt->job->target;
+    struct sr_backup_job *job = attempt->job;
+    struct sr_target *target = job->target;
     char *name = attempt->manifest_name;
     struct sr_target_put_options options = {.retain_until_ms = attempt->locked_until_ms};
+    if (!job->is_announced) {
+        SR_TRY(attempt_at_target(attempt,
+                                 sr_announce_if_missing(job->context, job->config, target, err)));
+        job->is_announced = true;
+    }
     SR_TRY(attempt_at_target(attempt, sr_target_put_bytes(target, name, attempt->manifest.data,
                                                           attempt->manifest.size, &options, err)));
     if (attempt->locked_until_ms == 0) {

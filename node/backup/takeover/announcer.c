@@ -224,10 +224,12 @@ static int write_heartbeat(struct sr_announcer *announcer, const Strongroom__Gen
 
 /* ---- The announcement ---- */
 
-static int write_copy(struct sr_announcer *announcer, const Strongroom__Generation *own,
-                      enum sr_announcement_copy copy, bool replaces, struct sr_err *err)
+static int write_copy(const struct sr_backup_context *context,
+                      const struct sr_config_target *config, struct sr_target *target,
+                      const Strongroom__Generation *own, enum sr_announcement_copy copy,
+                      bool replaces, struct sr_err *err)
 {
-    struct sr_store *store = announcer->context->store;
+    struct sr_store *store = context->store;
     SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
     char text[SR_GENERATION_TEXT_BYTES];
     SR_TRY(sr_store_backup_secret(store, &secret, err));
@@ -239,15 +241,32 @@ static int write_copy(struct sr_announcer *announcer, const Strongroom__Generati
         .lineage = sr_lineage_with(membership->lineage, membership->restored),
         .seed = secret->signing_seed,
         .catalog = catalog,
-        .lock_days = announcer->config->object_lock_days,
+        .lock_days = config->object_lock_days,
         .copy = copy,
         .replaces = replaces};
-    SR_TRY(sr_announcement_write(announcer->backups, &options, err));
+    SR_TRY(sr_announcement_write(target, &options, err));
     if (copy == SR_ANNOUNCEMENT_PRIMARY) {
         sr_log(SR_LOG_INFO, "backup", "announced the generation", "target=%s generation=\"%s\"",
-               announcer->config->name, sr_generation_text(own, text));
+               config->name, sr_generation_text(own, text));
     }
     return SR_OK;
+}
+
+int sr_announce_if_missing(const struct sr_backup_context *context,
+                           const struct sr_config_target *config, struct sr_target *target,
+                           struct sr_err *err)
+{
+    Strongroom__Generation own = sr_backup_generation(context);
+    if (own.number <= 1) { /* no takeover has an earlier cluster as its parent */
+        return SR_OK;
+    }
+    int status = sr_announcement_check(target, &own, SR_ANNOUNCEMENT_PRIMARY, err);
+    if (status == SR_NOT_FOUND) {
+        return write_copy(context, config, target, &own, SR_ANNOUNCEMENT_PRIMARY, false, err);
+    }
+    return status == SR_CORRUPT
+               ? SR_OK
+               : status; /* its name shows the cluster, and the announcer repairs it */
 }
 
 /* Stores @copy if it is missing or corrupt. */
@@ -264,7 +283,8 @@ static int keep_copy(struct sr_announcer *announcer, const Strongroom__Generatio
         sr_target_repair_report(announcer->context, announcer->config,
                                 sr_announcement_name(own, copy, name));
     }
-    return write_copy(announcer, own, copy, status == SR_CORRUPT, err);
+    return write_copy(announcer->context, announcer->config, announcer->backups, own, copy,
+                      status == SR_CORRUPT, err);
 }
 
 /* Keeps the announcement of this cluster's generation intact. The command of a restore or a

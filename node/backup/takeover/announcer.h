@@ -96,6 +96,13 @@ uint64_t sr_announcer_tick_ms(const struct sr_announcer *announcer);
 /* Does what is due, and logs its own errors. */
 void sr_announcer_step(struct sr_announcer *announcer);
 
+/* Stores the announcement of this cluster at @target, the connection of any thread to @config,
+ * unless it is there. A takeover finds later clusters only by their announcements, so it would not
+ * read a backup that has preceded the announcer's next step. Blocks. */
+int sr_announce_if_missing(const struct sr_backup_context *context,
+                           const struct sr_config_target *config, struct sr_target *target,
+                           struct sr_err *err);
+
 /* Any thread; these do not block. */
 struct sr_announcer_summary sr_announcer_summary(const struct sr_announcer *announcer);
 /* Whether a check that began at or after @since_ms, by sr_clock_boot_ms, has found no valid higher
