@@ -292,5 +292,5 @@ const struct command dev_commands[] = {
             OPTION("--user NAME=PREFIX",
                    "enable authentication, and add a user that may read and write keys with this "
                    "prefix, with NAME.crt and NAME.key in $STRONGROOM_DEV_DIR; repeatable")),
-        policy_options),
+        policy_options, retention_options),
     {0}};
