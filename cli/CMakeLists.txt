@@ -16,7 +16,7 @@ add_executable(strongroom
     core/command.c
     encryption/cert.c encryption/certificate.c encryption/keygen.c encryption/revocation.c encryption/rotation.c
     encryption/issued.c encryption/public_key.c encryption/renew.c
-    erasure/certificate.c erasure/erase.c erasure/erase_list.c erasure/erase_print.c erasure/hold.c erasure/retention.c
+    erasure/certificate.c erasure/erase.c erasure/erase_list.c erasure/erase_print.c erasure/erase_record.c erasure/verify.c erasure/hold.c erasure/retention.c
     history/changes.c history/history.c history/revert.c history/revert_plan.c history/revert_writer.c
     index/find.c index/index.c
     kv/blob.c kv/export.c kv/export_file.c kv/export_lines.c kv/export_passes.c kv/export_subject.c

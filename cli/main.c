@@ -18,6 +18,9 @@ static int run(char **words, int count)
     } else if (code == EXIT_DONE) {
         code = command_prepare(&ctx) == EXIT_DONE ? ctx.definition->run(&ctx) : EXIT_USAGE;
     }
+    if (code == EXIT_DONE && output_has_pending() && option_is_set(&ctx, "--detailed-exit-code")) {
+        code = EXIT_PENDING;
+    }
     command_close(&ctx);
     return code;
 }

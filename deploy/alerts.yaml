@@ -353,8 +353,8 @@ groups:
         expr: max by (cluster, cluster_id, kind) (strongroom_pending_actions * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 0
         labels: {severity: warning, condition: waiting}
         annotations:
-          summary: An action waits for its grace period.
-          description: "{{ $labels.cluster }} will carry out {{ $value }} actions of the kind {{ $labels.kind }} unless an administrator cancels them."
+          summary: An action waits for a decision.
+          description: "{{ $labels.cluster }} has {{ $value }} pending actions of the kind {{ $labels.kind }}. Review them: approved ones take effect, and the others expire."
           runbook_url: "docs/operations/alerts.md#strongroomactionpending"
       - alert: StrongroomActionPending
         expr: max by (cluster, cluster_id) (increase(strongroom_erasure_requests_total[1h]) * on (job, instance) group_left (cluster, cluster_id) strongroom_node_info) > 10

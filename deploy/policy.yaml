@@ -225,6 +225,18 @@ erasure:
   # grace_period and backup.subject_keys.lock add up to more. Default: 30d, or 14d more than a long grace_period.
   # deadline: 30d
 
+# Who may approve an erasure, a purge, the release of a hold, or a shorter retention. This section needs feature level 2.
+# approval:
+#   # Up to 64 people. One who is an administrator or a privacy officer may approve the requests of any other, even if both
+#   # have signed in at an identity provider. The request then takes effect after a new grace period. Changing this list
+#   # takes the certificates of two administrators.
+#   approvers:
+#     - name: Dana Reyes # for people who read this file
+#       # All certificates and accounts of this person, up to 8.
+#       identities: [dana, "oidc:corp:dana"]
+#   # How many subjects that no retention covers can be hidden without an approver on one day in UTC, 0 to 100000000.
+#   unapproved_erasures_per_day: 100
+
 # Encrypted and signed full backups, and incremental backups between them, are uploaded to the targets.
 # Without this section nothing is backed up. One node makes each
 # backup, and another takes over if it fails.

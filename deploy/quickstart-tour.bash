@@ -122,10 +122,10 @@ tour_audit() {
 }
 
 tour_erasure() {
-    step "Hold one person, and erase another. A key is destroyed after 7 days, or when a second administrator confirms."
+    step "Hold one person, and erase another. A retained person is unchanged until a second administrator agrees."
     check 0 '' "strongroom hold place person/4711/ --case claim-17 --reason 'court order'"
     check 1 'legal hold' "strongroom erase person/4711/ --reason 'GDPR request' --yes"
-    check 0 '^hidden person/4712/' "strongroom erase person/4712/ --reason 'GDPR request' --yes"
+    check 9 'awaiting_approval' "strongroom erase person/4712/ --reason 'GDPR request' --yes"
     check 0 '^complete' "strongroom pending confirm person/4712/ --reason checked --yes --profile officer | tail -n 2"
 }
 

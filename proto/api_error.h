@@ -192,8 +192,7 @@ enum sr_retry_class {
     X(AUTH_REQUIRED, FAILED_PRECONDITION, NEVER,                                                   \
       "strongroom: authentication cannot be disabled while auth.required is set")                  \
     X(ACCESS_PENDING, FAILED_PRECONDITION, UNDECIDED,                                              \
-      "strongroom: this change widens access, so it waits for a second administrator or for the "  \
-      "grace period")                                                                              \
+      "strongroom: this change widens access, so it waits for a second administrator")             \
     X(DECLARATIONS_STALE, FAILED_PRECONDITION, NEVER,                                              \
       "strongroom: users, roles, or indexes have changed since this policy was requested: apply "  \
       "it again")                                                                                  \
@@ -551,7 +550,12 @@ enum sr_retry_class {
     X(CONSOLE_DENIED, PERMISSION_DENIED, NEVER,                                                    \
       "strongroom: the console is only for administrators and the roles privacy-officer and "      \
       "audit, with a certificate or with a token of an issuer that has `console`")                 \
-    X(AUDIT_QUERY_INVALID, INVALID_ARGUMENT, NEVER, "strongroom: the query can match no entry")
+    X(AUDIT_QUERY_INVALID, INVALID_ARGUMENT, NEVER, "strongroom: the query can match no entry")    \
+    X(SUBJECT_ERASED, FAILED_PRECONDITION, NEVER,                                                  \
+      "strongroom: key: its subject is erased, and that ID cannot be used again")                  \
+    X(ERASURE_PENDING, FAILED_PRECONDITION, UNDECIDED,                                             \
+      "strongroom: the request is recorded, but the subject is unchanged until a second person "   \
+      "approves it")
 
 enum sr_api_error {
 #define X(name, code, retry, text) SR_API_##name,
@@ -568,6 +572,12 @@ static inline bool sr_api_error_has_body(enum sr_api_error error)
     return error == SR_API_INDEX_DUPLICATE || error == SR_API_INDEX_VALUE ||
            error == SR_API_INDEX_LIMIT || error == SR_API_INDEX_TIME ||
            error == SR_API_INDEX_INVALID || error == SR_API_ACCESS_PENDING;
+}
+
+/* Whether @error reports that the request is recorded, and waits for a second person. */
+static inline bool sr_api_error_is_pending(enum sr_api_error error)
+{
+    return error == SR_API_ACCESS_PENDING || error == SR_API_ERASURE_PENDING;
 }
 
 /* Whether apply has only deferred the command: its log entry had no budget left, or it was built

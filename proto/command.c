@@ -229,6 +229,14 @@ const Strongroom__ErasureErase *sr_erasure_change_request(const Strongroom__Eras
         return change->confirm;
     case STRONGROOM__ERASURE_CHANGE__CHANGE_DESTROY:
         return change->destroy;
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_APPROVE:
+        return change->approve;
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_SUSPEND:
+        return change->suspend;
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_EXPIRE:
+        return change->expire;
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_CERTIFY:
+        return change->certify;
     default:
         return NULL;
     }

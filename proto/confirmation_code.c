@@ -25,6 +25,28 @@ const char *sr_confirmation_code(const Strongroom__V1__PolicyState *state,
     return out;
 }
 
+const char *sr_erasure_confirmation_code(uint64_t cluster_id,
+                                         const Strongroom__ErasureRecord *record,
+                                         char out[SR_CONFIRMATION_CODE_CHARS])
+{
+    uint8_t key[SR_SIPHASH_KEY_BYTES];
+    sr_put_u64(key, cluster_id);
+    /* A suspension changes the code. One that is left in a file must not approve the request again
+     * when a hold is released years later. */
+    sr_put_u64(key + sizeof(uint64_t),
+               (record->suspension != NULL ? record->suspension : record->request)->time_ms);
+    /* So does a new review. If the person has been admitted again, apply rejects the approval and
+     * stores the new retention. The voter would otherwise approve that in its next pass. */
+    uint8_t review[2 * sizeof(uint64_t) + 1];
+    sr_put_u64(review,
+               sr_siphash(key, (struct sr_bytes){record->subject.data, record->subject.len}));
+    sr_put_u64(review + sizeof(uint64_t), record->retained_until_ms);
+    review[2 * sizeof(uint64_t)] = (uint8_t)record->own_date;
+    (void)snprintf(out, SR_CONFIRMATION_CODE_CHARS, SR_ERASURE_CODE_PREFIX "%016" PRIx64,
+                   sr_siphash(key, (struct sr_bytes){review, sizeof(review)}));
+    return out;
+}
+
 bool sr_is_confirmation_code(const char *text)
 {
     size_t id_digits = strspn(text, "0123456789");

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 
 #include "proto/policy.pb-c.h"
+#include "proto/subjects.pb-c.h"
 
 /* An ID of up to 20 digits, a hyphen, 16 hexadecimal digits, and the terminator. */
 #define SR_CONFIRMATION_CODE_CHARS 38
@@ -23,5 +24,13 @@ const char *sr_confirmation_code(const Strongroom__V1__PolicyState *state,
                                  char out[SR_CONFIRMATION_CODE_CHARS]);
 /* Whether @text has the form of a code. */
 bool sr_is_confirmation_code(const char *text);
+
+/* A request for an erasure has no ID, and no action has this one. */
+#define SR_ERASURE_CODE_PREFIX "0-"
+/* Writes the code that approves the open request @record in the cluster @cluster_id. Returns @out.
+ */
+const char *sr_erasure_confirmation_code(uint64_t cluster_id,
+                                         const Strongroom__ErasureRecord *record,
+                                         char out[SR_CONFIRMATION_CODE_CHARS]);
 
 #endif

@@ -83,6 +83,9 @@
 #define SR_ERASURE_STEP_WEIGHT 50000
 /* Hidden subjects in one response. */
 #define SR_HIDDEN_LISTED_MAX 1000
+/* The requests for erasures that await an approval, or that a legal hold has suspended. */
+#define SR_UNDECIDED_ERASURES_MAX      100000
+#define SR_ERASURE_REFERENCE_BYTES_MAX 128
 /* Rows that one command sweeps, or in which it starts grace periods. */
 #define SR_SUBJECT_BATCH_ROWS_MAX 4096
 
@@ -258,11 +261,22 @@
  * ones gain little. */
 #define SR_DICTIONARY_VALUE_BYTES_MIN 128
 #define SR_DICTIONARY_VALUE_BYTES_MAX ((size_t)64 * 1024)
-/* Pending actions other than erasures. At most one of them is a policy. */
+/* The pending actions of administrators. At most one of them is a policy. Below feature level 2,
+ * the next three kinds count toward this limit too. */
 #define SR_PENDING_ACTIONS_MAX 16
-/* Of those, the ones that shorten a subject's retention. Applications can request them, and must
- * not crowd out the actions of administrators. */
+/* Privacy officers and applications can request these, and must not crowd out any other kind. */
+#define SR_PENDING_RELEASES_MAX    128
+#define SR_PENDING_PURGES_MAX      16
 #define SR_PENDING_SHORTENINGS_MAX 8
+/* The actions of each of those three kinds, packed. The first chunk of a snapshot has them all. */
+#define SR_PENDING_KIND_BYTES_MAX ((size_t)48 * 1024)
+/* All of those together. Requests for erasures are stored separately. */
+#define SR_PENDING_TOTAL_MAX                                                                       \
+    (SR_PENDING_ACTIONS_MAX + SR_PENDING_RELEASES_MAX + SR_PENDING_PURGES_MAX +                    \
+     SR_PENDING_SHORTENINGS_MAX)
+/* The people in approval.approvers, and the identities of each. */
+#define SR_APPROVERS_MAX           64
+#define SR_APPROVER_IDENTITIES_MAX 8
 /* How far ahead a retain-until date can be. A later one is probably mistyped. */
 #define SR_RETAIN_UNTIL_YEARS_MAX 150
 /* A pending change of a user or a role, packed. */

@@ -263,6 +263,9 @@ enum sr_method_audit {
     X(ERASURE_CANCEL, "/strongroom.v1.Erasure/Cancel",                                             \
       V1(erase_request), V1(erase_response),                                                       \
       "/strongroom/erasure/cancel", "erasure.cancel", AS_CHANGE)                                   \
+    X(ERASURE_APPROVE, "/strongroom.v1.Erasure/Approve",                                           \
+      V1(erase_request), V1(erase_response),                                                       \
+      "/strongroom/erasure/approve", "erasure.approve", AS_CHANGE)                                 \
     X(ERASURE_CONFIRM, "/strongroom.v1.Erasure/Confirm",                                           \
       V1(erase_request), V1(erase_response),                                                       \
       "/strongroom/erasure/confirm", "erasure.confirm", AS_CHANGE)                                 \

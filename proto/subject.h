@@ -12,7 +12,7 @@
 /* Precedes the user's name in the requester of an erasure, if the client had no certificate. */
 #define SR_REQUESTER_USER_PREFIX "user:"
 /* The reason with which the leader cancels the due erasure of a held subject. */
-#define SR_CANCELED_BY_HOLD "the subject is under a legal hold"
+#define SR_REASON_HELD "the subject is under a legal hold"
 
 /* Whether @pattern has that form, in printable ASCII, and is not too long. Its last segment may be
  * the start of a literal. */

@@ -84,7 +84,7 @@ static int reinstate_identity(struct command_context *ctx)
         json_t *result = result_json(ctx, "requested");
         json_object_set_new(result, "pending_id", json_integer((json_int_t)id));
         output_result(result,
-                      "%s stays revoked until the grace period ends, or another administrator "
+                      "%s stays revoked until another administrator "
                       "runs: strongroom pending confirm %" PRIu64 "\n",
                       ctx->args[0], id);
     }

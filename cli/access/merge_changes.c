@@ -17,7 +17,7 @@
  *
  * An attacker may have controlled the other cluster. So a row becomes a call only in three cases:
  * it narrows access; it prevents a change, as a hold or a cancellation does; or the server makes it
- * wait for a grace period or a second administrator if it weakens protection. Everything else is
+ * wait for a second administrator if it weakens protection. Everything else is
  * only listed. What is pending already is omitted, so that a repeated merge restarts no grace
  * period.
  */
@@ -519,6 +519,24 @@ static void merge_hidden(const struct difference *difference)
     }
 }
 
+/* Requests an erasure that still awaits its approval in the other cluster. One that has hidden or
+ * erased its subject there is merged by those rows instead. */
+static void merge_open_request(const struct difference *difference)
+{
+    const struct merge_changes *changes = difference->changes;
+    if (difference->own != NULL || !is_newer(changes, difference->row) ||
+        has_value(find_sibling(&changes->other, SR_CONTROL_KIND(HIDDEN), difference->row)) ||
+        has_value(find_sibling(&changes->other, SR_CONTROL_KIND(ERASURE), difference->row))) {
+        return;
+    }
+    const Strongroom__ErasureRecord *record = difference->other->open_request;
+    Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
+    request.subject = record->subject;
+    request.reason = record->request->reason;
+    request.reference = record->reference;
+    add(difference, MERGE_ERASE, "request", SR_METHOD_ERASURE_ERASE, &request.base);
+}
+
 /* Notes the ID of a subject that the other cluster has erased. Its row has no name, so the caller
  * must resolve it. The own row of a merged erasure is a `hidden` one. Without the comparison of
  * stamps, a repeated merge would request an erasure again that an administrator has canceled
@@ -527,6 +545,14 @@ static void merge_hidden(const struct difference *difference)
 static void note_erasure(struct merge_changes *changes, const struct sr_control_row *row)
 {
     const struct sr_control_row *own = find_sibling(&changes->own, SR_CONTROL_KIND(HIDDEN), row);
+    const struct sr_control_row *request =
+        find_sibling(&changes->own, SR_CONTROL_KIND(OPEN_REQUEST), row);
+    /* A merged erasure that a retention opposes hides nothing, so its cancellation leaves only this
+     * tombstone. */
+    if (request != NULL && !has_value(request) && !has_value(own) &&
+        (own == NULL || sr_control_stamp_compare(request->stamp, own->stamp) > 0)) {
+        own = request;
+    }
     bool is_decided =
         has_value(own) || (own != NULL && own->stamp.cluster_id != row->stamp.cluster_id &&
                            sr_control_stamp_compare(own->stamp, row->stamp) > 0);
@@ -635,6 +661,13 @@ void merge_changes_add_date(struct merge_changes *changes, struct sr_bytes subje
 
 static void translate(const struct difference *difference)
 {
+    /* The rest of the register is the other cluster's evidence, and changes no access. */
+    if (sr_control_is_register_kind(difference->row->id[0])) {
+        if (difference->named->kind_case == SR_CONTROL_KIND(OPEN_REQUEST)) {
+            merge_open_request(difference);
+        }
+        return;
+    }
     /* The conflict of a date is added later, when its subject has been resolved. */
     if (!is_newer(difference->changes, difference->row) &&
         difference->named->kind_case != SR_CONTROL_KIND(RETAIN_UNTIL)) {

@@ -127,6 +127,9 @@ void row_text_describe(const Strongroom__ControlValue *value, struct sr_buf *tex
     case SR_CONTROL_KIND(HIDDEN):
         row_text_append(text, "erasure of ", sr_bytes_from(value->hidden->request->subject));
         break;
+    case SR_CONTROL_KIND(OPEN_REQUEST):
+        row_text_append(text, "erasure of ", sr_bytes_from(value->open_request->subject));
+        break;
     case SR_CONTROL_KIND(RETAIN_UNTIL):
         sr_buf_append_text(text, "retain-until date");
         break;

@@ -40,7 +40,7 @@ enum auth_outcome auth_call(struct command_context *ctx, enum sr_method_id metho
     output_result(
         text_to_json(json_pack("{ss sI}", "done", "pending", "pending_id", (json_int_t)id), "name",
                      name),
-        "not in effect yet: it widens access, so it waits for the grace period, or until "
+        "not in effect yet: it widens access, so it waits until "
         "a second administrator runs `strongroom pending confirm %" PRIu64 "`\n",
         id);
     return AUTH_PENDING;

@@ -179,7 +179,7 @@ static int discard_remainder(struct command_context *ctx)
                       "discarded; `strongroom backup status` shows when its keys are gone\n");
     } else {
         output_result(result,
-                      "pending until the grace period ends, or a second administrator runs "
+                      "pending until a second administrator runs "
                       "`strongroom pending confirm %" PRIu64 "`\n",
                       response->pending_id);
     }

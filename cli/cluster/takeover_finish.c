@@ -210,7 +210,7 @@ static void print_result(const struct finish *finish, json_t *pending)
     size_t discards = count_ids(&finish->clusters);
     output_result(NULL, "wipes recorded: %zu; discards requested: %zu\n", wipes, discards);
     if (json_array_size(pending) > 0) {
-        output_result(NULL, "pending until the grace period ends, or a second administrator runs "
+        output_result(NULL, "pending until a second administrator runs "
                             "`strongroom pending confirm");
         for (size_t i = 0; i < json_array_size(pending); i++) {
             output_result(NULL, " %lld", (long long)json_integer_value(json_array_get(pending, i)));
@@ -249,7 +249,7 @@ const struct command takeover_finish_commands[] = {
     COMMAND("takeover finish", "", run_finish, "resolve all that superseded clusters have left",
             "Records that all former key holders were wiped, and requests the discard of all "
             "remainders. It first lists them, and changes nothing without your consent. The "
-            "discards wait for the grace period, or for a second administrator. An unread "
+            "discards wait for a second administrator. An unread "
             "remainder must be merged first.",
             OPTIONS(OPTION("--reason TEXT", "how the holders were wiped, for the audit log",
                            .is_required = true),

@@ -37,6 +37,7 @@ const struct command_option client_options[] = {
     OPTION("--end-user-token-file FILE", "act for the end user whose token is in this file"),
     OPTION("--on-behalf-of NAME", "record this end user in the audit log"),
     OPTION("--purpose TEXT", "record this purpose in the audit log"),
+    OPTION("--detailed-exit-code", "exit with 9 if the change is only pending"),
     OPTION("--timeout SECONDS", "request timeout, 1 to 600 (STRONGROOM_TIMEOUT; default: 10)"),
     {0}};
 

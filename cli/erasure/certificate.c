@@ -7,11 +7,15 @@
 
 #include <inttypes.h>
 
+#include "base/base64.h"
+#include "base/hex.h"
 #include "base/rfc3339.h"
+#include "cli/erasure/erase_record.h"
 #include "cli/rpc/remote.h"
 #include "cli/util/output.h"
 #include "proto/message.h"
 #include "proto/review.pb-c.h"
+#include "storage/encryption/curves.h"
 
 static const char *state_of(const Strongroom__V1__DescribeErasureResponse *erasure)
 {
@@ -75,6 +79,31 @@ static json_t *erasure_json(const char *subject,
     return object;
 }
 
+static json_t *base64_json(ProtobufCBinaryData bytes)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+    sr_base64_encode(sr_bytes_from(bytes), &text);
+    sr_buf_append_u8(&text, 0);
+    return json_string((const char *)text.data);
+}
+
+/* Returns @out, which is empty if the key is invalid. */
+static char *signer_of(const Strongroom__ErasureCertificate *certificate,
+                       char out[2 * SR_CURVE_KEY_BYTES + 1])
+{
+    size_t size = certificate->public_key.len == SR_CURVE_KEY_BYTES ? SR_CURVE_KEY_BYTES : 0;
+    return sr_hex(certificate->public_key.data, size, out);
+}
+
+static json_t *certificate_json(const Strongroom__ErasureCertificate *certificate)
+{
+    char signer[2 * SR_CURVE_KEY_BYTES + 1];
+    return certificate == NULL ? json_null()
+                               : json_pack("{so ss so}", "record", base64_json(certificate->record),
+                                           "signer", signer_of(certificate, signer), "signature",
+                                           base64_json(certificate->signature));
+}
+
 static void print_json(const char *subject, const Strongroom__V1__DescribeErasureResponse *erasure)
 {
     json_t *object = erasure_json(subject, erasure);
@@ -82,6 +111,8 @@ static void print_json(const char *subject, const Strongroom__V1__DescribeErasur
     json_object_set_new(object, "earlier",
                         erasure->earlier != NULL ? erasure_json(subject, erasure->earlier)
                                                  : json_null());
+    json_object_set_new(object, "record", erase_record_json(erasure->record));
+    json_object_set_new(object, "certificate", certificate_json(erasure->certificate));
     output_object(object);
 }
 
@@ -153,6 +184,16 @@ static void print_text(const char *subject, const Strongroom__V1__DescribeErasur
     print_time("as of", erasure->time_ms);
     print_between("erasure    ", state_of(erasure), "\n");
     print_evidence(erasure);
+    if (erasure->record != NULL) {
+        puts("\nthe register has this request:");
+        erase_record_print(stdout, erasure->record);
+    }
+    if (erasure->certificate != NULL) {
+        char signer[2 * SR_CURVE_KEY_BYTES + 1];
+        printf("\nsigned with the key %s; --json prints the form that `strongroom erase verify` "
+               "checks\n",
+               signer_of(erasure->certificate, signer));
+    }
     if (erasure->canceled_by_hold != NULL) {
         puts("\na legal hold has canceled the last request; make it again after the release");
         if (erasure->canceled_by_hold->entry != 0) {

@@ -9,5 +9,7 @@
 
 /* Runs `strongroom erase certificate`. Returns the exit code. */
 int erase_certificate(struct command_context *ctx);
+/* Runs `strongroom erase verify`, and returns the exit code. */
+int erase_verify(struct command_context *ctx);
 
 #endif

@@ -21,6 +21,7 @@
 #include "cli/erasure/certificate.h"
 #include "cli/erasure/erase_list.h"
 #include "cli/erasure/erase_print.h"
+#include "cli/erasure/erase_record.h"
 #include "cli/rpc/remote.h"
 #include "cli/util/output.h"
 #include "cli/util/progress.h"
@@ -38,9 +39,11 @@ struct erase {
     struct sr_remote *remote;
     char *subject;
     char *reason;
+    char *reference; /* empty: none */
     bool assume_yes;
     bool cancels;
     bool confirms;
+    bool approves;
     bool may_read_status;
     bool omits_subjects; /* of its list, so the result is never complete */
     bool is_rewritten;   /* since its erasure, whose progress Erasure.Query then no longer shows */
@@ -93,6 +96,40 @@ erase_each_hidden(struct sr_remote *remote,
     }
 }
 
+bool erase_each_undecided(struct sr_remote *remote,
+                          void (*visit)(void *arg, const Strongroom__ErasureRecord *record),
+                          void *arg, struct sr_err *err)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf after = {0};
+    Strongroom__V1__ErasureStatusRequest request = STRONGROOM__V1__ERASURE_STATUS_REQUEST__INIT;
+    request.hidden_after = sr_binary_from(sr_bytes_of("\xff")); /* they are not needed here */
+    do {
+        request.requests_after = sr_binary_from(sr_buf_bytes(&after));
+        sr_arena_reset(&remote->arena);
+        const Strongroom__V1__ErasureStatusResponse *page = (const void *)sr_remote_call(
+            remote, SR_METHOD_ERASURE_STATUS, REMOTE_READ, &request.base, NULL, err);
+        if (page == NULL) {
+            return false;
+        }
+        for (size_t i = 0; i < page->n_requests; i++) {
+            if (erase_is_undecided(page->requests[i]) && page->requests[i]->request != NULL) {
+                visit(arg, page->requests[i]);
+            }
+        }
+        sr_buf_clear(&after);
+        sr_buf_append(&after, page->next_requests_after.data, page->next_requests_after.len);
+    } while (after.size > 0);
+    return true;
+}
+
+static void print_undecided(void *list, const Strongroom__ErasureRecord *record)
+{
+    json_array_append_new(list, erase_record_json(record));
+    if (!output_is_json()) {
+        erase_record_review(stdout, record);
+    }
+}
+
 static void print_hidden(void *list, const Strongroom__HiddenSubject *hidden)
 {
     json_array_append_new(list, erase_print_hidden(hidden, false));
@@ -116,6 +153,11 @@ static int print_subject_status(struct command_context *ctx, const char *subject
         return sr_remote_fail(erase.remote, &erase.err);
     }
     json_t *result = erase_print_state(subject, found);
+    json_object_set_new(result, "record", erase_record_json(found->record));
+    if (found->record != NULL && !output_is_json()) {
+        (erase_is_undecided(found->record) ? erase_record_review
+                                           : erase_record_print)(stdout, found->record);
+    }
     bool is_destroying = found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING;
     bool is_erased = found->state > STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__HIDDEN;
     if (is_erased && !found->may_read_status && found->legacy_revision > 0) {
@@ -146,13 +188,17 @@ static int run_status(struct command_context *ctx)
     }
     struct sr_remote *remote = command_remote(ctx);
     json_t *hidden = json_array();
+    json_t *requests = json_array();
     const Strongroom__V1__ErasureStatusResponse *status =
-        erase_each_hidden(remote, print_hidden, hidden, &ctx->err);
+        erase_each_undecided(remote, print_undecided, requests, &ctx->err)
+            ? erase_each_hidden(remote, print_hidden, hidden, &ctx->err)
+            : NULL;
     if (status == NULL) {
+        json_decref(requests);
         json_decref(hidden);
         return sr_remote_fail(remote, &ctx->err);
     }
-    erase_print_status(status, hidden);
+    erase_print_status(status, hidden, requests);
     return EXIT_DONE;
 }
 
@@ -295,7 +341,7 @@ static int await_steps(struct erase *erase, const char *const *subjects, size_t 
  * beside JSON. */
 static FILE *review_stream(const struct erase *erase)
 {
-    if (!erase->confirms || (output_is_json() && erase->assume_yes)) {
+    if (!(erase->confirms || erase->approves) || (output_is_json() && erase->assume_yes)) {
         return NULL;
     }
     return erase->assume_yes ? stdout : stderr;
@@ -309,7 +355,8 @@ static int check_subjects(struct command_context *ctx, struct erase *erase, stru
         return code;
     }
     erase->may_read_status = list->may_read_status;
-    if (erase->confirms) { /* a request that is made during the prompt was not reviewed */
+    if (erase->confirms ||
+        erase->approves) { /* a request that is made during the prompt was not reviewed */
         list->revision =
             list->last_request > 0 ? list->last_request : 1; /* 0 would skip the check */
     }
@@ -337,8 +384,39 @@ static int check_subjects(struct command_context *ctx, struct erase *erase, stru
 static enum sr_method_id method_of(const struct erase *erase)
 {
     return erase->cancels    ? SR_METHOD_ERASURE_CANCEL
+           : erase->approves ? SR_METHOD_ERASURE_APPROVE
            : erase->confirms ? SR_METHOD_ERASURE_CONFIRM
                              : SR_METHOD_ERASURE_ERASE;
+}
+
+static int report_undecided(const struct erase *erase, size_t count)
+{
+    return output_failure(erase->command, EXIT_PENDING,
+                          "have a second person run `" NAME
+                          " approve`, or the request expires at the end of the grace period",
+                          "the request is recorded, but %zu subjects are NOT hidden, because a "
+                          "retention covers them, or the day's limit is reached",
+                          count);
+}
+
+/* Waits until the request for the subject is witnessed, prints it, and returns the exit code. */
+static int await_request(struct erase *erase)
+{
+    const Strongroom__V1__ErasureQueryResponse *found = query(erase, erase->subject);
+    if (found == NULL) {
+        return sr_remote_fail(erase->remote, &erase->err);
+    }
+    if (found->record != NULL && !output_is_json()) {
+        erase_record_review(stdout, found->record);
+    }
+    output_result(json_pack("{sb sb so}", "hidden", false, "complete", false, "record",
+                            erase_record_json(found->record)),
+                  "%s", "");
+    if (erase->wait_seconds > 0 &&
+        !witness_wait(erase->remote, (uint64_t)erase->wait_seconds * 1000, &erase->err)) {
+        return witness_fail(erase->remote, &erase->err);
+    }
+    return report_undecided(erase, 1);
 }
 
 /* Returns @code, unless the command has left out subjects of @list, which it then reports. */
@@ -357,7 +435,13 @@ static int check_omitted(const struct erase *erase, const struct erase_list *lis
                               "%zu subjects are too large to check, and are NOT erased",
                               list->too_large);
     }
-    return code;
+    if (list->blocked > 0) {
+        return output_failure(
+            erase->command, EXIT_FAILED, "`strongroom pending list` shows their requests",
+            "%zu subjects are held or have changed, and are left as they were", list->blocked);
+    }
+    return code == EXIT_DONE && list->undecided > 0 ? report_undecided(erase, list->undecided)
+                                                    : code;
 }
 
 static void warn_of_mistakes(const struct erase_list *list)
@@ -377,7 +461,7 @@ static void warn_of_mistakes(const struct erase_list *list)
 /* Without @path, the subjects are those that are due. */
 static int erase_listed(struct command_context *ctx, struct erase *erase, const char *path)
 {
-    SR_AUTO(erase_list_close) struct erase_list list = {0};
+    SR_AUTO(erase_list_close) struct erase_list list = {.reference = erase->reference};
     if (path == NULL) {
         erase_list_fetch_due(&list, ctx);
     } else if (erase_list_read(&list, path, &erase->err) != SR_OK) {
@@ -398,22 +482,24 @@ static int erase_listed(struct command_context *ctx, struct erase *erase, const 
     if (code != EXIT_DONE) {
         return code;
     }
-    if (list.too_large == list.count) { /* there is nothing to wait for */
+    if (list.too_large + list.blocked == list.count) { /* there is nothing to wait for */
         return check_omitted(erase, &list, code);
     }
     if (!erase->cancels) {
         warn_of_mistakes(&list);
     }
     output_result(NULL, "%s: %zu subjects with %" PRIu64 " records\n",
-                  erase->cancels     ? "canceled"
-                  : list.hidden == 0 ? "erased"
-                                     : "hidden",
+                  erase->cancels                      ? "canceled"
+                  : list.hidden + list.undecided == 0 ? "erased"
+                                                      : "hidden",
                   list.changed, list.records);
-    json_t *result = json_pack("{sI sI sI sI}", "subjects", (json_int_t)list.changed, "records",
-                               (json_int_t)list.records, "empty", (json_int_t)list.empty, "skipped",
-                               (json_int_t)list.skipped + (json_int_t)list.too_large);
-    erase->omits_subjects = list.skipped > list.erased || list.too_large > 0;
-    if (list.hidden > 0 || erase->cancels) {
+    json_t *result =
+        json_pack("{sI sI sI sI}", "subjects", (json_int_t)list.changed, "records",
+                  (json_int_t)list.records, "empty", (json_int_t)list.empty, "skipped",
+                  (json_int_t)list.skipped + (json_int_t)list.too_large + (json_int_t)list.blocked);
+    erase->omits_subjects = list.skipped > list.erased || list.too_large + list.blocked > 0;
+    json_object_set_new(result, "undecided", json_integer((json_int_t)list.undecided));
+    if (list.hidden + list.undecided > 0 || erase->cancels) {
         code = await_witnesses(erase, result);
     } else if (list.in_steps.size > 0) {
         code = await_steps(erase, (const char *const *)(void *)list.in_steps.data,
@@ -436,9 +522,13 @@ static int erase_subject(struct command_context *ctx, struct erase *erase)
     request.subject = (ProtobufCBinaryData){strlen(erase->subject), (uint8_t *)erase->subject};
     request.reason = erase->reason;
     request.unchanged_since = list.revision;
+    request.reference = erase->reference;
     const Strongroom__V1__EraseResponse *response =
         (const Strongroom__V1__EraseResponse *)sr_remote_call(
             erase->remote, method_of(erase), REMOTE_CHANGE, &request.base, NULL, &erase->err);
+    if (response == NULL && sr_remote_error(erase->remote) == SR_API_ERASURE_PENDING) {
+        return await_request(erase);
+    }
     if (response != NULL && !erase->cancels && erase_is_in_steps(response)) {
         output_result(NULL, "the subject is large, so its records are deleted in steps\n");
         return await_steps(erase, &(const char *){erase->subject}, 1,
@@ -453,7 +543,9 @@ static int erase_subject(struct command_context *ctx, struct erase *erase)
     if (response == NULL || response->erasure == NULL) {
         return sr_remote_fail(erase->remote, &erase->err);
     }
-    if (!response->erasure->had_key && response->erasure->records == 0) {
+    if (response->erasure->time_ms == 0) {
+        output_warning("this subject was erased before");
+    } else if (!response->erasure->had_key && response->erasure->records == 0) {
         output_warning("this subject had neither a key nor records: check the spelling");
     }
     return await_completion(erase, response->erasure->number, erase->subject,
@@ -466,6 +558,7 @@ static struct erase erase_of(const struct command_context *ctx)
     return (struct erase){.command = ctx->command,
                           .subject = ctx->args[0],
                           .reason = sr_unconst(option_text(ctx, "--reason", NULL)),
+                          .reference = sr_unconst(""),
                           .assume_yes = option_is_set(ctx, "--yes"),
                           .wait_seconds = option_number(ctx, "--wait", WAIT_SECONDS)};
 }
@@ -498,12 +591,24 @@ int erase_decide(struct command_context *ctx, bool confirms)
     return change_subjects(ctx, &erase);
 }
 
+static int run_approve(struct command_context *ctx)
+{
+    struct erase erase = erase_of(ctx);
+    erase.approves = true;
+    if (!is_complete_request(ctx, &erase)) {
+        return command_usage(ctx, "specify SUBJECT or --from FILE with --reason TEXT");
+    }
+    return change_subjects(ctx, &erase);
+}
+
 static int run_erase(struct command_context *ctx)
 {
     struct erase erase = erase_of(ctx);
+    erase.reference = sr_unconst(option_text(ctx, "--reference", ""));
     if (!is_complete_request(ctx, &erase)) {
-        return command_usage(ctx, "specify SUBJECT or --from FILE with --reason TEXT, or one of "
-                                  "the commands status, certificate, due, and wiped");
+        return command_usage(ctx,
+                             "specify SUBJECT or --from FILE with --reason TEXT, or one of "
+                             "the commands approve, status, certificate, verify, due, and wiped");
     }
     return change_subjects(ctx, &erase);
 }
@@ -544,7 +649,10 @@ static int run_wiped(struct command_context *ctx)
 const struct command erase_commands[] = {
     COMMAND(
         "erase", "[SUBJECT]", run_erase, "permanently erase a subject, including from backups",
-        "Hides the records of a subject, such as person/4711/. After erasure.grace_period "
+        "Requests the erasure of a subject, such as person/4711/. If a retention covers it, or the "
+        "day's limit of erasures without an approver is reached, it stays unchanged until a second "
+        "person runs `strongroom erase approve`, and the command exits with 9.\n"
+        "Otherwise its records are hidden at once. After erasure.grace_period "
         "(default: 7 days), or when a second administrator runs `strongroom pending confirm`, the "
         "records are deleted and "
         "the key of their values is destroyed. This is irreversible and applies to all backups. "
@@ -557,6 +665,18 @@ const struct command erase_commands[] = {
         "A subject ends with a slash, and the commands below do not. In a script, put an unchecked "
         "SUBJECT last, after `--`, so that it is never taken for a command.",
         OPTIONS(OPTION("--reason TEXT", "recorded permanently in the audit log; required"),
+                OPTION("--reference TEXT", "your name for the case, which the certificate shows"),
+                OPTION("--from FILE",
+                       "instead of SUBJECT, those in FILE, one on each line; - is standard input"),
+                YES_OPTION, ERASE_WAIT_OPTION),
+        REMOTE_OPTIONS),
+    COMMAND(
+        "erase approve", "[SUBJECT]", run_approve, "approve the request for an erasure",
+        "Prints the request, and hides the subject. Its key is destroyed after "
+        "erasure.grace_period, unless `strongroom pending cancel` undoes this. The caller must be "
+        "an administrator or a privacy officer other than the requester. If either has used an "
+        "identity token, approval.approvers must list both.",
+        OPTIONS(OPTION("--reason TEXT", "recorded permanently in the certificate; required"),
                 OPTION("--from FILE",
                        "instead of SUBJECT, those in FILE, one on each line; - is standard input"),
                 YES_OPTION, ERASE_WAIT_OPTION),
@@ -565,8 +685,9 @@ const struct command erase_commands[] = {
         "erase status", "[SUBJECT]", run_status,
         "print the progress of erasures, or of one subject's",
         "With SUBJECT, prints the state of its last erasure, and whether it is held. That needs "
-        "only the permission to erase it. A subject that was written again counts as not erased.\n"
-        "Otherwise, prints the subject patterns, the hidden subjects, the members and targets that "
+        "only the permission to erase it. It also prints the request.\n"
+        "Otherwise, prints the subject patterns, the undecided requests, the hidden subjects, the "
+        "members and targets that "
         "may "
         "still have a destroyed key, the former key holders, and the backups with readable copies.",
         REMOTE_OPTIONS),
@@ -577,6 +698,13 @@ const struct command erase_commands[] = {
             "the permission to read the audit log.\n"
             "Exits with 3 if no erasure is in effect, and with 5 if it is not complete yet.",
             REMOTE_OPTIONS),
+    COMMAND(
+        "erase verify", "FILE", erase_verify,
+        "verify the certificate of an erasure, without a cluster",
+        "Checks the signature in FILE, the output of `strongroom erase certificate --json`, and "
+        "prints what it covers.",
+        OPTIONS(OPTION("--signer KEY", "the cluster's public key, from `strongroom erase status`",
+                       .is_required = true))),
     COMMAND(
         "erase due", "", run_due, "list or erase the subjects whose retention has expired",
         "Lists the subjects whose retain-until date has passed, and those without one whose last "

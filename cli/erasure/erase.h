@@ -23,5 +23,10 @@ const Strongroom__V1__ErasureStatusResponse *
 erase_each_hidden(struct sr_remote *remote,
                   void (*visit)(void *arg, const Strongroom__HiddenSubject *hidden), void *arg,
                   struct sr_err *err);
+/* Likewise for each request that awaits an approval, or is suspended. Returns false if a call
+ * fails. */
+bool erase_each_undecided(struct sr_remote *remote,
+                          void (*visit)(void *arg, const Strongroom__ErasureRecord *record),
+                          void *arg, struct sr_err *err);
 
 #endif

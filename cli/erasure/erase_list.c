@@ -16,6 +16,7 @@
 #include "base/file.h"
 #include "base/rfc3339.h"
 #include "cli/erasure/erase_print.h"
+#include "cli/erasure/erase_record.h"
 #include "cli/util/progress.h"
 #include "cli/util/text.h"
 #include "proto/erasure.pb-c.h"
@@ -187,18 +188,47 @@ static void note_state(struct item *item, const Strongroom__V1__ErasureQueryResp
         progress_clear();
         erase_print_review(item->pass->review, found->request);
     }
+    if (erase_is_undecided(found->record)) {
+        list->last_request = found->record->revision > list->last_request ? found->record->revision
+                                                                          : list->last_request;
+        if (item->pass->review != NULL) {
+            progress_clear();
+            erase_record_review(item->pass->review, found->record);
+        }
+    }
+}
+
+/* Leaves @item out, warns with @why, and adds it to @counter. */
+static void omit(struct item *item, const char *why, size_t *counter)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf shown = {0};
+    (void)text_escape(strongroom_text(item->subject), false, &shown);
+    progress_clear();
+    output_warning("%.*s %s", (int)shown.size, shown.data, why);
+    (*counter)++;
+    item->is_done = true;
 }
 
 /* Takes the outcome of @item: a @response, or else an @error. */
 static void finish(struct item *item, const void *response, enum sr_api_error error)
 {
-    /* Such a subject stays due, so stopping here would keep every run from the later ones. */
+    /* These stay true when the command is repeated, or are true of a new subject each time.
+     * Stopping here would keep every run from the later subjects. */
     if (response == NULL && error == SR_API_SUBJECT_TOO_LARGE) {
-        SR_AUTO(sr_buf_close) struct sr_buf shown = {0};
-        (void)text_escape(strongroom_text(item->subject), false, &shown);
-        progress_clear();
-        output_warning("%.*s has too many records to check", (int)shown.size, shown.data);
-        item->pass->list->too_large++;
+        omit(item, "has too many records to check", &item->pass->list->too_large);
+        return;
+    }
+    if (response == NULL && error == SR_API_SUBJECT_HELD) {
+        omit(item, "is under a legal hold", &item->pass->list->blocked);
+        return;
+    }
+    if (response == NULL && error == SR_API_SUBJECT_CHANGED &&
+        item->pass->method != SR_METHOD_ERASURE_ERASE) {
+        omit(item, "has changed since it was listed", &item->pass->list->blocked);
+        return;
+    }
+    if (response == NULL && error == SR_API_ERASURE_PENDING) {
+        item->pass->list->undecided++;
         item->is_done = true;
         return;
     }
@@ -231,6 +261,8 @@ static const ProtobufCMessage *request_of(const struct item *item, union request
     storage->change.subject = subject;
     storage->change.reason = sr_unconst(pass->reason);
     storage->change.unchanged_since = pass->list->revision;
+    storage->change.reference =
+        sr_unconst(pass->list->reference != NULL ? pass->list->reference : "");
     return &storage->change.base;
 }
 
@@ -296,7 +328,7 @@ static int fail_at(const struct pass *pass, const char *subject)
     if (list->count > 1) {
         output_warning(
             "stopped at %s, after %zu of %zu subjects. Fix the cause, and run the command again",
-            subject, list->changed + list->skipped, list->count);
+            subject, list->changed + list->skipped + list->undecided, list->count);
     }
     return sr_remote_fail(&ctx->remote, &ctx->err);
 }

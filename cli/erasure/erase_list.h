@@ -15,7 +15,8 @@ struct erase_list {
     struct sr_buf text;
     char **subjects; /* point into the text; without duplicates */
     size_t count;
-    int64_t revision; /* for EraseRequest.unchanged_since; 0: none */
+    int64_t revision;      /* for EraseRequest.unchanged_since; 0: none */
+    const char *reference; /* likewise; NULL: none */
 
     /* The results of erase_list_query. */
     int64_t legacy_revision; /* the highest of ErasureQueryResponse */
@@ -26,13 +27,15 @@ struct erase_list {
     size_t retained;       /* changed within their retention period */
     size_t maybe_retained; /* changed, although it is unknown whether that period has ended */
     size_t changed;
-    size_t empty;   /* of those, the ones without current records */
-    size_t hidden;  /* of those, the ones that were hidden or shown, and not erased */
-    size_t skipped; /* not canceled or confirmed, because they were not hidden */
-    size_t erased;  /* before this command, of all subjects */
-    size_t visible; /* likewise, without any erasure */
+    size_t undecided; /* only recorded, because they need an approval */
+    size_t empty;     /* of those, the ones without current records */
+    size_t hidden;    /* of those, the ones that were hidden or shown, and not erased */
+    size_t skipped;   /* not canceled or confirmed, because they were not hidden */
+    size_t erased;    /* before this command, of all subjects */
+    size_t visible;   /* likewise, without any erasure */
     /* Not erased, because the cluster cannot check that they are unchanged. */
     size_t too_large;
+    size_t blocked; /* by a legal hold, or by a change since their review */
     uint64_t records;
     uint64_t last_erasure;    /* its number */
     const char *last_subject; /* of that erasure; NULL: none */

@@ -9,9 +9,11 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/rfc3339.h"
 #include "cli/util/output.h"
 #include "cli/util/text.h"
+#include "storage/encryption/curves.h"
 
 json_t *erase_print_holders(const Strongroom__V1__ErasureStatusResponse *status, uint64_t number)
 {
@@ -49,7 +51,7 @@ json_t *erase_print_former(const Strongroom__V1__ErasureStatusResponse *status, 
     return list;
 }
 
-static void print_escaped(FILE *out, const char *label, struct strongroom_bytes text)
+void erase_print_escaped(FILE *out, const char *label, struct strongroom_bytes text)
 {
     SR_AUTO(sr_buf_close) struct sr_buf shown = {0};
     sr_buf_append_text(&shown, label);
@@ -58,8 +60,8 @@ static void print_escaped(FILE *out, const char *label, struct strongroom_bytes 
 }
 
 /* With a retain-until date, @until_ms is 0 in the response to a change, which omits that date. */
-static void print_retention(FILE *out, uint64_t until_ms, bool is_unknown,
-                            Strongroom__RetainUntil own_date)
+void erase_print_retention_to(FILE *out, uint64_t until_ms, bool is_unknown,
+                              Strongroom__RetainUntil own_date)
 {
     char until[SR_RFC3339_CHARS];
     if (until_ms == 0 && own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD) {
@@ -80,8 +82,8 @@ static void print_retention(FILE *out, uint64_t until_ms, bool is_unknown,
     }
 }
 
-static void add_retention(json_t *object, uint64_t until_ms, bool is_unknown,
-                          Strongroom__RetainUntil own_date)
+void erase_add_retention(json_t *object, uint64_t until_ms, bool is_unknown,
+                         Strongroom__RetainUntil own_date)
 {
     json_object_set_new(object, "retained_until_ms", json_integer((json_int_t)until_ms));
     if (is_unknown) {
@@ -96,19 +98,20 @@ static void add_retention(json_t *object, uint64_t until_ms, bool is_unknown,
 
 static void print_details(FILE *out, const Strongroom__HiddenSubject *request)
 {
-    print_escaped(out, "  reason:    ", strongroom_text(request->reason));
+    erase_print_escaped(out, "  reason:    ", strongroom_text(request->reason));
     fprintf(out, "\n  records:   %s%" PRIu64 " current, and all earlier versions\n",
             request->has_more_records ? "at least " : "", request->records);
-    print_retention(out, request->retained_until_ms, request->retention_unknown, request->own_date);
+    erase_print_retention_to(out, request->retained_until_ms, request->retention_unknown,
+                             request->own_date);
     (void)fflush(out);
 }
 
 void erase_print_review(FILE *out, const Strongroom__HiddenSubject *request)
 {
-    print_escaped(
+    erase_print_escaped(
         out, "erasure of ",
         (struct strongroom_bytes){(const char *)request->subject.data, request->subject.len});
-    print_escaped(out, ", requested by ", strongroom_text(request->requester));
+    erase_print_escaped(out, ", requested by ", strongroom_text(request->requester));
     fputc('\n', out);
     print_details(out, request);
 }
@@ -120,8 +123,8 @@ void erase_print_details(json_t *object, const Strongroom__HiddenSubject *reques
     if (request->has_more_records) {
         json_object_set_new(object, "has_more_records", json_true());
     }
-    add_retention(object, request->retained_until_ms, request->retention_unknown,
-                  request->own_date);
+    erase_add_retention(object, request->retained_until_ms, request->retention_unknown,
+                        request->own_date);
     if (!output_is_json()) {
         print_details(stdout, request);
     }
@@ -130,9 +133,9 @@ void erase_print_details(json_t *object, const Strongroom__HiddenSubject *reques
 void erase_print_retention(json_t *object, uint64_t until_ms, bool is_unknown,
                            Strongroom__RetainUntil own_date)
 {
-    add_retention(object, until_ms, is_unknown, own_date);
+    erase_add_retention(object, until_ms, is_unknown, own_date);
     if (!output_is_json()) {
-        print_retention(stdout, until_ms, is_unknown, own_date);
+        erase_print_retention_to(stdout, until_ms, is_unknown, own_date);
     }
 }
 
@@ -166,9 +169,12 @@ json_t *erase_print_hidden(const Strongroom__HiddenSubject *hidden, bool is_canc
     if (!output_is_json()) {
         fputs(is_canceled ? "canceled " : "hidden ", stdout);
         text_print(subject, false);
-        printf(": %s%" PRIu64 " records, %s at revision %" PRId64,
-               hidden->has_more_records ? "at least " : "", hidden->records,
-               is_canceled ? "visible again" : "hidden", hidden->revision);
+        printf(": %s%" PRIu64 " records", hidden->has_more_records ? "at least " : "",
+               hidden->records);
+        if (hidden->revision != 0) { /* a request without an approval has not hidden them */
+            printf(", %s at revision %" PRId64, is_canceled ? "visible again" : "hidden",
+                   hidden->revision);
+        }
         if (!is_canceled) {
             fputs(" by ", stdout);
             text_print((struct strongroom_bytes){hidden->requester, strlen(hidden->requester)},
@@ -200,6 +206,9 @@ json_t *erase_print_state(const char *subject, const Strongroom__V1__ErasureQuer
     } else if (found->state == STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE) {
         state = "complete";
         meaning = "the erasure is complete";
+    }
+    if (erase_is_undecided(found->record)) {
+        meaning = "its erasure is requested, but it is unchanged so far";
     }
     json_t *result = NULL;
     if (found->request != NULL) {
@@ -270,7 +279,8 @@ json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status
     return list;
 }
 
-void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status, json_t *hidden)
+void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status, json_t *hidden,
+                        json_t *requests)
 {
     const Strongroom__ErasureState *state = status->state;
     json_t *patterns = json_array();
@@ -289,11 +299,17 @@ void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status, jso
     for (size_t i = 0; i < state->n_pending; i++) {
         json_array_append_new(pending, erase_print_entry("pending", state->pending[i]));
     }
+    char key[2 * SR_CURVE_KEY_BYTES + 1] = "";
+    if (status->certificate_key.len == SR_CURVE_KEY_BYTES) {
+        output_result(NULL, "certificates are signed with the key %s\n",
+                      sr_hex(status->certificate_key.data, SR_CURVE_KEY_BYTES, key));
+    }
     json_t *holders = erase_print_holders(status, state->erasures);
     json_t *former = erase_print_former(status, state->erasures);
     json_t *readable = erase_print_readable(status);
-    output_result(json_pack("{so sI sI sI sI so so so so so sI}", "patterns", patterns,
-                            "grace_period_ms", (json_int_t)status->grace_period_ms, "subjects",
+    output_result(json_pack("{ss so so sI sI sI sI so so so so so sI}", "certificate_key", key,
+                            "requests", requests, "patterns", patterns, "grace_period_ms",
+                            (json_int_t)status->grace_period_ms, "subjects",
                             (json_int_t)status->subjects, "erasures", (json_int_t)state->erasures,
                             "completed", (json_int_t)state->completed, "hidden", hidden, "pending",
                             pending, "holders", holders, "former_holders", former,

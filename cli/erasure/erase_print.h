@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+#include "cli/util/text.h"
 #include "node/report/statuses.h"
 #include "proto/erasure.pb-c.h"
 
@@ -39,6 +40,23 @@ json_t *erase_print_state(const char *subject, const Strongroom__V1__ErasureQuer
 json_t *erase_print_readable(const Strongroom__V1__ErasureStatusResponse *status);
 /* Prints the rest of `erase status`. Takes the array @hidden, of the results of erase_print_hidden.
  */
-void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status, json_t *hidden);
+void erase_print_status(const Strongroom__V1__ErasureStatusResponse *status, json_t *hidden,
+                        json_t *requests);
+
+/* Whether @record, which may be NULL, leaves its subject unchanged until a person decides it. */
+static inline bool erase_is_undecided(const Strongroom__ErasureRecord *record)
+{
+    return record != NULL &&
+           (record->state == STRONGROOM__ERASURE_RECORD__STATE__AWAITING_APPROVAL ||
+            record->state == STRONGROOM__ERASURE_RECORD__STATE__SUSPENDED);
+}
+
+/* Prints @label, and then @text with its control characters escaped. */
+void erase_print_escaped(FILE *out, const char *label, struct strongroom_bytes text);
+/* The two halves of erase_print_retention: its line, and its JSON fields. */
+void erase_print_retention_to(FILE *out, uint64_t until_ms, bool is_unknown,
+                              Strongroom__RetainUntil own_date);
+void erase_add_retention(json_t *object, uint64_t until_ms, bool is_unknown,
+                         Strongroom__RetainUntil own_date);
 
 #endif

@@ -114,7 +114,7 @@ int hold_send_change(struct command_context *ctx, enum sr_method_id method,
         output_result(result, "%s\n", done);
     } else {
         output_result(result,
-                      "pending until the grace period ends, or a second administrator runs "
+                      "pending until a second administrator runs "
                       "`strongroom pending confirm %" PRIu64 "`\n",
                       pending_id);
     }

@@ -72,8 +72,8 @@ const struct command retention_commands[] = {
           "A subject with a retain-until date is due for erasure after that day, whatever its "
           "period in storage.retention."),
     COMMAND("retention set", "SUBJECT", set_date, "set the retain-until date of a subject",
-            "A date that shortens the retention waits for erasure.grace_period, or for a "
-            "confirmation. Any other applies at once, and cancels a waiting one.",
+            "A date that shortens the retention waits for a second person. Any other applies at "
+            "once, and cancels a waiting one.",
             OPTIONS(OPTION("--until DATE", "the last day of the retention in UTC, as YYYY-MM-DD",
                            .is_required = true),
                     REASON_OPTION),

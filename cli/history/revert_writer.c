@@ -236,6 +236,7 @@ static bool concerns_records(enum sr_api_error error)
     case SR_API_BLOB_NOT_FOUND:
     case SR_API_NOT_A_BLOB:
     case SR_API_SUBJECT_HIDDEN:
+    case SR_API_SUBJECT_ERASED:
     case SR_API_TOO_MANY_OPS:
     case SR_API_TOO_EXPENSIVE:
     case SR_API_REQUEST_TOO_LARGE:

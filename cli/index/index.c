@@ -173,7 +173,7 @@ static int print_pending(struct command_context *ctx, const char *done, uint64_t
 {
     output_result(json_pack("{ss ss sI}", "name", ctx->args[0], "state", "pending", "pending_id",
                             (json_int_t)id),
-                  "pending: %s is %s after the grace period, or when a second administrator runs "
+                  "pending: %s is %s when a second administrator runs "
                   "`strongroom pending confirm %" PRIu64 "`\n",
                   ctx->args[0], done, id);
     return witness_await(&ctx->remote);

@@ -11,8 +11,8 @@
  * retractions, which come last. So lines of an export must be followed by its summary. Lines that
  * another program has written need none, and are recognized by having no revision.
  *
- * An export also has the subjects that were erased after it ended. The first read, which is the
- * only one of a pipe, queries the cluster for those (import_erasures.h).
+ * An export also has the subjects that were erased after it ended. The cluster rejects their
+ * records, which the import skips (import_erasures.h).
  */
 #include <ctype.h>
 #include <errno.h>
@@ -47,10 +47,9 @@ struct pass {
     bool awaits_summary;    /* there are lines of an export since the last summary */
     struct sr_buf key;
     struct sr_buf value;
-    struct import_erasures *erasures; /* NULL: this read does not check for them */
-    int64_t revision; /* the current export is at least this recent; 0: it has no record yet */
-    bool is_rejected; /* the failure is that check's, and not a fault of the input */
-    bool has_warned;  /* of what that check does not cover */
+    struct import_erasures *erasures; /* set with the loader */
+    int64_t erased;                   /* skipped records */
+    bool has_warned;                  /* of what the cluster does not reject */
     /* The last blob. Its lines of data follow it, in order. */
     json_int_t blob_size;
     json_int_t blob_offset;
@@ -185,49 +184,6 @@ static int process_omission(struct pass *pass, const json_t *object, const char 
     return SR_OK;
 }
 
-/* Fails if the records so far may be those of an erased subject. */
-static int reject_erased(struct pass *pass, bool checks_history, struct sr_err *err)
-{
-    if (pass->erasures == NULL || pass->revision == 0) {
-        return SR_OK;
-    }
-    /* The records of a retracted subject are skipped anyway. */
-    const char *name = NULL;
-    json_t *value = NULL;
-    json_object_foreach (pass->retracted, name, value) {
-        json_object_del(pass->erasures->found, name);
-    }
-    size_t count = json_object_size(pass->erasures->found);
-    if (checks_history) {
-        int status = import_erasures_check_history(pass->erasures, pass->revision, err);
-        pass->is_rejected = status != SR_OK;
-        SR_TRY(status);
-    }
-    if (count > 0) {
-        pass->is_rejected = true;
-        return sr_err_set(err, SR_INVALID, "the import would bring back %zu erased subjects",
-                          count);
-    }
-    return SR_OK;
-}
-
-/* Checks the current key, which has @revision in an export, or 0 if it is not from one. */
-static int check_erasure(struct pass *pass, int64_t revision, struct sr_err *err)
-{
-    if (pass->erasures == NULL || revision <= 0) {
-        return SR_OK;
-    }
-    bool is_first = pass->revision == 0;
-    size_t listed = json_object_size(pass->erasures->listed);
-    pass->revision = revision > pass->revision ? revision : pass->revision;
-    int status = import_erasures_check_key(pass->erasures, text_of(&pass->key), err);
-    pass->is_rejected = status != SR_OK;
-    SR_TRY(status);
-    /* A file is validated at its summary, but a record from a pipe is about to be written. */
-    bool has_new_list = json_object_size(pass->erasures->listed) > listed;
-    return pass->loader != NULL ? reject_erased(pass, is_first || has_new_list, err) : SR_OK;
-}
-
 /* Warns once, before the first record of an export is written. A successful import would otherwise
  * suggest that it has brought back nothing that was removed (decision 0342). */
 static void warn_of_unchecked(struct pass *pass)
@@ -242,16 +198,31 @@ static void warn_of_unchecked(struct pass *pass)
     }
 }
 
-static int process_summary(struct pass *pass, const json_t *object, struct sr_err *err)
+/* Writes the current record, or begins its blob. */
+static void load_record(struct pass *pass, const json_t *object)
 {
-    int64_t revision = json_integer_value(json_object_get(object, "revision"));
-    if (pass->revision > 0 && revision > pass->revision) {
-        pass->revision = revision;
+    struct strongroom_bytes key = text_of(&pass->key);
+    bool may_be_erased = json_object_get(object, "mod_revision") != NULL &&
+                         import_erasures_cover(pass->erasures, key);
+    bool is_skipped = false;
+    if (has_type(object, "blob")) {
+        const struct strongroom_upload upload = {
+            .size = pass->blob_size,
+            .media_type = json_string_value(json_object_get(object, "media_type"))};
+        is_skipped = !loader_begin_blob(pass->loader, key, &upload, may_be_erased);
+        pass->uploads_blob = !is_skipped;
+    } else if (may_be_erased) {
+        is_skipped = !loader_put_unless_erased(pass->loader, key, text_of(&pass->value));
+    } else {
+        loader_put(pass->loader, key, text_of(&pass->value));
     }
-    SR_TRY(reject_erased(pass, pass->loader == NULL, err));
-    pass->awaits_summary = false;
-    pass->revision = 0;
-    return SR_OK;
+    pass->erased += is_skipped;
+    if (may_be_erased && pass->loader->exit_code == EXIT_DONE) {
+        import_erasures_warn(pass->erasures, key,
+                             is_skipped ? ", so its records are skipped"
+                                        : ", but the cluster accepts its records: erase it again, "
+                                          "unless the person has returned");
+    }
 }
 
 static int process_record(struct pass *pass, const json_t *object, struct sr_err *err)
@@ -265,7 +236,8 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
         return process_blob_data(pass, object, err);
     }
     if (has_type(object, "summary")) {
-        return process_summary(pass, object, err);
+        pass->awaits_summary = false;
+        return SR_OK;
     }
     if (has_type(object, "deleted") || has_type(object, "erased")) {
         return sr_err_set(err, SR_INVALID,
@@ -283,7 +255,6 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
     if (pass->key.size + pass->value.size > (size_t)SR_REQUEST_BYTES_CEILING) {
         return sr_err_set(err, SR_INVALID, "key and value have more than 3.5 MiB");
     }
-    SR_TRY(check_erasure(pass, json_integer_value(json_object_get(object, "mod_revision")), err));
     warn_of_unchecked(pass);
     if (json_is_string(json_object_get(object, "lease")) &&
         !option_is_set(pass->ctx, "--with-leased")) {
@@ -292,14 +263,8 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
         progress_add(&pass->checked, 1);
     } else if (subject_set_covers(pass->retracted, text_of(&pass->key))) {
         pass->uploads_blob = false;
-    } else if (has_type(object, "blob")) {
-        pass->uploads_blob = true;
-        const struct strongroom_upload upload = {
-            .size = pass->blob_size,
-            .media_type = json_string_value(json_object_get(object, "media_type"))};
-        loader_begin_blob(pass->loader, text_of(&pass->key), &upload);
     } else {
-        loader_put(pass->loader, text_of(&pass->key), text_of(&pass->value));
+        load_record(pass, object);
     }
     /* An empty blob ends here. */
     return has_type(object, "blob") ? add_blob_data(pass, strongroom_text(""), err) : SR_OK;
@@ -392,19 +357,7 @@ static int run_pass(struct pass *pass, struct sr_err *err)
                           "the export is truncated: it does not end with its summary; to import "
                           "only these lines, add --partial");
     }
-    return reject_erased(pass, pass->loader == NULL, err);
-}
-
-static int print_rejection(const struct import_erasures *erasures, const char *name,
-                           const char *outcome, const struct sr_err *err)
-{
-    if (erasures->has_failed_call) {
-        return command_fail(erasures->ctx);
-    }
-    return output_failure(erasures->ctx->command, EXIT_FAILED,
-                          "remove the lines of erased subjects, which `strongroom audit search "
-                          "--operation erasure` names. --with-erased imports without this check",
-                          "%s: %s; %s", name, err->text, outcome);
+    return SR_OK;
 }
 
 static int import_from(struct command_context *ctx, int fd, const char *name, json_t *retracted)
@@ -414,26 +367,19 @@ static int import_from(struct command_context *ctx, int fd, const char *name, js
         .ctx = ctx, .fd = fd, .retracted = retracted, .checked = {.verb = "checked"}};
     SR_AUTO(import_erasures_close) struct import_erasures erasures;
     import_erasures_init(&erasures, ctx);
-    check.erasures = option_is_set(ctx, "--with-erased") ? NULL : &erasures;
     off_t start = lseek(fd, 0, SEEK_CUR);
     if (start >= 0 && (run_pass(&check, &err) != SR_OK || lseek(fd, start, SEEK_SET) != start)) {
-        if (check.is_rejected) {
-            return print_rejection(&erasures, name, "nothing was written", &err);
-        }
         return output_failure(ctx->command, EXIT_USAGE,
                               "nothing was written: fix the file, and import it again", "%s: %s",
                               name, err.text);
     }
     struct loader loader;
     struct pass pass = {.ctx = ctx, .fd = fd, .retracted = retracted, .loader = &loader};
-    pass.erasures = start < 0 ? check.erasures : NULL;
+    pass.erasures = &erasures;
     loader_open(&loader, ctx, check.checked.done);
     int status = run_pass(&pass, &err);
     if (loader_close(&loader) != EXIT_DONE) {
         return loader.exit_code;
-    }
-    if (pass.is_rejected) {
-        return print_rejection(&erasures, name, "the earlier lines were written", &err);
     }
     if (status != SR_OK) {
         return output_failure(ctx->command, EXIT_FAILED,
@@ -441,11 +387,15 @@ static int import_from(struct command_context *ctx, int fd, const char *name, js
                               "%s: %s", name, err.text);
     }
     json_int_t count = loader.progress.done;
-    output_result(json_pack("{sI sI}", "imported", count, "skipped", (json_int_t)pass.leased),
+    output_result(json_pack("{sI sI}", "imported", count, "skipped",
+                            (json_int_t)pass.leased + (json_int_t)pass.erased),
                   "imported %lld records\n", count);
     if (pass.leased > 0) {
         output_result(NULL, "skipped %" PRId64 " that had a lease; --with-leased imports them\n",
                       pass.leased);
+    }
+    if (pass.erased > 0) {
+        output_result(NULL, "skipped %" PRId64 " of erased subjects\n", pass.erased);
     }
     return pass.retracted_late == 0
                ? EXIT_DONE
@@ -473,16 +423,14 @@ static int import_file(struct command_context *ctx)
 }
 
 const struct command import_commands[] = {
-    COMMAND(
-        "import", "FILE", import_file, "import records from JSON lines",
-        "Writes records in many transactions, replacing those with the same keys. FILE, or - "
-        "for standard input, has one record per line, as `strongroom export` prints them. A "
-        "file is validated before anything is written. To migrate from etcd, see `strongroom "
-        "cluster import-etcd`.\n"
-        "    {\"key\": \"person/1\", \"value\": \"Ann\"}",
-        OPTIONS(
-            OPTION("--with-leased", "also import records that had a lease; they will never expire"),
-            OPTION("--with-erased", "import an export even if that brings back erased subjects"),
-            OPTION("--partial", "accept lines of an export without its summary")),
-        REMOTE_OPTIONS),
+    COMMAND("import", "FILE", import_file, "import records from JSON lines",
+            "Writes records in many transactions, replacing those with the same keys. FILE, or - "
+            "for standard input, has one record per line, as `strongroom export` prints them. A "
+            "file is validated before anything is written. To migrate from etcd, see `strongroom "
+            "cluster import-etcd`.\n"
+            "    {\"key\": \"person/1\", \"value\": \"Ann\"}",
+            OPTIONS(OPTION("--with-leased",
+                           "also import records that had a lease; they will never expire"),
+                    OPTION("--partial", "accept lines of an export without its summary")),
+            REMOTE_OPTIONS),
     {0}};

@@ -111,15 +111,41 @@ void loader_put(struct loader *loader, struct strongroom_bytes key, struct stron
     strongroom_txn_put(loader->txn, key, value, NULL);
 }
 
-void loader_begin_blob(struct loader *loader, struct strongroom_bytes key,
-                       const struct strongroom_upload *upload)
+static bool is_erased(const struct strongroom_result *result)
+{
+    return result->code != STRONGROOM_OK &&
+           sr_api_error_of_name(result->reason) == SR_API_SUBJECT_ERASED;
+}
+
+bool loader_put_unless_erased(struct loader *loader, struct strongroom_bytes key,
+                              struct strongroom_bytes value)
 {
     drain_ring(loader);
-    if (loader->exit_code == EXIT_DONE) {
-        (void)strongroom_blob_create(loader->ctx->client, key, upload, &loader->blob, NULL,
-                                     command_result(loader->ctx));
-        handle_result(loader, loader->ctx->result, 0);
+    if (loader->exit_code != EXIT_DONE) {
+        return true;
     }
+    (void)strongroom_put(loader->ctx->client, key, value, NULL, command_result(loader->ctx));
+    if (is_erased(loader->ctx->result)) {
+        return false;
+    }
+    handle_result(loader, loader->ctx->result, 1);
+    return true;
+}
+
+bool loader_begin_blob(struct loader *loader, struct strongroom_bytes key,
+                       const struct strongroom_upload *upload, bool may_be_erased)
+{
+    drain_ring(loader);
+    if (loader->exit_code != EXIT_DONE) {
+        return true;
+    }
+    (void)strongroom_blob_create(loader->ctx->client, key, upload, &loader->blob, NULL,
+                                 command_result(loader->ctx));
+    if (may_be_erased && is_erased(loader->ctx->result)) {
+        return false;
+    }
+    handle_result(loader, loader->ctx->result, 0);
+    return true;
 }
 
 void loader_write_blob(struct loader *loader, struct strongroom_bytes data)

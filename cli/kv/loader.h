@@ -33,9 +33,14 @@ struct loader {
 void loader_open(struct loader *loader, struct command_context *ctx, int64_t total);
 /* Adds a copy of a record. Blocks while all batches are in flight. */
 void loader_put(struct loader *loader, struct strongroom_bytes key, struct strongroom_bytes value);
-/* Uploads a blob, after all earlier records. It is published by loader_end_blob. */
-void loader_begin_blob(struct loader *loader, struct strongroom_bytes key,
-                       const struct strongroom_upload *upload);
+/* Writes one record on its own, after all earlier ones. Returns false, which is no failure, if the
+ * cluster rejects it because its subject is erased. */
+bool loader_put_unless_erased(struct loader *loader, struct strongroom_bytes key,
+                              struct strongroom_bytes value);
+/* Uploads a blob, after all earlier records. It is published by loader_end_blob. With
+ * @may_be_erased, the result is that of loader_put_unless_erased; otherwise it is true. */
+bool loader_begin_blob(struct loader *loader, struct strongroom_bytes key,
+                       const struct strongroom_upload *upload, bool may_be_erased);
 void loader_write_blob(struct loader *loader, struct strongroom_bytes data);
 void loader_end_blob(struct loader *loader);
 /* Discards the blob that is being uploaded, if there is one. */

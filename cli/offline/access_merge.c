@@ -466,7 +466,7 @@ static bool is_done_already(enum sr_api_error error)
 static int make_change(struct merge *merge, const struct merge_change *change)
 {
     /* Only this type of response can report that the change has become a pending action, which
-     * waits for the grace period or a second administrator. The holds and cancellations of
+     * waits for a second administrator. The holds and cancellations of
      * MERGE_PROTECT never wait. */
     bool may_wait =
         sr_method(change->method)->response == &strongroom__v1__policy_change_response__descriptor;
@@ -486,7 +486,11 @@ static int make_change(struct merge *merge, const struct merge_change *change)
                       text_of_change(change));
     }
     enum sr_api_error error = sr_remote_error(merge->remote);
-    if (response != NULL || is_done_already(error)) {
+    if (error == SR_API_ERASURE_PENDING) {
+        output_warning("%.200s: it awaits an approval; see `strongroom pending list`",
+                       text_of_change(change));
+    }
+    if (response != NULL || is_done_already(error) || error == SR_API_ERASURE_PENDING) {
         return EXIT_DONE;
     }
     /* A hold needs a pattern in the policy that defines its subject. A later phase may apply that
@@ -521,7 +525,7 @@ static int make_changes(struct merge *merge, enum merge_phase first, enum merge_
 
 /* Requests that erasures continue, and that the revocations take effect. The digests are of the
  * backups that were read, so one that was stored since stays unread. The members can verify neither
- * claim, so the request waits for the grace period or a second administrator (decision 0211). */
+ * claim, so the request waits for a second administrator (decision 0211). */
 static void record_merge(struct merge *merge, struct remainder *remainder)
 {
     ProtobufCBinaryData digests[SR_NEWEST_BACKUPS_MAX];
@@ -561,7 +565,7 @@ static void print_merged(const struct merge *merge, const struct remainder *rema
     output_result(json, "Merged the changes of access of cluster %016" PRIx64 ".\n", id);
     if (remainder->pending_id != 0) {
         output_result(NULL,
-                      "Revocations and erasures wait until the grace period ends, or a second "
+                      "Revocations and erasures wait until a second "
                       "administrator runs `strongroom pending confirm %" PRIu64 "`.\n",
                       remainder->pending_id);
     }

@@ -1,18 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Implements `strongroom pending`, which lists, confirms, and cancels the actions that wait for the
- * grace period: policies, merges and discards of remainders, releases of holds, purges, and
+ * Implements `strongroom pending`, which lists, confirms, and cancels the actions that wait for a
+ * second person: policies, merges and discards of remainders, releases of holds, purges, and
  * erasures. An erasure's ID is its subject.
  */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/duration.h"
 #include "base/rfc3339.h"
 #include "cli/access/witness.h"
 #include "cli/erasure/erase.h"
 #include "cli/erasure/erase_print.h"
+#include "cli/erasure/erase_record.h"
 #include "cli/policy/access_changes.h"
 #include "cli/policy/policy.h"
 #include "cli/policy/purge_wait.h"
@@ -21,6 +23,7 @@
 #include "proto/erasure.pb-c.h"
 #include "proto/identity.h"
 #include "proto/pending_action.h"
+#include "proto/review.pb-c.h"
 
 /* Prints the first line of an action, and returns its JSON form. Takes ownership of @id. */
 static json_t *print_head(json_t *id, const char *kind, const char *requester, uint64_t left_ms)
@@ -159,6 +162,14 @@ static bool print_action(struct sr_remote *remote, const Strongroom__V1__PolicyS
         sr_action_is_decided(action) ? 0 : action->grace_period_ms - action->elapsed_ms);
     char code[SR_CONFIRMATION_CODE_CHARS];
     sr_json_set_text(object, "confirmation_code", sr_confirmation_code(state, action, code));
+    if (action->approver[0] != 0) {
+        sr_json_set_text(object, "approver", action->approver);
+        if (!output_is_json()) {
+            erase_print_escaped(stdout, "takes effect when it is due; approved by ",
+                                strongroom_text(action->approver));
+            putchar('\n');
+        }
+    }
     bool is_readable = true;
     switch (action->kind_case) {
     case SR_ACTION_KIND(POLICY):
@@ -222,8 +233,80 @@ static void print_erasure(void *count, const Strongroom__HiddenSubject *hidden)
     output_result(object, "%s", "");
 }
 
+static void print_undecided(void *count, const Strongroom__ErasureRecord *record)
+{
+    ++*(size_t *)count;
+    if (!output_is_json()) {
+        erase_record_review(stdout, record);
+        return;
+    }
+    uint64_t now_ms = sr_clock_wall_ms();
+    json_t *id = json_stringn((const char *)record->subject.data, record->subject.len);
+    json_t *object = print_head(id != NULL ? id : json_string("(not UTF-8: see erase status)"),
+                                "erasure", record->request->author,
+                                record->expires_ms > now_ms ? record->expires_ms - now_ms : 0);
+    json_object_update_missing_new(object, erase_record_json(record));
+    sr_json_set_text(object, "reason", record->request->reason);
+    sr_json_set_text(object, "confirmation_code", record->confirmation_code);
+    output_object(object);
+}
+
+static void print_review(const Strongroom__V1__PendingReview *review)
+{
+    json_t *object = json_pack("{sI ss ss}", "id", (json_int_t)review->id, "kind", review->kind,
+                               "requester", review->requester);
+    json_t *effects = sr_json_set_array(object, "effects");
+    text_to_json(
+        object, "subject",
+        (struct strongroom_bytes){(const char *)review->subject.data, review->subject.len});
+    if (review->id != 0) { /* the effects of an erasure name its subject */
+        output_result(NULL, "%" PRIu64 ": ", review->id);
+    }
+    /* The server has escaped all of these texts. */
+    output_result(NULL, "%s, requested by %s: %s\n", review->kind, review->requester,
+                  review->reason[0] != 0 ? review->reason : "no reason");
+    for (size_t i = 0; i < review->n_effects; i++) {
+        const Strongroom__V1__PendingEffect *effect = review->effects[i];
+        json_t *details = json_array();
+        output_result(NULL, "%c %s\n", effect->weakens ? '!' : ' ', effect->text);
+        for (size_t k = 0; k < effect->n_details; k++) {
+            json_array_append_new(details, sr_json_string(effect->details[k]));
+            output_result(NULL, "    %s\n", effect->details[k]);
+        }
+        json_array_append_new(effects, json_pack("{so sb so}", "text", sr_json_string(effect->text),
+                                                 "weakens", effect->weakens, "details", details));
+    }
+    output_result(object, "%s", "");
+}
+
+/* Prints the descriptions that the console shows. */
+static int list_effects(struct command_context *ctx)
+{
+    struct sr_remote *remote = command_remote(ctx);
+    SR_AUTO(sr_buf_close) struct sr_buf token = {0};
+    Strongroom__V1__ListPendingRequest request = STRONGROOM__V1__LIST_PENDING_REQUEST__INIT;
+    do {
+        request.page_token = (ProtobufCBinaryData){token.size, token.data};
+        sr_arena_reset(&remote->arena);
+        const Strongroom__V1__ListPendingResponse *page = (const void *)sr_remote_call(
+            remote, SR_METHOD_REVIEW_LIST_PENDING, REMOTE_READ, &request.base, NULL, &ctx->err);
+        if (page == NULL) {
+            return sr_remote_fail(remote, &ctx->err);
+        }
+        for (size_t i = 0; i < page->n_actions; i++) {
+            print_review(page->actions[i]);
+        }
+        sr_buf_clear(&token);
+        sr_buf_append(&token, page->next_page_token.data, page->next_page_token.len);
+    } while (token.size > 0);
+    return EXIT_DONE;
+}
+
 static int list(struct command_context *ctx)
 {
+    if (option_is_set(ctx, "--effects")) {
+        return list_effects(ctx);
+    }
     const Strongroom__V1__PolicyGetResponse *policy =
         policy_fetch(command_remote(ctx), false, &ctx->err);
     bool is_readable = policy != NULL;
@@ -235,7 +318,8 @@ static int list(struct command_context *ctx)
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
     size_t count = policy->state->n_pending;
-    if (erase_each_hidden(&ctx->remote, print_erasure, &count, &ctx->err) == NULL) {
+    if (erase_each_hidden(&ctx->remote, print_erasure, &count, &ctx->err) == NULL ||
+        !erase_each_undecided(&ctx->remote, print_undecided, &count, &ctx->err)) {
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
     output_result(NULL, "%s", count == 0 ? "no action is pending\n" : "");
@@ -262,7 +346,8 @@ static int decide_action(struct command_context *ctx, const char *id, bool confi
         }
         return sr_remote_fail(&ctx->remote, &ctx->err);
     }
-    const char *done = confirms ? "confirmed" : "canceled";
+    bool is_approved = response->pending_id != 0 && !response->awaits_witnesses;
+    const char *done = !confirms ? "canceled" : is_approved ? "approved" : "confirmed";
     uint64_t version = response->version;
     if (response->awaits_witnesses) {
         int code = purge_await(&ctx->remote, request.id);
@@ -274,7 +359,8 @@ static int decide_action(struct command_context *ctx, const char *id, bool confi
     }
     output_result(json_pack("{ss sI sI}", "done", done, "id", (json_int_t)request.id, "version",
                             (json_int_t)version),
-                  "%s: %s\n", id, done);
+                  "%s: %s%s\n", id, done,
+                  is_approved ? "; it takes effect after a new grace period" : "");
     return EXIT_DONE;
 }
 
@@ -320,18 +406,22 @@ static int cancel(struct command_context *ctx)
                           "line; - is standard input")
 
 const struct command pending_commands[] = {
-    GROUP("pending", "list, confirm, and cancel the actions that wait for the grace period",
+    GROUP("pending", "list, confirm, and cancel the actions that wait for a second person",
           "A policy that weakens protection, a change that widens access to protected keys, the "
           "merge or discard of a remainder, the release of a "
           "legal "
           "hold, a purge, and the destruction of a "
-          "subject's key wait for erasure.grace_period, or for a second administrator."),
+          "subject's key wait for a second person. Without one, they expire after "
+          "erasure.grace_period."),
     COMMAND(
         "pending list", "", list, "list the pending actions",
         "Prints the ID of each action, its requester, the rest of its grace period, and what it "
-        "changes. The ID of an erasure is its subject. With --json, the other actions also have a "
+        "changes. The ID of an erasure is its subject. With --json, each action that needs a "
+        "second person also has a "
         "confirmation_code. If no second administrator is available, add that to "
         "cluster.confirmed_actions in a voter's configuration.",
+        OPTIONS(
+            OPTION("--effects", "describe what each action would do, in the words of the console")),
         REMOTE_OPTIONS),
     COMMAND(
         "pending confirm", "[ID]...", confirm, "carry out a pending action now",
@@ -345,7 +435,7 @@ const struct command pending_commands[] = {
         OPTIONS(REASON_OPTION, FROM_OPTION,
                 OPTION("--yes", "do not prompt before a key is destroyed"), ERASE_WAIT_OPTION),
         REMOTE_OPTIONS),
-    COMMAND("pending cancel", "[ID]", cancel, "drop a pending action",
+    COMMAND("pending cancel", "[ID]...", cancel, "drop a pending action",
             "Any administrator may cancel an action, including its requester. Canceling an erasure "
             "makes its subject visible again.",
             OPTIONS(REASON_OPTION, FROM_OPTION, ERASE_WAIT_OPTION), REMOTE_OPTIONS),

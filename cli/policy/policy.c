@@ -230,7 +230,7 @@ static int apply(struct command_context *ctx, const struct sr_policy *policy, js
     if (response->pending_id != 0) {
         json_object_set_new(result, "pending_id", json_integer((json_int_t)response->pending_id));
         output_result(result,
-                      "not in effect yet: it waits for the grace period, or until a second "
+                      "not in effect yet: it waits until a second "
                       "administrator runs `strongroom pending confirm %" PRIu64 "`\n",
                       response->pending_id);
         return had_no_effect ? witness_check(&ctx->remote) : witness_await(&ctx->remote);

@@ -18,7 +18,9 @@
 #include "cli/rpc/node_settings.h"
 #include "cli/util/input.h"
 #include "cli/util/output.h"
+#include "proto/index.pb-c.h"
 #include "proto/message.h"
+#include "proto/policy.pb-c.h"
 #include "proto/rpc.pb-c.h"
 
 #define DEFAULT_ENDPOINT   "https://127.0.0.1:2379"
@@ -278,7 +280,8 @@ static const char *token_hint(const struct strongroom_result *result)
     case SR_API_CERTIFICATE_REQUIRED:
         return "pass an administrator's --cert and --key, and no --token-file";
     case SR_API_SECOND_PERSON_UNKNOWN:
-        return "have another person confirm with --cert and --key, or wait for the grace period";
+        return "have another person confirm with --cert and --key, or list both in "
+               "approval.approvers; an erasure then needs `strongroom erase approve`";
     case SR_API_NAME_RESERVED:
         return "use another name, or that account's token";
     case SR_API_UPGRADE_INCOMPLETE:
@@ -286,6 +289,22 @@ static const char *token_hint(const struct strongroom_result *result)
     default:
         return NULL;
     }
+}
+
+/* Returns the hint for an error about the state of a subject, or NULL. */
+static const char *subject_hint(const struct strongroom_result *result)
+{
+    if (is_error(result, SR_API_SUBJECT_HELD)) {
+        return "`strongroom hold list SUBJECT` shows the cases that must release it first";
+    }
+    if (is_error(result, SR_API_SUBJECT_HIDDEN) || is_error(result, SR_API_RETENTION_HIDDEN) ||
+        is_error(result, SR_API_SUBJECT_NOT_HIDDEN) || is_error(result, SR_API_ERASURE_BEGUN)) {
+        return "`strongroom erase status SUBJECT` shows the state of its erasure";
+    }
+    if (is_error(result, SR_API_SUBJECT_ERASED)) {
+        return "drop the data of the erased person, or give a person who has returned a new ID";
+    }
+    return NULL;
 }
 
 /* The library's own hints are written for programmers. */
@@ -306,18 +325,15 @@ const char *sr_remote_hint(const struct strongroom_result *result)
                "for a confirmation";
     }
     if (is_error(result, SR_API_SECOND_APPROVER)) {
-        return "have a second person confirm with their own certificate, or wait for the grace "
-               "period";
+        return "have a second person confirm with their own certificate, or use "
+               "cluster.confirmed_actions";
     }
     if (is_error(result, SR_API_ACTION_NOT_PENDING)) {
-        return "it may be carried out or canceled already; see `strongroom pending list`";
+        return "it may have been carried out or canceled, or have expired; see `strongroom pending "
+               "list`";
     }
-    if (is_error(result, SR_API_SUBJECT_HELD)) {
-        return "`strongroom hold list SUBJECT` shows the cases that must release it first";
-    }
-    if (is_error(result, SR_API_SUBJECT_HIDDEN) || is_error(result, SR_API_RETENTION_HIDDEN) ||
-        is_error(result, SR_API_SUBJECT_NOT_HIDDEN) || is_error(result, SR_API_ERASURE_BEGUN)) {
-        return "`strongroom erase status SUBJECT` shows the state of its erasure";
+    if (subject_hint(result) != NULL) {
+        return subject_hint(result);
     }
     if (is_error(result, SR_API_TOO_MANY_OPS)) {
         return result->hint;
@@ -532,6 +548,21 @@ static bool redirect_to_voters(struct sr_remote *remote)
     return count > 0;
 }
 
+/* Whether the last call, whose response is @message or NULL, has only requested its change. A
+ * decided purge does not count, because its commands wait until it is carried out. */
+static bool is_pending(const struct sr_remote *remote, const ProtobufCMessage *message)
+{
+    if (message == NULL) {
+        return sr_api_error_is_pending(sr_remote_error(remote));
+    }
+    if (message->descriptor == &strongroom__v1__index_change_response__descriptor) {
+        return ((const Strongroom__V1__IndexChangeResponse *)message)->pending_id != 0;
+    }
+    const Strongroom__V1__PolicyChangeResponse *change = (const void *)message;
+    return message->descriptor == &strongroom__v1__policy_change_response__descriptor &&
+           change->pending_id != 0 && !change->awaits_witnesses;
+}
+
 ProtobufCMessage *sr_remote_call(struct sr_remote *remote, enum sr_method_id method,
                                  enum sr_remote_use use, const ProtobufCMessage *request,
                                  enum sr_grpc_code *ret_code, struct sr_err *err)
@@ -558,6 +589,9 @@ ProtobufCMessage *sr_remote_call(struct sr_remote *remote, enum sr_method_id met
     }
     if (ret_code != NULL) {
         *ret_code = call.code;
+    }
+    if (is_pending(remote, message)) {
+        output_note_pending();
     }
     sr_buf_wipe(&call.packed);
     return message;

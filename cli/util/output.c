@@ -274,3 +274,15 @@ int output_failed_call(const char *command, const struct strongroom_result *resu
                    result->code == STRONGROOM_OUTCOME_UNKNOWN ? " (it may have happened)" : "");
     return output_failure_of(command, exit_code_of(result->code), hint, text, result);
 }
+
+static bool has_pending;
+
+void output_note_pending(void)
+{
+    has_pending = true;
+}
+
+bool output_has_pending(void)
+{
+    return has_pending;
+}

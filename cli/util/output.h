@@ -22,8 +22,13 @@ enum {
     EXIT_UNKNOWN,
     EXIT_LOST,
     EXIT_NO_RESPONSE,
-    EXIT_UNHEALTHY
+    EXIT_UNHEALTHY,
+    EXIT_PENDING
 };
+
+/* Notes that the command has left a change pending, and returns whether it has. */
+void output_note_pending(void);
+bool output_has_pending(void);
 
 /* Sets the output format of this process: "text", "json", or "html". */
 void output_choose(const char *format);

@@ -30,6 +30,7 @@ type Erasure struct {
 
 // Erase hides a subject, such as "person/4711/", at once. After the cluster's grace period, its records are deleted
 // and its key is destroyed. The audit log stores reason, so it must not identify the person.
+// If the erasure needs an approval, the request is only recorded, and the error has the Reason "ERASURE_PENDING".
 func (c *Client) Erase(ctx context.Context, subject, reason string) (Erasure, error) {
 	response, err := c.callWithKeys(ctx, methodErasureErase, message{}.text(1, subject).text(2, reason))
 	if err != nil {

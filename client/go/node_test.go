@@ -2,7 +2,7 @@
 
 // These tests need a node. tests/clients/test_go.py runs them, or:
 //
-//	strongroom dev --audit --subjects 'person/*/' -- bash
+//	strongroom dev --audit --subjects 'person/*/' --retention-years 0 -- bash
 //	strongroom index create n --keys 'person/*/' --field '$.n' --unique
 //	strongroom index create coded --keys coded/ --field '$.code' --time-field '$.at' && go test
 

@@ -73,7 +73,7 @@ static enum strongroom_outcome outcome_of(const struct call *call)
     if (code == STRONGROOM_OK || code == STRONGROOM_RESPONSE_LOST) {
         return STRONGROOM_APPLIED;
     }
-    return code == STRONGROOM_OUTCOME_UNKNOWN || call->error.known == SR_API_ACCESS_PENDING
+    return code == STRONGROOM_OUTCOME_UNKNOWN || sr_api_error_is_pending(call->error.known)
                ? STRONGROOM_MAYBE_APPLIED
                : STRONGROOM_NOT_APPLIED;
 }

@@ -108,7 +108,7 @@ static unsigned classify_stated(const struct server_error *error)
         return DEFINITIVE;
     }
     /* A pending change is reported as rejected, because repeating the call would reveal no more. */
-    if (error->outcome == SR_OUTCOME_NOT_APPLIED || error->known == SR_API_ACCESS_PENDING) {
+    if (error->outcome == SR_OUTCOME_NOT_APPLIED || sr_api_error_is_pending(error->known)) {
         flags |= NO_EFFECT | (error->is_settled ? DEFINITIVE : 0);
     }
     return flags;

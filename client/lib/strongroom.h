@@ -478,7 +478,8 @@ enum strongroom_code strongroom_find(struct strongroom *client,
  * not support these calls: they fail with REJECTED. ---- */
 
 /* Hides @subject at once. After the cluster's grace period, its records are deleted and its key is
- * destroyed. A second request in that period changes nothing.
+ * destroyed. A second request changes nothing. If the erasure needs an approval, the request is
+ * only recorded, and the call fails with the reason ERASURE_PENDING.
  * - Options: repeat.
  * - Result: erasure (HIDDEN, or DESTROYING if there is no grace period), revision. */
 enum strongroom_code strongroom_erase(struct strongroom *client, struct strongroom_bytes subject,
@@ -507,7 +508,7 @@ enum strongroom_code strongroom_hold(struct strongroom *client, struct strongroo
                                      const char *case_name, const char *reason,
                                      const struct strongroom_options *options,
                                      const struct strongroom_result **ret);
-/* Requests the release of the hold, which waits for the grace period or a second administrator.
+/* Requests the release of the hold, which waits for a second administrator.
  * STRONGROOM_REJECTED: the case has no hold on @subject.
  * - Options: repeat.
  * - Result: number (the ID of the pending action; 0: the hold is released), revision. */
@@ -523,7 +524,7 @@ enum strongroom_code strongroom_hold_release(struct strongroom *client,
  * privacy officer. STRONGROOM_REJECTED: the subject has no records, or is hidden. ---- */
 
 /* Sets the date of @subject to @retain_until, such as "2051-03-14", or removes it with NULL. A
- * change that shortens the retention waits for the grace period or a confirmation. Any other
+ * change that shortens the retention waits for a confirmation. Any other
  * applies at once, and cancels a waiting one. The audit log stores @reason, but not the date.
  * STRONGROOM_INVALID: the date is malformed, before 1970, or more than 150 years ahead.
  * - Options: repeat.

@@ -274,7 +274,7 @@ enum strongroom_erasure_state {
     STRONGROOM_ERASURE_NONE = 0,       /* none was requested, or it was canceled */
     STRONGROOM_ERASURE_HIDDEN = 1,     /* in its grace period: it can still be canceled */
     STRONGROOM_ERASURE_DESTROYING = 2, /* deleted; a member or a target may still have the key */
-    STRONGROOM_ERASURE_COMPLETE = 3    /* a later write to the subject makes it NONE again */
+    STRONGROOM_ERASURE_COMPLETE = 3    /* the key is destroyed everywhere */
 };
 
 /* Times are in milliseconds since 1970 UTC. A field is 0 if it is unknown or does not apply. */

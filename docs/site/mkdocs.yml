@@ -135,6 +135,7 @@ nav:
           - Audit log: docs/formats/audit.md
           - Indexes: docs/formats/index-entries.md
           - Control rows: docs/formats/control-rows.md
+          - Erasure certificate: docs/formats/erasure-certificate.md
   - Contributors:
       - CONTRIBUTING.md
       - SECURITY.md

@@ -281,15 +281,17 @@ static void put_policy(const struct sr_admin_options *node, struct sr_buf *page)
     sr_exposition_single(page, "emergency_accesses",
                          "Emergency accesses that were opened in the last 24 hours.",
                          SR_FAMILY_GAUGE, (long long)state->n_emergencies);
-    sr_exposition_header(page, pending,
-                         "Actions that wait for the grace period or for a second administrator.",
-                         SR_FAMILY_GAUGE);
+    sr_exposition_header(
+        page, pending,
+        "Actions that wait for a second person, or for the end of their grace period.",
+        SR_FAMILY_GAUGE);
     sr_exposition_integer(page, pending, "kind=\"policy\"",
                           (long long)state->n_pending - discards - grants);
     sr_exposition_integer(page, pending, "kind=\"access\"", grants);
     sr_exposition_integer(page, pending, "kind=\"discard\"", discards);
     sr_exposition_integer(page, pending, "kind=\"erasure\"",
-                          sr_gauge_read(&sr_store_metrics(node->store)->hidden_subjects));
+                          sr_gauge_read(&sr_store_metrics(node->store)->hidden_subjects) +
+                              sr_gauge_read(&sr_store_metrics(node->store)->erasures_awaiting));
 }
 
 static void put_store(const struct sr_admin_options *node, struct sr_buf *page)

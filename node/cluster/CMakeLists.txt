@@ -7,5 +7,5 @@ strongroom_library(sr_cluster
     LINK sr_datadir sr_peer sr_applier)
 # These use consensus only through its headers; the daemon links it.
 strongroom_library(sr_controller
-    SOURCES audit.c blob/task.c controller_loop.c erasure.c index/task.c initial_members.c policy/key_fetcher.c policy/task.c repair/reports.c repair/task.c
+    SOURCES audit.c blob/task.c controller_loop.c erasure/requests.c erasure/task.c index/task.c initial_members.c policy/key_fetcher.c policy/task.c repair/reports.c repair/task.c
     LINK sr_cluster sr_proposer)

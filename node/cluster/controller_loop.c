@@ -21,7 +21,7 @@
 #include "base/worker.h"
 #include "node/cluster/audit.h"
 #include "node/cluster/blob/task.h"
-#include "node/cluster/erasure.h"
+#include "node/cluster/erasure/task.h"
 #include "node/cluster/index/task.h"
 #include "node/cluster/policy/key_fetcher.h"
 #include "node/cluster/policy/task.h"

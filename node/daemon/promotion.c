@@ -149,7 +149,7 @@ static void pack_later_rows(struct sr_later_rows *later, struct sr_buf *out)
         losses[i].detail = later->losses[i].detail;
         list[i] = &losses[i];
     }
-    response.rows = later->changes.count;
+    response.rows = sr_control_change_count(sr_buf_bytes(&later->changes.rows));
     response.backup_revision = later->parent_revision;
     response.losses = list;
     response.n_losses = later->loss_count;

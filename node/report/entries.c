@@ -97,7 +97,7 @@ static const struct {
                                   .query = {.operation = "retention.set,pending"},
                                   .detail = "shortened"},
     [REPORT_TOPIC_VOTER_CONFIRMATIONS] = {.title = "Confirmations by a voter's configuration",
-                                          .query = {.operation = "pending.confirm"},
+                                          .query = {.operation = "pending.confirm,erasure.approve"},
                                           .detail = "confirmed_by",
                                           .is_effective = names_action,
                                           .needs_no_filter = true},

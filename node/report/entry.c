@@ -51,6 +51,10 @@ void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names)
     if (sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "requester", &name) && name.size > 0) {
         report_add_name(names, sr_buf_bytes(&name));
     }
+    if (sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "approver", &name) && name.size > 0) {
+        report_add_name(names, sr_buf_bytes(&name));
+        return; /* the caller is the leader */
+    }
     if (report_entry_is(entry, "pending.finish,pending.expire,erasure.destroy") ||
         report_entry_has(entry, "unconfirmed")) {
         return; /* the caller is the leader, which has decided nothing */

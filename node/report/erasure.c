@@ -33,6 +33,40 @@ static void list_hidden(struct report *report, const Strongroom__V1__ErasureStat
         status->state->hidden_count, status->more_hidden ? " Only the first are listed here." : "");
 }
 
+/* A suspended request is in order until its hold is released. */
+static void list_undecided(struct report *report,
+                           const Strongroom__V1__ErasureStatusResponse *status)
+{
+    json_t *rows =
+        report_add_table(report, "Undecided requests for erasure", "strongroom pending list");
+    size_t awaiting = 0;
+    for (size_t i = 0; i < status->n_requests; i++) {
+        const Strongroom__ErasureRecord *record = status->requests[i];
+        bool awaits = record->state == STRONGROOM__ERASURE_RECORD__STATE__AWAITING_APPROVAL;
+        if (record->request == NULL ||
+            (!awaits && record->state != STRONGROOM__ERASURE_RECORD__STATE__SUSPENDED)) {
+            continue;
+        }
+        awaiting += awaits;
+        report_add_row(rows, "{so ss so so so so}", "subject",
+                       report_json_bytes(record->subject.data, record->subject.len), "state",
+                       awaits ? "awaits an approval" : "suspended by a legal hold", "reference",
+                       report_json_text(record->reference), "requester",
+                       report_json_text(record->request->author), "requested",
+                       report_json_time(record->request->time_ms), "deadline",
+                       report_json_time(record->deadline_ms));
+    }
+    if (awaiting > 0) {
+        report_not_met(report, "Approve or cancel them; see `strongroom pending list`.",
+                       "Requests for erasure that await an approval: %zu.", awaiting);
+    }
+    if (status->next_requests_after.len > 0) {
+        report_not_verifiable(report, "See `strongroom pending list`.",
+                              "Only the first %zu open requests for erasure were examined.",
+                              status->n_requests);
+    }
+}
+
 static void list_readable(struct report *report,
                           const Strongroom__V1__ErasureStatusResponse *status)
 {
@@ -135,7 +169,8 @@ static void add_hold(void *arg, const Strongroom__V1__LegalHold *hold)
     listing->bytes += report_row_bytes(listing->rows, listing->count - 1);
 }
 
-/* The cluster forgets a request that a hold has canceled, but the person has not withdrawn it. */
+/* Below feature level 2, the cluster forgets a request that a hold has canceled, but the person has
+ * not withdrawn it. */
 static void check_held_requests(struct report *report, const struct hold_listing *listing)
 {
     json_t *released = report_new_names(report);
@@ -181,6 +216,11 @@ static void list_ineffective_requests(struct report *report)
     if (json_object_size(history->canceled) > 0) {
         report_conclude(report, "Canceled requests: %s.", report_names(report, history->canceled));
     }
+    if (json_object_size(history->expired) > 0) {
+        report_not_verifiable(report, "Check that each was unwanted, or request it again.",
+                              "Requests that expired without an approval: %s.",
+                              report_names(report, history->expired));
+    }
     if (json_object_size(history->empty_erasures) > 0) {
         report_not_verifiable(
             report, "Compare each ID with its request, and erase the right subject if they differ.",
@@ -198,7 +238,8 @@ static void summarize_erasures(struct report *report, const Strongroom__ErasureS
         report_conclude(report, "Subjects: %s.", report_names(report, found->subjects));
     }
     if (state->erasures == 0) {
-        report_prove(report, "The cluster's state shows that no subject key was ever destroyed.");
+        /* A takeover from an old disk does not count the erasures of people whom that never had. */
+        report_prove(report, "The cluster's state shows no erasure that is incomplete.");
         return;
     }
     report_conclude(report, "Complete: %" PRIu64 " of the %" PRIu64 " so far.", state->completed,
@@ -207,9 +248,6 @@ static void summarize_erasures(struct report *report, const Strongroom__ErasureS
         report_prove(report, "Every member and target has confirmed that it no longer has the keys "
                              "of the erased subjects.");
     }
-    report_note(report,
-                "An erasure does not cover later writes, such as the import of an old export. "
-                "`strongroom erase status SUBJECT` shows whether a subject is still erased.");
 }
 
 static void check_incomplete(struct report *report,
@@ -280,6 +318,7 @@ void report_erasure(struct report *report)
                        "The former key holder %016" PRIx64 " (%s%s%s) is not recorded as wiped.",
                        copy->id, erase_copy_kind(copy), copy->name[0] != 0 ? " " : "", copy->name);
     }
+    list_undecided(report, status);
     list_hidden(report, status);
     list_readable(report, status);
     if (state->erasures > 0) {

@@ -32,6 +32,7 @@ void report_reset_history(struct report *report)
         .open_emergencies = report_new_names(report),
         .earlier_emergencies = report_new_names(report),
         .canceled = report_new_names(report),
+        .expired = report_new_names(report),
         .canceled_by_holds = report_new_names(report),
         .empty_erasures = report_new_names(report),
         .unmarked_purges = report_new_names(report),
@@ -201,7 +202,7 @@ static void follow_action(struct report_history *history, const struct sr_audit_
     }
     if (report_entry_has(entry, "awaits")) {
         remember_actors(history->confirmers, sr_buf_bytes(&action), entry);
-    } else if (report_entry_is(entry, "pending.finish,pending.cancel")) {
+    } else if (report_entry_is(entry, "pending.finish,pending.cancel,pending.timeout")) {
         map_remove(history->confirmers, sr_buf_bytes(&action));
     }
 }
@@ -223,6 +224,9 @@ static void follow_erasure(struct report *report, const struct sr_audit_entry *e
         return;
     }
     map_remove(history->requesters, subject);
+    if (report_entry_is(entry, "erasure.expire") && is_in_period(report, entry)) {
+        report_add_name(history->expired, subject);
+    }
     if (!report_entry_is(entry, "erasure.cancel")) {
         return;
     }
@@ -266,7 +270,8 @@ void report_follow_entry(struct report *report, const struct sr_audit_entry *ent
         !sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("ok"))) {
         return;
     }
-    if (report_entry_is(entry, "erasure.erase,erasure.cancel,erasure.confirm,erasure.destroy")) {
+    if (report_entry_is(
+            entry, "erasure.erase,erasure.cancel,erasure.confirm,erasure.destroy,erasure.expire")) {
         follow_erasure(report, entry);
     } else if (report_entry_is(entry, "policy.hold")) {
         follow_cancellation(history, entry);

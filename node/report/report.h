@@ -96,6 +96,7 @@ struct report_history {
     /* Sets of names, about the period. */
     json_t *earlier_emergencies; /* open at its start; see report_name_emergency */
     json_t *canceled;            /* subjects whose erasure was canceled */
+    json_t *expired;             /* the subjects of requests that got no approval in time */
     json_t *empty_erasures;      /* erased subjects that are not known to have had a record */
     json_t *unmarked_purges;     /* purged keys without retained_until */
 

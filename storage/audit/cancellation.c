@@ -18,5 +18,5 @@ bool sr_audit_follow_cancellation(struct sr_audit_cancellation *last,
     *last = (struct sr_audit_cancellation){entry->number, entry->time_ms};
     SR_AUTO(sr_buf_wipe) struct sr_buf reason = {0};
     return sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "reason", &reason) &&
-           sr_bytes_equal(sr_buf_bytes(&reason), sr_bytes_of(SR_CANCELED_BY_HOLD));
+           sr_bytes_equal(sr_buf_bytes(&reason), sr_bytes_of(SR_REASON_HELD));
 }

@@ -19,12 +19,13 @@ static const char events[] =
     "repeated,import,restore,restore.delete,restore.merge,audit.replace,auth.policy,"
     "audit.left_out,keys.destroy,keys.failed,node.attach,node.certificates,node.detach,"
     "node.promotion_denied,node.unseal,node.unseal_failed,pending.expire,pending.finish,"
-    "pending.request";
+    "pending.request,pending.approve,pending.timeout,erasure.repeat";
 
 /* Commands that never have an entry of their name (storage/state/audit/audit_apply.c). */
 static const char unrecorded[] =
     "audit.event,auth.uses,backup.claim,backup.confirm_key,backup.fail,backup.renew,"
     "backup.set_prefix,backup.set_secret_time,cluster.check,cluster.restarting,erasure.elapse,"
+    "erasure.certify,"
     "policy.elapse,policy.advance_index,policy.request_issuer_keys";
 
 static bool selects_any(struct sr_bytes wanted, const char *operations)

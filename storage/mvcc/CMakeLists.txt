@@ -1,5 +1,5 @@
 strongroom_library(sr_mvcc
-    SOURCES audit/audit_index.c audit/audit_table.c compaction.c control/control_table.c control/rows.c
+    SOURCES audit/audit_index.c audit/audit_table.c compaction.c control/control_table.c control/open_requests.c control/rows.c
         count/count_index.c count/key_counter.c
         events.c flush.c lmdb/event_reader.c lmdb/header.c index/entries.c index/loader.c index/name_set.c
         history/retention.c history/hold_rows.c history/hold_set.c history/marker.c

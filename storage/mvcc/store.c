@@ -20,6 +20,7 @@
 #include "base/check.h"
 #include "base/file.h"
 #include "proto/file_names.h"
+#include "storage/mvcc/control/open_requests.h"
 #include "storage/mvcc/count/count_index.h"
 #include "storage/mvcc/store_internal.h"
 
@@ -184,6 +185,16 @@ int sr_store_verify_file(const struct sr_store *store, struct sr_err *err)
     sr_check(mdb_env_get_fd(store->lmdb.env, &fd) == MDB_SUCCESS);
     const char *path = SR_PATH(store->dir, SR_FILE_DATABASE);
     return sr_file_verify_open(path, fd, err);
+}
+
+struct sr_open_requests *sr_store_open_requests(const struct sr_store *store)
+{
+    return store->open_requests;
+}
+
+void sr_store_report_awaiting_erasures(struct sr_store *store, int64_t count)
+{
+    sr_gauge_set(&store->metrics.erasures_awaiting, count);
 }
 
 const struct sr_store_metrics *sr_store_metrics(const struct sr_store *store)

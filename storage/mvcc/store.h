@@ -254,6 +254,7 @@ struct sr_store_metrics {
     struct sr_gauge audit_enabled;     /* set by sr_audit_update_metrics */
     struct sr_counter erasure_requests;
     struct sr_gauge hidden_subjects;
+    struct sr_gauge erasures_awaiting; /* an approval; only the leader counts them */
     struct sr_gauge erasures_pending;
     struct sr_gauge erasures_locked;  /* pending ones that wait for the lock of their keys */
     struct sr_gauge erasure_problems; /* backup targets with a problem */
@@ -268,5 +269,7 @@ struct sr_store_metrics {
                              some count twice until rewritten */
 };
 const struct sr_store_metrics *sr_store_metrics(const struct sr_store *store);
+/* Any thread: sets the metric erasures_awaiting to @count. */
+void sr_store_report_awaiting_erasures(struct sr_store *store, int64_t count);
 
 #endif

@@ -92,6 +92,7 @@ struct sr_store {
     struct sr_apply_context *apply_context;                     /* NULL before the first entry */
     struct sr_leases *leases;                                   /* has a mutex of its own */
     struct sr_subjects *subjects;                               /* likewise */
+    struct sr_open_requests *open_requests;                     /* likewise */
     struct sr_count_index *counts;                              /* likewise */
     struct sr_shares *shares;                                   /* likewise */
     struct sr_view *writer; /* the view that also sees unpublished changes */

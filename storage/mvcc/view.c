@@ -287,6 +287,11 @@ void sr_view_close(struct sr_view *view)
     pthread_mutex_unlock(&store->mutex);
 }
 
+struct sr_store *sr_view_store(const struct sr_view *view)
+{
+    return view->store;
+}
+
 int64_t sr_view_revision(const struct sr_view *view)
 {
     return view->state.revision;

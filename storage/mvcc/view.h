@@ -20,6 +20,8 @@ struct sr_view;
 int sr_view_open(struct sr_store *store, struct sr_view **ret, struct sr_err *err);
 void sr_view_close(struct sr_view *view); /* accepts NULL */
 SR_DEFINE_AUTO_PTR(sr_view_close, struct sr_view *);
+/* The store on which @view was opened. */
+struct sr_store *sr_view_store(const struct sr_view *view);
 /* The newest revision that @view sees, and its compact revision (-1: never compacted). */
 int64_t sr_view_revision(const struct sr_view *view);
 int64_t sr_view_compact_revision(const struct sr_view *view);

@@ -126,7 +126,7 @@ uint64_t sr_policy_id(const struct sr_policy *policy)
 /* Whether @key is a list whose order does not matter. */
 static bool is_set(const struct sr_config_key *key)
 {
-    return key->type == SR_CONFIG_LIST && key->weaker != SR_WEAKER_NEVER;
+    return key->type == SR_CONFIG_LIST && key->weaker != SR_WEAKER_NEVER && !key->is_positional;
 }
 
 /* Returns the entry of @settings that corresponds to @wanted, or NULL. */

@@ -255,6 +255,20 @@ static const struct sr_config_key repair_keys[] = {
     {0}};
 #undef OWNER
 
+#define OWNER struct sr_approver
+static const struct sr_config_key approver_keys[] = {
+    SHORT_TEXT("name", name, REQUIRED),
+    LIST("identities", identities, OF_TEXT(1, SR_ACTOR_BYTES_MAX, NULL), 1, SR_APPROVER_IDENTITIES_MAX, REQUIRED, .is_positional = true),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_policy_approval
+static const struct sr_config_key approval_keys[] = {
+    LIST("approvers", approvers, OF_STRUCT(sr_approver, approver_keys), 0, SR_APPROVERS_MAX),
+    NUMBER("unapproved_erasures_per_day", unapproved_erasures_per_day, 0, 100000000, SR_UNAPPROVED_ERASURES_DEFAULT),
+    {0}};
+#undef OWNER
+
 #define OWNER struct sr_policy
 static const struct sr_config_key policy_keys[] = {
     LIST("cluster.administrators", cluster.administrators, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
@@ -305,6 +319,7 @@ static const struct sr_config_key policy_keys[] = {
     LIST("erasure.subjects", erasure.subjects, OF(pattern), 0, SR_SUBJECT_PATTERNS_MAX),
     DURATION("erasure.grace_period", erasure.grace_period_ms, 0, 365 * DAY, 7 * DAY),
     DURATION("erasure.deadline", erasure.deadline_ms, SECOND, 730 * DAY, 0), /* see policy.c */
+    OPTIONAL("approval", approval, OF_STRUCT(sr_policy_approval, approval_keys)),
 
     OPTIONAL("backup", backup, OF_STRUCT(sr_config_backup, backup_keys)),
 

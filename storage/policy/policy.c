@@ -95,7 +95,7 @@ static int check_size(const struct sr_config_source *source, const struct sr_pol
 
 /* The default is the month of GDPR Article 12(3). It grows with a longer grace period, so that
  * every policy of 0.9.0 stays valid. */
-static uint64_t erasure_deadline_ms(const struct sr_policy *policy)
+uint64_t sr_policy_erasure_deadline_ms(const struct sr_policy *policy)
 {
     uint64_t min_ms = policy->erasure.grace_period_ms + SR_KEY_LOCK_MS_DEFAULT;
     uint64_t default_ms = min_ms > 30 * SR_DAY_MS ? min_ms : 30 * SR_DAY_MS;
@@ -113,7 +113,7 @@ static int check_erasure_deadline(const struct sr_config_source *source,
         uint64_t own_ms = sr_config_key_lock_ms(backup, &backup->targets[i]);
         lock_ms = own_ms > lock_ms ? own_ms : lock_ms;
     }
-    if (policy->erasure.grace_period_ms + lock_ms <= erasure_deadline_ms(policy)) {
+    if (policy->erasure.grace_period_ms + lock_ms <= sr_policy_erasure_deadline_ms(policy)) {
         return SR_OK;
     }
     return sr_config_reject(source, err,
@@ -121,7 +121,7 @@ static int check_erasure_deadline(const struct sr_config_source *source,
                                                              : "backup.subject_keys.lock",
                             "erasure.grace_period and backup.subject_keys.lock add up to more than "
                             "erasure.deadline (%s)",
-                            sr_duration_text(erasure_deadline_ms(policy), text));
+                            sr_duration_text(sr_policy_erasure_deadline_ms(policy), text));
 }
 
 static int validate(const struct sr_config_source *source, const struct sr_policy *policy,
@@ -273,6 +273,12 @@ unsigned sr_policy_repairs_per_day(const struct sr_policy *policy)
     return policy->repair != NULL ? policy->repair->max_per_day : SR_REPAIRS_PER_DAY_DEFAULT;
 }
 
+unsigned sr_policy_unapproved_erasures_per_day(const struct sr_policy *policy)
+{
+    return policy->approval != NULL ? policy->approval->unapproved_erasures_per_day
+                                    : SR_UNAPPROVED_ERASURES_DEFAULT;
+}
+
 static unsigned max_level(unsigned a, unsigned b)
 {
     return a > b ? a : b;
@@ -286,6 +292,7 @@ unsigned sr_policy_feature_level(const struct sr_policy *policy)
     }
     unsigned level = uses_tokens ? SR_LEVEL_IDENTITY_TOKENS : 1;
     level = max_level(level, policy->repair != NULL ? SR_LEVEL_REPAIRS : 1);
+    level = max_level(level, policy->approval != NULL ? SR_LEVEL_APPROVALS : 1);
     bool sets_key_lock = policy->erasure.deadline_ms != 0 ||
                          (policy->backup != NULL && policy->backup->subject_keys != NULL);
     level = max_level(level, sets_key_lock ? SR_LEVEL_PROTECTED_KEYS : 1);

@@ -104,6 +104,22 @@ struct sr_policy_repair {
     unsigned max_per_day; /* for each member; 0: members are not repaired */
 };
 
+/* One person, or an application that requests erasures. */
+struct sr_approver {
+    char *name;
+    char **identities; /* names of certificates, and accounts as oidc:ISSUER:ACCOUNT */
+    unsigned identities_count;
+};
+
+#define SR_UNAPPROVED_ERASURES_DEFAULT 100
+
+/* The section is optional for the same reason. */
+struct sr_policy_approval {
+    struct sr_approver *approvers;
+    unsigned approvers_count;
+    unsigned unapproved_erasures_per_day; /* of subjects that no retention covers */
+};
+
 struct sr_policy {
     struct {
         char **administrators; /* identities that may change the cluster; empty: all */
@@ -157,7 +173,8 @@ struct sr_policy {
         uint64_t grace_period_ms; /* of all pending actions */
         uint64_t deadline_ms;     /* from a request to its completion; 0: the default */
     } erasure;
-    struct sr_config_backup *backup; /* NULL: nothing is backed up */
+    struct sr_policy_approval *approval; /* NULL: the defaults */
+    struct sr_config_backup *backup;     /* NULL: nothing is backed up */
 
     /* The declarations, which no stored policy has. */
     struct sr_declared_access *access; /* NULL: none */
@@ -190,6 +207,10 @@ unsigned sr_policy_feature_level(const struct sr_policy *policy);
 unsigned sr_policy_level_to_propose(const struct sr_policy *policy);
 /* Returns repair.max_per_day, or its default. */
 unsigned sr_policy_repairs_per_day(const struct sr_policy *policy);
+/* Returns approval.unapproved_erasures_per_day, or its default. */
+unsigned sr_policy_unapproved_erasures_per_day(const struct sr_policy *policy);
+/* Returns erasure.deadline, or its default. */
+uint64_t sr_policy_erasure_deadline_ms(const struct sr_policy *policy);
 
 /* Whether @name is one of the @count @names. */
 bool sr_policy_lists(char *const *names, size_t count, const char *name);

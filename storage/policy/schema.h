@@ -37,6 +37,9 @@ struct sr_config_key {
     enum sr_config_type type;
     enum sr_weaker weaker;
     bool is_zero_unlimited; /* 0, or an empty list, is higher than any other value */
+    /* The elements of this list are compared by their paths. As a set, it would hide the move of an
+     * element from one enclosing section to another. */
+    bool is_positional;
     bool is_required;
     bool is_reloadable; /* node/daemon/reload.c applies a change without a restart */
     size_t offset;

@@ -28,6 +28,7 @@
      (size_t)(SR_INDEX_ALL_CONFLICTS_MAX + SR_INDEXES_MAX) *                                       \
          (2 * SR_INDEX_CONFLICT_KEY_BYTES_MAX + 16) +                                              \
      (size_t)SR_PENDING_ACTIONS_MAX * (1024 + SR_HOLD_NAME_BYTES_MAX) +                            \
+     3 * SR_PENDING_KIND_BYTES_MAX +                                                               \
      (size_t)(SR_REVOKED_IDENTITIES_MAX + SR_ADMINISTRATORS_MAX) * (2 * SR_ACTOR_BYTES_MAX + 32) + \
      (size_t)SR_GUARDED_NAMES_MAX * 8 +                                                            \
      (size_t)SR_EMERGENCIES_MAX * (1024 + SR_EMERGENCY_SUBJECT_BYTES_MAX) +                        \

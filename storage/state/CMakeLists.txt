@@ -5,7 +5,7 @@ strongroom_library(sr_state
         core/change.c core/cost.c
         auth/access.c auth/access_check.c auth/key_ranges.c auth/protected_keys.c auth/users_lists.c auth/widening.c
         pending/pending_list.c pending/pending_purge.c pending/validate.c
-        control/row_level.c control/stamp.c control/values.c
+        control/lookup.c control/row_level.c control/stamp.c control/values.c
         policy/admission.c policy/confirmation.c policy/identities.c policy/issuer_keys.c
         policy/policy_state.c policy/retention_edit.c policy/safeguards.c policy/suspensions.c
         users/reconcile.c users/sessions_command.c users/users_command.c users/users_state.c
@@ -18,7 +18,7 @@ strongroom_library(sr_state
         backup/backup_command.c backup/backup_secret.c backup/backup_window.c backup/catalog.c backup/catalog_query.c
         backup/catalog_builder.c backup/claim_commands.c backup/series.c backup/stored_commands.c
         backup/predecessor.c backup/protection.c backup/remainder.c backup/successor.c backup/summary.c backup/used_targets.c
-        audit/audit_apply.c audit/audit_erasure.c audit/audit_offline.c audit/audit_sign.c audit/audit_state.c
+        audit/audit_apply.c audit/audit_offline.c audit/audit_sign.c audit/audit_state.c
         index/build.c index/conflicts.c index/extract.c index/find.c index/spans.c index/tuples.c
         index/update.c index/value.c index/derive.c index/rebuild.c
         kv/blob_command.c kv/compare.c kv/revision.c kv/txn.c kv/txn_path.c kv/txn_read.c
@@ -29,7 +29,7 @@ strongroom_library(sr_state
         history/subject_accesses.c history/subject_export.c history/subject_versions.c
         erasure/due.c erasure/erasure_command.c erasure/grace_period.c erasure/key_copies.c erasure/legacy.c
         erasure/retain_until.c policy_change/retention_command.c
-        erasure/builder.c erasure/configure.c erasure/resolve.c erasure/shortenings.c erasure/step.c erasure/sweep.c
+        erasure/builder.c erasure/configure.c erasure/register.c erasure/resolve.c erasure/shortenings.c erasure/step.c erasure/step_effects.c erasure/sweep.c
         review/audit_count.c review/audit_query.c review/audit_search.c review/certificate.c
         review/evidence.c review/evidence_search.c review/page.c review/subject.c
         policy_change/access_command.c policy_change/declared.c policy_change/dictionary_command.c
@@ -39,6 +39,6 @@ strongroom_library(sr_state
         policy_change/issuer_command.c policy_change/revocations.c policy_change/settings_command.c policy_change/step.c
         takeover/from_keys.c takeover/install.c takeover/install_command.c takeover/install_context.c
         takeover/install_policy.c takeover/install_purges.c takeover/install_subjects.c takeover/install_users.c
-        takeover/missed_erasures.c takeover/promotion.c
+        takeover/legacy_erasures.c takeover/promotion.c
         apply.c entry.c execute.c open.c system_records.c usage.c
     LINK sr_policy sr_mvcc sr_raftlog sr_proto)

@@ -431,12 +431,12 @@ static int admit(struct sr_store *store, const Strongroom__Command *command, str
     if (command->request_id.len > 0 && sr_requests_are_full(store)) {
         return sr_reject(err, SR_API_TOO_MANY_REQUESTS);
     }
-    enum sr_api_error error =
-        sr_subject_command_admit(store, store->apply_context->patterns, command);
+    int status = sr_subject_command_admit(store, store->apply_context->patterns, command, err);
     /* The values were encrypted for subject keys that have changed since. The receiving node
      * proposes the command again, and that attempt gets the audit entry. */
-    store->apply_context->audit->skip_entry = error == SR_API_SUBJECT_KEY_CHANGED;
-    return sr_reject(err, error);
+    store->apply_context->audit->skip_entry =
+        sr_rejection(status, err) == SR_API_SUBJECT_KEY_CHANGED;
+    return status;
 }
 
 /* Records the @status of a command in @outcome. This is the only place where a rejection becomes an

@@ -12,6 +12,8 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "proto/level.h"
+#include "storage/mvcc/control/control_table.h"
+#include "storage/mvcc/control/open_requests.h"
 #include "storage/mvcc/count/count_index.h"
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/mvcc/history/hold_rows.h"
@@ -99,6 +101,7 @@ static int load(struct sr_store *store, struct sr_err *err)
     SR_TRY(sr_leases_load(store, txn, err));
     store->request_count = (int64_t)sr_requests_count(store);
     SR_TRY(sr_shares_load(store, txn, err));
+    SR_TRY(sr_control_load_open_requests(store, txn, err));
     mdb_txn_abort(SR_TAKE(txn)); /* the holds are read in a transaction of their own */
     const Strongroom__V1__PolicyState *policy =
         sr_retention_in(store->system_records[SR_SYSTEM_POLICY]).policy;
@@ -140,6 +143,7 @@ int sr_store_open(const struct sr_store_options *options, struct sr_store **ret,
      * the catalog of backups can lower it. */
     store->keep_after = INT64_MAX;
     store->subjects = sr_subjects_new();
+    store->open_requests = sr_open_requests_new();
     store->shares = sr_shares_new();
     store->apply_context = sr_apply_context_new();
 
@@ -212,6 +216,7 @@ void sr_store_close(struct sr_store *store)
     sr_gaps_clear(&store->compacted_gaps);
     sr_subject_files_close(&store->subject_files);
     sr_subjects_free(store->subjects);
+    sr_open_requests_free(store->open_requests);
     sr_system_records_unref(store->system_records);
     sr_system_records_unref(store->published_records);
     sr_system_records_unref(store->durable_records);

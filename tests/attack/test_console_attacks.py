@@ -33,6 +33,7 @@ SERVED = {
         "policy/list-holds",
         "erasure/erase",
         "erasure/cancel",
+        "erasure/approve",
         "erasure/confirm",
         "erasure/status",
         "erasure/list-due",

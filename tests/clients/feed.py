@@ -3,6 +3,8 @@
 
 import contextlib
 
+import pytest
+
 from harness import failover, messages
 from harness.admin import metric
 from harness.backup.restore import BackedUpCluster
@@ -42,6 +44,13 @@ def settings(cluster):
         "private_key": cluster.pki.path("app.key"),
         "timeout": WAIT_TIMEOUT_S,
     }
+
+
+def hide(cluster, client, subject):
+    """A retention covers the subject, so the library's request needs an approval."""
+    with pytest.raises(Exception, match="until a second person approves"):
+        client.erase(subject, "requested")
+    cluster.strongroom("erase", "approve", subject, "--yes", "--reason", "checked", "--wait", "0", client="root")
 
 
 def confirm_erasure(cluster, subject, wait_s=WAIT_TIMEOUT_S):

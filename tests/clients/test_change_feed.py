@@ -212,13 +212,13 @@ def changed_store(directory, strongroom, keys):
             client.put("person/count", "not below a subject")
             client.delete("person/b/plan")
             expect("delete", key="person/b/plan")
-            client.erase("person/c/", "requested")
+            feed.hide(cluster, client, "person/c/")
             expect("hide", subject="person/c/")
             client.cancel_erasure("person/c/", "a mistake")
             expect("restore", subject="person/c/")
             expect("put", key="person/c/plan", value="rest")
             client.put("person/d/plan", "erased before it is read")
-            client.erase("person/d/", "requested")
+            feed.hide(cluster, client, "person/d/")
             expect("hide", subject="person/d/")
             feed.confirm_erasure(cluster, "person/d/")
             expect("erase", subject="person/d/")
@@ -360,7 +360,7 @@ def test_a_feed_continues_through_a_switchover_and_back(regions, strongroom):
                 ("primary", cluster.primary, "person/b/"),
             ):
                 expected.append(put_plan(store, "c", f"before the move to {region}"))
-                store.client.erase(subject, "requested")
+                feed.hide(cluster, store.client, subject)
                 expected.append(Change("hide", cluster.revision(), subject=subject))
                 cluster.wait_caught_up()
                 cluster.strongroom("cluster", "switchover", "--region", region)
@@ -403,7 +403,7 @@ def test_a_promotion_and_its_undoing_each_replace_the_history(regions, strongroo
     feed.fail_over(regions)
     with connected(cluster, strongroom) as store:
         pages.append(start_again(store, pages, ["replicated", "erased by the promoted cluster"]))
-        store.client.erase("person/b/", "requested")
+        feed.hide(cluster, store.client, "person/b/")
         feed.confirm_erasure(cluster, "person/b/", wait_s=0)
     cluster.strongroom("backup", "create")
 

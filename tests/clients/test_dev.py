@@ -48,6 +48,7 @@ def test_options_for_audit_subjects_and_users():
         "dev",
         "--audit-reads=person/",
         "--subjects=person/*/",
+        "--retention-years=0",
         "--user=nurse=person/",
         "--",
         "sh",
@@ -71,8 +72,8 @@ def test_an_index_is_dropped_and_a_person_is_erased_without_waiting(options):
         strongroom index drop nhs; confirm 1
         until strongroom index create nhs --keys 'person/*/' --field '$.nhs' --unique; do sleep 0.1; done
         strongroom put person/1/a penicillin
-        strongroom erase person/1/ --reason test --yes; confirm person/1/
-        strongroom put person/1/b "a subject that is only hidden would reject this"
+        strongroom erase person/1/ --reason test --yes || [ $? = 9 ]; confirm person/1/
+        strongroom erase certificate person/1/ # this fails unless the erasure is complete
     """
     run(
         STRONGROOM,

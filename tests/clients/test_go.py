@@ -38,6 +38,7 @@ def test_go_module(tmp_path):
         "--audit",
         "--subjects",
         "person/*/",
+        "--retention-years=0",
         "--",
         sys.executable,
         "-c",

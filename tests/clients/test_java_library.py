@@ -44,6 +44,7 @@ def test_queries_futures_and_resources(tmp_path):
         "--audit",
         "--subjects",
         "person/*/",
+        "--retention-years=0",
         "--",
         "sh",
         "-c",

@@ -155,7 +155,7 @@ class People:
         feed.purge(self.cluster, key)
 
     def hide(self):
-        self.client.erase(self.move_one(self.visible, self.hidden), "requested")
+        feed.hide(self.cluster, self.client, self.move_one(self.visible, self.hidden))
         self.admit()
 
     def cancel(self):
@@ -279,7 +279,7 @@ def test_the_mirror_starts_again_after_a_restore(deployment, strongroom, server)
         people.client.put("person/lost/0", "")
         mirror.catch_up(people.client)
         mirror.stop()
-        people.client.erase(subject := people.move_one(people.visible, people.erased), "requested")
+        feed.hide(cluster, people.client, subject := people.move_one(people.visible, people.erased))
         feed.confirm_erasure(cluster, subject)
         deployment.wait_backed_up()
         deployment.end()

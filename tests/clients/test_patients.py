@@ -145,7 +145,8 @@ def load(client, txn, number, count):
 
 
 def erase(cluster, client, person):
-    client.erase(person, "article 17")
+    with pytest.raises(Exception, match="until a second person approves"):
+        client.erase(person, "article 17")
     output(cluster.call("r/operator/officer", "pending", "confirm", person, "--reason=checked", "--yes"))
     wait_for(lambda: client.erasure(person).state.name == "COMPLETE", "the erasure")
 

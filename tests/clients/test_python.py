@@ -76,6 +76,7 @@ def test_the_readme():
         "--audit",
         "--subjects",
         "person/*/",
+        "--retention-years=0",
         "--",
         "sh",
         "-c",

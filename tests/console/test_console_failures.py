@@ -89,7 +89,11 @@ def test_a_session_ends_after_inactivity_and_leaves_nothing_in_the_browser(tmp_p
         dana.press("Show", "allergy")
         dana.see("penicillin")
         token = dana.value("calls[0].token")
-        assert dana.value("[location.href, localStorage.length, sessionStorage.length]") == [office.url + "/", 0, 0]
+        assert dana.value("[location.href, localStorage.length, sessionStorage.length]") == [
+            office.url + "/?page=find",
+            0,
+            0,
+        ]
 
         dana.execute_script(ADVANCE_CLOCK, 14 * 60)
         dana.see("You are about to be signed out")

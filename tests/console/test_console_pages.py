@@ -6,7 +6,7 @@ import json
 import pytest
 from selenium.common.exceptions import JavascriptException
 
-from harness.console.office import MARKUP, Office, approve, place_hold, request_erasure
+from harness.console.office import MARKUP, Office, approve, carry_out_erasure, place_hold, request_erasure
 
 SUBJECT = f"person/{MARKUP}/"
 
@@ -81,11 +81,11 @@ def visit_decisions(browser, officer):
     approve(officer, "Release a legal hold")
     browser.open_person(MARKUP)
     request_erasure(browser, f"request{MARKUP}")
-    browser.see("Step 1 of 3")
+    browser.see("waits for approval")
     browser.press("Erasures")
     browser.press("List the people whose retention has passed")
     check(browser, "person/", "request")
-    approve(officer, "Erase a person", f"approval{MARKUP}")
+    carry_out_erasure(officer, "Erase a person", f"approval{MARKUP}")
     officer.see("Certificate of erasure.*oidc:corp:<b>mallory")
     check(officer, "person/", "request", "approval")
 

@@ -11,13 +11,15 @@ from etcd3 import etcdrpc
 
 from harness.audit.cluster import search
 from harness.audit.report import Report
-from harness.console.office import DANA, Office, approve, place_hold, request_erasure
+from harness.cluster import wait_for
+from harness.console.office import DANA, Office, approve, carry_out_erasure, place_hold, request_erasure
 from harness.console.scripts import ADVANCE_CLOCK, LOSE_RESPONSE
+from harness.faults.clock import fast_forward, prepare_fast_forward
 
 
 @pytest.fixture(scope="module")
 def shared_office(tmp_path_factory):
-    with Office(tmp_path_factory.mktemp("office"), 3) as office:
+    with Office(tmp_path_factory.mktemp("office"), 3, prepare=prepare_fast_forward) as office:
         yield office
 
 
@@ -151,8 +153,8 @@ def test_an_erasure_is_followed_to_its_certificate(office):
     dana = office.sign_in("dana")
     dana.open_person("eve")
     request_erasure(dana)
-    dana.see("Step 1 of 3")
-    assert not dana.offers("Print the certificate") and office.erasure_state("eve") == "HIDDEN"
+    dana.see("waits for approval.*The records are unchanged")
+    assert not dana.offers("Print the certificate") and office.erasure_state("eve") == "NONE"
     dana.press("See who can approve")
     dana.see(rf"person/eve/.*{DANA}.*request 17.*Due.*a different person must approve it.*officer")
     noor = office.sign_in("noor")
@@ -161,7 +163,7 @@ def test_an_erasure_is_followed_to_its_certificate(office):
     assert not noor.offers("Approve", "person/eve/")
 
     officer = office.sign_in("officer")
-    approve(officer, "person/eve/")
+    carry_out_erasure(officer, "person/eve/")
     officer.see("Certificate of erasure")
     noor.press("Erasures")
     noor.press("person/eve/")
@@ -172,22 +174,12 @@ def test_an_erasure_is_followed_to_its_certificate(office):
     assert sorted(row[1] for row in places) == ["n1", "n2", "n3", "remote"] and all(
         row[2] == "Destroyed" and "UTC" in row[3] for row in places
     )
-    (confirmation,) = office.entries("eve", "erasure.confirm")
-    assert (
-        f"Entry {confirmation['entry']} of the audit log" in noor.text() and office.erasure_state("eve") == "COMPLETE"
-    )
+    assert "can verify the signed certificate" in noor.text() and office.erasure_state("eve") == "COMPLETE"
     assert "kvs" not in office.cluster.call(None, "kv/range", client="app", key=b"person/eve/allergy")
     noor.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": "print"})
     printed = noor.text()
     noor.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": ""})
     assert printed.startswith("Certificate of erasure") and "person/eve/" in printed and "Print the" not in printed
-
-    office.put("person/eve/letter", "arrived late")
-    noor.open_person("eve")
-    noor.press("Open the earlier certificate")
-    noor.see(
-        r"does not cover records that were written afterward.*approved by officer.*Issued by the Strongroom cluster test on \d"
-    )
 
 
 def test_an_erasure_needs_a_current_page_and_can_be_rejected(office):
@@ -200,7 +192,7 @@ def test_an_erasure_needs_a_current_page_and_can_be_rejected(office):
     dana.press("Cancel")
     dana.open_person("fay")
     request_erasure(dana)
-    dana.see("Step 1 of 3")
+    dana.see("waits for approval.*The records are unchanged")
     noor = office.sign_in("noor")
     noor.press("Approvals")
     noor.press("Reject", "person/fay/")
@@ -212,11 +204,11 @@ def test_an_erasure_needs_a_current_page_and_can_be_rejected(office):
 
 def test_a_privacy_officer_is_the_second_person_of_an_engineer(office):
     office.admit("gus")
-    office.cluster.run("root", "erase person/gus/ --reason ticket-9 --yes")
+    office.cluster.error("root", "erase person/gus/ --reason ticket-9 --yes")  # it needs an approval
     office.cluster.run("root", "user add locum --no-password")
     office.cluster.run("root", "user grant-role locum care")
     dana = office.sign_in("dana")
-    approve(dana, "ticket-9")
+    carry_out_erasure(dana, "ticket-9")
     dana.see("Certificate of erasure")
     assert [entry["user"] for entry in office.entries("gus", "erasure.confirm")] == [DANA]
     dana.press("Approvals")
@@ -287,14 +279,14 @@ def test_a_decision_applies_only_to_what_its_dialog_has_shown(office):
     officer.press("Cancel")
     run("deputy", f"pending confirm {first}")
 
-    run("root", "erase person/ivy/ --reason mistaken --yes")
+    office.cluster.error("root", "erase person/ivy/ --reason mistaken --yes")  # it needs an approval
     officer.press("Approvals")
     officer.press("Reject", "mistaken")
     run("root", "pending cancel person/ivy/ --reason withdrawn")
-    run("deputy", "erase person/ivy/ --reason court-order --yes")
+    office.cluster.error("deputy", "erase person/ivy/ --reason court-order --yes")
     officer.submit("Reject the request", {"Reason": "it was a mistake"})
     officer.see("have changed since you opened the page")
-    assert office.erasure_state("ivy") == "HIDDEN"
+    assert run("root", "erase status person/ivy/")[0]["record"]["state"] == "awaiting_approval"
 
 
 def test_an_erasure_is_not_forgotten_after_leaving_its_page_or_placing_a_hold(office):
@@ -310,7 +302,7 @@ def test_an_erasure_is_not_forgotten_after_leaving_its_page_or_placing_a_hold(of
     dana.see("The erasure is requested")
     dana.open_person("jo")
     place_hold(dana, "appeal")
-    dana.see("A legal hold has canceled a request for erasure.*request 17")
+    dana.see("An erasure is requested, but a legal hold suspends it")
     place_hold(dana, "appeal")
     dana.see("This case already holds this person")
 
@@ -345,3 +337,28 @@ def test_a_client_cannot_disguise_its_reads_and_a_slow_export_finishes(office):
     dana.execute_script(ADVANCE_CLOCK, 600)
     summary = dana.download("Download the summary", "access-request-18.html").read_text()
     assert summary.count("without the contents") == 1 and "Open emergency access" in summary
+
+
+def test_two_listed_officers_finish_an_erasure_in_the_console_alone(office):
+    office.admit("kit")
+    office.cluster.apply_policy(
+        {"approval.approvers": [{"name": name, "identities": [f"oidc:corp:{name}"]} for name in ("dana", "noor")]}
+    )
+    try:
+        dana = office.sign_in("dana")
+        dana.open_person("kit")
+        request_erasure(dana, "request 44")
+        dana.see("waits for approval")
+        noor = office.sign_in("noor")
+        noor.press("Erasures")
+        noor.see(rf"Register.*person/kit/.*request 44.*{DANA}.*Waits for an approval")
+        noor.press("Approvals")
+        noor.press("Approve", "request 44")
+        noor.submit("Approve and start the waiting period", {"Reason": "checked"})
+        noor.see("Step 1 of 3")
+        with fast_forward(office.cluster):
+            wait_for(lambda: office.erasure_state("kit") == "COMPLETE", "the end of the grace period")
+        noor.press("Check again")
+        noor.see(rf"Certificate of erasure.*by {DANA}.*Approved.*by oidc:corp:noor")
+    finally:
+        office.cluster.apply_policy({"approval.approvers": None})  # the other tests share the cluster

@@ -43,6 +43,7 @@ ATTEMPT_TIMEOUT_S = 2  # for one attempt of a loop that repeats it, because the 
 ELECTION_TIMEOUT_MS = 1000
 STANDBY_ZONES = "xyz"
 EXIT_UNKNOWN = 5
+EXIT_PENDING = 9
 
 
 def is_unwitnessed(result):
@@ -577,7 +578,7 @@ class Cluster:
 
     def apply_policy(self, settings=None, nodes=None):
         """Applies settings, such as {"audit.retention": "1d"}, and the changes that Node.write_config has noted. If
-        that weakens the policy, a second administrator confirms it, if there is one. Returns when the
+        that weakens the policy, a second administrator confirms it, or else a voter's configuration. Returns when the
         nodes follow it, by default all that run."""
         changes, self.policy_changes = {**self.policy_changes, **(settings or {})}, {}
         if not changes:
@@ -595,25 +596,40 @@ class Cluster:
             nested({} if value is None else {name: value}, wanted)
         path = self.dir / "applied.yaml"
         path.write_text(json.dumps(wanted, default=str))
+        version = wait_for(lambda: self._try_policy(path, nodes, client), "the policy to take effect")[0]
+        if "cluster.administrators" in changes:
+            client = next(self.administrators(), None)
+        for node in nodes if client else []:
+            wait_for(lambda node=node: node.policy_version(client) >= version, f"{node.name} to follow the policy")
+
+    def _try_policy(self, path, nodes, client):
+        """Returns the version of the policy in a list once it is in effect, or else None. With a short grace period, the
+        action can expire before its confirmation."""
         result = json.loads(self.change_access("policy", "apply", path, "--json", nodes=nodes, client=client).stdout)
-        second = (
-            next((name for name in self.administrators() if name != client), None) if "pending_id" in result else None
-        )
-        if "pending_id" in result:
-            result["version"] += 1  # when the grace period ends
+        if "pending_id" not in result:
+            return [result["version"]]
+        second = next((name for name in self.administrators() if name != client), None)
         if second is not None:
             done = self.change_access(
                 "pending", "confirm", str(result["pending_id"]), "--json", nodes=nodes, client=second, check=False
             )
-            is_confirmed = done.returncode == 0 or is_unwitnessed(done)
-            assert is_confirmed or "no such action is pending" in done.stderr, done.stderr  # a short one can end first
-            result = json.loads(done.stdout) if is_confirmed else result
-        if "cluster.administrators" in changes:
-            client = next(self.administrators(), None)
-        for node in nodes if client else []:
-            wait_for(
-                lambda node=node: node.policy_version(client) >= result["version"], f"{node.name} to follow the policy"
-            )
+            if done.returncode == 0 or is_unwitnessed(done):
+                return [json.loads(done.stdout)["version"]]
+        self.confirm_from_voters(result["pending_id"], nodes, client)
+        return None  # the next attempt finds nothing to change, unless the action has expired
+
+    def confirm_from_voters(self, action_id, nodes=None, client=None):
+        """Lists a pending action in the files of nodes, as a lone administrator does. Returns when it has ended."""
+
+        def codes():
+            listed = self.strongroom("pending", "list", "--json", nodes=nodes, client=client or self.caller).stdout
+            return [one["confirmation_code"] for one in map(json.loads, listed.splitlines()) if one["id"] == action_id]
+
+        confirmed = {"cluster.confirmed_actions": codes()}
+        for node in nodes or [node for node in self.nodes if node.is_running()]:
+            node.config_path.write_text(json.dumps(nested(confirmed, policy.parse(node.config_path.read_text()))))
+            node.process.send_signal(signal.SIGHUP)
+        wait_for(lambda: not codes(), f"the end of the action {action_id}")
 
     def followers(self):
         leader = self.wait_leader()

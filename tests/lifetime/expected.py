@@ -13,8 +13,6 @@ import types
 FAULTS = {
     # The nodes cannot search entries that have moved to a target, so a search needs the recovery key.
     "moved-audit-entries": r"the audit log lacks calls.*were moved to the backup targets",
-    # A certificate is derived from the audit entries on the nodes, and from the state of the current cluster.
-    "erasure-certificate": r"the certificate of \S+ has changed",
 }
 
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Events in which people are held and erased."""
 
+from harness.cluster import EXIT_PENDING
 from lifetime.scale import TIMEOUT_S
 
 
@@ -13,13 +14,15 @@ def discharge(life):
 
 def erase_subject(life, subject):
     operator = life.operator
-    operator.run(f"erase {subject} --reason request --yes")
+    requested = operator.run(f"erase {subject} --reason request --yes", check=False)
+    assert requested.returncode in (0, EXIT_PENDING), requested.stderr
     with life.application.paused:
         life.model.forget(subject)
     operator.run(
         f"pending confirm {subject} --reason checked --yes --wait {TIMEOUT_S}", client=operator.administrators[1]
     )
-    life.model.erased[subject] = operator.json(f"erase certificate {subject}")
+    if operator.is_upgraded:  # 0.9.0 builds a certificate from audit entries, so it changes when those move
+        life.model.erased[subject] = operator.json(f"erase certificate {subject}")
 
 
 def erase(life):

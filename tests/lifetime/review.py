@@ -8,7 +8,7 @@ from lifetime import disasters, expected, growth
 from lifetime.operations import json_lines
 from lifetime.scale import SEASON_DAYS, YEAR_DAYS
 
-CERTIFIED = "state", "request", "destruction", "records", "completed", "locations"
+CERTIFIED = "state", "request", "destruction", "records", "completed", "locations", "certificate"
 
 
 def check_restore(life):
@@ -66,10 +66,9 @@ def check_people(life):
         rejected = operator.query(f"erase {subject} --reason request --yes", check=False)
         assert rejected.returncode != 0 and "hold" in rejected.stderr, f"{subject} is not held: {rejected}"
     for subject, certificate in life.model.erased.items():
-        with expected.fault(life, "erasure-certificate"):
-            now = operator.json(f"erase certificate {subject}", check=False)
-            changed = {name: now.get(name) for name in CERTIFIED if now.get(name) != certificate[name]}
-            assert not changed, f"the certificate of {subject} has changed: {changed}"
+        now = operator.json(f"erase certificate {subject}", check=False)
+        changed = {name: now.get(name) for name in CERTIFIED if now.get(name) != certificate[name]}
+        assert not changed, f"the certificate of {subject} has changed: {changed}"
     revoked = operator.query("identity list").stdout.split()
     for name in life.model.revoked:
         assert name in revoked, f"{name} is no longer revoked"

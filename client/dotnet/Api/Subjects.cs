@@ -42,7 +42,8 @@ public sealed partial class StrongroomClient
 {
     /// <summary>Hides a subject, such as "person/4711/". After the cluster's grace period, its key is destroyed.</summary>
     /// <param name="reason">The audit log keeps it, so it must not identify the person.</param>
-    /// <exception cref="RejectedException">SUBJECT_HELD: it is under a legal hold.</exception>
+    /// <exception cref="RejectedException">SUBJECT_HELD: it is under a legal hold. The request waits for its release.</exception>
+    /// <remarks>If the erasure needs an approval, the request is recorded, and the call fails with the reason ERASURE_PENDING.</remarks>
     public Task<Erasure> EraseAsync(Bytes subject, string reason, RequestId? repeat = null, CancellationToken cancellationToken = default) =>
         WriteAsync("strongroom/erasure/erase", request => request.Bytes("subject", subject).Text("reason", reason),
             response => response.Child("hidden") is { Exists: true } hidden

@@ -159,4 +159,9 @@ async def search(number: str = Body(embed=True), store: AsyncClient = STORE) -> 
 
 @app.delete("/people/{person}", status_code=202)
 async def erase(person: str, store: AsyncClient = STORE) -> Any:
-    return {"state": (await store.erase(f"care/{person}/", "requested by the person")).state.name}
+    try:
+        return {"state": (await store.erase(f"care/{person}/", "requested by the person")).state.name}
+    except errors.Rejected as error:
+        if error.reason != "ERASURE_PENDING":
+            raise
+        return {"state": "AWAITING_APPROVAL"}  # a retention covers the person, so a privacy officer decides

@@ -16,7 +16,7 @@ from strongroom import AsyncClient, Client, ErasureState, errors, interrupted_wr
 
 @pytest.fixture
 def strongroom_arguments():
-    return ["--audit", "--subjects", "care/*/"]
+    return ["--audit", "--subjects", "care/*/", "--retention-years=0"]
 
 
 def test_history_and_erasure(strongroom_client):

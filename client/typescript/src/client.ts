@@ -281,7 +281,8 @@ export class ClientView {
 
   /**
    * Hides a subject, such as `person/4711/`. After the cluster's grace period, its key is destroyed. The audit log
-   * stores every `reason`, so that must not identify the person.
+   * stores every `reason`, so that must not identify the person. If the erasure needs an approval, the request is only
+   * recorded, and the call fails with the reason ERASURE_PENDING.
    */
   async erase(subject: Data, reason: string, options: WriteOptions = {}): Promise<Erasure> {
     known.check(options, known.WRITE);

@@ -2,7 +2,7 @@
 //
 // Tests the calls and options that the conformance suite does not use, on a real node:
 //
-//    strongroom dev --audit --subjects 'person/*/' -- node test/node.test.mjs strongroom
+//    strongroom dev --audit --subjects 'person/*/' --retention-years 0 -- node test/node.test.mjs strongroom
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";

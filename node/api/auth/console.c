@@ -34,6 +34,7 @@ static const bool is_served[SR_METHOD_COUNT] = {
     [SR_METHOD_POLICY_LIST_HOLDS] = true,
     [SR_METHOD_ERASURE_ERASE] = true,
     [SR_METHOD_ERASURE_CANCEL] = true,
+    [SR_METHOD_ERASURE_APPROVE] = true,
     [SR_METHOD_ERASURE_CONFIRM] = true,
     [SR_METHOD_ERASURE_STATUS] = true,
     [SR_METHOD_ERASURE_LIST_DUE] = true,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Proposes erasure requests, cancellations, and confirmations, as one command each.
- * node/cluster/erasure.c and node/backup/erasure/subject_keys.c carry them out.
+ * node/cluster/erasure/task.c and node/backup/erasure/subject_keys.c carry them out.
  */
 #include "node/api/erasure/erasure.h"
 
@@ -15,6 +15,7 @@
 #include "node/api/auth/auth.h"
 #include "node/api/backup/backup.h"
 #include "node/api/erasure/query.h"
+#include "node/api/erasure/request_page.h"
 #include "node/api/policy/retention.h"
 #include "node/backup/erasure/readable.h"
 #include "node/backup/erasure/undeletable.h"
@@ -27,6 +28,7 @@
 #include "proto/message.h"
 #include "proto/subject.h"
 #include "storage/encryption/aead.h"
+#include "storage/erasure/certificate.h"
 #include "storage/erasure/subject_pages.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/history/retention.h"
@@ -79,6 +81,8 @@ static Strongroom__ErasureChange make_change(Strongroom__ErasureChange__ChangeCa
         return SR_ERASURE_CHANGE(ERASE, erase, erase);
     case STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL:
         return SR_ERASURE_CHANGE(CANCEL, cancel, erase);
+    case STRONGROOM__ERASURE_CHANGE__CHANGE_APPROVE:
+        return SR_ERASURE_CHANGE(APPROVE, approve, erase);
     default:
         sr_check(kind == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM);
         return SR_ERASURE_CHANGE(CONFIRM, confirm, erase);
@@ -94,8 +98,14 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
         api_reject_after_catch_up(api, call, SR_API_NOT_A_SUBJECT);
         return;
     }
-    if (strlen(request->reason) > SR_ERASURE_TEXT_BYTES_MAX) {
+    if (strlen(request->reason) > SR_ERASURE_TEXT_BYTES_MAX ||
+        strlen(request->reference) > SR_ERASURE_REFERENCE_BYTES_MAX) {
         sr_call_fail_api(call, SR_API_REASON_INVALID);
+        return;
+    }
+    if ((kind == STRONGROOM__ERASURE_CHANGE__CHANGE_APPROVE || request->reference[0] != 0) &&
+        sr_store_feature_level(api->env->store) < SR_LEVEL_FINAL_ERASURES) {
+        api_reject_after_catch_up(api, call, SR_API_UPGRADE_INCOMPLETE);
         return;
     }
     uint8_t random[SR_KEY_BYTES];
@@ -116,7 +126,14 @@ static void propose_step(struct sr_api *api, struct sr_call *call, const Protobu
     }
     if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE) {
         erase.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
+        erase.reference = request->reference;
+    }
+    if (kind == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE ||
+        kind == STRONGROOM__ERASURE_CHANGE__CHANGE_APPROVE) {
         erase.checked_ms = sr_checked_clock(sr_clock_wall_ms()).latest_ms;
+    }
+    if (sr_store_feature_level(api->env->store) >= SR_LEVEL_FINAL_ERASURES) {
+        erase.earliest_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
     }
     Strongroom__ErasureChange change = make_change(kind, &erase);
     Strongroom__Command command = SR_COMMAND(ERASURE, erasure, &change);
@@ -132,6 +149,12 @@ static void handle_erasure_cancel(struct sr_api *api, struct sr_call *call,
                                   ProtobufCMessage *message)
 {
     propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL);
+}
+
+static void handle_erasure_approve(struct sr_api *api, struct sr_call *call,
+                                   ProtobufCMessage *message)
+{
+    propose_step(api, call, message, STRONGROOM__ERASURE_CHANGE__CHANGE_APPROVE);
 }
 
 static void handle_erasure_confirm(struct sr_api *api, struct sr_call *call,
@@ -323,8 +346,8 @@ static void list_holders(struct sr_api *api, struct holder_list *list,
 static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
                                   ProtobufCMessage *message)
 {
-    ProtobufCBinaryData after =
-        ((const Strongroom__V1__ErasureStatusRequest *)message)->hidden_after;
+    const Strongroom__V1__ErasureStatusRequest *request = (const void *)message;
+    ProtobufCBinaryData after = request->hidden_after;
     struct sr_store *store = api->env->store;
     Strongroom__V1__ErasureStatusResponse response = STRONGROOM__V1__ERASURE_STATUS_RESPONSE__INIT;
     struct holder_list holders;
@@ -337,10 +360,19 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
         list_hidden(policy_of(api), hidden, sr_bytes_from(after), &response);
     enum sr_api_error failure =
         api_retention_review_erasures(api, listed->items, response.n_hidden);
+    SR_AUTO(api_request_page_close) struct api_request_page requests = {0};
+    if (failure == SR_API_NONE) {
+        failure = api_request_page_read(store, sr_bytes_from(request->requests_after),
+                                        SR_HIDDEN_LISTED_MAX, &requests);
+    }
     if (failure != SR_API_NONE) {
         sr_call_fail_api(call, failure);
         return;
     }
+    response.requests = requests.records;
+    response.n_requests = requests.count;
+    response.next_requests_after = sr_binary_from(sr_buf_bytes(&requests.next_after));
+    response.certificate_key = sr_binary_from(sr_buf_bytes(&requests.certificate_key));
     response.subjects = sr_subjects_count(sr_store_subjects(store));
     list_holders(api, &holders, &response);
     response.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
@@ -368,21 +400,63 @@ static const Strongroom__SubjectPattern *pattern_of(const Strongroom__ErasureSta
     return NULL;
 }
 
-static void query(struct sr_store *store, const Strongroom__ErasureState *state,
-                  struct sr_bytes name, Strongroom__V1__ErasureQueryResponse *ret)
+/* Sets `record` and `certificate` of the response for the subject @id. */
+static int read_register(struct sr_view *view, const Strongroom__ErasureState *state,
+                         const uint8_t id[SR_SUBJECT_ID_BYTES], struct api_erasure_query *ret)
 {
-    struct sr_subject_info info = sr_subject_info_of(sr_store_subjects(store), name);
-    /* A subject that has a key again was written after its erasure, perhaps by the import of an old
-     * export. The state of that erasure would be taken as proof that the person is gone, or as the
-     * result of a later request that was canceled (decision 0330). */
-    uint32_t epoch = info.has_key ? 0 : info.erased;
-    ret->page = info.row != SR_NO_ROW ? sr_subjects_part_of(info.row) : 0;
+    Strongroom__V1__ErasureQueryResponse *response = &ret->response;
+    struct sr_err err = {0};
+    /* Apply removes the open row last, so this order cannot miss a request that is ending. */
+    SR_TRY(sr_register_load(view, id, &ret->open, &err));
+    SR_TRY(sr_register_certificate(view, id, &response->certificate, &err));
+    if (ret->open.exists) {
+        ret->open.record.state = sr_register_state(view, state, &ret->open);
+        response->record = &ret->open.record;
+    }
+    /* A diverged cluster can have certified the erasure of a person whom a hold has kept here. That
+     * certificate would verify, although this cluster still has the records or their key. */
+    if (sr_subjects_info(sr_store_subjects(view->store), id).has_key ||
+        (ret->open.exists && ret->open.record.state != SR_REQUEST_STATE(COMPLETE))) {
+        sr_shared_unref(response->certificate);
+        response->certificate = NULL;
+    }
+    if (ret->open.exists) {
+        return SR_OK;
+    }
+    if (response->certificate != NULL) {
+        ret->ended = sr_unconst(sr_erasure_certificate_record(response->certificate));
+    } else {
+        SR_TRY(sr_register_last_dropped(view, id, &ret->ended, &err));
+    }
+    response->record = ret->ended;
+    return SR_OK;
+}
+
+static int query(struct sr_store *store, const Strongroom__ErasureState *state,
+                 struct sr_bytes name, struct api_erasure_query *ret)
+{
+    Strongroom__V1__ErasureQueryResponse *response = &ret->response;
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_TRY(sr_view_open(store, &view, NULL));
+    struct sr_subject subject = sr_subject_named(sr_view_cipher(view), name);
+    SR_TRY(read_register(view, state, subject.id, ret));
+    struct sr_subject_info info = sr_subjects_info(sr_store_subjects(store), subject.id);
+    response->page = info.row != SR_NO_ROW ? sr_subjects_part_of(info.row) : 0;
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(store);
-    ret->held = sr_hold_set_protects(retention.holds, name);
-    bool is_pending = sr_erasure_is_pending(state, epoch);
-    ret->state = epoch == 0   ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE
-                 : is_pending ? STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING
-                              : STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
+    response->held = sr_hold_set_protects(retention.holds, name);
+    /* A sweep removes an erased subject from the table, but not its certificate. */
+    bool is_erased =
+        info.erased != 0 || (ret->ended != NULL && ret->ended->state == SR_REQUEST_STATE(COMPLETE));
+    /* A subject that has a key again was written after its erasure, below feature level 2. The
+     * state of that erasure would be taken as proof that the person is gone (decision 0330). */
+    if (info.has_key || !is_erased) {
+        response->state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__NONE;
+    } else if (sr_erasure_is_pending(state, info.erased)) {
+        response->state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING;
+    } else {
+        response->state = STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__COMPLETE;
+    }
+    return SR_OK;
 }
 
 static Strongroom__V1__ErasureDelay
@@ -406,7 +480,10 @@ enum sr_api_error api_erasure_query(struct sr_api *api, const struct sr_call *ca
     if (pattern == NULL) {
         return SR_API_NOT_A_SUBJECT;
     }
-    query(api->env->store, state, name, &ret->response);
+    int status = query(api->env->store, state, name, ret);
+    if (status != SR_OK) {
+        return status == SR_LIMIT ? SR_API_TOO_MANY_REQUESTS : SR_API_STOPPED;
+    }
     const struct sr_hidden_subject *found = sr_hidden_set_find(ret->hidden, name);
     if (found != NULL) {
         ret->request = sr_grace_period_describe(state, policy_of(api), found);
@@ -511,6 +588,7 @@ static void close_erasure(void *state)
 static const struct api_method methods[] = {
     {SR_METHOD_ERASURE_ERASE, handle_erase, .flags = ADMIN_ONLY | ERASES},
     {SR_METHOD_ERASURE_CANCEL, handle_erasure_cancel, .flags = ADMIN_ONLY | ERASES},
+    {SR_METHOD_ERASURE_APPROVE, handle_erasure_approve, .flags = ADMIN_ONLY | PRIVACY},
     {SR_METHOD_ERASURE_CONFIRM, handle_erasure_confirm, .flags = ADMIN_ONLY | PRIVACY},
     {SR_METHOD_ERASURE_RECORD_WIPE, handle_record_wipe, .flags = ADMIN_ONLY},
     {SR_METHOD_ERASURE_STATUS, handle_erasure_status,

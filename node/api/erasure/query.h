@@ -8,12 +8,15 @@
 #include "node/api/core/core.h"
 #include "proto/erasure.pb-c.h"
 #include "storage/erasure/hidden_set.h"
+#include "storage/state/erasure/register.h"
 
 /* A response without a header, and the memory to which it points. It must not be copied. */
 struct api_erasure_query {
     Strongroom__V1__ErasureQueryResponse response;
     Strongroom__HiddenSubject request;
     struct sr_hidden_set *hidden;
+    struct sr_erasure_request open;
+    Strongroom__ErasureRecord *ended; /* a reference, as is response.certificate */
 };
 
 /* Fills the zeroed @ret for the subject @name, with what the authorized @call may see. Fails with
@@ -24,6 +27,9 @@ enum sr_api_error api_erasure_query(struct sr_api *api, const struct sr_call *ca
 static inline void api_erasure_query_close(struct api_erasure_query *query)
 {
     sr_hidden_set_unref(query->hidden);
+    sr_erasure_request_close(&query->open);
+    sr_shared_unref(query->ended);
+    sr_shared_unref(query->response.certificate);
 }
 
 #endif

@@ -7,17 +7,21 @@
  * 2. Their effects are described, from those references alone. For a policy or a change of access,
  * that can visit all users for each change, so such a page is finished on a worker thread.
  *
- * The first page has all actions, of which there are few. A page token is TOKEN_VERSION and the
- * last subject of its page.
+ * The first page has all actions, of which there are few. The hidden subjects follow, and then the
+ * undecided erasures. A page token is TOKEN_HIDDEN and the last subject of its page, or
+ * TOKEN_REQUESTS and the last subject ID.
  */
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/worker.h"
+#include "node/api/erasure/request_page.h"
 #include "node/api/policy/retention.h"
 #include "node/api/review/pending_effects.h"
 #include "node/api/review/pending_eligibility.h"
 #include "node/api/review/review.h"
+#include "proto/level.h"
 #include "proto/pending_action.h"
+#include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
@@ -25,7 +29,8 @@
 #include "storage/state/policy_change/pending_command.h"
 #include "storage/state/subject/erasure.h"
 
-#define TOKEN_VERSION 1
+#define TOKEN_HIDDEN   1
+#define TOKEN_REQUESTS 2
 /* A page ends with this many erasures, or once their subjects have this size. */
 #define PAGE_ERASURES      100
 #define PAGE_SUBJECT_BYTES ((size_t)32 * 1024)
@@ -35,7 +40,8 @@ struct item {
     char *approvers[SR_ADMINISTRATORS_MAX];
     struct api_effects effects;
     const Strongroom__V1__PendingAction *action; /* NULL: it is an erasure */
-    const Strongroom__HiddenSubject *erasure;
+    const Strongroom__HiddenSubject *erasure;    /* NULL: it is not hidden */
+    const Strongroom__ErasureRecord *record;     /* of an undecided erasure */
     bool has_revoked_requester;
 };
 
@@ -45,6 +51,7 @@ struct page {
     struct api_effects_basis basis; /* the page has a reference to each part */
     struct sr_hidden_set *hidden;
     Strongroom__HiddenSubject erasures[PAGE_ERASURES];
+    struct api_request_page requests;
     struct item *items;
     size_t count;
     bool is_costly;
@@ -66,6 +73,7 @@ static void free_page(struct api_worker *worker)
     sr_shared_unref(page->basis.erasure);
     sr_hold_set_unref(page->basis.holds);
     sr_hidden_set_unref(page->hidden);
+    api_request_page_close(&page->requests);
     sr_buf_close(&page->next_token);
     sr_buf_close(&page->body);
     sr_free(page->items);
@@ -88,8 +96,9 @@ static enum sr_api_error read_state(struct sr_api *api, struct page *page)
         .erasure = sr_store_erasure_with(store, &page->hidden),
         .holds = sr_hold_set_ref(sr_unconst(retention.holds)),
         .may_lack_holds = sr_backup_may_lack_holds(membership, catalog, api_policy(api)->backup),
+        .needs_approvals = sr_store_feature_level(store) >= SR_LEVEL_APPROVALS,
         .now_ms = sr_clock_wall_ms()};
-    page->items = sr_calloc(state->n_pending + PAGE_ERASURES, sizeof(*page->items));
+    page->items = sr_calloc(state->n_pending + (size_t)2 * PAGE_ERASURES, sizeof(*page->items));
     return api->policy.version == 0 ? SR_API_POLICY_UNKNOWN
                                     : api_retention_review_actions(api, state);
 }
@@ -123,6 +132,7 @@ static Strongroom__V1__PendingReview review_of_action(const Strongroom__V1__Pend
     review.kind = sr_unconst(sr_action_kind_of(action).name);
     review.requester = action->requester;
     review.time_ms = action->time_ms;
+    review.is_approved = action->approver[0] != 0 || sr_action_is_decided(action);
     review.due_ms =
         now_ms + (sr_action_is_decided(action) ? 0 : action->grace_period_ms - action->elapsed_ms);
     if (action->kind_case == SR_ACTION_KIND(RELEASE_HOLD)) {
@@ -168,6 +178,53 @@ static Strongroom__V1__PendingReview review_of_erasure(const Strongroom__HiddenS
     return review;
 }
 
+static enum sr_api_error select_requests(struct sr_api *api, const struct sr_call *call,
+                                         struct page *page, struct sr_bytes after)
+{
+    enum sr_api_error error =
+        api_request_page_read(api->env->store, after, PAGE_ERASURES, &page->requests);
+    for (size_t i = 0; error == SR_API_NONE && i < page->requests.count; i++) {
+        const Strongroom__ErasureRecord *record = page->requests.records[i];
+        Strongroom__V1__PendingReview review = STRONGROOM__V1__PENDING_REVIEW__INIT;
+        review.kind = sr_unconst("erasure");
+        review.subject = record->subject;
+        review.revision = record->revision;
+        review.requester = record->request->author;
+        review.reason = record->request->reason;
+        review.time_ms = record->request->time_ms;
+        review.due_ms = record->expires_ms;
+        review.only_approves = true;
+        if (sr_request_is_undecided(record->state)) {
+            add_item(api, call, page, NULL, review)->record = record;
+        }
+    }
+    if (page->requests.next_after.size > 0) {
+        sr_buf_append_u8(&page->next_token, TOKEN_REQUESTS);
+        sr_buf_append(&page->next_token, page->requests.next_after.data,
+                      page->requests.next_after.size);
+    }
+    return error;
+}
+
+/* Sets `is_approved` of the @review of a hidden subject. */
+static enum sr_api_error read_approval(struct sr_store *store,
+                                       Strongroom__V1__PendingReview *review)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
+    struct sr_err err = {0};
+    int status = sr_view_open(store, &view, &err);
+    if (status == SR_OK) {
+        struct sr_subject subject =
+            sr_subject_named(sr_view_cipher(view), sr_bytes_from(review->subject));
+        status = sr_register_load(view, subject.id, &request, &err);
+    }
+    review->is_approved = request.record.approval != NULL;
+    return status == SR_OK      ? SR_API_NONE
+           : status == SR_LIMIT ? SR_API_TOO_MANY_REQUESTS
+                                : SR_API_STOPPED;
+}
+
 static enum sr_api_error select_erasures(struct sr_api *api, const struct sr_call *call,
                                          struct page *page, struct sr_bytes after)
 {
@@ -177,7 +234,12 @@ static enum sr_api_error select_erasures(struct sr_api *api, const struct sr_cal
          count++) {
         Strongroom__HiddenSubject *request = &page->erasures[count];
         *request = sr_grace_period_describe(page->basis.erasure, api_policy(api), next);
-        struct item *item = add_item(api, call, page, NULL, review_of_erasure(request));
+        Strongroom__V1__PendingReview review = review_of_erasure(request);
+        enum sr_api_error error = read_approval(api->env->store, &review);
+        if (error != SR_API_NONE) {
+            return error;
+        }
+        struct item *item = add_item(api, call, page, NULL, review);
         item->erasure = request;
         item->review.may_cancel &= request->deleted_records == 0;
         after = next->prefix;
@@ -185,16 +247,21 @@ static enum sr_api_error select_erasures(struct sr_api *api, const struct sr_cal
         next = sr_hidden_set_after(page->hidden, after);
     }
     if (next != NULL) {
-        sr_buf_append_u8(&page->next_token, TOKEN_VERSION);
+        sr_buf_append_u8(&page->next_token, TOKEN_HIDDEN);
         sr_buf_append(&page->next_token, after.data, after.size);
     }
-    return api_retention_review_erasures(api, page->erasures, count);
+    enum sr_api_error error = api_retention_review_erasures(api, page->erasures, count);
+    return error == SR_API_NONE && next == NULL
+               ? select_requests(api, call, page, (struct sr_bytes){0})
+               : error;
 }
 
 static enum sr_api_error select_page(struct sr_api *api, const struct sr_call *call,
                                      struct page *page, struct sr_bytes token)
 {
-    if (token.size > 0 && (token.data[0] != TOKEN_VERSION || token.data[token.size - 1] != '/')) {
+    bool is_in_requests = token.size == 1 + SR_SUBJECT_ID_BYTES && token.data[0] == TOKEN_REQUESTS;
+    if (token.size > 0 && !is_in_requests &&
+        (token.data[0] != TOKEN_HIDDEN || token.data[token.size - 1] != '/')) {
         return SR_API_PAGE_TOKEN;
     }
     enum sr_api_error error = read_state(api, page);
@@ -202,7 +269,9 @@ static enum sr_api_error select_page(struct sr_api *api, const struct sr_call *c
         return error;
     }
     if (token.size > 0) {
-        return select_erasures(api, call, page, (struct sr_bytes){token.data + 1, token.size - 1});
+        struct sr_bytes after = {token.data + 1, token.size - 1};
+        return is_in_requests ? select_requests(api, call, page, after)
+                              : select_erasures(api, call, page, after);
     }
     select_actions(api, call, page);
     return select_erasures(api, call, page, token);
@@ -217,9 +286,13 @@ static int describe_item(struct item *item, struct sr_buf *body, struct sr_err *
     if (item->action != NULL) {
         SR_TRY(
             api_effects_of_action(&item->effects, item->action, item->has_revoked_requester, err));
+    } else if (item->record != NULL) {
+        api_effects_of_request(&item->effects, item->record);
     } else {
-        api_effects_of_erasure(&item->effects, item->erasure);
+        api_effects_of_erasure(&item->effects, item->erasure, review->is_approved);
     }
+    /* Below feature level 2, whatever is pending takes effect when it is due. */
+    review->is_approved |= !item->effects.basis->needs_approvals;
     review->effects = (void *)item->effects.list.data;
     review->n_effects = item->effects.list.size / sizeof(void *);
     if (item->effects.only_waits) {

@@ -155,8 +155,13 @@ static void check_remainders(struct api_effects *effects)
 static void check_requester(struct api_effects *effects, const char *requester)
 {
     if (!sr_confirmation_is_possible(requester)) {
-        add_obstacle(effects, "It cannot be confirmed, because its requester has used only a "
-                              "password. It waits for the end of the grace period.");
+        add_obstacle(
+            effects,
+            effects->basis->needs_approvals
+                ? "It cannot be confirmed, because its requester has used only a password. A "
+                  "person with a certificate or an identity token must request it."
+                : "It cannot be confirmed, because its requester has used only a password. It "
+                  "waits for the end of the grace period.");
     }
 }
 
@@ -183,19 +188,10 @@ static void add_retention(struct api_effects *effects, uint64_t until_ms, bool i
     }
 }
 
-void api_effects_of_erasure(struct api_effects *effects, const Strongroom__HiddenSubject *request)
+static void add_legacy_values(struct api_effects *effects, struct sr_bytes subject)
 {
-    const struct api_effects_basis *basis = effects->basis;
-    struct sr_bytes subject = sr_bytes_from(request->subject);
-    NOTE(effects,
-         "Delete %s%" PRIu64
-         " current record%s of %s, and all earlier versions. They are hidden until then.",
-         request->has_more_records ? "at least " : "", request->records,
-         request->records == 1 ? "" : "s", quote_key(effects, request->subject));
-    NOTE(effects, "Destroy the subject's encryption key, so that what it has encrypted cannot be "
-                  "read from backups either. This cannot be undone.");
-    add_retention(effects, request->retained_until_ms, request->retention_unknown);
-    const Strongroom__SubjectPattern *pattern = sr_erasure_pattern_of(basis->erasure, subject);
+    const Strongroom__SubjectPattern *pattern =
+        sr_erasure_pattern_of(effects->basis->erasure, subject);
     /* Only apply searches for legacy values, because that search has no bound. */
     if (pattern != NULL && pattern->is_late) {
         WARN(effects,
@@ -205,17 +201,76 @@ void api_effects_of_erasure(struct api_effects *effects, const Strongroom__Hidde
              "readable until they expire.",
              pattern->revision);
     }
+}
+
+void api_effects_of_request(struct api_effects *effects, const Strongroom__ErasureRecord *record)
+{
+    char date[SR_RFC3339_CHARS];
+    NOTE(effects,
+         "Hide %s%" PRIu64
+         " current record%s of %s, and all earlier versions, from the approval on.",
+         record->has_more_records ? "at least " : "", record->records,
+         record->records == 1 ? "" : "s", quote_key(effects, record->subject));
+    NOTE(effects, "After the grace period, delete them, and destroy the subject's encryption key, "
+                  "so that they cannot be read from backups either. This cannot be undone, and the "
+                  "ID cannot be used again.");
+    if (record->own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD) {
+        WARN(effects, "The retention has not expired: the retain-until date has not passed.");
+    } else if (record->own_date == STRONGROOM__RETAIN_UNTIL__DATE_PASSED) {
+        NOTE(effects, "The retention expired at the retain-until date.");
+    } else if (record->retention_unknown && record->retained_until_ms == 0) {
+        WARN(effects, "The retention may not have expired: a takeover has restored this request.");
+    } else {
+        add_retention(effects, record->retained_until_ms, record->retention_unknown);
+    }
+    add_legacy_values(effects, sr_bytes_from(record->subject));
+    if (record->suspension != NULL) {
+        NOTE(effects,
+             "It was suspended on %s, with the reason %s. It stays open until a person decides it.",
+             sr_rfc3339_date(record->suspension->time_ms, date),
+             quote(effects, record->suspension->reason));
+    }
+    if (sr_hold_set_protects(effects->basis->holds, sr_bytes_from(record->subject))) {
+        add_obstacle(effects, "A legal hold prevents it.");
+    } else if (sr_identities_is_revoked_author(effects->basis->state, record->request->author)) {
+        WARN(effects, "Its requester has been revoked, so the request may be false.");
+    }
+    check_requester(effects, record->request->author);
+}
+
+void api_effects_of_erasure(struct api_effects *effects, const Strongroom__HiddenSubject *request,
+                            bool is_approved)
+{
+    const struct api_effects_basis *basis = effects->basis;
+    struct sr_bytes subject = sr_bytes_from(request->subject);
+    const char *fate = basis->needs_approvals ? "suspended" : "canceled";
+    NOTE(effects,
+         "Delete %s%" PRIu64
+         " current record%s of %s, and all earlier versions. They are hidden until then.",
+         request->has_more_records ? "at least " : "", request->records,
+         request->records == 1 ? "" : "s", quote_key(effects, request->subject));
+    NOTE(effects, "Destroy the subject's encryption key, so that what it has encrypted cannot be "
+                  "read from backups either. This cannot be undone.");
+    add_retention(effects, request->retained_until_ms, request->retention_unknown);
+    add_legacy_values(effects, subject);
     if (request->deleted_records > 0) {
         add_obstacle(effects, "The deletion has begun, and can no longer be canceled.");
     } else if (sr_hold_set_protects(basis->holds, subject)) {
         add_obstacle(
             effects,
-            "A legal hold prevents it. It is canceled if the hold still exists when it is due.");
+            format(effects,
+                   "A legal hold prevents it. It is %s if the hold still exists when it is due.",
+                   fate));
     } else if (sr_identities_is_revoked_author(basis->state, request->requester) ||
                sr_suspensions_cover(basis->state, request->requester, request->revision,
                                     request->time_ms)) {
-        WARN(effects, "Its requester has been revoked, so the request may be false. Unless it is "
-                      "confirmed, it is canceled when it is due.");
+        WARN(effects,
+             "Its requester has been revoked, so the request may be false. Unless it is "
+             "confirmed, it is %s when it is due.",
+             fate);
+    } else if (basis->needs_approvals && !is_approved) {
+        NOTE(effects,
+             "It has no approval. Unless it gets one, the subject is shown again when it is due.");
     }
     check_remainders(effects);
     check_requester(effects, request->requester);
@@ -558,6 +613,10 @@ int api_effects_of_action(struct api_effects *effects, const Strongroom__V1__Pen
         break;
     default:
         return sr_err_set(err, SR_FORMAT, "action %" PRIu64 " is of an unknown kind", action->id);
+    }
+    if (action->approver[0] != 0) {
+        NOTE(effects, "It was approved by %s, and takes effect when it is due.",
+             quote_name(effects, action->approver));
     }
     if (is_revoked) {
         add_obstacle(effects, "It cannot take effect, because its requester's certificate or "

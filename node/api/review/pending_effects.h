@@ -17,7 +17,8 @@ struct api_effects_basis {
     const Strongroom__AuthState *users;       /* may be NULL, unless api_effects_are_costly */
     const Strongroom__ErasureState *erasure;
     struct sr_hold_set *holds;
-    bool may_lack_holds; /* sr_backup_may_lack_holds */
+    bool may_lack_holds;  /* sr_backup_may_lack_holds */
+    bool needs_approvals; /* the feature level is SR_LEVEL_APPROVALS or higher */
     uint64_t now_ms;
 };
 
@@ -43,6 +44,9 @@ bool api_effects_are_costly(const Strongroom__V1__PendingAction *action);
 int api_effects_of_action(struct api_effects *effects, const Strongroom__V1__PendingAction *action,
                           bool is_revoked, struct sr_err *err);
 /* @request has passed through api_retention_review_erasures. */
-void api_effects_of_erasure(struct api_effects *effects, const Strongroom__HiddenSubject *request);
+void api_effects_of_erasure(struct api_effects *effects, const Strongroom__HiddenSubject *request,
+                            bool is_approved);
+/* Likewise for an erasure that awaits an approval, or is suspended. */
+void api_effects_of_request(struct api_effects *effects, const Strongroom__ErasureRecord *record);
 
 #endif

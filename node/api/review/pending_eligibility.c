@@ -114,6 +114,11 @@ void api_eligibility_fill(struct sr_api *api, const struct sr_call *call,
         /* The command for an erasure names its entire author as the approver. */
         .approver = is_erasure ? author : call->actor};
     review->eligibility = eligibility_of(&confirmation, may_confirm);
+    if (review->eligibility != API_ELIGIBILITY(ALLOWED) && may_confirm && !review->is_approved &&
+        sr_approval_is_allowed(&confirmation)) {
+        review->eligibility = API_ELIGIBILITY(ALLOWED);
+        review->only_approves = true;
+    }
     review->may_cancel = may_cancel && (confirmation.is_for_privacy_officers ||
                                         !cancels_only_as_officer(api, call, &caller));
     list_approvers(api, confirmation, review);

@@ -18,7 +18,7 @@ struct sr_policy_task {
     uint64_t last_round_ms; /* monotonic */
     /* The decided purges that the leader waits for, and a log index that includes their decisions.
      * Those that are decided meanwhile come next, so that they cannot prolong this wait. */
-    uint64_t purge_ids[SR_PENDING_ACTIONS_MAX];
+    uint64_t purge_ids[SR_PENDING_TOTAL_MAX];
     size_t purge_count;
     uint64_t purge_index;
     uint64_t confirm_after_ms; /* monotonic; delays the retry of a failed confirmation */

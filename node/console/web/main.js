@@ -10,7 +10,7 @@ import { button, el, fill, name, notice } from "./core/dom.js";
 import { UserError, explain } from "./core/errors.js";
 import { loaded } from "./core/loading.js";
 import { beginSignIn, finishSignIn } from "./core/oidc.js";
-import { display, go, setRoutes } from "./core/router.js";
+import { display, followLink, rememberLink, setRoutes } from "./core/router.js";
 import { beginSession, callerName, endSession, session } from "./core/session.js";
 import { accessRequestPage } from "./pages/access_request.js";
 import { accessReviewPage } from "./pages/access_review.js";
@@ -55,7 +55,7 @@ function enter(credential) {
         el("span.soft", "Signed in as ", name(callerName())),
         button("Sign out", () => endSession("You have signed out."), "link"),
       );
-      go("find");
+      followLink();
     }),
   ]);
 }
@@ -93,6 +93,7 @@ function showSignIn(message) {
 }
 
 async function start() {
+  rememberLink();
   try {
     session.config = await (await fetch("/config.json", { cache: "no-store" })).json();
   } catch (cause) {

@@ -15,6 +15,7 @@
 
 #include "base/check.h"
 #include "base/siphash.h"
+#include "storage/mvcc/control/open_requests.h"
 
 #define HEAD_NAME      "control"
 #define HEAD_BYTES     16
@@ -22,6 +23,8 @@
 #define REVISION_BYTES 8
 /* The first byte of the keys of holds, so that loading them need not decrypt a million erasures. */
 #define HOLD_KEY_START 0xff
+/* Likewise for open requests. Their tombstones, of which there are as many, keep the plain key. */
+#define OPEN_REQUEST_KEY_START 0xfe
 
 /* ---- Apply thread ---- */
 
@@ -34,15 +37,21 @@ void sr_control_note_change(struct sr_store *store)
     store->apply.control.index = store->apply.applied_index + 1;
 }
 
-/* Lets views find the @packed row of a date until it is flushed. */
-static void add_recent_date(struct sr_store *store, struct sr_bytes packed)
+static bool can_look_up(uint8_t kind)
+{
+    return kind == SR_CONTROL_ERASURE_KIND || kind == SR_CONTROL_DATE_KIND ||
+           sr_control_is_register_kind(kind);
+}
+
+/* Lets views find the @packed row until it is flushed. */
+static void add_recent(struct sr_store *store, struct sr_bytes packed)
 {
     struct sr_memtable *active = store->active;
-    if (active->date_rows == NULL) {
-        active->date_rows = sr_memtable_new(store->hash_key);
+    if (active->recent_rows == NULL) {
+        active->recent_rows = sr_memtable_new(store->hash_key);
     }
-    sr_memtable_add(active->date_rows, (struct sr_bytes){packed.data, SR_CONTROL_ID_BYTES}, packed,
-                    (struct sr_bytes){0},
+    sr_memtable_add(active->recent_rows, (struct sr_bytes){packed.data, SR_CONTROL_ID_BYTES},
+                    packed, (struct sr_bytes){0},
                     &(struct sr_version){.mod_revision = (int64_t)active->control_rows.size,
                                          .value_size = (uint32_t)packed.size});
 }
@@ -55,8 +64,11 @@ void sr_control_put(struct sr_store *store, const struct sr_control_row *row)
     struct sr_buf *rows = &store->active->control_rows;
     size_t start = rows->size;
     sr_control_row_pack(row, rows);
-    if (row->id[0] == SR_CONTROL_DATE_KIND) {
-        add_recent_date(store, (struct sr_bytes){rows->data + start, rows->size - start});
+    if (can_look_up(row->id[0])) {
+        add_recent(store, (struct sr_bytes){rows->data + start, rows->size - start});
+    }
+    if (row->id[0] == SR_CONTROL_OPEN_REQUEST_KIND) {
+        sr_open_requests_set(store->open_requests, row->id + 1, row->value.size > 0);
     }
     sr_control_note_change(store);
     /* The rows of a snapshot arrive in the order of their IDs, hence the maximum. An incremental
@@ -106,6 +118,20 @@ static void derive_key(const struct sr_lmdb *lmdb, const uint8_t id[SR_CONTROL_I
     }
 }
 
+/* An open request and its tombstone have different keys. Changes the plain @key to that of @row,
+ * and deletes the other. */
+static int move_request(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_control_row *row,
+                        uint8_t key[KEY_BYTES], struct sr_err *err)
+{
+    uint8_t other[KEY_BYTES];
+    memcpy(other, key, KEY_BYTES);
+    (row->value.size > 0 ? key : other)[0] = OPEN_REQUEST_KEY_START;
+    int code = sr_table_digest_delete(&lmdb->digests, SR_DIGEST_CONTROL, txn, lmdb->control,
+                                      (MDB_val){KEY_BYTES, other});
+    return code == 0 || code == MDB_NOTFOUND ? SR_OK
+                                             : sr_lmdb_failed(code, "delete a control row", err);
+}
+
 /* The revision stays unencrypted, so that readers can select rows by it. It is authenticated
  * together with the key, which is the start of the associated data. */
 static int write_row(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_control_row *row,
@@ -113,6 +139,9 @@ static int write_row(struct sr_lmdb *lmdb, MDB_txn *txn, const struct sr_control
 {
     uint8_t aad[KEY_BYTES + REVISION_BYTES];
     derive_key(lmdb, row->id, aad);
+    if (row->id[0] == SR_CONTROL_OPEN_REQUEST_KIND) {
+        SR_TRY(move_request(lmdb, txn, row, aad, err));
+    }
     sr_put_u64(aad + KEY_BYTES, (uint64_t)row->revision);
     sr_buf_clear(value);
     sr_buf_append_u64(value, (uint64_t)row->revision);
@@ -207,6 +236,33 @@ int sr_control_read_holds(struct sr_decryptor *decryptor, MDB_txn *txn, struct s
     return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read the legal holds", err);
 }
 
+int sr_control_load_open_requests(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
+{
+    SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
+    uint8_t start[KEY_BYTES] = {OPEN_REQUEST_KEY_START};
+    MDB_val key = {sizeof(start), start};
+    MDB_val value = {0};
+    int code = mdb_cursor_open(txn, store->lmdb.control, &cursor);
+    for (MDB_cursor_op step = MDB_SET_RANGE;
+         code == 0 && (code = mdb_cursor_get(cursor, &key, &value, step)) == 0 &&
+         *(const uint8_t *)key.mv_data == OPEN_REQUEST_KEY_START;
+         step = MDB_NEXT) {
+        SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+        struct sr_control_row row;
+        SR_TRY(sr_control_decrypt(&store->decryptor, txn,
+                                  (struct sr_bytes){key.mv_data, key.mv_size},
+                                  (struct sr_bytes){value.mv_data, value.mv_size}, &packed, err));
+        struct sr_reader reader = sr_reader_of(packed.data, packed.size);
+        /* About one in 256 other rows also starts with this byte. */
+        if (sr_control_row_read(&reader, &row) && row.id[0] == SR_CONTROL_OPEN_REQUEST_KIND) {
+            sr_open_requests_set(store->open_requests, row.id + 1, row.value.size > 0);
+        }
+    }
+    return code == 0 || code == MDB_NOTFOUND
+               ? SR_OK
+               : sr_lmdb_failed(code, "read the requests for erasures", err);
+}
+
 /* Appends the flushed row with @id to @out, if there is one. */
 static int read_row(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES], struct sr_buf *out,
                     struct sr_err *err)
@@ -215,6 +271,10 @@ static int read_row(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES],
     MDB_val value = {0};
     derive_key(&view->store->lmdb, id, key);
     int code = mdb_get(view->txn, view->store->lmdb.control, &(MDB_val){sizeof(key), key}, &value);
+    if (code == MDB_NOTFOUND && id[0] == SR_CONTROL_OPEN_REQUEST_KIND) {
+        key[0] = OPEN_REQUEST_KEY_START;
+        code = mdb_get(view->txn, view->store->lmdb.control, &(MDB_val){sizeof(key), key}, &value);
+    }
     if (code != 0) {
         return code == MDB_NOTFOUND ? SR_OK : sr_lmdb_failed(code, "read a control row", err);
     }
@@ -222,13 +282,13 @@ static int read_row(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES],
                               (struct sr_bytes){value.mv_data, value.mv_size}, out, err);
 }
 
-int sr_control_get_date(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES],
-                        struct sr_buf *out, struct sr_err *err)
+int sr_control_get(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES], struct sr_buf *out,
+                   struct sr_err *err)
 {
-    sr_check(id[0] == SR_CONTROL_DATE_KIND);
+    sr_check(can_look_up(id[0]));
     struct sr_memtable *tables[SR_TABLES_WITH_VALUES];
     for (size_t i = 0; i < SR_TABLES_WITH_VALUES; i++) {
-        tables[i] = view->tables[i] != NULL ? atomic_load(&view->tables[i]->date_rows) : NULL;
+        tables[i] = view->tables[i] != NULL ? atomic_load(&view->tables[i]->recent_rows) : NULL;
     }
     const struct sr_memtable_entry *recent = sr_memtables_get(
         tables, SR_TABLES_WITH_VALUES, (struct sr_bytes){id, SR_CONTROL_ID_BYTES}, INT64_MAX);

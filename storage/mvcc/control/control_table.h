@@ -7,11 +7,12 @@
  * The key is hashed with a secret so that the disk cannot confirm a guessed name. The revision
  * is unencrypted, so that an incremental backup can skip old rows without decrypting them.
  *
- *    key    a keyed hash of the row's ID, 16 bytes; for a legal hold, the first byte is 255
+ *    key    a keyed hash of the row's ID, 16 bytes; the first byte is 255 for a legal hold, and
+ *           254 for an open request for an erasure
  *    value  the row's revision u64; the packed row, encrypted and bound to the key and that
  *           revision
  *
- * Ordinary commands read no row but a subject's retain-until date, which they look up by its ID. So
+ * Ordinary commands read only the rows of one subject, which they look up by their IDs. So
  * the table needs no copy in memory, however many erasures and dates it has. Its other readers are
  * snapshots, backups, and takeovers. The legal holds are also read when the store opens
  * (storage/mvcc/history/hold_rows.h).
@@ -51,11 +52,12 @@ int sr_control_read_without_dates(struct sr_view *view, struct sr_buf *out, stru
 int sr_control_each(struct sr_view *view, int64_t since,
                     void (*visit)(void *arg, struct sr_bytes row), void *arg, struct sr_err *err);
 
-/* Any thread: sets the empty @out to the packed row with @id, whose kind is SR_CONTROL_DATE_KIND,
- * or leaves it empty if there is none. It finds unflushed rows too, and in a reader's view also
- * those that were applied after the view was opened. An error fails the store. */
-int sr_control_get_date(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES],
-                        struct sr_buf *out, struct sr_err *err);
+/* Any thread: sets the empty @out to the packed row with @id, or leaves it empty if there
+ * is none. Its kind must be one that can be looked up (rows.h). It finds unflushed rows too, and in
+ * a reader's view also those that were applied after the view was opened. An error fails the store.
+ */
+int sr_control_get(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES], struct sr_buf *out,
+                   struct sr_err *err);
 
 /* Any thread: returns the index of the last published log entry that has changed a row. A change
  * is witnessed once every witness has reached that index (node/backup/witnesses.h). A witness is
@@ -74,6 +76,8 @@ int sr_control_write(struct sr_store *store, MDB_txn *txn, const struct sr_memta
  * decrypting all other rows, of which there is one for each erasure. */
 int sr_control_read_holds(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_buf *out,
                           struct sr_err *err);
+/* Fills the index of open requests of a store that is being opened. Fails as sr_control_read. */
+int sr_control_load_open_requests(struct sr_store *store, MDB_txn *txn, struct sr_err *err);
 /* Appends the packed row that the table has as @key and @value to @out. SR_CORRUPT. The scrub uses
  * this to authenticate the rows, since ordinary commands would never notice a corrupt one. */
 int sr_control_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct sr_bytes key,

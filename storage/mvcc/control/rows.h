@@ -25,10 +25,20 @@
 /* The row's kind u8, and the first 16 bytes of the SHA-256 of its name. A tombstone thus does
  * not keep the name of what was deleted. */
 #define SR_CONTROL_ID_BYTES 17
-/* This layer knows only two kinds. The row of a legal hold has an extra field, and that of a
- * subject's retain-until date can be looked up. */
-#define SR_CONTROL_HOLD_KIND 9
-#define SR_CONTROL_DATE_KIND 16
+/* This layer knows only a few kinds. The row of a legal hold has an extra field, and those of a
+ * subject's erasure, of its retain-until date, and of the register of erasures can be looked up.
+ * The open requests of that register can also be listed. */
+#define SR_CONTROL_HOLD_KIND          9
+#define SR_CONTROL_ERASURE_KIND       14
+#define SR_CONTROL_DATE_KIND          16
+#define SR_CONTROL_OPEN_REQUEST_KIND  17
+#define SR_CONTROL_LAST_REGISTER_KIND 20
+
+/* Whether rows of @kind belong to the register of erasures (storage/state/erasure/register.h). */
+static inline bool sr_control_is_register_kind(uint8_t kind)
+{
+    return kind >= SR_CONTROL_OPEN_REQUEST_KIND && kind <= SR_CONTROL_LAST_REGISTER_KIND;
+}
 
 /* Where a row was changed. Stamps are ordered by these fields, in this order. Each takeover
  * starts a higher generation, and log indexes are comparable only within one cluster. The start

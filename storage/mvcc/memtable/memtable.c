@@ -432,7 +432,7 @@ void sr_memtable_unref(struct sr_memtable *memtable)
         return;
     }
     sr_memtable_unref(memtable->entry_rows);
-    sr_memtable_unref(memtable->date_rows);
+    sr_memtable_unref(memtable->recent_rows);
     sr_plain_close(&memtable->index->arena);
     sr_plain_close(&memtable->index->values);
     sr_plain_close(&memtable->audit_arena);

@@ -103,10 +103,10 @@ struct sr_memtable {
 
     /* A list of changed control rows, oldest first. Owned and counted in the same way. */
     struct sr_buf control_rows;
-    /* Those of the rows that views can look up, by their IDs (sr_control_get_date). Their ends in
+    /* Those of the rows that views can look up, by their IDs (sr_control_get). Their ends in
      * that list serve as their revisions. Owned and atomic like entry_rows; NULL: there are none.
      */
-    _Atomic(struct sr_memtable *) date_rows;
+    _Atomic(struct sr_memtable *) recent_rows;
 
     /* Blocks of the audit log, oldest first (audit_table.c). Unlike the lists above, this one is
      * read by views while it grows, so its head is atomic, and its memory lasts as long as the

@@ -26,7 +26,6 @@
 #include "storage/erasure/subject_table.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/state_hash.h"
-#include "storage/state/audit/audit_erasure.h"
 #include "storage/state/core/context.h"
 
 /* Limits the keys in the entry of a command that was rejected before it ran. Such a command has
@@ -100,6 +99,7 @@ int sr_audit_add_entry(struct sr_store *store, struct sr_audit_entry *entry, str
 void sr_audit_before(struct sr_store *store)
 {
     store->apply_context->audit->is_enabled = false;
+    store->apply_context->audit->approver[0] = 0;
     sr_audit_next_entry(store);
 }
 
@@ -159,9 +159,11 @@ static bool is_routine(const Strongroom__Command *command, bool has_keys)
     case STRONGROOM__COMMAND__OPERATION_BACKUP:
         return is_routine_backup(command->backup);
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
-        /* ELAPSE only counts down grace periods. A backup target's error is routine because it is
-         * proposed again whenever its text changes. A report without an error is audited. */
+        /* ELAPSE only counts down grace periods, and CERTIFY follows an audited completion. A
+         * backup target's error is routine because it is proposed again whenever its text changes.
+         * A report without an error is audited. */
         return command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE ||
+               command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CERTIFY ||
                (command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET &&
                 command->erasure->target->error[0] != 0);
     case STRONGROOM__COMMAND__OPERATION_LEASE:
@@ -335,9 +337,16 @@ static bool is_erasure_deferred(struct sr_store *store, const Strongroom__Erasur
 /* Marks an entry of a pending action that no client has confirmed. Its actor is a node, which would
  * otherwise pass for the second person. One action can have many entries, and each needs the mark,
  * because a search may return only that one. */
-static void describe_approval(struct sr_audit_description *description,
-                              const Strongroom__Command *command, enum sr_api_error error)
+static void describe_approval(struct sr_audit_context *audit, const Strongroom__Command *command,
+                              enum sr_api_error error)
 {
+    struct sr_audit_description *description = &audit->description;
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE &&
+        command->user == NULL &&
+        command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_APPROVE) {
+        describe_command(description, command, error);
+        sr_audit_detail_text(description, "confirmed_by", "cluster.confirmed_actions");
+    }
     if (command->operation_case != STRONGROOM__COMMAND__OPERATION_POLICY || command->user != NULL) {
         return;
     }
@@ -346,7 +355,11 @@ static void describe_approval(struct sr_audit_description *description,
         sr_audit_detail_text(description, "confirmed_by", "cluster.confirmed_actions");
     } else if (command->policy->change_case == STRONGROOM__V1__POLICY_CHANGE__CHANGE_ELAPSE) {
         describe_command(description, command, error);
-        sr_audit_detail(description, "unconfirmed", "1");
+        if (audit->approver[0] != 0) {
+            sr_audit_detail_text(description, "approver", audit->approver);
+        } else {
+            sr_audit_detail(description, "unconfirmed", "1");
+        }
     }
 }
 
@@ -368,7 +381,7 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
     }
     /* This error informs the client that its change waits for a second administrator. The entry
      * records the request for that change, which has succeeded. */
-    if (error == SR_API_ACCESS_PENDING) {
+    if (sr_api_error_is_pending(error)) {
         error = SR_API_NONE;
     }
     /* The previous setting shows a search whether earlier entries name their users (decision 0132).
@@ -382,15 +395,21 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
      * previous cluster. Those have entries of their own, and audit->erasure has only the last. */
     if (audit->has_erasure && command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE) {
         describe_command(&audit->description, command, error);
-        if (error == SR_API_NONE) {
-            sr_audit_describe_evidence(store, command, &audit->description);
+        if (audit->erasure.number != 0) {
+            sr_audit_detail(&audit->description, "erasure", "%" PRIu64, audit->erasure.number);
         }
-        if (is_erasure_deferred(store, command->erasure)) {
+        if (audit->approver[0] != 0) {
+            sr_audit_detail_text(&audit->description, "approver", audit->approver);
+        }
+        if (audit->erasure.awaits_approval) {
+            sr_audit_detail(&audit->description, "awaits", "approval");
+        }
+        if (is_erasure_deferred(store, command->erasure) || audit->erasure.awaits_approval) {
             sr_audit_detail(&audit->description, "deferred", "1");
         }
         sr_audit_describe_destruction(&audit->description, audit->erasure, command->wall_ms);
     }
-    describe_approval(&audit->description, command, error);
+    describe_approval(audit, command, error);
     struct sr_audit_entry entry = {.time_ms = command->wall_ms};
     /* The field has the size of the certificate's serial number, that number, and the address. */
     struct sr_reader client = sr_reader_of(command->client.data, command->client.len);

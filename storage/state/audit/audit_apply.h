@@ -14,6 +14,7 @@
 #define SR_STORAGE_STATE_AUDIT_AUDIT_APPLY_H
 
 #include "proto/command.h"
+#include "proto/limits.h"
 #include "storage/audit/block.h"
 #include "storage/audit/describe.h"
 #include "storage/mvcc/store.h"
@@ -21,6 +22,8 @@
 
 /* What an erasure or a purge destroys. */
 struct sr_audit_destruction {
+    uint64_t number;      /* of the erasure, from feature level 2 on; 0: no key was destroyed */
+    bool awaits_approval; /* the request is only recorded */
     uint64_t records;
     uint64_t retained_until_ms; /* the end of their retention period; 0: they have none */
     bool is_retention_unknown;  /* that is only the latest possible end */
@@ -44,6 +47,8 @@ struct sr_audit_context {
      * were added first, the fields of the command would be omitted. */
     bool has_erasure; /* the command has requested or carried out this erasure */
     struct sr_audit_destruction erasure;
+    /* Of the pending action that the command carries out after its grace period; empty: none. */
+    char approver[SR_ACTOR_BYTES_MAX + 1];
     bool is_enabled;       /* before the command, or before any of its entries */
     bool is_authenticated; /* authentication was enabled before the current entry */
     bool skip_entry;       /* no entry is written, as for a retry or a step of background work */

@@ -169,14 +169,20 @@ static bool is_request(const Strongroom__ErasureChange *change)
            change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CANCEL;
 }
 
+/* Whether @change is a second person's decision about an erasure. */
+static bool is_decision(const Strongroom__ErasureChange *change)
+{
+    return change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_APPROVE ||
+           change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM;
+}
+
 /* A privacy officer handles erasures, legal holds, and purges without being an administrator. A
  * confirmation or a cancellation has only an ID, so the kind of its action is checked when the
  * command is executed. */
 bool sr_command_is_for_privacy_officers(const Strongroom__Command *command)
 {
     if (command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE) {
-        return is_request(command->erasure) ||
-               command->erasure->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM;
+        return is_request(command->erasure) || is_decision(command->erasure);
     }
     if (command->operation_case != STRONGROOM__COMMAND__OPERATION_POLICY) {
         return false;
@@ -200,8 +206,7 @@ static bool erases_without_attribution(struct sr_access *access, const Strongroo
 {
     const Strongroom__ErasureChange *change = command->erasure;
     return command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE &&
-           (is_request(change) ||
-            change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_CONFIRM) &&
+           (is_request(change) || is_decision(change)) &&
            sr_access_subject_needs_attribution(access, command->user,
                                                sr_erasure_change_request(change)->subject);
 }

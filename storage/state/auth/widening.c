@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Decides whether a change of users or roles widens access to certain keys. Such a change becomes a
- * pending action, which waits for a second administrator or for the grace period. A thief with one
+ * pending action, which waits for a second administrator. A thief with one
  * administrator's certificate could otherwise grant themselves every record (decision 0216). Other
  * changes take effect at once, so that one administrator can lock a thief out.
  *

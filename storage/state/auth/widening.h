@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Decides whether a change of users or roles widens access. Such a change becomes a pending action,
- * which waits for a second administrator or for the grace period. One stolen administrator's
+ * which waits for a second administrator. One stolen administrator's
  * certificate is then not enough to read protected records (decision 0216).
  *
  * Access can be assembled in steps that each look harmless, such as setting a user's password just

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Rows record no level, so it follows from their values. Level 2 added settings and a kind of rule.
- * Each can be in effect, or wait in a pending action. It also added the discard of missing backups.
+ * Each can be in effect, or wait in a pending action. It also added the discard of missing backups,
+ * final erasures, and approvals.
  */
 #include "storage/state/control/row_level.h"
 
@@ -27,6 +28,9 @@ static unsigned level_of_rule(const Strongroom__V1__Rule *rule)
 
 static unsigned level_of_action(const Strongroom__V1__PendingAction *action)
 {
+    if (action->approver[0] != 0) {
+        return SR_LEVEL_APPROVALS;
+    }
     if (action->kind_case == SR_ACTION_KIND(POLICY)) {
         return level_of_settings(action->policy->settings, action->policy->n_settings);
     }
@@ -41,6 +45,9 @@ static unsigned level_of_action(const Strongroom__V1__PendingAction *action)
 static unsigned level_of_row(const struct sr_control_row *row, struct sr_arena *arena)
 {
     Strongroom__ControlValue *value = NULL;
+    if (sr_control_is_register_kind(row->id[0])) {
+        return SR_LEVEL_FINAL_ERASURES;
+    }
     if (row->value.size == 0 ||
         sr_control_value_unpack(row, arena, &value, &(struct sr_err){0}) != SR_OK) {
         return 1;
@@ -52,6 +59,8 @@ static unsigned level_of_row(const struct sr_control_row *row, struct sr_arena *
         return level_of_rule(value->rule->rule);
     case SR_CONTROL_KIND(PENDING):
         return level_of_action(value->pending);
+    case SR_CONTROL_KIND(ERASURE):
+        return value->erasure->is_final ? SR_LEVEL_FINAL_ERASURES : 1;
     default:
         return 1;
     }

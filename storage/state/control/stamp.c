@@ -16,6 +16,7 @@
 
 #include "base/check.h"
 #include "proto/generation.h"
+#include "proto/level.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/control/values.h"
 #include "storage/state/core/context.h"
@@ -161,10 +162,9 @@ void sr_control_stamp_holds(struct sr_store *store, const struct sr_hold_set *be
 
 /* ---- Subjects ---- */
 
-/* @value is NULL for a tombstone. */
-static void stamp_subject(struct sr_store *store, Strongroom__ControlValue__KindCase kind,
-                          const uint8_t subject_id[SR_SUBJECT_ID_BYTES],
-                          const Strongroom__ControlValue *value)
+void sr_control_stamp_subject(struct sr_store *store, Strongroom__ControlValue__KindCase kind,
+                              const uint8_t subject_id[SR_SUBJECT_ID_BYTES],
+                              const Strongroom__ControlValue *value)
 {
     SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     /* A subject's ID is already the hash of its name. It is used as it is, so that a takeover can
@@ -191,7 +191,7 @@ void sr_control_stamp_hidden(struct sr_store *store, const uint8_t id[SR_SUBJECT
         row.request = &request;
         request = sr_control_request_of(hidden);
     }
-    stamp_subject(store, SR_CONTROL_KIND(HIDDEN), id, hidden != NULL ? &value : NULL);
+    sr_control_stamp_subject(store, SR_CONTROL_KIND(HIDDEN), id, hidden != NULL ? &value : NULL);
 }
 
 /* The row is kept forever, so it must not name the person. */
@@ -201,7 +201,8 @@ void sr_control_stamp_erasure(struct sr_store *store, const uint8_t id[SR_SUBJEC
     Strongroom__ControlErasure row = STRONGROOM__CONTROL_ERASURE__INIT;
     Strongroom__ControlValue value = SR_CONTROL_VALUE(ERASURE, erasure, &row);
     row.pattern = sr_unconst(pattern);
-    stamp_subject(store, SR_CONTROL_KIND(ERASURE), id, &value);
+    row.is_final = sr_apply_feature_level(store) >= SR_LEVEL_FINAL_ERASURES;
+    sr_control_stamp_subject(store, SR_CONTROL_KIND(ERASURE), id, &value);
 }
 
 void sr_control_stamp_date(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
@@ -209,7 +210,8 @@ void sr_control_stamp_date(struct sr_store *store, const uint8_t id[SR_SUBJECT_I
 {
     Strongroom__ControlValue value =
         SR_CONTROL_VALUE(RETAIN_UNTIL, retain_until, sr_binary_from(encrypted));
-    stamp_subject(store, SR_CONTROL_KIND(RETAIN_UNTIL), id, encrypted.size > 0 ? &value : NULL);
+    sr_control_stamp_subject(store, SR_CONTROL_KIND(RETAIN_UNTIL), id,
+                             encrypted.size > 0 ? &value : NULL);
 }
 
 /* ---- Purges ---- */

@@ -17,6 +17,7 @@
 #ifndef SR_STORAGE_STATE_CONTROL_STAMP_H
 #define SR_STORAGE_STATE_CONTROL_STAMP_H
 
+#include "proto/control.pb-c.h"
 #include "proto/policy.pb-c.h"
 #include "proto/users.pb-c.h"
 #include "storage/erasure/subject_table.h"
@@ -34,6 +35,11 @@ void sr_control_stamp_policy(struct sr_store *store, const Strongroom__V1__Polic
                              const Strongroom__V1__PolicyState *after);
 void sr_control_stamp_holds(struct sr_store *store, const struct sr_hold_set *before,
                             const struct sr_hold_set *after);
+
+/* Stores @value, or with NULL a tombstone, as the row of @kind whose ID ends with @subject_id. */
+void sr_control_stamp_subject(struct sr_store *store, Strongroom__ControlValue__KindCase kind,
+                              const uint8_t subject_id[SR_SUBJECT_ID_BYTES],
+                              const Strongroom__ControlValue *value);
 
 /* A subject is a person whose records share a key prefix. In the next two functions, @id is the
  * hash of that prefix, and @pattern is the pattern that defines it. The rows include the pattern

@@ -90,6 +90,12 @@ static bool is_complete(const Strongroom__ControlValue *value)
         return value->rule->role != NULL && value->rule->rule != NULL;
     case SR_CONTROL_KIND(HIDDEN):
         return value->hidden->request != NULL;
+    case SR_CONTROL_KIND(OPEN_REQUEST):
+        return value->open_request->request != NULL && value->open_request->subject.len > 0;
+    case SR_CONTROL_KIND(DROPPED_REQUEST):
+        return value->dropped_request->request != NULL;
+    case SR_CONTROL_KIND(CERTIFICATE_SEED):
+        return value->certificate_seed.len == SR_CURVE_KEY_BYTES;
     case SR_CONTROL_KIND(PURGE):
         return value->purge->key_id.len == SR_CONTROL_KEY_ID_BYTES &&
                sr_purge_scope_is_valid(value->purge->scope);
@@ -155,6 +161,9 @@ static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *val
         sr_buf_append(name, value->hidden->request->subject.data,
                       value->hidden->request->subject.len);
         return true;
+    case SR_CONTROL_KIND(OPEN_REQUEST):
+        sr_buf_append(name, value->open_request->subject.data, value->open_request->subject.len);
+        return true;
     case SR_CONTROL_KIND(PURGE):
         /* With one row for each key, a merge would lose a purge of a diverged cluster. */
         sr_buf_append(name, value->purge->key_id.data, value->purge->key_id.len);
@@ -201,6 +210,14 @@ Strongroom__HiddenSubject sr_control_request_of(const struct sr_hidden_subject *
     return request;
 }
 
+/* Whether the values of @kind have no name, mostly because they outlive the erasure of a person. */
+static bool is_nameless(Strongroom__ControlValue__KindCase kind)
+{
+    return kind == SR_CONTROL_KIND(ERASURE) || kind == SR_CONTROL_KIND(RETAIN_UNTIL) ||
+           kind == SR_CONTROL_KIND(CERTIFICATE) || kind == SR_CONTROL_KIND(DROPPED_REQUEST) ||
+           kind == SR_CONTROL_KIND(CERTIFICATE_SEED);
+}
+
 int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *arena,
                             Strongroom__ControlValue **ret, struct sr_err *err)
 {
@@ -215,10 +232,9 @@ int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *a
                           "control row of kind %u: %s", row->id[0], cause.text);
     }
     /* A value under another ID would escape the later rows of its fact, such as a user's deletion.
-     * An erasure and a date have no name in their values, so only their kinds can be checked. */
-    bool is_own = value->kind_case == SR_CONTROL_KIND(ERASURE) ||
-                          value->kind_case == SR_CONTROL_KIND(RETAIN_UNTIL)
-                      ? row->id[0] == value->kind_case
+     * Without a name in the value, only its kind can be checked. */
+    bool is_own = is_nameless(value->kind_case)
+                      ? row->id[0] == value->kind_case && is_complete(value)
                       : id_of_value(value, id) && memcmp(id, row->id, sizeof(id)) == 0;
     if (!is_own) {
         return sr_err_set(err, SR_CORRUPT, "control row of kind %u: its value has another name",
@@ -226,6 +242,18 @@ int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *a
     }
     *ret = value;
     return SR_OK;
+}
+
+bool sr_control_is_final_erasure(const struct sr_control_row *row)
+{
+    if (row == NULL || row->id[0] != SR_CONTROL_KIND(ERASURE) || row->value.size == 0) {
+        return false;
+    }
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    Strongroom__ControlValue *value = NULL;
+    return sr_control_value_unpack(row, &arena, &value, &(struct sr_err){0}) == SR_OK &&
+           value->erasure->is_final;
 }
 
 /* ---- The policy ---- */

@@ -61,6 +61,8 @@ void sr_control_list_holds(const struct sr_hold_set *holds, struct sr_buf *out);
  * of its fact would not replace it. */
 int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *arena,
                             Strongroom__ControlValue **ret, struct sr_err *err);
+/* Whether @row, which may be NULL, is a valid erasure with ControlErasure.is_final. */
+bool sr_control_is_final_erasure(const struct sr_control_row *row);
 
 /* Returns the stamp of the policy in the merged list @rows; zero if it has none. A takeover
  * compares these stamps to detect a later policy, which may name targets that it has not read

@@ -77,6 +77,24 @@ void sr_erasure_enter_epoch(Strongroom__ErasureState *state, ProtobufCBinaryData
     state->key_epoch++;
 }
 
+void sr_erasure_mark_complete(Strongroom__ErasureState *state, uint64_t number, uint64_t wall_ms)
+{
+    uint64_t unlisted = number - state->completed;
+    state->completed = number;
+    state->completed_ms = wall_ms;
+    while (state->n_pending > 0 && state->pending[0]->number <= number) {
+        state->pending++;
+        state->n_pending--;
+        unlisted--;
+    }
+    /* Each erasure has started an epoch of its own, so the bound can advance by one for each
+     * unlisted erasure that is now complete. It is cleared once the list has all incomplete
+     * ones. */
+    state->unlisted_epoch = state->erasures - number > state->n_pending
+                                ? state->unlisted_epoch + (uint32_t)unlisted
+                                : 0;
+}
+
 int sr_erasure_builder_install(struct sr_erasure_builder *builder, struct sr_statehash *hash,
                                struct sr_err *err)
 {

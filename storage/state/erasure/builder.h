@@ -31,6 +31,9 @@ struct sr_erasure_builder {
     uint64_t previous[SR_PREVIOUS_CLUSTERS_MAX];
     Strongroom__LegacyErasure legacy;
     bool repeats_erasure; /* of another cluster, where its grace period has passed */
+    /* A takeover repeats a step that another cluster has decided. It has the rows of the register
+     * too, so the step neither needs an approval nor records one. */
+    bool is_takeover;
 };
 
 /* Returns a builder that borrows from @old and edits its messages, so @old must be a private copy.
@@ -49,6 +52,10 @@ bool sr_erasure_may_advance(const struct sr_erasure_builder *builder, ProtobufCB
  * distinguishes two histories, such as two restores of one backup, that reach the same epoch with
  * different keys. */
 void sr_erasure_enter_epoch(Strongroom__ErasureState *state, ProtobufCBinaryData random);
+
+/* Marks the incomplete erasures up to @number as complete since @wall_ms. Their entries stay in
+ * builder->pending, before the state's list. */
+void sr_erasure_mark_complete(Strongroom__ErasureState *state, uint64_t number, uint64_t wall_ms);
 
 /* Makes the builder's state the current one. Its `epoch` counts all versions of the state, unlike
  * key_epoch, which a report of progress does not advance. An invalid state fails the store instead

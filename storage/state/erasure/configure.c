@@ -11,11 +11,14 @@
 #include "proto/cluster.pb-c.h"
 #include "proto/rejection.h"
 #include "proto/subject.h"
+#include "storage/erasure/certificate.h"
 #include "storage/mvcc/control/control_table.h"
+#include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/core/context.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/key_copies.h"
 #include "storage/state/erasure/legacy.h"
+#include "storage/state/erasure/register.h"
 
 static bool add_pattern(struct sr_erasure_builder *builder, char *text)
 {
@@ -72,6 +75,7 @@ static void inherit(struct sr_erasure_builder *builder)
     /* This index, like that of `legacy` below, refers to the old log, which this cluster does not
      * have. */
     state->key_index = 0;
+    state->repeated = 0;
     /* This index was of the old log too. The erasures now wait until the backups have the current
      * entry. That creates no revision, so it is noted as a change that needs a prompt backup. */
     state->erasure_index = builder->store->apply.applied_index + 1;
@@ -159,10 +163,101 @@ static int classify_patterns(struct sr_erasure_builder *builder, const struct sr
     return SR_OK;
 }
 
+/* Sets @ret to a reference to the record in the certificate of the subject @id, or to NULL. */
+static int find_certified(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                          const Strongroom__ErasureRecord **ret, struct sr_err *err)
+{
+    SR_SHARED Strongroom__ErasureCertificate *certificate = NULL;
+    SR_TRY(sr_register_certificate(store->writer, id, &certificate, err));
+    *ret = certificate != NULL ? sr_erasure_certificate_record(certificate) : NULL;
+    return SR_OK;
+}
+
+/* The erasures up to `number` became complete at `time_ms`. */
+struct completion {
+    uint64_t number;
+    uint64_t time_ms;
+};
+
+/* Raises @ret to the last listed erasure that has a certificate. */
+static int certified_in_list(struct sr_erasure_builder *builder, struct completion *ret,
+                             struct sr_err *err)
+{
+    struct sr_store *store = builder->store;
+    for (size_t i = 0; i < builder->state.n_pending; i++) {
+        const Strongroom__ErasureEntry *entry = builder->state.pending[i];
+        SR_SHARED const Strongroom__ErasureRecord *record = NULL;
+        struct sr_subject subject =
+            sr_subject_named(sr_view_cipher(store->writer), sr_bytes_from(entry->subject));
+        SR_TRY(find_certified(store, subject.id, &record, err));
+        /* Another time shows that a takeover has found the key again, and has repeated the erasure.
+         */
+        if (record != NULL && record->erased_ms == entry->time_ms) {
+            *ret = (struct completion){entry->number, record->end->time_ms};
+        }
+    }
+    return SR_OK;
+}
+
+/* Likewise for the erasures that the list omits. The subject table does not have their numbers. But
+ * they become complete in order, so those without a certificate are the last ones. This scans the
+ * table in memory, once in a takeover, and only if more were incomplete than the list holds. */
+static int certified_beyond_list(struct sr_erasure_builder *builder, struct completion *ret,
+                                 struct sr_err *err)
+{
+    const Strongroom__ErasureState *state = &builder->state;
+    struct sr_subjects *table = builder->store->subjects;
+    uint32_t rows = state->unlisted_epoch != 0 ? sr_subjects_rows(table) : 0;
+    uint64_t incomplete =
+        state->repeated; /* their certificates do not cover this cluster's disks */
+    uint64_t time_ms = 0;
+    for (uint32_t row = 0; row < rows; row++) {
+        if (sr_subjects_row_info(table, row).erased < state->unlisted_epoch) {
+            continue;
+        }
+        SR_SHARED const Strongroom__ErasureRecord *record = NULL;
+        uint8_t id[SR_SUBJECT_ID_BYTES];
+        sr_subjects_row_id(table, row, id);
+        SR_TRY(find_certified(builder->store, id, &record, err));
+        if (record == NULL || record->cluster_id != state->cluster_id) {
+            incomplete++;
+        } else if (record->end->time_ms > time_ms) {
+            time_ms = record->end->time_ms;
+        }
+    }
+    if (time_ms != 0 && state->erasures > ret->number + incomplete) {
+        *ret = (struct completion){state->erasures - incomplete, time_ms};
+    }
+    return SR_OK;
+}
+
+/* A restore gets the erasure state with the subject keys, which are stored before an erasure can be
+ * complete. This completes the erasures that have certificates, or they would wait for the wipe of
+ * machines that had destroyed the key long ago. */
+static int catch_up_with_certificates(struct sr_erasure_builder *builder, struct sr_err *err)
+{
+    Strongroom__ErasureState *state = &builder->state;
+    struct completion certified = {.number = state->completed};
+    SR_TRY(certified_in_list(builder, &certified, err));
+    SR_TRY(certified_beyond_list(builder, &certified, err));
+    if (certified.number == state->completed) {
+        return SR_OK;
+    }
+    sr_erasure_mark_complete(state, certified.number, certified.time_ms);
+    for (size_t i = 0; i < state->n_copies; i++) {
+        uint64_t *destroyed = &state->copies[i]->destroyed;
+        *destroyed = *destroyed > state->completed ? *destroyed : state->completed;
+    }
+    return SR_OK;
+}
+
 int sr_erasure_configure(struct sr_erasure_builder *builder, const struct sr_change *change,
                          const Strongroom__ErasureConfigure *command, struct sr_err *err)
 {
     size_t first_added = builder->state.n_patterns;
+    if (sr_erasure_is_inherited(builder->store, &builder->state)) {
+        SR_TRY(catch_up_with_certificates(builder, err));
+    }
     SR_TRY(sr_reject(err, configure(builder, command)));
     return classify_patterns(builder, change, first_added, err);
 }

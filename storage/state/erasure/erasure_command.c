@@ -31,6 +31,7 @@
 #include "storage/state/erasure/configure.h"
 #include "storage/state/erasure/grace_period.h"
 #include "storage/state/erasure/key_copies.h"
+#include "storage/state/erasure/register.h"
 #include "storage/state/erasure/step.h"
 #include "storage/state/erasure/sweep.h"
 
@@ -71,28 +72,24 @@ static enum sr_api_error update_target(struct sr_erasure_builder *builder,
 
 /* Marks the erasures up to @number as complete. The proposer's view may be outdated, so this checks
  * again that every key holder has carried them out. */
-static enum sr_api_error complete(struct sr_erasure_builder *builder, uint64_t number,
-                                  uint64_t wall_ms)
+static int complete(struct sr_erasure_builder *builder, uint64_t number, uint64_t wall_ms,
+                    struct sr_err *err)
 {
     Strongroom__ErasureState *state = &builder->state;
+    struct sr_store *store = builder->store;
     if (number <= state->completed || number > builder->holders.completed) {
-        return SR_API_ERASURE_INVALID;
+        return sr_reject(err, SR_API_ERASURE_INVALID);
     }
-    uint64_t unlisted = number - state->completed;
-    state->completed = number;
-    state->completed_ms = wall_ms;
-    while (state->n_pending > 0 && state->pending[0]->number <= number) {
-        state->pending++;
-        state->n_pending--;
-        unlisted--;
+    size_t listed = state->n_pending;
+    sr_erasure_mark_complete(state, number, wall_ms);
+    /* The same command signs them, so that a complete erasure has its certificate at once. The
+     * leader finds those that the list omits in the register. */
+    for (size_t i = 0; i < listed - state->n_pending; i++) {
+        struct sr_subject subject = sr_subject_named(sr_view_cipher(store->writer),
+                                                     sr_bytes_from(builder->pending[i]->subject));
+        SR_TRY(sr_register_certify(store->writer, state, subject.id, wall_ms, err));
     }
-    /* Each erasure has started an epoch of its own, so the bound can advance by one for each
-     * unlisted erasure that is now complete. It is cleared once the list has all incomplete
-     * ones. */
-    state->unlisted_epoch = state->erasures - number > state->n_pending
-                                ? state->unlisted_epoch + (uint32_t)unlisted
-                                : 0;
-    return SR_API_NONE;
+    return SR_OK;
 }
 
 /* Marks or removes the rows of unused subjects (sweep.h). A put of the current epoch skips the
@@ -130,7 +127,7 @@ static int dispatch(struct sr_erasure_builder *builder, const struct sr_change *
     case STRONGROOM__ERASURE_CHANGE__CHANGE_TARGET:
         return sr_reject(err, update_target(builder, command->target));
     case STRONGROOM__ERASURE_CHANGE__CHANGE_COMPLETE:
-        return sr_reject(err, complete(builder, command->complete->number, wall_ms));
+        return complete(builder, command->complete->number, wall_ms, err);
     case STRONGROOM__ERASURE_CHANGE__CHANGE_ELAPSE:
         sr_grace_periods_advance(state, builder->store->subjects, sr_view_cipher(change->view),
                                  command->elapse->elapsed_ms, wall_ms);
@@ -142,7 +139,7 @@ static int dispatch(struct sr_erasure_builder *builder, const struct sr_change *
     case STRONGROOM__ERASURE_CHANGE__CHANGE_WIPED:
         return sr_reject(err, sr_key_copies_remove(state, &builder->holders, command->wiped));
     default:
-        /* Only erase, cancel, confirm, and destroy remain. A command without a known change does
+        /* Only the steps of one subject remain. A command without a known change does
          * not get past unpacking. */
         return sr_erasure_step_apply(builder, *change, command, wall_ms, reply, err);
     }
@@ -164,6 +161,20 @@ int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *
     return sr_erasure_builder_install(builder, change->hash, err);
 }
 
+int sr_erasure_repeat_step(struct sr_change *change, const Strongroom__ErasureChange *command,
+                           uint64_t wall_ms, struct sr_err *err)
+{
+    struct sr_store *store = change->store;
+    SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
+    SR_AUTO_PTR(sr_free) struct sr_erasure_builder *builder = sr_erasure_builder_of(store, old);
+    builder->is_takeover = true;
+    /* As in sr_erasure_apply, because a member of 0.9.0 must reach the same budget in a promotion.
+     */
+    sr_cost_bytes(change->cost, store->system_records[SR_SYSTEM_ERASURE]->size);
+    SR_TRY(sr_erasure_step_apply(builder, *change, command, wall_ms, &(struct sr_reply){0}, err));
+    return sr_erasure_builder_install(builder, change->hash, err);
+}
+
 int sr_erasure_repeat(struct sr_change *change, const uint8_t id[SR_SUBJECT_ID_BYTES],
                       Strongroom__ErasureErase *request, uint64_t wall_ms, struct sr_err *err)
 {
@@ -171,14 +182,15 @@ int sr_erasure_repeat(struct sr_change *change, const uint8_t id[SR_SUBJECT_ID_B
     SR_SHARED Strongroom__ErasureState *old = sr_system_record_copy(store, SR_SYSTEM_ERASURE);
     SR_AUTO_PTR(sr_free) struct sr_erasure_builder *builder = sr_erasure_builder_of(store, old);
     Strongroom__ErasureChange command = SR_ERASURE_CHANGE(ERASE, erase, request);
-    builder->repeats_erasure = true;
+    builder->repeats_erasure = builder->is_takeover = true;
     if (request->subject.len > 0) {
         SR_TRY(
             sr_erasure_step_apply(builder, *change, &command, wall_ms, &(struct sr_reply){0}, err));
     } else if (sr_erasure_may_advance(builder, request->random)) {
         /* The subject has no records here, and only its ID is known. Its key must still be
-         * destroyed, because it decrypts older backups. */
-        sr_check(sr_subjects_info(store->subjects, id).has_key);
+         * destroyed, because it decrypts older backups. Even if this store never had the key, the
+         * superseded cluster's storage may. */
+        sr_check(sr_subjects_has_space(store->subjects, id));
         (void)sr_subjects_erase(store->subjects, id, request->random.data, store->apply.revision);
         sr_erasure_enter_epoch(&builder->state, request->random);
         builder->state.erasure_index = store->apply.applied_index + 1;

@@ -2,12 +2,12 @@
  *
  * Applies the commands that change the erasure state (subject/erasure_state.h).
  *
- * A subject is a person whose records share a key prefix and one encryption key. A request for its
- * erasure first hides it for the grace period, if there is one, so that a false request can be
- * canceled. Then its records are deleted, and its key is marked for destruction. The erasure is
- * complete when every key holder, such as a member or a backup target, has reported that it has
- * destroyed its copy. Times and random bytes come from the caller, because all members must compute
- * the same state.
+ * A subject is a person whose records share a key prefix and one encryption key. Once its
+ * erasure is approved, that first hides it for the grace period, if there is one, so that a false
+ * request can be canceled. Then its records are deleted, and its key is marked for destruction. The
+ * erasure is complete when every key holder, such as a member or a backup target, has reported that
+ * it has destroyed its copy. Times and random bytes come from the caller, because all members must
+ * compute the same state.
  */
 #ifndef SR_STORAGE_STATE_ERASURE_ERASURE_COMMAND_H
 #define SR_STORAGE_STATE_ERASURE_ERASURE_COMMAND_H
@@ -24,15 +24,21 @@
  * events afterward. */
 int sr_erasure_apply(struct sr_change *change, const Strongroom__ErasureChange *command,
                      uint64_t wall_ms, struct sr_reply *reply, struct sr_err *err);
+/* For a takeover: like sr_erasure_apply for a request or a cancellation that another cluster has
+ * accepted. It needs no approval, and leaves the register unchanged. The erasure state must exist.
+ */
+int sr_erasure_repeat_step(struct sr_change *change, const Strongroom__ErasureChange *command,
+                           uint64_t wall_ms, struct sr_err *err);
 /* For a takeover, in apply or on a store without threads: erases the subject @id without a grace
  * period, because another cluster has done so. A takeover starts from an older state, in which the
  * person would otherwise be readable again. The caller checks the legal holds, because not every
  * hold prevents an earlier erasure.
  *
  * request->subject is the subject's prefix. It is empty if the store has no record of the subject,
- * which must then have a key; only that is destroyed, since it still decrypts older backups. Errors
- * are as for sr_erasure_apply. @id is separate because the permanent record of an erasure has only
- * that hash, and the prefix must be found from the keys of records. */
+ * for which the subject table must then have space; only its key is destroyed, since it still
+ * decrypts older backups. Errors are as for sr_erasure_apply. @id is separate because the permanent
+ * record of an erasure has only that hash, and the prefix must be found from the keys of records.
+ */
 int sr_erasure_repeat(struct sr_change *change, const uint8_t id[SR_SUBJECT_ID_BYTES],
                       Strongroom__ErasureErase *request, uint64_t wall_ms, struct sr_err *err);
 /* Apply thread: after a change of the membership, records removed members as former key holders.

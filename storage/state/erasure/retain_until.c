@@ -83,7 +83,7 @@ static int read_row(struct sr_view *view, struct sr_bytes subject, struct sr_buf
 {
     uint8_t id[SR_CONTROL_ID_BYTES];
     sr_control_id(SR_CONTROL_KIND(RETAIN_UNTIL), subject, id);
-    SR_TRY(sr_control_get_date(view, id, packed, err));
+    SR_TRY(sr_control_get(view, id, packed, err));
     struct sr_reader reader = sr_reader_of(packed->data, packed->size);
     if (!sr_control_row_read(&reader, ret)) {
         *ret = (struct sr_control_row){0};

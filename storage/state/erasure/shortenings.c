@@ -27,7 +27,7 @@ int sr_shortenings_drop_erased(struct sr_store *store, uint64_t *ret_count, stru
 {
     SR_SHARED const Strongroom__V1__PolicyState *old =
         sr_system_record_current(store, SR_SYSTEM_POLICY);
-    Strongroom__V1__PendingAction *kept[SR_PENDING_ACTIONS_MAX];
+    Strongroom__V1__PendingAction *kept[SR_PENDING_TOTAL_MAX];
     Strongroom__V1__PolicyState next = *old;
     next.pending = kept;
     next.n_pending = 0;

@@ -10,7 +10,7 @@
 #include "storage/state/erasure/builder.h"
 #include "storage/state/kv/revision.h"
 
-/* Executes @command, which is an erase, cancel, confirm, or destroy, and ends the revision of
+/* Executes @command, which has an ErasureErase, and ends the revision of
  * @change. Any error but SR_COMMAND_REJECTED means that the store has failed. @change is a copy, so
  * the caller's has no events, and does not end the revision a second time. */
 int sr_erasure_step_apply(struct sr_erasure_builder *builder, struct sr_change change,

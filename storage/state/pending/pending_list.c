@@ -10,12 +10,15 @@
  */
 #include "storage/state/pending/pending_list.h"
 
+#include <string.h>
+
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "proto/level.h"
 
 void sr_pending_open(struct sr_pending_list *list, Strongroom__V1__PolicyState *state)
 {
-    sr_check(state->n_pending <= SR_PENDING_ACTIONS_MAX); /* checked when it was installed */
+    sr_check(state->n_pending <= SR_PENDING_TOTAL_MAX); /* checked when it was installed */
     for (size_t i = 0; i < state->n_pending; i++) {
         list->actions[i] = state->pending[i];
     }
@@ -55,15 +58,61 @@ Strongroom__V1__PendingAction *sr_pending_like(const struct sr_pending_list *lis
     return NULL;
 }
 
+/* Returns the limit of the kind of @action, or 0 if that shares the limit of administrators. */
+static size_t own_limit(const Strongroom__V1__PendingAction *action, unsigned level)
+{
+    if (level < SR_LEVEL_APPROVALS) {
+        return 0;
+    }
+    switch (action->kind_case) {
+    case SR_ACTION_KIND(RELEASE_HOLD):
+        return SR_PENDING_RELEASES_MAX;
+    case SR_ACTION_KIND(PURGE):
+        return SR_PENDING_PURGES_MAX;
+    case SR_ACTION_KIND(SHORTEN_RETENTION):
+        return SR_PENDING_SHORTENINGS_MAX;
+    default:
+        return 0;
+    }
+}
+
+bool sr_pending_share_limit(const Strongroom__V1__PendingAction *a,
+                            const Strongroom__V1__PendingAction *b, unsigned level)
+{
+    return a->kind_case == b->kind_case || (own_limit(a, level) == 0 && own_limit(b, level) == 0);
+}
+
+/* Returns the packed size of @action, with space for the longest approver. */
+static size_t reserved_bytes(const Strongroom__V1__PendingAction *action)
+{
+    return protobuf_c_message_get_packed_size(&action->base) - strlen(action->approver) +
+           SR_ACTOR_BYTES_MAX;
+}
+
+bool sr_pending_has_space(const Strongroom__V1__PolicyState *state,
+                          const Strongroom__V1__PendingAction *action, unsigned level)
+{
+    size_t count = 1;
+    size_t bytes = reserved_bytes(action);
+    for (size_t i = 0; i < state->n_pending; i++) {
+        if (sr_pending_share_limit(state->pending[i], action, level)) {
+            count++;
+            bytes += reserved_bytes(state->pending[i]);
+        }
+    }
+    if (state->n_pending == SR_PENDING_TOTAL_MAX) {
+        return false;
+    }
+    return own_limit(action, level) == 0
+               ? count <= SR_PENDING_ACTIONS_MAX
+               : count <= own_limit(action, level) && bytes <= SR_PENDING_KIND_BYTES_MAX;
+}
+
 Strongroom__V1__PendingAction *sr_pending_add(struct sr_pending_list *list,
                                               const Strongroom__V1__PendingAction *action)
 {
-    sr_check(list->state->pending == list->actions); /* as sr_pending_open has left it */
-    /* The list is bounded, because it is part of the policy record, which every policy command
-     * rewrites. */
-    if (list->state->n_pending == SR_PENDING_ACTIONS_MAX) {
-        return NULL;
-    }
+    sr_check(list->state->pending == list->actions);         /* as sr_pending_open has left it */
+    sr_check(list->state->n_pending < SR_PENDING_TOTAL_MAX); /* sr_pending_has_space */
     /* The list has memory for one new action. A second one would overwrite it. */
     sr_check(list->added.id == 0);
     /* The copy is shallow, so what @action points to must stay valid until the state is installed,
@@ -71,6 +120,17 @@ Strongroom__V1__PendingAction *sr_pending_add(struct sr_pending_list *list,
     list->added = *action;
     list->added.id = ++list->state->last_id;
     list->actions[list->state->n_pending++] = &list->added;
+    return &list->added;
+}
+
+Strongroom__V1__PendingAction *sr_pending_edit(struct sr_pending_list *list,
+                                               const Strongroom__V1__PendingAction *action)
+{
+    sr_check(list->added.id == 0);
+    list->added = *action;
+    for (size_t i = 0; i < list->state->n_pending; i++) {
+        list->actions[i] = list->actions[i] == action ? &list->added : list->actions[i];
+    }
     return &list->added;
 }
 

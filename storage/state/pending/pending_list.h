@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Edits the pending actions of a policy state, whatever their kinds. A request that weakens
- * protection waits in this list for a second administrator, or for the end of a grace period. That
- * leaves time to cancel what was requested with a stolen certificate (decision 0151).
+ * protection waits in this list for a second person, so that one stolen certificate is not enough
+ * (decisions 0151 and 0400).
  *
- *    requested ──► pending ──confirmed, or its grace period expires──► carried out by its feature
- *                     └──canceled, or replaced by another for the same object──► dropped
+ *    requested ──► pending ──confirmed, or approved for a grace period──► carried out by its
+ * feature └──canceled, replaced by another for the same object, or expired──► dropped
  *
  * A purge, which removes a record's history, stays in the list after that decision until the backup
  * targets and the standbys have it. Otherwise a restore or a promotion could undo it. Pending
@@ -25,7 +25,7 @@
  * policy command rewrites it. */
 struct sr_pending_list {
     Strongroom__V1__PolicyState *state;
-    Strongroom__V1__PendingAction *actions[SR_PENDING_ACTIONS_MAX];
+    Strongroom__V1__PendingAction *actions[SR_PENDING_TOTAL_MAX];
     Strongroom__V1__PendingAction added;
 };
 
@@ -42,10 +42,21 @@ Strongroom__V1__PendingAction *sr_pending_by_id(const struct sr_pending_list *li
 Strongroom__V1__PendingAction *sr_pending_like(const struct sr_pending_list *list,
                                                const Strongroom__V1__PendingAction *wanted);
 
+/* Whether @state can get @action at the feature level @level. Pure. The list is bounded because it
+ * is part of the policy record, which every policy command rewrites. */
+bool sr_pending_has_space(const Strongroom__V1__PolicyState *state,
+                          const Strongroom__V1__PendingAction *action, unsigned level);
+/* Whether @a and @b count toward the same limit at @level. Pure. */
+bool sr_pending_share_limit(const Strongroom__V1__PendingAction *a,
+                            const Strongroom__V1__PendingAction *b, unsigned level);
 /* Appends a shallow copy of @action with the next ID, and returns that. What it points to must stay
- * valid until the state is installed. NULL: the list is full, and nothing has changed. */
+ * valid until the state is installed. The list must have space for it. */
 Strongroom__V1__PendingAction *sr_pending_add(struct sr_pending_list *list,
                                               const Strongroom__V1__PendingAction *action);
+/* Replaces @action by a shallow copy, and returns that. Only the copy may get texts that are
+ * borrowed, because the original frees its own. It uses the memory of sr_pending_add. */
+Strongroom__V1__PendingAction *sr_pending_edit(struct sr_pending_list *list,
+                                               const Strongroom__V1__PendingAction *action);
 /* Removes @action, which may be NULL. Its memory stays valid, so the caller can still audit it. */
 void sr_pending_remove(struct sr_pending_list *list, const Strongroom__V1__PendingAction *action);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Checks the sizes and the required fields of pending actions, which are requests that wait for a
- * second administrator or for the grace period.
+ * second administrator.
  *
  * An action is stored as it was requested, in the policy record, which every policy command
  * rewrites. So its size must be bounded. The same checks run when that record is installed or

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Validates the content of pending actions, which are requests that wait in the policy state for a
- * second administrator or for the grace period.
+ * second administrator.
  *
  * Installing an invalid state fails the store on every member. So a command checks a client's
  * content with the same functions as the check of the stored state. They check only form and size.

@@ -33,8 +33,11 @@ enum sr_api_error sr_confirmation_decide(const struct sr_confirmation *confirmat
 /* False if no caller can ever confirm a request of the author @requester. Pure. */
 bool sr_confirmation_is_possible(const char *requester);
 
-/* Apply thread: calls sr_confirmation_decide for the caller of the current command. */
-enum sr_api_error sr_confirmation_check(struct sr_store *store, const char *requester,
-                                        const char *approver, bool is_for_privacy_officers);
+/* Whether the caller may approve the request because approval.approvers lists both. Pure. */
+bool sr_approval_is_allowed(const struct sr_confirmation *confirmation);
+
+/* Apply thread: describes the caller of the current command, until the policy changes. */
+struct sr_confirmation sr_confirmation_of(struct sr_store *store, const char *requester,
+                                          const char *approver, bool is_for_privacy_officers);
 
 #endif

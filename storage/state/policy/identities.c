@@ -44,14 +44,23 @@ bool sr_identities_lost_issuer(const Strongroom__V1__PolicyState *state, const c
            !sr_settings_have_issuer(state, identity.issuer);
 }
 
-bool sr_identities_is_revoked_author(const Strongroom__V1__PolicyState *state, const char *author)
+bool sr_identities_is_revoked_since(const Strongroom__V1__PolicyState *state, const char *author,
+                                    uint64_t time_ms)
 {
     for (size_t i = 0; i < state->n_revoked_identities; i++) {
-        if (sr_identities_name_covers(state, state->revoked_identities[i]->name, author)) {
+        const Strongroom__V1__RevokedIdentity *revoked = state->revoked_identities[i];
+        if (revoked->time_ms >= time_ms &&
+            sr_identities_name_covers(state, revoked->name, author)) {
             return true;
         }
     }
-    return sr_identities_lost_issuer(state, author);
+    return false;
+}
+
+bool sr_identities_is_revoked_author(const Strongroom__V1__PolicyState *state, const char *author)
+{
+    return sr_identities_is_revoked_since(state, author, 0) ||
+           sr_identities_lost_issuer(state, author);
 }
 
 /* This count keeps the last administrator from revoking itself, which no other could undo. */

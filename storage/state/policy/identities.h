@@ -27,8 +27,11 @@ bool sr_identities_name_covers(const Strongroom__V1__PolicyState *state, const c
 bool sr_identities_lost_issuer(const Strongroom__V1__PolicyState *state, const char *author);
 
 /* Whether the user or the certificate in @author is revoked, or has lost its issuer. The leader
- * cancels the due erasures that it has requested, because they may be a thief's (decision 0322). */
+ * stops the due erasures that it has requested, because they may be a thief's (decision 0322). */
 bool sr_identities_is_revoked_author(const Strongroom__V1__PolicyState *state, const char *author);
+/* Whether the user or the certificate in @author was revoked at @time_ms or later. */
+bool sr_identities_is_revoked_since(const Strongroom__V1__PolicyState *state, const char *author,
+                                    uint64_t time_ms);
 /* Returns how many entries of cluster.administrators are not revoked. A revoked name stays in that
  * list, so its length does not show how many can act. The last one must not revoke itself, which no
  * other could undo. */

@@ -120,7 +120,7 @@ static int check_record(struct sr_system_record *record, const Strongroom__V1__P
     bool is_valid =
         state != NULL && state->epoch > 0 && state->version <= UINT32_MAX &&
         (state->version > 0) == (state->n_settings > 0) &&
-        state->n_pending <= SR_PENDING_ACTIONS_MAX &&
+        state->n_pending <= SR_PENDING_TOTAL_MAX &&
         state->n_finished_purges <= SR_PENDING_ACTIONS_MAX && state->n_revoked <= SR_REVOKED_MAX &&
         state->n_indexes <= SR_INDEXES_MAX && state->n_issuer_keys <= SR_ISSUERS_MAX &&
         state->n_issuer_suspensions <= SR_SUSPENSIONS_MAX && emergencies_are_valid(state);

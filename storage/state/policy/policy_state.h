@@ -3,7 +3,7 @@
  * Maintains the policy and the pending actions as a system record (storage/mvcc/system_record.h).
  *
  * The policy is the set of settings on which all nodes must agree. A pending action is a request
- * that weakens protection, and waits for a second administrator or for the grace period. The
+ * that weakens protection, and waits for a second administrator. The
  * record's epoch counts all of its changes, and its version only those of the settings.
  *
  * Apply must use the state at its position in the log, so that all members decide alike. Other

@@ -2,7 +2,7 @@
  *
  * Keeps one stolen administrator's certificate from discarding replicas or history (decision 0219).
  * Lowering cluster.zone_failure_tolerance or storage.history_retention is a pending action, which
- * waits for a second administrator or for the grace period. Removing members and compacting have
+ * waits for a second administrator. Removing members and compacting have
  * the same effects, so they must not be a way around that wait.
  *
  * Both are rejected, and do not become pending themselves. A removal that was safe when it was

@@ -2,8 +2,8 @@
  *
  * Gives up a remainder: the backups and subject keys that a superseded cluster has left at the
  * backup targets, and whose contents this cluster lacks. Those keys keep erasures incomplete, but
- * can be the only keys of some records. So a discard waits for a second administrator or for the
- * grace period (decision 0205).
+ * can be the only keys of some records. So a discard waits for a second administrator (decision
+ * 0205).
  *
  * 1. The request copies the digests of the remainder's newest manifests from the backup catalog
  *    into a pending action. A backup that is found later was not reviewed, and is not covered.

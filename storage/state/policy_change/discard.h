@@ -5,7 +5,7 @@
  * their contents. While it exists, erasures stay incomplete.
  *
  * A discard deletes the only keys of any subject that this cluster lacks. So it is a pending
- * action, which waits for a second administrator or for the grace period. The action names the
+ * action, which waits for a second administrator. The action names the
  * digests of the backups, so that it never covers one that appears after the request.
  *
  * Apply thread. A status is SR_OK, SR_COMMAND_REJECTED, or a failure of the store

@@ -4,12 +4,12 @@
  * erasure of a subject (a person's key prefix), or of all subjects below a prefix, and retains
  * their history.
  *
- * A hold takes effect at once, and cancels its own pending release and the pending erasure of its
- * subject. A new hold also cancels the pending discards of old backups. A release weakens
- * protection, so it waits for a second administrator or for the grace period.
+ * A hold takes effect at once, cancels its own pending release, and suspends the request for the
+ * erasure of its subject. A new hold also cancels the pending discards of old backups. A release
+ * weakens protection, so it waits for a second administrator.
  *
- * A prefix can cover more pending erasures than one command may cancel. They stay pending, but
- * cannot be carried out, and the leader cancels each when it is due (node/cluster/erasure.c).
+ * A prefix can cover more pending erasures than one command may suspend. They stay pending, but
+ * cannot be carried out, and the leader suspends each when it is due (node/cluster/erasure/task.c).
  *
  * The erasure of a large subject takes several commands, and nothing stops it after the first. A
  * new hold that covers such a subject is rejected, because it could not be honored.
@@ -20,12 +20,15 @@
 #include <string.h>
 
 #include "proto/internal_key.h"
+#include "proto/level.h"
 #include "proto/rejection.h"
 #include "storage/audit/key_list.h"
 #include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/erasure/erasure_command.h"
+#include "storage/state/erasure/register.h"
 #include "storage/state/policy_change/step_internal.h"
 #include "storage/state/subject/erasure_state.h"
 
@@ -120,11 +123,13 @@ static int check_has_records(struct sr_policy_step *step, struct sr_bytes prefix
     return status == SR_AGAIN ? SR_OK : status;
 }
 
-/* Cancels the pending erasure of the held subject. If it were only paused, a release years later
- * would destroy the records as a side effect (decision 0178). @part is a copy of the command, which
- * becomes a cancellation, so that this gets the usual audit entry. */
-static int cancel_erasure(struct sr_policy_step *step, const Strongroom__V1__HoldRequest *request,
-                          Strongroom__Command part)
+/* Returns the erasure of the held subject for a decision, or cancels it below feature level 2. If
+ * it were only paused, a release years later would destroy the records as a side effect (decision
+ * 0178).
+ * @part is a copy of the command, which becomes that step, so that this gets the usual audit entry.
+ */
+static int stop_erasure(struct sr_policy_step *step, const Strongroom__V1__HoldRequest *request,
+                        Strongroom__Command part)
 {
     Strongroom__ErasureErase cancel = STRONGROOM__ERASURE_ERASE__INIT;
     cancel.subject = request->subject;
@@ -133,12 +138,30 @@ static int cancel_erasure(struct sr_policy_step *step, const Strongroom__V1__Hol
     /* A cancellation starts a new key epoch, whose tag all members derive from these bytes. */
     cancel.random = (ProtobufCBinaryData){SR_KEY_BYTES, part.policy->random.data};
     Strongroom__ErasureChange erasure = SR_ERASURE_CHANGE(CANCEL, cancel, &cancel);
+    if (sr_apply_feature_level(step->store) >= SR_LEVEL_FINAL_ERASURES) {
+        erasure = SR_ERASURE_CHANGE(SUSPEND, suspend, &cancel);
+    }
     part.operation_case = STRONGROOM__COMMAND__OPERATION_ERASURE;
     part.erasure = &erasure;
     SR_TRY(
         sr_erasure_apply(step->change, &erasure, part.wall_ms, &(struct sr_reply){0}, step->err));
     SR_TRY(sr_audit_after(step->store, &part, SR_API_NONE, step->err));
     sr_audit_next_entry(step->store);
+    return SR_OK;
+}
+
+/* Sets @ret to whether @subject is hidden, or has a request that could expire during a hold. */
+static int has_erasure_to_stop(struct sr_policy_step *step, struct sr_bytes subject, bool *ret)
+{
+    struct sr_view *view = step->change->view;
+    SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
+    SR_SHARED const Strongroom__ErasureState *state =
+        sr_system_record_current(step->store, SR_SYSTEM_ERASURE);
+    struct sr_subject named = sr_subject_named(sr_view_cipher(view), subject);
+    SR_TRY(sr_register_load(view, named.id, &request, step->err));
+    *ret = sr_view_find_hidden(view, subject) != NULL ||
+           (request.record.expires_ms != 0 &&
+            sr_request_is_undecided(sr_register_state(view, state, &request)));
     return SR_OK;
 }
 
@@ -186,13 +209,11 @@ static int place(struct sr_policy_step *step, const Strongroom__V1__HoldRequest 
         return sr_reject(step->err, SR_API_TOO_MANY_HOLDS);
     }
     sr_retention_hold(&step->retention, &step->next, *hold, step->change->compact_revision);
-    /* A hidden subject has a pending erasure. Its cancellation cannot be rolled back, so it follows
-     * all checks. A pending purge needs no cancellation, because each of its stages checks for a
-     * hold. */
-    if (sr_view_find_hidden(step->change->view, subject) != NULL) {
-        SR_TRY(cancel_erasure(step, request, *command));
-    }
-    return SR_OK;
+    /* Stopping an erasure cannot be rolled back, so it follows all checks. A pending purge needs no
+     * cancellation, because each of its stages checks for a hold. */
+    bool has_erasure = false;
+    SR_TRY(has_erasure_to_stop(step, subject, &has_erasure));
+    return has_erasure ? stop_erasure(step, request, *command) : SR_OK;
 }
 
 /* Cancels the pending discards of remainders, which are the backups of superseded clusters. One can

@@ -5,7 +5,7 @@
  * together identify it, so that closing one case does not free what another needs.
  *
  * A hold takes effect at once. A release allows destruction, so it is a pending action, which waits
- * for a second person or for the grace period.
+ * for a second person.
  *
  * Apply thread. A status is SR_OK, SR_COMMAND_REJECTED, or a failure of the store
  * (step_internal.h).

@@ -2,7 +2,7 @@
  *
  * Lets one administrator stop any identity (the name of a certificate or a user) at once, without
  * letting a thief take the cluster over. Reinstating a name widens access, so that waits for a
- * second administrator or for the grace period.
+ * second administrator.
  *
  * The cluster cannot determine which of two administrators is the thief, so acting first must not
  * win (decision 0222):

@@ -29,9 +29,9 @@ struct sr_policy_step;
  * administrator, that confirms the revocation, and ends the right to respond, because two outweigh
  * one. */
 int sr_identity_revoke(struct sr_policy_step *step, const Strongroom__V1__IdentityRequest *request);
-/* Requests the end of a revocation. That widens access, so it waits for a second administrator or
- * for the grace period. A name that is not revoked is rejected, because the action could undo a
- * later revocation. The next state borrows @request.
+/* Requests the end of a revocation. That widens access, so it waits for a second administrator. A
+ * name that is not revoked is rejected, because the action could undo a later revocation. The next
+ * state borrows @request.
  *
  * An administrator whose revocation is unconfirmed can reinstate itself at once if the CA has
  * revoked the certificate that made it. Otherwise two administrators who have revoked each other

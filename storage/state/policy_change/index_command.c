@@ -7,9 +7,8 @@
  * command does a bounded part, which is charged to the work limit of its Raft log entry, and the
  * leader proposes further commands until the scan is complete.
  *
- * Two requests become pending actions, which wait for a second administrator or for the grace
- * period: an index on protected records that the caller may not read, and the drop of a unique
- * index.
+ * Two requests become pending actions, which wait for a second administrator: an index on protected
+ * records that the caller may not read, and the drop of a unique index.
  */
 #include "storage/state/policy_change/index_command.h"
 

@@ -19,7 +19,7 @@ struct sr_store;
 
 /* Starts to build the index of @request. An index reveals facts about its records, such as
  * duplicates. So if they are protected, and the caller may not read them, the request becomes a
- * pending action, which waits for a second administrator or for the grace period. The next state
+ * pending action, which waits for a second administrator. The next state
  * borrows @request. SR_OK does not mean that the index is ready. Repeating a definition succeeds,
  * so that a client can retry, unless that index is being dropped. Another definition under an
  * existing index's name is rejected. */

@@ -6,7 +6,7 @@
  * which names the backups by the digests of their manifests, and lists their revoked certificates.
  *
  * The members can verify neither claim. A false one could have a held person erased, or lock the
- * other administrators out. So the action waits for a second administrator or for the grace period
+ * other administrators out. So the action waits for a second administrator
  * (decision 0211).
  */
 #include "storage/state/policy_change/merge_action.h"

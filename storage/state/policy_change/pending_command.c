@@ -2,7 +2,9 @@
  *
  * Decides pending actions. These are requests that weaken protection, and so wait, in case they
  * come from a stolen certificate (decision 0151). An action is carried out when a second person
- * confirms it, or when its grace period has passed. One person is enough to cancel it.
+ * confirms it, or a grace period after a listed approver has approved it. Otherwise it expires at
+ * the end of its grace period (decision 0400). Below feature level 2, it is carried out then
+ * instead. One person is enough to cancel it.
  *
  * The leader reports the elapsed time in commands. So all members agree on when an action is due,
  * and an outage does not use up the period. Each command carries out at most one action, because
@@ -14,9 +16,11 @@
 #include "storage/state/policy_change/pending_command.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/check.h"
 #include "proto/generation.h"
+#include "proto/level.h"
 #include "proto/rejection.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/backups.h"
@@ -122,6 +126,29 @@ static int carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAction 
     return SR_OK;
 }
 
+/* Whether @action has an approver who is still trusted. */
+static bool is_approved(const Strongroom__V1__PolicyState *state,
+                        const Strongroom__V1__PendingAction *action)
+{
+    return action->approver[0] != 0 && !sr_identities_is_revoked_author(state, action->approver) &&
+           !sr_identities_lost_issuer(state, action->approver);
+}
+
+/* Records the approval of @action, and starts the time in which it can be undone. The operator of
+ * an identity provider can pose as both people, so this must not take effect at once. */
+static void approve(struct sr_policy_step *step, Strongroom__V1__PendingAction *action)
+{
+    describe_action(step, "pending.approve", action);
+    step->pending_id = action->id;
+    if (!is_approved(&step->next, action)) { /* a repetition must not extend that time */
+        action = sr_pending_edit(&step->pending, action);
+        action->approver = sr_step_requester(step);
+        action->elapsed_ms = 0;
+        action->is_counting = false;
+        step->is_changed = true;
+    }
+}
+
 static int confirm(struct sr_policy_step *step, uint64_t id)
 {
     const char *operation = "pending.confirm";
@@ -140,9 +167,15 @@ static int confirm(struct sr_policy_step *step, uint64_t id)
     }
     /* The approver is the name in the certificate, and not the user of a login, whose password the
      * requester could have set. */
-    enum sr_api_error error =
-        sr_confirmation_check(step->store, action->requester, step->command->actor,
-                              handlers_of(action)->is_for_privacy_officers);
+    struct sr_confirmation confirmation =
+        sr_confirmation_of(step->store, action->requester, step->command->actor,
+                           handlers_of(action)->is_for_privacy_officers);
+    enum sr_api_error error = sr_confirmation_decide(&confirmation);
+    if (error != SR_API_NONE && !sr_action_is_decided(action) &&
+        sr_approval_is_allowed(&confirmation)) {
+        approve(step, action);
+        return SR_OK;
+    }
     if (error != SR_API_NONE) {
         describe_action(step, operation, action);
         return sr_reject(step->err, error);
@@ -218,6 +251,14 @@ static bool depends_on_remainders(const struct sr_policy_step *step,
            (action->kind_case != SR_ACTION_KIND(MERGE) && action->time_ms < generation.start_ms);
 }
 
+/* Whether @action is dropped at the end of its grace period, instead of being carried out. */
+static bool lacks_consent(const struct sr_policy_step *step,
+                          const Strongroom__V1__PendingAction *action)
+{
+    return sr_apply_feature_level(step->store) >= SR_LEVEL_APPROVALS &&
+           !is_approved(&step->next, action);
+}
+
 /* Returns the oldest action that is due, or NULL. One that waits for a remainder must not delay
  * later actions, one of which may merge or discard that remainder. A decided purge is skipped too,
  * because the leader finishes it with another command. */
@@ -226,7 +267,8 @@ static Strongroom__V1__PendingAction *find_due(const struct sr_policy_step *step
     for (size_t i = 0; i < step->next.n_pending; i++) {
         Strongroom__V1__PendingAction *action = step->next.pending[i];
         if (action->elapsed_ms == action->grace_period_ms && !sr_action_is_decided(action) &&
-            !(depends_on_remainders(step, action) && sr_apply_may_lack_holds(step->store))) {
+            (lacks_consent(step, action) || !depends_on_remainders(step, action) ||
+             !sr_apply_may_lack_holds(step->store))) {
             return action;
         }
     }
@@ -251,6 +293,13 @@ int sr_pending_advance(struct sr_policy_step *step, uint64_t elapsed_ms)
     if (due == NULL) {
         return SR_OK;
     }
+    if (lacks_consent(step, due)) {
+        /* Earlier entries have the name pending.expire for an action that has taken effect. */
+        describe_action(step, "pending.timeout", due);
+        sr_pending_remove(&step->pending, due);
+        return SR_OK;
+    }
+    (void)snprintf(audit->approver, sizeof(audit->approver), "%s", due->approver);
     /* The leader has proposed this command, but the control rows that record the change must name
      * its requester. */
     sr_control_set_author(step->store, due->requester);

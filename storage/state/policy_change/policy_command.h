@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * The entry points of apply for commands that change the policy (the cluster's replicated settings)
- * or a pending action (a request that waits for a second administrator or for the grace period).
+ * or a pending action (a request that waits for a second administrator).
  *
  * Apply thread. The caller has authorized the command, and writes its audit entry afterward.
  * SR_COMMAND_REJECTED means that the client gets the API error in @err. Any other error means that

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Takes a purge, which removes the earlier versions of one record, from its request to that
- * removal. It cannot be undone, so it waits for a second person or for the grace period (decision
+ * removal. It cannot be undone, so it waits for a second person (decision
  * 0209).
  *
  *    requested ──► pending ──confirmed or due──► decided ──witnessed──► finished

@@ -3,7 +3,7 @@
  * Applies the commands that purge the history of a record (decisions 0178 and 0209). A purge cannot
  * be undone, so it has three stages, at each of which a legal hold stops it:
  *
- * 1. The request fixes the versions, and waits for a second person or for the grace period.
+ * 1. The request fixes the versions, and waits for a second person.
  * 2. The decision waits until the witnesses, which are the backup targets and the standbys, have
  *    it. Otherwise a restore or a promotion could bring the versions back.
  * 3. The leader finishes the purge, which removes them.

@@ -4,7 +4,7 @@
  *
  * A subject's retention ends at its date. Without one, it ends when its period has passed since the
  * last write, or now if it has no period either. A change that moves this end to an earlier time
- * could have the person erased too early, so it waits for a second person or for the grace period.
+ * could have the person erased too early, so it waits for a second person.
  * So does one whose effect is unknown, because the last write is, or the old date is lost.
  *
  * Any other change applies at once, and cancels a waiting one. The exception is a near first date

@@ -2,8 +2,8 @@
  *
  * Replaces the policy, which is the cluster's replicated settings, and audits each difference. If
  * any part weakens protection, the entire policy becomes a pending action, and waits for a second
- * administrator or for the grace period (decision 0151). A policy file can also declare users,
- * roles, and indexes, which declared.c applies.
+ * administrator (decision 0151). A policy file can also declare users, roles, and indexes, which
+ * declared.c applies.
  *
  * replace_policy changes other records too, and cannot be rolled back. So every check that can
  * reject the command precedes it. A pending policy is checked again when it is carried out, because
@@ -16,6 +16,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "proto/rejection.h"
 #include "storage/policy/diff.h"
@@ -85,6 +86,23 @@ static int load(struct sr_policy_step *step, Strongroom__V1__PolicySetting *cons
     return SR_OK;
 }
 
+static void note_approvers(void *has_change, const struct sr_policy_difference *difference)
+{
+    static const char path[] = "approval.approvers";
+    *(bool *)has_change |= strncmp(difference->path, path, strlen(path)) == 0;
+}
+
+/* Rejects a change of approval.approvers by a caller with an identity token. Otherwise the operator
+ * of the provider would need only one administrator's mistake to list two accounts of its own. */
+static int check_approvers(const struct sr_policy_step *step)
+{
+    bool has_change = false;
+    if (step->command->user != NULL && step->command->user->token != NULL) {
+        (void)sr_policy_compare(step->current, &step->policy, note_approvers, &has_change);
+    }
+    return has_change ? sr_reject(step->err, SR_API_CERTIFICATE_REQUIRED) : SR_OK;
+}
+
 /* Makes step->policy the policy. The caller then names the audit entry. */
 static int replace_policy(struct sr_policy_step *step)
 {
@@ -114,6 +132,7 @@ static int replace_policy(struct sr_policy_step *step)
 int sr_settings_carry_out(struct sr_policy_step *step, Strongroom__V1__PendingAction *action)
 {
     SR_TRY(load(step, action->policy->settings, action->policy->n_settings));
+    SR_TRY(check_approvers(step));
     /* The declarations must still stand for the changes that were reviewed. Otherwise they would
      * bring back a user that was deleted meanwhile, or prune a new one. */
     if (sr_declared_digest(step) != action->declared_digest) {
@@ -231,6 +250,7 @@ int sr_settings_apply(struct sr_policy_step *step,
     Strongroom__V1__PendingAction wanted = SR_ACTION(POLICY, policy, &step->settings.request);
     const Strongroom__V1__PendingAction *earlier = sr_pending_like(&step->pending, &wanted);
     SR_TRY(load(step, request->settings, request->n_settings));
+    SR_TRY(check_approvers(step));
     if (earlier != NULL && is_same_policy(step, earlier)) { /* it keeps its requester and time */
         step->pending_id = earlier->id;
         sr_audit_detail(description, "already_pending", "%" PRIu64, earlier->id);

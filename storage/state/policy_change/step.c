@@ -4,9 +4,9 @@
  * next policy state and the description of its audit entry.
  *
  * A request that weakens protection becomes a pending action, which waits for a second
- * administrator or for the grace period. There is at most one action for each object, such as one
- * index or one legal hold. A different request for it gets a new ID, so that a confirmation applies
- * only to what was reviewed.
+ * administrator. There is at most one action for each object, such as one index or one legal hold.
+ * A different request for it gets a new ID, so that a confirmation applies only to what was
+ * reviewed.
  */
 #include "storage/state/policy_change/step_internal.h"
 
@@ -67,13 +67,10 @@ int sr_step_add_action(struct sr_policy_step *step, Strongroom__V1__PendingActio
     wanted.time_ms = step->command->wall_ms;
     /* All kinds use the grace period of erasures. A later policy does not change this action's. */
     wanted.grace_period_ms = step->current->erasure.grace_period_ms;
-    Strongroom__V1__PendingAction *action = sr_pending_add(&step->pending, &wanted);
-    if (action == NULL) {
-        /* The list is bounded because it is part of the policy record, which every policy command
-         * rewrites. */
+    if (!sr_pending_has_space(&step->next, &wanted, sr_apply_feature_level(step->store))) {
         return sr_reject(step->err, SR_API_TOO_MANY_PENDING);
     }
-    step->pending_id = action->id;
+    step->pending_id = sr_pending_add(&step->pending, &wanted)->id;
     step->is_changed = true;
     return SR_OK;
 }

@@ -3,7 +3,7 @@
  * Defines the step: the context in which one command edits a copy of the policy record. It is a
  * copy because other threads read the current record, and because the command may be rejected. That
  * record also has the pending actions, which are requests that weaken protection, and so wait for a
- * second administrator or for the grace period.
+ * second administrator.
  *
  * Features such as settings, indexes, legal holds, purges, and revocations use one kind of command,
  * because they share that record and its list of pending actions.

@@ -2,9 +2,9 @@
  *
  * Builds the response of Review.DescribeErasure, which is printed for an inspector.
  *
- * The state decides whether the subject is erased, and the audit log adds who and when. What the
- * log lacks is left out and stated as a limitation. It is never filled in from the present: today's
- * members need not be those that had the key.
+ * The state decides whether the subject is erased, and the register or the audit log adds who and
+ * when. What those lack is left out and stated as a limitation. It is never filled in from the
+ * present: today's members need not be those that had the key.
  */
 #include <inttypes.h>
 #include <stdarg.h>
@@ -58,7 +58,7 @@ static Strongroom__V1__ErasureDecision *decision_of(struct certificate *out,
     ret->time_ms = decision->time_ms;
     ret->author = sr_review_text(out->texts, sr_buf_bytes(&decision->author));
     ret->reason = sr_review_text(out->texts, sr_buf_bytes(&decision->reason));
-    return decision->entry != 0 ? ret : NULL;
+    return decision->time_ms != 0 ? ret : NULL;
 }
 
 /* ---- Locations ---- */
@@ -226,7 +226,7 @@ static void state_circumstances(struct certificate *out)
     } else if (last->was_retention_unknown) {
         add_limitation(out, "It is unknown whether the retention of the records had ended.");
     }
-    if (last->destruction.entry != 0 && last->records == 0) {
+    if (last->destruction.time_ms != 0 && last->records == 0) {
         add_limitation(out, "The subject had no current records when it was erased.");
     }
     if (last->has_earlier) {
@@ -252,6 +252,8 @@ static void describe_erased(struct certificate *out)
         add_present_holders(out);
         add_limitation(out, "The erasure is not complete. The records are deleted, but a remaining "
                             "copy of their key could still decrypt them in a backup.");
+    }
+    if (response->state != STATE(COMPLETE) && !last->is_from_register) {
         add_limitation(out, "File this certificate now, and again when the erasure is complete. "
                             "The later one will lack details if entries of the audit log are moved "
                             "to the backups in the meantime.");
@@ -260,7 +262,16 @@ static void describe_erased(struct certificate *out)
         add_location(out, &last->locations[i]);
     }
     state_circumstances(out);
-    state_missing(out);
+    if (!last->is_from_register) {
+        state_missing(out);
+    } else if (!last->has_all_locations) {
+        add_limitation(out, "A takeover has lost the details of the deletion. The list of the "
+                            "places that had the key may be incomplete.");
+    }
+    if (response->state != STATE(COMPLETE) && out->subject->erasure->certificate != NULL) {
+        add_limitation(out, "The erasure was complete before, but a takeover has started from a "
+                            "copy that still had the key.");
+    }
     state_scope(out);
 }
 
@@ -285,7 +296,9 @@ static void describe_hidden(struct certificate *out, const Strongroom__HiddenSub
     const struct sr_evidence_decision *logged =
         has_begun ? &evidence->last.request : &evidence->request;
     strongroom__v1__erasure_decision__init(&out->request);
-    out->request.time_ms = hidden->time_ms;
+    const Strongroom__ErasureRecord *record = out->subject->erasure->record;
+    out->request.time_ms =
+        record != NULL && record->end == NULL ? record->request->time_ms : hidden->time_ms;
     out->request.author = sr_review_text(out->texts, sr_bytes_of(hidden->requester));
     out->request.reason = sr_review_text(out->texts, sr_bytes_of(hidden->reason));
     out->request.entry = logged->time_ms == hidden->time_ms ? logged->entry : 0;
@@ -388,5 +401,7 @@ void sr_evidence_certify(struct sr_evidence *evidence, const struct sr_review_su
         describe_erased(&out);
     }
     describe_canceled(&out);
+    out.response.record = subject->erasure->record;
+    out.response.certificate = subject->erasure->certificate;
     sr_message_append(&page->body, &out.response.base);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reconstructs a subject's last erasure from the audit log (decision 0350). The state keeps nothing
- * about a complete erasure but its key epoch, and later not even that.
+ * Collects the evidence of a subject's last erasure. The register has that from feature level 2 on.
+ * An earlier erasure has no row there, and is reconstructed from the audit log (decision 0350):
  *
  *    erasure.erase                    a request; without a grace period, also the only step
  *    erasure.cancel                   withdraws the request, also on behalf of a legal hold
@@ -9,8 +9,7 @@
  *    erasure.member, target, wiped    a key holder no longer has the keys up to a number
  *    erasure.complete                 none has them; it names the subject unless the list was full
  *
- * From feature level 2 on, the last step has the erasure's number and its key holders. For an older
- * erasure, the number comes from its completion, and the key holders from their reports.
+ * The number of such an erasure comes from its completion, and the key holders from their reports.
  */
 #include "storage/state/review/evidence.h"
 
@@ -18,8 +17,6 @@
 
 #include "storage/audit/detail.h"
 #include "storage/state/review/audit_query.h"
-
-#define ID_DIGITS 16
 
 static void decision_clear(struct sr_evidence_decision *decision)
 {
@@ -63,6 +60,48 @@ struct sr_evidence_location *sr_evidence_location(struct sr_evidence_erasure *er
     *added = (struct sr_evidence_location){.id = id, .is_former = is_former};
     sr_buf_append(&added->name, name.data, name.size);
     return added;
+}
+
+/* ---- The register ---- */
+
+static void copy_step(struct sr_evidence_decision *decision, const Strongroom__ErasureStep *step)
+{
+    if (step != NULL) {
+        decision->time_ms = step->time_ms;
+        sr_buf_append_text(&decision->author, step->author);
+        sr_buf_append_text(&decision->reason, step->reason);
+    }
+}
+
+void sr_evidence_from_record(struct sr_evidence *evidence, const Strongroom__ErasureRecord *record)
+{
+    struct sr_evidence_erasure *last = &evidence->last;
+    bool is_retained = record->retained_until_ms > record->erased_ms;
+    copy_step(&last->request, record->request);
+    copy_step(&last->destruction, record->destruction);
+    last->is_from_register = true;
+    last->records = record->records;
+    last->completed_ms = record->end != NULL ? record->end->time_ms : 0;
+    last->was_retained = record->own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD ||
+                         (is_retained && !record->retention_unknown);
+    last->was_retention_unknown = is_retained && record->retention_unknown;
+    last->has_all_locations = record->erased_ms != 0;
+    for (size_t i = 0; i < record->n_holders; i++) {
+        const Strongroom__ErasureHolder *holder = record->holders[i];
+        bool is_former = strcmp(holder->kind, "former") == 0;
+        struct sr_evidence_location *location =
+            sr_evidence_location(last, holder->id, sr_bytes_of(holder->name), is_former);
+        /* While the erasure is incomplete, the present state overrides this for all that it lists.
+         * A holder that it no longer lists was wiped. */
+        if (location != NULL) {
+            location->is_destroyed = true;
+            location->destroyed_ms = last->completed_ms;
+            sr_buf_append_text(&location->note,
+                               is_former ? "it went out of use; it had destroyed the key, or an "
+                                           "administrator has stated that it was wiped"
+                                         : "");
+        }
+    }
 }
 
 /* ---- Fields of an entry ---- */
@@ -143,25 +182,6 @@ static void begin_erasure(struct sr_evidence_erasure *erasure)
     erasure->has_earlier = has_earlier;
 }
 
-/* Reads what storage/state/audit/audit_erasure.c has written. */
-static void add_key_holders(struct sr_evidence_erasure *erasure, struct sr_bytes rest)
-{
-    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
-    struct sr_bytes name;
-    erasure->has_all_locations = true;
-    while (sr_audit_detail_next(&rest, &name, &value)) {
-        bool is_former = sr_bytes_equal(name, sr_bytes_of("former_holder"));
-        if (sr_bytes_equal(name, sr_bytes_of("target"))) {
-            (void)sr_evidence_location(erasure, 0, sr_buf_bytes(&value), false);
-        } else if (is_former || sr_bytes_equal(name, sr_bytes_of("member"))) {
-            struct sr_reader reader = sr_reader_of(value.data, value.size);
-            uint64_t id = parse_number(sr_read_bytes(&reader, ID_DIGITS + 1), 16);
-            (void)sr_evidence_location(erasure, id, sr_read_bytes(&reader, sr_reader_left(&reader)),
-                                       is_former);
-        }
-    }
-}
-
 static void add_first_step(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
 {
     struct sr_evidence_erasure *last = &evidence->last;
@@ -196,18 +216,13 @@ static void add_step(struct sr_evidence *evidence, const struct sr_audit_entry *
     last->was_retained |= get(entry, "retained_until", NULL);
     last->was_retention_unknown |= get(entry, "retention_unknown", NULL);
     last->number = number_of(entry, "erasure");
-    last->key_epoch = number_of(entry, "key_epoch");
-    if (last->number != 0) {
-        add_key_holders(last, entry->fields[SR_AUDIT_DETAIL]);
-    }
 }
 
 static void add_request(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
 {
     bool hides = get(entry, "grace_period_ms", NULL) || get(entry, "deferred", NULL);
-    /* A request for a hidden subject changes nothing. Below feature level 2, only the first
-     * request shows that. */
-    if (hides && (get(entry, "repeated", NULL) || evidence->request.entry > evidence->gap_entry)) {
+    /* A request for a hidden subject changes nothing. */
+    if (hides && evidence->request.entry > evidence->gap_entry) {
         return;
     }
     evidence->is_canceled_by_hold = false;

@@ -2,7 +2,7 @@
  *
  * Shares the evidence of a subject's last erasure among the parts of Review.DescribeErasure:
  *
- *    evidence.c          what each entry of the audit log contributes
+ *    evidence.c          what the register, or each entry of the audit log, contributes
  *    evidence_search.c   the search of the log, and its position
  *    certificate.c       the response, which adds the current state and the limitations
  *
@@ -43,6 +43,7 @@ struct sr_evidence_erasure {
     uint64_t number, key_epoch; /* as in ErasureEntry; 0: unknown */
     uint64_t completed_ms;
     bool was_retained, was_retention_unknown;
+    bool is_from_register;
     bool has_earlier;       /* the log has an earlier erasure of the subject */
     bool is_rewritten;      /* the log has a later put */
     bool has_all_locations; /* its entry has listed them, and none was omitted since */
@@ -68,6 +69,9 @@ struct sr_evidence {
 void sr_evidence_close(struct sr_evidence *evidence);
 /* Frees and zeroes @erasure. */
 void sr_evidence_erasure_clear(struct sr_evidence_erasure *erasure);
+
+/* Fills the zeroed @evidence from a @record whose subject is erased. It needs no search. */
+void sr_evidence_from_record(struct sr_evidence *evidence, const Strongroom__ErasureRecord *record);
 
 /* These take any entries, oldest first. The first finds the decisions about the subject. The second
  * then finds the reports of the key holders, and needs the number of the erasure. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Searches the audit log for the evidence of an erasure, for Review.DescribeErasure.
+ * Finds the evidence of an erasure, for Review.DescribeErasure. From feature level 2 on, the
+ * register has it. For an earlier erasure, this searches the audit log:
  *
  * 1. Note the state of the subject, and then the head of the log, which thus has its entries.
  * 2. Find the decisions about the subject, with the index.
@@ -12,6 +13,7 @@
  *
  * If the state of the subject changes meanwhile, the search starts over.
  */
+#include "proto/erasure_delay.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "storage/mvcc/audit/audit_table.h"
@@ -180,8 +182,8 @@ static void finish_phases(struct search *search, const Strongroom__ErasureState 
     }
 }
 
-int sr_review_describe_erasure(const struct sr_review_subject *subject, struct sr_view *view,
-                               struct sr_review_page *page, struct sr_err *err)
+static int search_log(const struct sr_review_subject *subject, struct sr_view *view,
+                      struct sr_review_page *page, struct sr_err *err)
 {
     SR_AUTO(search_close) struct search search = {.evidence = {.subject = subject->name}};
     struct sr_review_position position = {code_position, &search, subject->name};
@@ -218,5 +220,23 @@ int sr_review_describe_erasure(const struct sr_review_subject *subject, struct s
         return SR_AGAIN;
     }
     sr_message_append(&page->body, &response.base);
+    return SR_OK;
+}
+
+int sr_review_describe_erasure(const struct sr_review_subject *subject, struct sr_view *view,
+                               struct sr_review_page *page, struct sr_err *err)
+{
+    const Strongroom__ErasureRecord *record = subject->erasure->record;
+    if (record == NULL ||
+        subject->erasure->state < STRONGROOM__V1__ERASURE_QUERY_RESPONSE__STATE__DESTROYING ||
+        record->state == STRONGROOM__ERASURE_RECORD__STATE__CANCELED ||
+        record->state == STRONGROOM__ERASURE_RECORD__STATE__EXPIRED) {
+        return search_log(subject, view, page, err);
+    }
+    SR_AUTO(sr_evidence_close) struct sr_evidence evidence = {.subject = subject->name};
+    SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(page->store);
+    sr_evidence_from_record(&evidence, record);
+    evidence.last.number = sr_erasure_number_of(state, subject->name);
+    sr_evidence_certify(&evidence, subject, page);
     return SR_OK;
 }

@@ -11,13 +11,18 @@
  * with SR_API_SUBJECT_KEY_CHANGED, and the receiving node encrypts it again.
  *
  * The key of a new subject is derived, so the receiving node can encrypt with it before the subject
- * has a row in the subject table. Its first put adds that row.
+ * has a row in the subject table. Its first put adds that row. From feature level 2 on, an erased
+ * subject never gets a new key (decision 0399).
  */
 #include "storage/state/subject/subject_command.h"
 
 #include "base/alloc.h"
+#include "proto/level.h"
+#include "proto/rejection.h"
 #include "proto/subject.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/control/lookup.h"
+#include "storage/state/core/context.h"
 #include "storage/state/range/range.h"
 #include "storage/state/values/command_values.h"
 
@@ -145,6 +150,8 @@ struct admission {
     const struct sr_subject_patterns *patterns;
     const Strongroom__Command *command;
     uint32_t rows; /* that the table will have, at most */
+    int status;    /* a failure of the store, which the visitor cannot return */
+    struct sr_err *err;
 };
 
 /* This is the common case, in which apply can skip the hash and the lookup of each subject. That is
@@ -153,6 +160,24 @@ struct admission {
 bool sr_subjects_are_known(const struct sr_store *store, const Strongroom__Command *command)
 {
     return command->subjects_known && command->key_epoch == store->apply.subjects.epoch;
+}
+
+/* Admits the first put of the subject @id, which has no key. */
+static enum sr_api_error admit_new_subject(struct admission *admission,
+                                           const uint8_t id[SR_SUBJECT_ID_BYTES])
+{
+    struct sr_store *store = admission->store;
+    bool is_erased = false;
+    /* The control row decides, because a sweep removes an erased subject from the table. */
+    if (sr_apply_feature_level(store) >= SR_LEVEL_FINAL_ERASURES) {
+        admission->status = sr_control_has_erasure(store->writer, id, &is_erased, admission->err);
+    }
+    if (is_erased || admission->status != SR_OK) {
+        return SR_API_SUBJECT_ERASED;
+    }
+    /* The space is checked now, because a transaction cannot be rejected after its first put.
+     * Two puts for one new subject count twice, which errs on the safe side. */
+    return ++admission->rows <= SR_SUBJECTS_MAX ? SR_API_NONE : SR_API_TOO_MANY_SUBJECTS;
 }
 
 static enum sr_api_error admit_value(void *arg, struct sr_bytes key, ProtobufCBinaryData *value,
@@ -195,20 +220,20 @@ static enum sr_api_error admit_value(void *arg, struct sr_bytes key, ProtobufCBi
     struct sr_subject subject = sr_subject_of(cipher, key, encrypted);
     enum sr_subject_state state = sr_subjects_find(store->subjects, &subject, NULL);
     if (state == SR_SUBJECT_NEW) {
-        /* The space is checked now, because a transaction cannot be rejected after its first put.
-         * Two puts for one new subject count twice, which errs on the safe side. */
-        return ++admission->rows <= SR_SUBJECTS_MAX ? SR_API_NONE : SR_API_TOO_MANY_SUBJECTS;
+        return admit_new_subject(admission, subject.id);
     }
     return state == SR_SUBJECT_KNOWN ? SR_API_NONE : SR_API_SUBJECT_KEY_CHANGED;
 }
 
-enum sr_api_error sr_subject_command_admit(struct sr_store *store,
-                                           struct sr_subject_patterns *patterns,
-                                           const Strongroom__Command *command)
+int sr_subject_command_admit(struct sr_store *store, struct sr_subject_patterns *patterns,
+                             const Strongroom__Command *command, struct sr_err *err)
 {
-    struct admission admission = {store, patterns, command, store->apply.subjects.rows};
+    struct admission admission = {store, patterns, command, store->apply.subjects.rows, SR_OK, err};
     sr_subject_patterns_update(patterns, store->system_records[SR_SYSTEM_ERASURE]);
-    return patterns->count == 0 ? SR_API_NONE : visit_values(command, admit_value, &admission);
+    enum sr_api_error error =
+        patterns->count == 0 ? SR_API_NONE : visit_values(command, admit_value, &admission);
+    SR_TRY(admission.status);
+    return sr_reject(err, error);
 }
 
 bool sr_subject_register_put(struct sr_change *change, struct sr_bytes key, struct sr_bytes value)

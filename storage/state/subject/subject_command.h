@@ -49,12 +49,12 @@ bool sr_subjects_are_known(const struct sr_store *store, const Strongroom__Comma
  * value differ. Call it exactly once, since a second call would find plaintext, and before the
  * command changes anything, since a rejection cannot undo a put.
  *
- * Returns SUBJECT_KEY_CHANGED, SUBJECT_HIDDEN for a put to a subject whose erasure is requested,
- * TOO_MANY_SUBJECTS, or ERASURE_INVALID for a malformed value. A put to a hidden subject would be
- * acknowledged, but unreadable, and then destroyed. */
-enum sr_api_error sr_subject_command_admit(struct sr_store *store,
-                                           struct sr_subject_patterns *patterns,
-                                           const Strongroom__Command *command);
+ * Rejects with SUBJECT_KEY_CHANGED, with SUBJECT_HIDDEN or SUBJECT_ERASED for a put to such a
+ * subject, with TOO_MANY_SUBJECTS, or with ERASURE_INVALID for a malformed value. A put to a hidden
+ * subject would be acknowledged, but unreadable, and then destroyed. Any other error means that the
+ * store has failed. */
+int sr_subject_command_admit(struct sr_store *store, struct sr_subject_patterns *patterns,
+                             const Strongroom__Command *command, struct sr_err *err);
 /* Registers the put of an admitted @value. Returns whether it is encrypted, in which case its
  * subject now has a row. The caller stores that flag with the version, so that readers decrypt the
  * value. Admission cannot create the row, because a transaction executes only one of its

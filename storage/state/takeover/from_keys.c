@@ -16,6 +16,7 @@
 
 #include <string.h>
 
+#include "proto/level.h"
 #include "proto/subject.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/audit/audit_offline.h"
@@ -87,12 +88,13 @@ static void add_request(struct comparison *comparison, const struct sr_control_r
 /* The keys have only the subject's ID, so its pattern is known only from a @request. Otherwise the
  * first one stands in. A takeover then finds the subject by its store's own patterns. */
 static int add_erasure(struct comparison *comparison, const struct sr_control_row *old,
-                       const struct sr_control_row *request, struct sr_err *err)
+                       const struct sr_control_row *request, bool has_key, struct sr_err *err)
 {
     Strongroom__ControlErasure row = STRONGROOM__CONTROL_ERASURE__INIT;
     Strongroom__ControlValue value = SR_CONTROL_VALUE(ERASURE, erasure, &row);
     struct sr_control_stamp after = old->stamp;
     row.pattern = comparison->state->patterns[0]->text;
+    row.is_final = !has_key && sr_apply_feature_level(comparison->store) >= SR_LEVEL_FINAL_ERASURES;
     if (request->value.size > 0) {
         Strongroom__ControlValue *requested = NULL;
         sr_arena_reset(&comparison->arena);
@@ -127,7 +129,7 @@ static int compare_subject(struct comparison *comparison, uint32_t number, struc
      * request that is gone without leaving a key shows such a second erasure, because a
      * cancellation keeps the key. */
     if (info.erased != 0 && (erasure.value.size == 0 || (is_request_over && !info.has_key))) {
-        SR_TRY(add_erasure(comparison, &erasure, &request, err));
+        SR_TRY(add_erasure(comparison, &erasure, &request, info.has_key, err));
     }
     return SR_OK;
 }

@@ -140,6 +140,21 @@ static void select_unknown(struct sr_control_install *install, struct sr_subject
     }
 }
 
+/* Selects the final erasures whose subjects have a key. However the keys came to have it, no later
+ * write can have created it. */
+static void select_undestroyed(struct sr_control_install *install, struct sr_subjects *table,
+                               const struct sr_control_index *stored)
+{
+    struct sr_control_rows rows =
+        sr_control_rows_of(stored, SR_CONTROL_KIND(ERASURE), SR_CONTROL_KIND(ERASURE));
+    for (size_t i = 0; i < rows.count; i++) {
+        if (sr_subjects_info(table, rows.list[i].id + 1).has_key &&
+            sr_control_is_final_erasure(&rows.list[i])) {
+            sr_control_row_pack(&rows.list[i], &install->newer_list);
+        }
+    }
+}
+
 /* Selects the requests that were on lost pages. Such a subject can still have its key, if that is
  * derived from the current epoch key. The import then gives it a new row, which is not hidden, and
  * has no revision of creation. Without this, the person would be readable, and never be erased. */
@@ -187,14 +202,12 @@ int sr_control_install_override_keys(struct sr_control_install *install, struct 
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_AUTO(sr_buf_wipe) struct sr_buf list = {0};
-    if (!doubts.are_incomplete && !doubts.may_be_behind && !doubts.are_distrusted) {
-        return SR_OK;
-    }
     SR_TRY(sr_view_open(store, &view, err));
     SR_TRY(sr_control_read(view, 0, &list, err));
     drop_indexes(install);
     SR_AUTO(sr_control_index_close)
     struct sr_control_index stored = sr_control_index_of(sr_buf_bytes(&list));
+    select_undestroyed(install, store->subjects, &stored);
     if (doubts.are_incomplete || doubts.may_be_behind) {
         select_unknown(install, store->subjects, &stored);
     }
@@ -205,7 +218,7 @@ int sr_control_install_override_keys(struct sr_control_install *install, struct 
         select_disputed(install, store->subjects, &stored, doubts.are_distrusted);
     }
     if (doubts.may_be_behind) {
-        SR_TRY(sr_control_select_missed_erasures(install, view, &stored, doubts, err));
+        SR_TRY(sr_legacy_select_missed_erasures(install, view, &stored, doubts, err));
     }
     /* Without other sources, the own rows may not have been read. If they were, that list must
      * stay: the rules are installed by now, so the new one lacks the names of what they removed,
@@ -249,6 +262,7 @@ void sr_control_install_close(struct sr_control_install *install)
         sr_buf_wipe(&install->merged_list);
         sr_control_index_close(&install->returned);
         sr_buf_wipe(&install->returned_list);
+        sr_free(install->is_erasure_held);
         sr_arena_close(&install->arena);
         sr_secret_wipe(install->seed, sizeof(install->seed));
         sr_free(install);
@@ -432,8 +446,8 @@ static bool is_date_erased(const struct sr_control_install *install,
     struct sr_subject_info info = sr_subjects_info(install->store->subjects, row->id + 1);
     const struct sr_control_row *erasure =
         sr_control_find_newer(install, SR_CONTROL_KIND(ERASURE), subject);
-    bool precedes_erasure =
-        erasure != NULL && sr_control_stamp_compare(row->stamp, erasure->stamp) < 0;
+    bool precedes_erasure = erasure != NULL && erasure->value.size > 0 &&
+                            sr_control_stamp_compare(row->stamp, erasure->stamp) < 0;
     return info.erased != 0 && (!info.has_key || precedes_erasure);
 }
 
@@ -478,7 +492,10 @@ static int audit_and_check_rows(struct sr_control_install *install, struct sr_er
     struct sr_bytes *subjects = sr_calloc(install->newer.count + 1, sizeof(*subjects));
     SR_TRY(name_dates(install, &found, subjects, err));
     for (size_t i = 0; i < install->newer.count; i++) {
-        SR_TRY(audit_row(install, &install->newer.rows[i], subjects[i], err));
+        /* The register is evidence itself, and what it changes about a subject has other rows. */
+        if (!sr_control_is_register_kind(install->newer.rows[i].id[0])) {
+            SR_TRY(audit_row(install, &install->newer.rows[i], subjects[i], err));
+        }
         if (subjects[i].size > 0) {
             SR_TRY(check_date(install, &install->newer.rows[i], subjects[i], err));
         }
@@ -531,6 +548,11 @@ static struct sr_control_rows newer_rows(const struct sr_control_install *instal
     return sr_control_rows_of(&install->newer, first, last);
 }
 
+static struct sr_control_rows register_rows(const struct sr_control_install *install)
+{
+    return newer_rows(install, SR_CONTROL_KIND(OPEN_REQUEST), SR_CONTROL_KIND(CERTIFICATE_SEED));
+}
+
 int sr_control_install_rules(struct sr_control_install *install, struct sr_store *store,
                              struct sr_err *err)
 {
@@ -561,6 +583,8 @@ int sr_control_install_rules(struct sr_control_install *install, struct sr_store
         err));
     /* A retain-until date is nothing but its row. */
     SR_TRY(store_rows(install, sr_control_newer_dates(install), err));
+    /* So is the register of erasures. The later steps read it. */
+    SR_TRY(store_rows(install, register_rows(install), err));
     /* A merge can leave authentication enabled without the user root. Adding it is the new
      * cluster's own change. It follows store_rows, which would overwrite its rows. */
     SR_TRY(sr_control_ensure_root(install, err));
@@ -584,7 +608,7 @@ static struct sr_control_installed count_rows(const struct sr_control_install *i
         .held_purges = install->held_purges,
         .dates = sr_control_newer_dates(install).count};
     counts.policy = install->newer.count - counts.users - counts.holds - counts.revocations -
-                    counts.erasures - counts.purges - counts.dates;
+                    counts.erasures - counts.purges - counts.dates - register_rows(install).count;
     return counts;
 }
 
@@ -614,6 +638,7 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
                       err));
     /* These cancellations are the new cluster's own, so store_rows must not overwrite their
      * rows. */
+    SR_TRY(sr_control_withdraw_held_erasures(install, err));
     SR_TRY(sr_control_show_held_subjects(install, err));
     SR_TRY(drop_shortenings(install, err));
     SR_TRY(sr_policy_state_keep_gaps(store, err));

@@ -89,8 +89,9 @@ int sr_control_install_select_purges(struct sr_control_install *install, struct 
                                      int64_t revision, struct sr_err *err);
 /* The subject keys of a restore also show who is hidden or erased. If there are @doubts about them,
  * this also selects the store's own rows of the subjects that they do not know, or that they
- * wrongly hide or show. Call it after they are imported, because it compares the rows with the
- * imported table, and before step 3, which installs the selected rows. Fails as sr_control_read. */
+ * wrongly hide or show. It always selects the final erasures whose keys they have. Call it after
+ * they are imported, because it compares the rows with the imported table, and before step 3, which
+ * installs the selected rows. Fails as sr_control_read. */
 int sr_control_install_override_keys(struct sr_control_install *install, struct sr_store *store,
                                      struct sr_keys_doubts doubts, struct sr_err *err);
 /* Steps 2 and 3. They take the store again, because a restore reopens it, and they flush it. Step 3

@@ -84,6 +84,16 @@ int sr_control_changes_select(struct sr_store *store, struct sr_bytes rows,
     return SR_OK;
 }
 
+size_t sr_control_change_count(struct sr_bytes rows)
+{
+    struct sr_reader reader = sr_reader_of(rows.data, rows.size);
+    size_t count = 0;
+    for (struct sr_control_row row; sr_control_row_read(&reader, &row);) {
+        count += !sr_control_is_register_kind(row.id[0]);
+    }
+    return count;
+}
+
 /* Removes the retain-until dates from @list, and returns the number of the other rows. */
 static size_t drop_dates(struct sr_buf *list)
 {
@@ -281,7 +291,7 @@ static int record_result(const struct sr_control_install *install, struct sr_err
         sr_system_record_current(store, SR_SYSTEM_MEMBERSHIP);
     SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
     Strongroom__PromotionMerge merge = STRONGROOM__PROMOTION_MERGE__INIT;
-    merge.rows = install->newer.count;
+    merge.rows = sr_control_change_count(sr_buf_bytes(&install->newer_list));
     merge.omitted = install->omitted + install->held_erasures + install->conflicting_erasures +
                     install->held_purges + install->dropped_actions + install->unreadable_dates;
     merge.losses = install->command->losses;

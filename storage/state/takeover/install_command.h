@@ -43,6 +43,9 @@ int sr_control_changes_select(struct sr_store *store, struct sr_bytes rows,
  * selected while the node still runs. */
 int sr_control_changes_find_erased(struct sr_store *store, struct sr_control_changes *changes,
                                    struct sr_err *err);
+/* Returns how many changes of access the list @rows stands for, as reported to an operator. The
+ * rows of the register do not count, because they only document the changes of other rows. */
+size_t sr_control_change_count(struct sr_bytes rows);
 /* Removes the retain-until dates from @changes, on which no other row depends. */
 void sr_control_changes_drop_dates(struct sr_control_changes *changes);
 /* The buffers contain password hashes and people's names. */

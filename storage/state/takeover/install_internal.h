@@ -51,7 +51,9 @@ struct sr_control_install {
      */
     struct sr_buf returned_list;
     struct sr_control_index returned;
-    uint64_t dropped_actions; /* pending actions beyond SR_PENDING_ACTIONS_MAX */
+    /* For each erasure in `newer`: whether a hold has prevented it. NULL: none was considered. */
+    bool *is_erasure_held;
+    uint64_t dropped_actions; /* pending actions beyond their limits */
     uint64_t omitted;         /* see sr_control_install_omit */
 };
 
@@ -193,18 +195,25 @@ int sr_control_find_dated(struct sr_control_install *install, struct sr_buf *out
  * @keys already have. The holds must be installed first, because they can prevent an erasure. */
 int sr_control_install_subjects(struct sr_control_install *install, struct sr_keys_point keys,
                                 struct sr_err *err);
+/* Replaces the row of each final erasure that a hold has prevented by a tombstone. The person lives
+ * on in this cluster, and a later takeover must not destroy the key once the hold is released. Call
+ * it after the rows are stored. */
+int sr_control_withdraw_held_erasures(struct sr_control_install *install, struct sr_err *err);
 /* Cancels the pending erasures of the subjects that a hold names, as placing the hold does.
  * Otherwise its release would destroy the records. A subject that only a hold on a prefix covers
  * stays hidden. */
 int sr_control_show_held_subjects(struct sr_control_install *install, struct sr_err *err);
 
-/* ---- missed_erasures.c ---- */
+/* ---- legacy_erasures.c: only for erasures that are not final ---- */
 
 /* Appends to install->newer_list each erasure in @stored, the rows of @view, that the imported
  * subject keys lack, and sets install->returned. Call it only once. It reads all versions if any
  * erased subject has a key. */
-int sr_control_select_missed_erasures(struct sr_control_install *install, struct sr_view *view,
-                                      const struct sr_control_index *stored,
-                                      struct sr_keys_doubts doubts, struct sr_err *err);
+int sr_legacy_select_missed_erasures(struct sr_control_install *install, struct sr_view *view,
+                                     const struct sr_control_index *stored,
+                                     struct sr_keys_doubts doubts, struct sr_err *err);
+/* Whether that function has found that the key of the subject of @erasure is a later one. */
+bool sr_legacy_has_returned(const struct sr_control_install *install,
+                            const struct sr_control_row *erasure, struct sr_keys_point keys);
 
 #endif

@@ -25,6 +25,7 @@
 #include "storage/policy/index_definition.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/index/build.h"
+#include "storage/state/pending/pending_list.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy/retention_edit.h"
 #include "storage/state/policy_change/revocations.h"
@@ -292,7 +293,7 @@ static int compare_actions(const void *a, const void *b)
  * one that was not reviewed. */
 static void assign_ids(Strongroom__V1__PolicyState *state, uint64_t now_ms)
 {
-    bool is_shared[SR_PENDING_ACTIONS_MAX] = {0};
+    bool is_shared[SR_PENDING_TOTAL_MAX] = {0};
     /* A source may have assigned IDs whose requests are lost. The time in milliseconds is far above
      * those, so the confirmation of a lost request cannot match a new one. */
     state->last_id = state->last_id > now_ms ? state->last_id : now_ms;
@@ -317,13 +318,15 @@ static void assign_ids(Strongroom__V1__PolicyState *state, uint64_t now_ms)
 static void add_action(struct sr_control_install *install, Strongroom__V1__PolicyState *state,
                        Strongroom__V1__PendingAction *action)
 {
-    if (state->n_pending < SR_PENDING_ACTIONS_MAX) {
+    unsigned level = sr_apply_feature_level(install->store);
+    if (sr_pending_has_space(state, action, level)) {
         state->pending[state->n_pending++] = action;
         return;
     }
     install->dropped_actions++;
     for (size_t i = 0; sr_action_is_decided(action) && i < state->n_pending; i++) {
-        if (!sr_action_is_decided(state->pending[i])) {
+        if (!sr_action_is_decided(state->pending[i]) &&
+            sr_pending_share_limit(state->pending[i], action, level)) {
             state->pending[i] = action;
             return;
         }
@@ -341,7 +344,7 @@ static int install_actions(struct sr_control_install *install, struct sr_err *er
     }
     SR_SHARED const Strongroom__V1__PolicyState *old =
         sr_system_record_current(install->store, SR_SYSTEM_POLICY);
-    Strongroom__V1__PendingAction *actions[SR_PENDING_ACTIONS_MAX];
+    Strongroom__V1__PendingAction *actions[SR_PENDING_TOTAL_MAX];
     Strongroom__V1__PolicyState next = *old;
     next.pending = actions;
     next.n_pending = 0;

@@ -12,8 +12,9 @@
  *      promotion, the source has done that;
  *   4. hide each subject that has a newer request.
  *
- * A row that is newer than the store's own is also newer than all of its records, unless the two
- * histories have diverged. So a person who has returned after an erasure keeps the new records.
+ * From feature level 2 on, an erasure is final, so its subject's key is destroyed wherever it comes
+ * from (decision 0399). Below that level, a person could return. legacy_erasures.c decides which of
+ * those erasures to repeat.
  *
  * A legal hold prevents steps 3 and 4 for its subject, as it does in a running cluster: records
  * that were kept can still be erased, but erased ones cannot be kept. That does not apply to an
@@ -26,12 +27,16 @@
 
 #include "base/hex.h"
 #include "base/secret.h"
+#include "proto/level.h"
 #include "proto/rejection.h"
 #include "proto/subject.h"
 #include "storage/audit/key_list.h"
+#include "storage/erasure/certificate.h"
 #include "storage/mvcc/erasure/hidden.h"
+#include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/erasure/erasure_command.h"
+#include "storage/state/erasure/register.h"
 #include "storage/state/subject/erasure_state.h"
 #include "storage/state/takeover/install_internal.h"
 
@@ -133,8 +138,7 @@ static int hide(struct sr_control_install *install, const Strongroom__HiddenSubj
      * was lost. The request keeps its original time, by which is_same_request recognizes it. */
     request.message.checked_ms = install->origin->time_ms;
     Strongroom__ErasureChange command = SR_ERASURE_CHANGE(ERASE, erase, &request.message);
-    int status =
-        sr_erasure_apply(&request.change, &command, hidden->time_ms, &(struct sr_reply){0}, err);
+    int status = sr_erasure_repeat_step(&request.change, &command, hidden->time_ms, err);
     return finish_request(install, &request, status, "erasure request", err);
 }
 
@@ -143,8 +147,7 @@ static int cancel(struct sr_control_install *install, struct sr_bytes prefix, st
     SR_AUTO(request_close) struct request request = {0};
     request_open(&request, install, prefix);
     Strongroom__ErasureChange command = SR_ERASURE_CHANGE(CANCEL, cancel, &request.message);
-    int status = sr_erasure_apply(&request.change, &command, install->origin->time_ms,
-                                  &(struct sr_reply){0}, err);
+    int status = sr_erasure_repeat_step(&request.change, &command, install->origin->time_ms, err);
     return finish_request(install, &request, status, "cancellation", err);
 }
 
@@ -254,23 +257,76 @@ static const struct sr_control_row *find_hold(const struct sr_control_index *ind
     return row != NULL && row->value.size > 0 ? row : NULL;
 }
 
+/* Makes the request for the erasure of the held @subject wait for a new decision. The person has
+ * not withdrawn it, so it must not be forgotten. */
+static int suspend_request(struct sr_control_install *install, struct sr_bytes subject,
+                           struct sr_err *err)
+{
+    struct sr_store *store = install->store;
+    struct sr_view *view = sr_writer_view(store);
+    struct sr_subject named = sr_subject_named(sr_view_cipher(view), subject);
+    SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
+    SR_SHARED Strongroom__ErasureCertificate *certificate = NULL;
+    SR_TRY(sr_register_load(view, named.id, &request, err));
+    SR_TRY(sr_register_certificate(view, named.id, &certificate, err));
+    SR_SHARED const Strongroom__ErasureRecord *completed =
+        certificate != NULL ? sr_erasure_certificate_record(certificate) : NULL;
+    if (!request.exists && completed != NULL) { /* a diverged cluster has erased the subject */
+        sr_register_begin(store, &request, subject, *completed->request);
+        request.record.reference = completed->reference;
+    } else if (!request.exists && sr_apply_feature_level(store) >= SR_LEVEL_FINAL_ERASURES) {
+        /* No one can approve the request of this author, so it still takes two people. */
+        sr_register_begin(store, &request, subject,
+                          sr_erasure_step_of(install->origin->time_ms,
+                                             SR_REQUESTER_USER_PREFIX "unknown", REASON));
+    } else if (!request.exists) {
+        return SR_OK;
+    }
+    /* The subject has not been examined, so its review must not show that nothing retains it. */
+    request.record.retention_unknown |= !request.exists;
+    request.record.has_more_records |= !request.exists;
+    request.record.revision = store->apply.revision;
+    sr_register_suspend(store, &request,
+                        sr_erasure_step_of(install->origin->time_ms, "", SR_REASON_HELD));
+    return SR_OK;
+}
+
 /* The audit log has the merged row, and must also show that it has had no effect. */
 static int keep_held(struct sr_control_install *install, struct sr_bytes subject,
                      struct sr_err *err)
 {
     SR_AUTO(sr_audit_description_close) struct sr_audit_description description = {0};
     install->held_erasures++;
+    SR_TRY(suspend_request(install, subject, err));
     sr_audit_detail(&description, "not_erased", "held");
     sr_audit_keys_add_prefix(&description.keys, SR_AUDIT_ABOUT, subject);
     return sr_audit_record_merge(install->store, install->origin, &description.detail,
                                  sr_buf_bytes(&description.keys), err);
 }
 
+/* Whether the cluster that has written @row cannot have had the key of the subject of @erasure. It
+ * has then signed the certificate itself, or has taken over since that was signed. An erasure is
+ * complete only when all targets and standbys have it, so such a cluster has not diverged. */
+static bool follows_certificate(const struct sr_control_install *install,
+                                const struct sr_control_row *row,
+                                const struct sr_control_row *erasure)
+{
+    uint8_t id[SR_CONTROL_ID_BYTES] = {SR_CONTROL_KIND(CERTIFICATE)};
+    memcpy(id + 1, erasure->id + 1, SR_SUBJECT_ID_BYTES);
+    const struct sr_control_row *certificate = sr_control_index_find(&install->merged, id);
+    return certificate != NULL && (row->stamp.cluster_id == certificate->stamp.cluster_id ||
+                                   (row->stamp.generation > certificate->stamp.generation &&
+                                    row->stamp.start_ms > certificate->time_ms));
+}
+
 /* A person can return after an erasure and then get a hold, which is no reason to revive the erased
  * records. A hold records the key epoch of its subject's last erasure, so a higher one than this
  * store has shows that order. The epoch is missing in a hold on a prefix, or if the erased subject
  * had been removed from the table. The stamps then show the order, but only if one cluster has made
- * both rows, because another cluster may not have known of the erasure. */
+ * both rows, because another cluster may not have known of the erasure.
+ *
+ * A hold on a prefix covers everyone who was ever erased below it. So it also follows an erasure
+ * that was certified before, or any stale disk would bring all those people back. */
 static bool follows_erasure(const struct sr_control_install *install,
                             const Strongroom__V1__LegalHold *hold,
                             const struct sr_control_row *erasure)
@@ -280,6 +336,7 @@ static bool follows_erasure(const struct sr_control_install *install,
     sr_control_id(SR_CONTROL_KIND(ERASURE), sr_bytes_from(hold->subject), id);
     bool is_same_subject = memcmp(id, erasure->id, sizeof(id)) == 0;
     return (is_same_subject && hold->erased_epoch > info_of(install, erasure).erased) ||
+           (!is_same_subject && row != NULL && follows_certificate(install, row, erasure)) ||
            (row != NULL && row->stamp.cluster_id == erasure->stamp.cluster_id &&
             row->stamp.index > erasure->stamp.index);
 }
@@ -322,7 +379,7 @@ static void mark_held(const struct sr_control_install *install, struct sr_contro
         subject = sr_bytes_from(hold->subject);
         sr_control_id(SR_CONTROL_KIND(ERASURE), subject, id);
         const struct sr_control_row *erasure = sr_control_index_find(&install->newer, id);
-        if (erasure != NULL) {
+        if (erasure != NULL && info_of(install, erasure).has_key) {
             is_held[erasure - erasures.list] = is_prevented(install, erasure, subject);
         }
     }
@@ -333,18 +390,16 @@ static void mark_held(const struct sr_control_install *install, struct sr_contro
 static bool needs_erasure(const struct sr_control_install *install,
                           const struct sr_control_row *row, struct sr_keys_point keys)
 {
-    if (row == NULL || row->value.size == 0 || is_in_keys(row, keys)) {
-        return false;
-    }
-    /* Trusted keys also have the erasures that their cluster has inherited. Its own erasures can be
-     * later than the keys, so only is_in_keys decides those. */
-    if (keys.cluster_id != 0 && row->stamp.cluster_id != keys.cluster_id &&
-        sr_control_index_find(&install->returned, row->id) != NULL) {
+    if (row == NULL || row->value.size == 0) {
         return false;
     }
     struct sr_subject_info info = info_of(install, row);
-    /* A subject that was erased here, but has a key, has returned since, and is erased again. */
-    return info.erased == 0 || info.has_key;
+    if (info.has_key) {
+        return sr_control_is_final_erasure(row) ||
+               (!is_in_keys(row, keys) && !sr_legacy_has_returned(install, row, keys));
+    }
+    /* A subject without a key can still have records that are older than its pattern. */
+    return info.erased == 0 && !is_in_keys(row, keys);
 }
 
 /* The patterns of the subjects to look for. They are borrowed from the arena or from a policy. */
@@ -485,21 +540,42 @@ static bool is_subject(const struct sr_control_install *install, struct sr_bytes
            sr_subject_patterns_match(patterns, prefix, UINT32_MAX) == prefix.size;
 }
 
-/* @prefix is as for erase. Sets @is_skipped if a hold or the budget prevents the erasure. The
- * subject then comes here again without its prefix, and must neither lose its key nor be reported
- * twice. Only the prefix shows a hold on more or less than the subject. */
+/* @prefix is as for erase. Sets @is_held or @is_omitted if a hold or the budget prevents the
+ * erasure. The subject then comes here again without its prefix, and must neither lose its key nor
+ * be reported twice. Only the prefix shows a hold on more or less than the subject. */
 static int erase_unless_held(struct sr_control_install *install, const struct sr_control_row *row,
-                             struct sr_bytes prefix, bool *is_skipped, struct sr_err *err)
+                             struct sr_bytes prefix, bool *is_held, bool *is_omitted,
+                             struct sr_err *err)
 {
-    *is_skipped = *is_skipped || (prefix.size > 0 && is_prevented(install, row, prefix));
-    if (*is_skipped) {
+    *is_held = *is_held || (prefix.size > 0 && is_prevented(install, row, prefix));
+    if (*is_held) {
         return prefix.size > 0 ? keep_held(install, prefix, err) : SR_OK;
     }
+    if (*is_omitted) {
+        return SR_OK;
+    }
     if (is_over_budget(install)) {
-        *is_skipped = true;
+        *is_omitted = true;
         return sr_control_install_omit(install, SR_LIMIT, "erasure", prefix, err);
     }
     return erase(install, row, prefix, err);
+}
+
+/* Sets @ret to whether the erasure @row must be repeated for a subject without records. Its key can
+ * still decrypt older backups. And if its request is open, the superseded cluster has not completed
+ * it. This one must, even if it never had the key. */
+static int needs_destruction(const struct sr_control_install *install,
+                             const struct sr_control_row *row, struct sr_keys_point keys, bool *ret,
+                             struct sr_err *err)
+{
+    SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
+    *ret = needs_erasure(install, row, keys);
+    if (*ret && !info_of(install, row).has_key) {
+        SR_TRY(sr_register_load(sr_writer_view(install->store), row->id + 1, &request, err));
+        *ret = request.record.erased_ms != 0 &&
+               sr_subjects_has_space(install->store->subjects, row->id + 1);
+    }
+    return SR_OK;
 }
 
 static int install_erasures(struct sr_control_install *install, struct sr_keys_point keys,
@@ -509,9 +585,10 @@ static int install_erasures(struct sr_control_install *install, struct sr_keys_p
         sr_control_rows_of(&install->newer, SR_CONTROL_KIND(ERASURE), SR_CONTROL_KIND(ERASURE));
     SR_AUTO(sr_buf_wipe) struct sr_buf found = {0};
     SR_AUTO_PTR(sr_free)
-    bool *is_skipped = sr_calloc(rows.count + 1, sizeof(*is_skipped)); /* by row */
+    bool *is_omitted = sr_calloc(rows.count + 1, sizeof(*is_omitted)); /* by row */
+    bool *is_held = install->is_erasure_held = sr_calloc(rows.count + 1, sizeof(*is_held));
     uint8_t id[SR_CONTROL_ID_BYTES];
-    mark_held(install, rows, is_skipped);
+    mark_held(install, rows, is_held);
     /* A scan of all keys would take too long in apply, so the command of a promotion has its
      * result. */
     SR_TRY(install->command == NULL ? sr_control_find_erased(install, keys, &found, err) : SR_OK);
@@ -524,14 +601,30 @@ static int install_erasures(struct sr_control_install *install, struct sr_keys_p
         sr_control_id(SR_CONTROL_KIND(ERASURE), prefix, id);
         const struct sr_control_row *row = sr_control_index_find(&install->newer, id);
         if (needs_erasure(install, row, keys) && is_subject(install, prefix)) {
-            SR_TRY(erase_unless_held(install, row, prefix, &is_skipped[row - rows.list], err));
+            size_t at = (size_t)(row - rows.list);
+            SR_TRY(erase_unless_held(install, row, prefix, &is_held[at], &is_omitted[at], err));
         }
     }
-    /* A subject without records can still have its key, which decrypts older backups. */
     for (size_t i = 0; i < rows.count; i++) {
         const struct sr_control_row *row = &rows.list[i];
-        if (needs_erasure(install, row, keys) && info_of(install, row).has_key) {
-            SR_TRY(erase_unless_held(install, row, (struct sr_bytes){0}, &is_skipped[i], err));
+        bool is_needed = false;
+        SR_TRY(needs_destruction(install, row, keys, &is_needed, err));
+        if (is_needed) {
+            SR_TRY(erase_unless_held(install, row, (struct sr_bytes){0}, &is_held[i],
+                                     &is_omitted[i], err));
+        }
+    }
+    return SR_OK;
+}
+
+int sr_control_withdraw_held_erasures(struct sr_control_install *install, struct sr_err *err)
+{
+    struct sr_control_rows rows =
+        sr_control_rows_of(&install->newer, SR_CONTROL_KIND(ERASURE), SR_CONTROL_KIND(ERASURE));
+    for (size_t i = 0; install->is_erasure_held != NULL && i < rows.count; i++) {
+        if (install->is_erasure_held[i] && sr_control_is_final_erasure(&rows.list[i])) {
+            sr_control_stamp_removal(install->store, rows.list[i].id);
+            SR_TRY(sr_control_install_flush_if_full(install, err));
         }
     }
     return SR_OK;
@@ -599,7 +692,8 @@ static bool is_cancellation(const struct sr_control_install *install,
 {
     uint8_t id[SR_CONTROL_ID_BYTES] = {SR_CONTROL_KIND(ERASURE)};
     memcpy(id + 1, hidden->id + 1, SR_SUBJECT_ID_BYTES);
-    return hidden->value.size == 0 && sr_control_index_find(&install->newer, id) == NULL;
+    const struct sr_control_row *erasure = sr_control_index_find(&install->newer, id);
+    return hidden->value.size == 0 && (erasure == NULL || erasure->value.size == 0);
 }
 
 /* Installs the rows of hidden subjects that are @cancellations, or the others. */

@@ -10,7 +10,7 @@ from conformance.languages import dotnet
 from harness.cluster import ROOT, STRONGROOM, free_port
 from harness.dev_node import run
 
-DEV = (STRONGROOM, "dev", "--audit", "--subjects", "person/*/", "--")
+DEV = (STRONGROOM, "dev", "--audit", "--subjects", "person/*/", "--retention-years=0", "--")
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ from conformance.languages import typescript
 from harness.cluster import STRONGROOM
 from harness.dev_node import run
 
-DEV = (STRONGROOM, "dev", "--audit", "--subjects", "person/*/", "--")
+DEV = (STRONGROOM, "dev", "--audit", "--subjects", "person/*/", "--retention-years=0", "--")
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ import pytest
 
 from harness.audit.cluster import now
 from harness.audit.report import Report, days_later
-from harness.cluster import wait_for
+from harness.cluster import EXIT_PENDING, wait_for
 from harness.initialized import Initialized, run
 
 INSTALL = (pathlib.Path(__file__).parents[3] / "docs/operations/install.md").read_text()
@@ -155,7 +155,7 @@ def test_each_emergency_access_is_reported(site):
 
 
 def test_removals_before_the_end_of_the_retention_are_reported(site):
-    site.do("root", "erase person/2/ --reason 'request 9' --yes")
+    assert site.do("root", "erase person/2/ --reason 'request 9' --yes", check=False).returncode == EXIT_PENDING
     site.do("root", "purge person/1/notes --reason misfiled")
     report = Report(site)
     assert "person/*/: 8 years" in report.conclusion("retention") and "retention" not in report.not_proved()
@@ -168,20 +168,20 @@ def test_removals_before_the_end_of_the_retention_are_reported(site):
     assert "2 early removals in the period, by root and officer, the last" in report.conclusion("retention")
 
 
-def test_an_erasure_that_a_hold_has_canceled_is_not_forgotten(site):
-    site.do("root", "erase person/3/ --reason 'request 10' --yes")
+def test_an_erasure_that_a_hold_has_suspended_is_not_forgotten(site):
+    site.do("root", "erase person/3/ --reason 'request 10' --yes", check=False)
+    site.do("officer", "erase approve person/3/ --reason checked --yes")
     site.do("root", "hold place person/3/ --case inquest --reason order")
     report = Report(site)
-    assert "again after a legal hold: person/3/." in report.conclusion("erasure")
-    report.expect_no("erasure", "is released")
-    site.do("root", "hold release person/3/ --case inquest --reason closed")
-    site.confirm_all()
-    Report(site, "--since", now()).expect("erasure", "not met", "is released: person/3/.")
-    site.do("root", "erase person/3/ --reason 'request 10' --yes")
+    assert [row["state"] for row in report["Undecided requests for erasure"]] == ["suspended by a legal hold"]
+    report.expect_no("erasure", "await an approval")
+    [release] = site.do("root", "hold release person/3/ --case inquest --reason closed --json").stdout.splitlines()
+    site.do("officer", f"pending confirm {json.loads(release)['pending_id']}")
+    Report(site, "--since", now()).expect("erasure", "not met", "await an approval: 1.")
     site.do("root", "pending cancel person/3/ --reason withdrawn")
     report = Report(site)
     assert "Canceled requests: person/3/." in report.conclusion("erasure")
-    report.expect_no("erasure", "is released")
+    report.expect_no("erasure", "await an approval")
 
 
 def test_a_name_cannot_pass_for_a_field_of_an_entry(site):

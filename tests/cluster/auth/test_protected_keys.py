@@ -12,10 +12,10 @@ import pytest
 
 from harness import messages as m
 from harness.admin import metric, page
-from harness.audit.cluster import now, search
-from harness.audit.report import Report
+from harness.audit.cluster import search
 from harness.auth.protected import ACCESS, ProtectedCluster
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.faults.clock import fast_forward, prepare_fast_forward
 from harness.settings import configure
 
 DENIED = "permission denied"
@@ -315,35 +315,25 @@ def test_the_ca_overrules_a_thief_while_a_third_administrator_is_absent(cluster)
     assert cluster.run("officer", "pending list") == []
 
 
-def erase_and_revoke(cluster, thief, subject):
-    """Returns an upper bound of the seconds between the thief's request and the thief's revocation."""
-    began = time.monotonic()
-    cluster.run(thief, f"erase {subject} --reason theft --yes --wait 0")
-    cluster.run("officer", f"identity revoke {thief}")
-    return time.monotonic() - began
-
-
-def test_due_erasures_of_revoked_identities_are_canceled_and_a_due_grant_has_no_approver(tmp_path_factory):
-    """A revocation after the grace period proves nothing. A machine that is so slow starts over with a period that
-    covers the timeouts of both commands."""
-    for grace_s in 10, 2 * WAIT_TIMEOUT_S:
-        with started(tmp_path_factory.mktemp("revoked")) as cluster:
-            cluster.agree("role grant-permission rota erase person/ --prefix")
-            cluster.apply_policy({"erasure.grace_period": f"{grace_s}s"})
-            if (
-                max(erase_and_revoke(cluster, "root", "person/1/"), erase_and_revoke(cluster, "rota", "person/2/"))
-                >= grace_s
-            ):
-                continue
-            since = now()
-            cluster.run("deputy", "role grant-permission rota read notes/ --prefix")
-            wait_for(lambda: cluster.run("officer", "pending list") == [], "the grace period", grace_s + WAIT_TIMEOUT_S)
-            assert cluster.run("app", "get person/1/notes") and cluster.run("app", "get person/2/notes")
-            assert "1 widened grant in the period, by deputy, on" in Report(
-                cluster, "--since", since, client="officer"
-            ).conclusion("grants")
-            return
-    pytest.fail("the revocations took longer than every grace period")
+def test_due_erasures_of_revoked_identities_are_suspended_and_a_due_grant_expires(tmp_path):
+    with contextlib.closing(ProtectedCluster(tmp_path)) as cluster:
+        prepare_fast_forward(cluster)
+        cluster.start()
+        cluster.agree("role grant-permission rota erase person/ --prefix")
+        for thief, subject in ("root", "person/1/"), ("rota", "person/2/"):
+            cluster.run("app", f"put {subject}notes text")
+            cluster.run(thief, f"erase {subject} --reason theft --yes --wait 0")
+            cluster.run("officer", f"identity revoke {thief}")
+        cluster.run("deputy", "role grant-permission rota read notes/ --prefix")
+        with fast_forward(cluster):
+            wait_for(
+                lambda: (
+                    [one.get("state") for one in cluster.run("officer", "pending list")] == ["awaiting_approval"] * 2
+                ),
+                "the end of the grace period",
+            )
+        assert cluster.run("app", "get person/1/notes") and cluster.run("app", "get person/2/notes")
+        assert "notes/" not in cluster.strongroom("role", "get", "rota", client="officer").stdout
 
 
 def test_compaction_needs_its_role(cluster):

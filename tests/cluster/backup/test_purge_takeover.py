@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from harness.audit import cluster as audited
-from harness.backup.access import back_up_changes, hide, run
+from harness.backup.access import back_up_changes, run
 from harness.backup.purges import KEY, RETENTION, confirm, request_purge, values
 from harness.backup.recover import RecoverySource, backdate, move, recover
 from harness.backup.site import Site, unreachable
@@ -159,7 +159,8 @@ def test_a_cancellation_does_not_copy_a_value_out_of_a_decided_purge(site):
     cluster, node = site.cluster, site.first
     second = site.add_target("second")
     start(site)
-    hide(cluster, 1)
+    run(cluster, "erase person/1/ --reason request --yes", check=False)
+    run(cluster, "erase approve person/1/ --reason checked --yes", client="root")
     assert node.stop() == 0
     stale = RecoverySource(node)
     stale.data_dir = shutil.copytree(node.data_dir, site.path / "stale")

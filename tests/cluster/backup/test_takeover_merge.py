@@ -30,7 +30,7 @@ from harness.backup.takeover import (
 from harness.backup.witnesses import unwitnessed
 from harness.cluster import wait_for
 from harness.command import cli_json, findings
-from harness.erasure.cluster import PATTERN, status
+from harness.erasure.cluster import PATTERN, RETURNS_LEVEL, status
 from harness.settings import reload
 
 NOTES = json.dumps({"ward": "east"}, separators=(",", ":"))
@@ -285,6 +285,7 @@ def restore_with_keys_of_successor(site, lagging, original, point):
 def test_the_keys_of_a_successor_that_missed_erasures_revive_no_person(site):
     """Person 1 is erased before the restored point, and person 2 after it, in the same backup. Person 3 has returned."""
     cluster, node = site.cluster, site.first
+    node.max_feature_level = RETURNS_LEVEL
     site.run()
     run(cluster, *(f"put person/{i}/notes old" for i in (1, 2, 3)))
     erase(cluster, 3)
@@ -310,6 +311,7 @@ def test_the_keys_of_a_successor_that_missed_erasures_revive_no_person(site):
 def test_a_restore_repeats_a_second_erasure_that_the_keys_lack(site):
     """Neither person has a version left. Both have returned after an erasure, but only person 1 was erased again."""
     cluster, node = site.cluster, site.first
+    node.max_feature_level = RETURNS_LEVEL
     site.run()
     for i in (1, 2):
         cluster.put(f"person/{i}/notes", "old")
@@ -338,6 +340,7 @@ def test_a_restore_repeats_a_second_erasure_that_the_keys_lack(site):
 def test_a_restore_without_the_backups_of_a_successor_keeps_the_keys_of_people_who_return_later(site):
     """Person 1 is erased before the earlier point, and person 2 after it. Each restore has only the keys of the cluster before it."""
     cluster = site.cluster
+    site.first.max_feature_level = RETURNS_LEVEL
     site.run()
     run(cluster, "put person/1/notes old", "put person/2/notes old")
     erase(cluster, 1)
@@ -438,8 +441,10 @@ def test_a_recovery_from_before_the_first_pattern_keeps_a_person_whose_date_is_l
     wait_for(lambda: "person/2/" in cluster.strongroom("erase", "due").stdout, "the period to expire")
     assert "person/1/" not in cluster.strongroom("erase", "due").stdout
     assert "a takeover lost its date" in cluster.strongroom("retention", "show", "person/1/").stdout
-    requested = cluster.strongroom(*"erase person/1/ --reason request --yes --wait 0".split())
+    requested = cluster.strongroom(*"erase person/1/ --reason request --yes --wait 0".split(), check=False)
     assert "retention: UNKNOWN" in requested.stdout, requested.stdout
+    assert hidden(cluster) == []
+    run(cluster, "erase approve person/1/ --reason checked --yes", client="root")
     assert [one.retention_unknown for one in status(site.first).hidden] == [True]
     assert "retention_unknown=1" in str(audited.search(cluster, "--key", "person/1/notes"))
     run(cluster, "pending cancel person/1/ --reason mistake", "put person/1/letter again")

@@ -478,10 +478,10 @@ def test_an_erasure_ends_the_uploads_of_its_subject(one_node):
     for key, upload in uploads.items():
         web.blob("write", key=key, upload=upload, data=b"x")
     erase(one_node, "person/1/")
-    for (key, upload), error in zip(uploads.items(), ("is closed", None)):
-        web.blob("write", error, key=key, upload=upload, data=b"x")
-        web.call("kv/put", error, key=key, blob={"upload": upload, "size": 1})
-    web.put("person/1/a", b"new")
+    for (key, upload), errors in zip(uploads.items(), (("is closed", "is erased"), (None, None))):
+        web.blob("write", errors[0], key=key, upload=upload, data=b"x")
+        web.call("kv/put", errors[1], key=key, blob={"upload": upload, "size": 1})
+    web.blob("create", "is erased", key=b"person/1/a")
 
 
 def test_the_audit_log_distinguishes_head_from_get(web):

@@ -22,7 +22,9 @@ def b64(text):
 
 @pytest.fixture(scope="module")
 def environment(tmp_path_factory):
-    with dev_node(tmp_path_factory.mktemp("mistakes"), 0, "--subjects=person/*/", limit_s=LONG_TIMEOUT_S) as (_, info):
+    with dev_node(
+        tmp_path_factory.mktemp("mistakes"), 0, "--subjects=person/*/", "--retention-years=0", limit_s=LONG_TIMEOUT_S
+    ) as (_, info):
         yield info["environment"]
 
 

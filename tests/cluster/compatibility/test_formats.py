@@ -125,7 +125,7 @@ def test_the_data_directory(released):
         released.dir / "recovery.key",
     )
     run(released, "put", "person/4711/allergy", "changed")
-    run(released, "import", released.dir / "records.export", "--with-erased")
+    run(released, "import", released.dir / "records.export")
     assert run(released, "get", "person/4711/allergy").stdout == "penicillin"
     # The target of the cluster's policy is where the archive was made.
     applied = released.change_access("policy", "apply", released.dir / "policy.yaml", "--json", client="root")

@@ -172,7 +172,7 @@ def test_subject_keys_at_the_target_are_replaced_verified_and_restored(deploymen
     assert not first.exists() and not unfinished.exists()
 
     first.write_bytes(old_keys)  # a delayed upload
-    put(node, SUBJECT + b"notes", b"she is back")
+    put(node, b"person/returned/notes", b"she is back, with a new ID")
     put(node, b"person/2/notes", b"newer than the keys at the target")
     deployment.wait_backed_up()
     [second] = deployment.target.glob("subjects/*/*.srk")

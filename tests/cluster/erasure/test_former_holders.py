@@ -73,13 +73,12 @@ def test_complete_erasures_are_distinguished_from_more_pending_ones_than_are_lis
     first, second = cluster.followers()
     request(1, 2)
     wait_complete(leader, 2)
-    put(leader, b"person/2/notes", b"written again")
     assert first.stop() == 0
     cluster.nodes.remove(first)
     cluster.strongroom("member", "remove", first.name, "--force")
     request(*range(3, 141))
     assert len(status(leader).state.pending) == 128
-    assert states(1, 2, 3, 130, 131, 140, 141) == ["COMPLETE", "NONE"] + ["DESTROYING"] * 4 + ["NONE"]
+    assert states(1, 2, 3, 130, 131, 140, 141) == ["COMPLETE"] * 2 + ["DESTROYING"] * 4 + ["NONE"]
 
     wait_for(lambda: status(leader).destroyed == 140, "the current members to destroy the keys")
     cluster.strongroom("member", "remove", second.name, "--force")

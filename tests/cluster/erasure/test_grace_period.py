@@ -52,8 +52,8 @@ def node(deployment):
     return node
 
 
-def as_client(cluster, name, command="erase --yes"):
-    return cluster.strongroom(*command.split(), SUBJECT, "--reason", "checked", client=name, check=False)
+def as_client(cluster, name, command="erase --yes", subject=SUBJECT):
+    return cluster.strongroom(*command.split(), subject, "--reason", "checked", client=name, check=False)
 
 
 def steps(cluster):
@@ -117,15 +117,15 @@ def test_only_a_second_listed_administrator_confirms(deployment, node):
         SUBJECT.encode()
     )
     assert steps(cluster)[-2:] == [("erasure.confirm", "ok"), ("erasure.complete", "ok")]
-    put(node, b"person/1/notes", b"a new record")
+    put(node, b"person/new/notes", b"a new record")
 
-    assert as_client(cluster, "root").returncode == 0
+    assert as_client(cluster, "root", subject="person/new/").returncode == 0
     cluster.apply_policy({"cluster.administrators": None})  # now the root role defines them, and root can grant it
     for user in ("root", "app"):
         cluster.strongroom("user", "add", user, "--no-password")
         cluster.strongroom("user", "grant-role", user, "root")
     cluster.strongroom("auth", "enable")
-    assert "other than its requester" in as_client(cluster, "app", "pending confirm --yes").stderr
+    assert "other than its requester" in as_client(cluster, "app", "pending confirm --yes", "person/new/").stderr
     assert status(node).state.erasures == 1
 
 

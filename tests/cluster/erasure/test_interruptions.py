@@ -18,7 +18,7 @@ from harness.erasure.cluster import put, records, rejection, send, start_with_su
 from harness.failover import lose, promote
 
 GRACE_PERIOD_S = 3
-ELAPSE_INTERVAL_MS = 10000  # of node/cluster/erasure.c
+ELAPSE_INTERVAL_MS = 10000  # of node/cluster/erasure/task.c
 
 
 def hide(node, subject):

@@ -98,8 +98,7 @@ def test_a_confirmation_erases_more_than_one_command_can_delete(one_node):
     counts = [int(step["detail"].split("records=")[1].split()[0]) for step in steps]
     assert len(counts) > 2 and sum(counts) == len(keys)
     assert Report(one_node).conclusion("erasure").startswith("1 erasure ")
-    put(node, b"person/1/a", b"returned")
-    assert records(node) == {b"person/1/a": b"returned", b"person/2/a": b"kept"}
+    assert records(node) == {b"person/2/a": b"kept"}
 
 
 def test_a_large_subject_that_is_due_is_erased_after_its_period(one_node):

@@ -16,6 +16,7 @@ from harness.erasure.cluster import (
     erase,
     put,
     records,
+    rejection,
     restore_new_cluster,
     send,
     start_with_subjects,
@@ -110,6 +111,7 @@ def test_one_command_erases_a_list_of_subjects(tmp_path):
         cluster.pki.client("officer")
         node.grace_period_ms, node.administrators = None, ["app", "officer"]
         start_with_subjects(cluster)
+        cluster.apply_policy({"approval.unapproved_erasures_per_day": 2 * count})
         add(node, range(count + 1))
 
         def run(numbers, *options, command="erase", last="", **how):
@@ -173,15 +175,12 @@ def test_a_subject_is_removed_when_its_last_backup_has_expired(deployment):
         put(node, b"ward/1", b"")
         deployment.wait_backed_up()
         cluster.strongroom("backup", "create")
-    wait_for(
-        lambda: (status(node).subjects, query(node, 0).state) == (1, messages.ErasureQueryResponse.NONE), "the removal"
-    )
-    evidence = review_pages([node], "DescribeErasure", subject=subject(0).encode())[-1]  # the audit log still has it
+    wait_for(lambda: status(node).subjects == 1, "the removal")
+    evidence = review_pages([node], "DescribeErasure", subject=subject(0).encode())[-1]  # the register still has it
     assert (evidence.state, evidence.records) == (messages.ErasureQueryResponse.COMPLETE, 1)
+    assert query(node, 0).state == messages.ErasureQueryResponse.COMPLETE
     put(node, subject(1).encode(), b"back")
-    put(node, subject(0).encode(), b"back")
-    evidence = review_pages([node], "DescribeErasure", subject=subject(0).encode())[-1]
-    assert evidence.state == messages.ErasureQueryResponse.NONE and "written again" in evidence.earlier.limitations[0]
+    assert "cannot be used again" in rejection(node, messages.PutRequest(key=subject(0).encode(), value=b"back"))
     deployment.wait_backed_up()
     state = records(node)
     assert restore_new_cluster(deployment).returncode == 0 and records(deployment.start()) == state

@@ -113,7 +113,7 @@ def test_nothing_of_an_erased_person_can_be_read(deployment, client):
     assert not [key for key in records(node) if b"person/1/" in key]
     assert client.lines("retention", "show", "person/2/")[0]["retain_until"] == "2152-03-14"  # set after that revision
     assert_nothing_remains(client, revision, time)
-    put(node, PROFILE.encode(), b"another person")
+    assert b"cannot be used again" in client.run("put", PROFILE, "another person", code=1)
     assert client.found() == ["person/2/profile"]
 
 

@@ -21,8 +21,7 @@ import pytest
 from harness import messages
 from harness.audit import cluster as audited
 from harness.audit.report import Report
-from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
-from harness.command import Command
+from harness.cluster import EXIT_PENDING, STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.erasure.cluster import deployment as deployment, send, start_with_subjects
 
 PERIOD = datetime.timedelta(days=3000)
@@ -56,6 +55,16 @@ class Office:
         done = self.cluster.strongroom(*shlex.split(line), client=client, check=False)
         assert done.returncode != 0, done.stdout
         return done.stderr
+
+    def request(self, client, line):
+        """Requests an erasure that needs an approval, and returns the output."""
+        done = self.cluster.strongroom(*shlex.split(line), client=client, check=False)
+        assert done.returncode == EXIT_PENDING, done.stderr
+        return done.stdout
+
+    def hide(self, client, subject, reason="request"):
+        self.request(client, f"erase {subject} --reason {reason} --yes")
+        self.text("bea", f"erase approve {subject} --reason checked --yes")
 
     def release(self, subject, case):
         self.text("ann", f"hold release {subject} --case {case} --reason closed")
@@ -103,11 +112,11 @@ def test_closing_one_case_leaves_the_hold_of_another(office):
     assert "legal hold" in office.error("ann", "erase person/a-1/ --reason request --yes")
     assert office.rows("portal", "erase status person/a-1/")[0]["held"]
     office.release("person/a-1/", "inquest")
-    office.text("ann", "erase person/a-1/ --reason request --yes")
+    office.hide("ann", "person/a-1/")
 
 
 def test_a_prefix_holds_hidden_present_and_future_subjects(office):
-    office.text("ann", "erase person/a-2/ --reason request --yes")
+    office.hide("ann", "person/a-2/")
     office.text("ann", "hold place person/a- --prefix --case inquiry --reason order")
     office.text("app", "put person/a-3/notes later")
     for line in (
@@ -121,7 +130,7 @@ def test_a_prefix_holds_hidden_present_and_future_subjects(office):
     office.text("ann", "erase person/b-1/ --reason request --yes")
     office.text("bea", "pending cancel person/a-2/ --reason held")
     office.release("person/a-", "inquiry")
-    office.text("ann", "erase person/a-1/ --reason request --yes")
+    office.text("ann", "erase approve person/a-1/ --reason checked --yes")  # the request of bea has waited
 
 
 def test_a_hold_that_covers_nothing_is_rejected(office):
@@ -146,18 +155,16 @@ def test_a_confirmation_shows_the_reason_the_records_and_the_retention(office):
     office.text("app", "put person/a-1/memo x")
     office.text("app", "del person/a-1/memo")
     until = office.end_of_retention("person/a-1/memo")
-    office.text("ann", "erase person/a-1/ --reason mistake --yes")
+    office.hide("ann", "person/a-1/", "mistake")
     office.text("ann", "pending cancel person/a-1/ --reason mistake")  # this does not restart the period
-    shown = [office.text("ann", "erase person/a-1/ --reason 'request 9' --yes")]
+    shown = [office.request("ann", "erase person/a-1/ --reason 'request 9' --yes")]
     assert office.cluster.nodes[0].stop() == 0
     office.cluster.start()
     [action] = office.rows("bea", "pending list")
     assert (action["reason"], action["records"], action["retained_until_ms"]) == ("request 9", 2, milliseconds(until))
     confirm = "pending confirm person/a-1/ --reason checked --yes"
     assert "other than its requester" in office.error("ann", confirm)
-    shown += [
-        office.text("bea", line) for line in ("pending list", "erase status", "erase status person/a-1/", confirm)
-    ]
+    shown += [office.text("bea", line) for line in ("pending list", "erase status person/a-1/", confirm)]
     for text in shown:
         assert "request 9" in text and "2 current" in text and f"NOT EXPIRED, retained until {until:%FT%T}" in text
     for operation in "erasure.erase", "erasure.confirm":
@@ -166,7 +173,7 @@ def test_a_confirmation_shows_the_reason_the_records_and_the_retention(office):
 
 
 def test_a_confirmation_does_not_apply_to_a_request_that_replaced_the_reviewed_one(office):
-    office.text("ann", "erase person/a-1/ --reason first --yes")
+    office.request("ann", "erase person/a-1/ --reason first --yes")
     with contextlib.ExitStack() as stack:
         keyboard, terminal = pty.openpty()
         stack.callback(os.close, keyboard)
@@ -181,12 +188,12 @@ def test_a_confirmation_does_not_apply_to_a_request_that_replaced_the_reviewed_o
             )
         )
         stack.callback(prompt.kill)
-        assert "first" in next(line for line in prompt.stderr if "reason:" in line or "Once their key" in line)
+        assert "first" in next(line for line in prompt.stderr if "requested:" in line or "Once their key" in line)
         office.text("ann", "pending cancel person/a-1/ --reason mistake")
-        office.text("ann", "erase person/a-1/ --reason second --yes")
+        office.request("ann", "erase person/a-1/ --reason second --yes")
         os.write(keyboard, b"person/a-1/\n")
         assert prompt.wait(WAIT_TIMEOUT_S) == 1 and "since it was listed" in prompt.stderr.read()
-    assert office.rows("bea", "erase status person/a-1/")[0]["state"] == "hidden"
+    assert office.rows("bea", "erase status person/a-1/")[0]["record"]["state"] == "awaiting_approval"
 
 
 def test_officers_purge_a_record_and_erase_what_is_due(office, tmp_path):
@@ -242,7 +249,7 @@ def test_an_export_states_what_it_covers_and_marks_misfiled_versions(office):
 
 
 def test_the_report_takes_no_request_for_an_erasure_and_no_star_for_a_pattern(office):
-    office.text("ann", "erase person/a-1/ --reason request --yes")
+    office.hide("ann", "person/a-1/")
     office.cluster.apply_policy({"erasure.grace_period": 0})
     office.text("ann", "erase person/a-1/ --reason repeated --yes")  # this does not end its grace period
     office.text("ann", "pending cancel person/a-1/ --reason withdrawn")
@@ -254,30 +261,27 @@ def test_the_report_takes_no_request_for_an_erasure_and_no_star_for_a_pattern(of
     assert "may be incomplete" in office.error("ann", "audit search --prefix person/*/ --writes")
 
 
-def test_a_subject_that_is_written_again_no_longer_counts_as_erased(office, tmp_path):
+def test_an_import_does_not_bring_an_erased_subject_back(office, tmp_path):
     def state():
         return office.rows("portal", "erase status person/a-1/")[0]["state"]
 
     office.text("app", f"export person/ --file {tmp_path}/old")
-    office.text("ann", "erase person/a-1/ --reason request --yes")
+    office.hide("ann", "person/a-1/")
     assert "erase status SUBJECT" in office.error("app", "put person/a-1/notes x")
     office.text("bea", "pending confirm person/a-1/ --reason checked --yes")
     assert state() == "complete"
-    old = (tmp_path / "old").read_text()
-    error = office.error("ward", f"import {tmp_path}/old")
-    assert "person/a-1/ was erased" in error and "nothing was written" in error
-    assert "person/a-1/ was erased" in Command(office.cluster).fails(1, "import", "-", stdin=old.encode())
-    (tmp_path / "others").write_text("".join(line for line in old.splitlines(True) if "person/a-1/" not in line))
-    office.text("ward", f"import {tmp_path}/others")
-    assert state() == "complete"
-    office.text("ward", f"import {tmp_path}/old --with-erased")
-    assert state() == "none"
+    office.text("app", "del person/a-2/notes")
+    imported = office.cluster.strongroom("import", tmp_path / "old", client="ward")
+    assert "person/a-1/ was erased, so its records are skipped" in imported.stderr
+    assert state() == "complete" and "confidential" in office.text("app", "get person/a-2/notes")
 
-    office.text("portal", "erase person/a-1/ --reason again --yes")
-    office.text("ann", "hold place person/a-1/ --case inquest --reason order")  # this cancels the request
-    assert state() == "none"
+
+def test_a_list_of_confirmations_fails_for_a_canceled_request(office, tmp_path):
+    office.hide("portal", "person/a-1/")
+    office.text("ann", "hold place person/a-1/ --case inquest --reason order")
     assert "hold list SUBJECT" in office.error("ann", "erase person/a-1/ --reason again --yes")
     office.release("person/a-1/", "inquest")
+    office.text("ann", "pending cancel person/a-1/ --reason withdrawn")
     (tmp_path / "list").write_text("person/a-1/\n")
     done = office.cluster.strongroom(
         *f"pending confirm --from {tmp_path}/list --reason checked --yes --json".split(), client="bea", check=False
@@ -298,7 +302,7 @@ def test_the_rule_erase_suffices_for_the_command(office, tmp_path):
     def state():
         return office.rows("portal", "erase status person/a-1/")[0]["state"]
 
-    office.text("portal", "erase person/a-1/ --reason request --yes")
+    office.hide("portal", "person/a-1/")
     assert state() == "hidden"
     office.text("portal", "pending cancel person/a-1/ --reason mistake")
     assert state() == "none"
@@ -339,7 +343,9 @@ def test_an_application_extends_a_retention_and_an_officer_confirms_a_shortening
     office.text("app", "put person/a-1/plan corrected")
     office.text("ann", "purge person/a-1/plan --reason misfiled")
     office.text("ann", extend)
-    assert "NOT EXPIRED" in office.text("ann", "erase person/a-1/ --reason order --yes")
+    assert "NOT EXPIRED" in office.request("ann", "erase person/a-1/ --reason order --yes")
+    assert office.text("bea", "pending list").count("NOT EXPIRED") == 2
+    office.text("bea", "erase approve person/a-1/ --reason checked --yes")
     assert office.text("bea", "pending list").count("NOT EXPIRED, retained until 2151-03-14") == 2
     assert "until 2151-03-14" in office.text("bea", "pending confirm person/a-1/ --reason checked --yes")
 
@@ -395,7 +401,9 @@ def test_a_mistyped_subject_or_date_is_rejected_in_json(office):
 
 def test_the_rule_erase_does_not_reveal_a_date(office):
     office.text("ward", "retention set person/a-1/ --until 2151-03-14 --reason child")
-    assert "2151-03" not in office.text("portal", "erase person/a-1/ --reason request --yes")
+    assert "2151-03" not in office.request("portal", "erase person/a-1/ --reason request --yes")
+    assert "2151-03" not in office.text("portal", "erase status person/a-1/")
+    office.text("bea", "erase approve person/a-1/ --reason checked --yes")
     assert "2151-03" not in office.text("portal", "erase status person/a-1/")
     assert "2151-03-14" in office.text("ann", "erase status person/a-1/")
 
@@ -416,5 +424,5 @@ def test_a_user_who_may_only_write_cannot_probe_for_a_date(office):
 
 
 def test_the_export_of_a_wider_prefix_does_not_omit_a_hidden_subject(office):
-    office.text("ann", "erase person/a-1/ --reason request --yes")
+    office.hide("ann", "person/a-1/")
     assert "being erased" in office.error("ward", "export --subject person/ --no-audit")

@@ -24,7 +24,7 @@ from harness import messages
 from harness.backup.access import back_up_changes, run
 from harness.backup.site import Site
 from harness.backup.takeover import KEYLESS, SERVED_SINCE, digest_of, wait_announced
-from harness.erasure.cluster import PATTERN, records, send, status
+from harness.erasure.cluster import PATTERN, RETURNS_LEVEL, records, send, status
 
 # A person's name is their actions: nothing, put, erase, or return, which is an erasure and then a put.
 PEOPLE = ["".join(actions) for actions in itertools.product("nper", repeat=5)]
@@ -32,9 +32,11 @@ PUTS, ERASES = "pr", "er"
 PUTS_PER_TRANSACTION = 128
 
 
-@pytest.fixture
-def site(tmp_path):
+@pytest.fixture(params=[RETURNS_LEVEL, None], ids=["with returns", "with final erasures"])
+def site(tmp_path, request):
     made = Site(tmp_path)
+    made.level = made.first.max_feature_level = request.param
+    made.people = [person for person in PEOPLE if made.level or not re.search("r|e.*p", person)]
     made.first.subjects, made.first.grace_period_ms, made.first.administrators = [PATTERN], None, ["root", "app"]
     made.cluster.pki.client("root")
     yield made
@@ -46,11 +48,11 @@ def record(person, phase):
     return f"person/{person}/{phase}".encode()
 
 
-def expected(written, done):
+def expected(site, written, done):
     """Returns the records of the phases up to `written` that no erasure has followed in the phases up to `done`."""
     return {
         record(person, phase)
-        for person in PEOPLE
+        for person in site.people
         for phase in range(written + 1)
         if person[phase] in PUTS and not any(action in ERASES for action in person[phase + 1 : done + 1])
     }
@@ -65,11 +67,11 @@ def readable(cluster, **options):
 def run_phase(site, cluster, phase):
     """Returns the revision at the end of the phase."""
     node, listed = cluster.nodes[0], site.path / "subjects.txt"
-    listed.write_text("".join(f"person/{person}/\n" for person in PEOPLE if person[phase] in ERASES))
+    listed.write_text("".join(f"person/{person}/\n" for person in site.people if person[phase] in ERASES))
     run(cluster, f"erase --from {listed} --reason request --yes --wait 0")
     run(cluster, f"pending confirm --from {listed} --reason checked --yes --wait 0", client="root")
     assert not status(node).hidden
-    keys = [record(person, phase) for person in PEOPLE if person[phase] in PUTS]
+    keys = [record(person, phase) for person in site.people if person[phase] in PUTS]
     for start in range(0, len(keys), PUTS_PER_TRANSACTION):
         puts = [{"request_put": {"key": key, "value": key}} for key in keys[start : start + PUTS_PER_TRANSACTION]]
         revision = send(node, messages.TxnRequest(success=puts)).header.revision
@@ -94,6 +96,8 @@ def delete_keys(site, cluster_id):
 def restore(site, *options):
     """Returns the new cluster, and the number of records whose loss had to be accepted."""
     new = site.spare()
+    new.nodes[0].max_feature_level = site.level
+    new.nodes[0].write_config()
     done = site.restore_on(new, *options)
     if done.returncode != 0:
         done = site.restore_on(new, *options, "--accept", digest_of(done, SERVED_SINCE, KEYLESS))
@@ -106,13 +110,15 @@ def restore(site, *options):
 
 def test_every_sequence_of_puts_and_erasures_survives_a_chain_of_restores(site):
     site.run()
+    if site.level is None:
+        site.cluster.apply_policy({"approval.unapproved_erasures_per_day": len(PEOPLE)})
     points = [run_phase(site, site.cluster, phase) for phase in range(3)]
     a_id = end(site, site.cluster)
 
     def check(cluster, lost, written, done):
-        assert (readable(cluster) ^ expected(written, done), lost) == (set(), 0)
+        assert (readable(cluster) ^ expected(site, written, done), lost) == (set(), 0)
         for phase, point in enumerate(points[: written + 1]):
-            assert readable(cluster, revision=point) ^ expected(phase, done) == set()
+            assert readable(cluster, revision=point) ^ expected(site, phase, done) == set()
 
     b, lost = restore(site)
     check(b, lost, written=2, done=2)
@@ -126,8 +132,8 @@ def test_every_sequence_of_puts_and_erasures_survives_a_chain_of_restores(site):
     end(site, c)
 
     d, lost = restore(site, "--cluster", a_id, "--at", str(points[1]))
-    missing = expected(1, 4) - readable(d)
-    assert readable(d) - expected(1, 4) == set()
+    missing = expected(site, 1, 4) - readable(d)
+    assert readable(d) - expected(site, 1, 4) == set()
     assert len(missing) == lost and all(key.startswith(b"person/np") for key in missing)
     end(site, d)
 

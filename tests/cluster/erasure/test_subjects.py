@@ -176,7 +176,7 @@ def test_writes_that_race_with_erasures_are_encrypted_again(one_node):
     wanted = {b"person/%d/a" % number: b"%d" % number for number in range(200)}
     with node.channel() as channel, concurrent.futures.ThreadPoolExecutor(16) as pool:
         requests = [messages.PutRequest(key=key, value=value) for key, value in wanted.items()]
-        requests += [messages.EraseRequest(subject=b"person/x/", reason="x")] * 140
+        requests += [messages.EraseRequest(subject=b"person/x%d/" % number, reason="x") for number in range(140)]
         random.Random(1).shuffle(requests)
         list(pool.map(lambda request: call(channel, request), requests))
     node.kill()

@@ -14,8 +14,9 @@ from harness.audit.report import Report
 from harness.backup.restore import time_between_writes
 from harness.backup.takeover import KEYLESS, STALE_KEYS, accept_losses
 from harness.backup.witnesses import unwitnessed
-from harness.cluster import wait_for
+from harness.cluster import EXIT_PENDING, wait_for
 from harness.erasure.cluster import (
+    RETURNS_LEVEL,
     deployment as deployment,
     erase,
     put,
@@ -123,7 +124,7 @@ def test_a_restore_to_an_earlier_point_keeps_holds_and_erasures(deployment, opti
     for value in b"rest", b"walk":
         put(node, KEY.encode(), value)
         before = put(node, b"person/2/plan", value)
-    erase(cluster, "person/2/")
+    erase(cluster, "person/2/", code=EXIT_PENDING)
     cluster.strongroom("pending", "confirm", "person/2/", "--yes", "--reason", "checked", client="root")
     compact(node)
     deployment.wait_backed_up()
@@ -151,7 +152,7 @@ def test_a_hold_stops_an_erasure_and_is_audited_and_reported(deployment):
     assert [(row["subject"], row["reason"]) for row in Report(cluster)["Legal holds"]] == [(SUBJECT, "case 17")]
     request_and_confirm(cluster, "hold", "release", SUBJECT, "--case", "claim")
     assert [entry["operation"] for entry in audited.search(cluster, "--key", KEY) if "case 17" in str(entry)] == [
-        "erasure.cancel",
+        "erasure.suspend",
         "policy.hold",
         "policy.release_hold",
         "pending.confirm",
@@ -269,7 +270,7 @@ def test_a_restore_removes_the_erased_version_that_a_purge_had_left(deployment):
     request_and_confirm(cluster, "purge", "old/1/plan")
     cluster.strongroom("del", "old/1/plan")
     point = deployment.wait_backed_up()
-    erase(cluster, "old/1/")
+    erase(cluster, "old/1/", code=EXIT_PENDING)
     cluster.strongroom(
         "pending", "confirm", "old/1/", "--yes", "--reason", "checked", "--wait", "0", client="root", check=False
     )
@@ -281,6 +282,7 @@ def test_a_restore_removes_the_erased_version_that_a_purge_had_left(deployment):
 
 
 def test_a_restore_keeps_the_history_that_follows_an_erased_version(deployment):
+    deployment.nodes[0].max_feature_level = RETURNS_LEVEL
     cluster, node = start(deployment)
     deployment.policy_options = []
     put(node, KEY.encode(), b"erased")

@@ -11,7 +11,7 @@ from harness import messages
 from harness.audit import cluster as audited
 from harness.backup.purges import RETENTION, confirm, request_purge, values
 from harness.backup.restore import time_between_writes
-from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
+from harness.cluster import EXIT_PENDING, STRONGROOM, WAIT_TIMEOUT_S
 from harness.erasure.cluster import cancel_erasure, erase, put, records, rejection, send, start_with_subjects
 
 
@@ -224,7 +224,10 @@ def test_edits_and_erasures_during_a_revert_stay(site):
         erase(site, "person/7/")
         listed, counts = parse(b"{" + process.communicate(timeout=WAIT_TIMEOUT_S)[0])
     edited = ["person/1/edited", "person/1/new", *EDITED]
-    assert (listed, counts) == (dict.fromkeys(edited + deleted, "changed"), (1002, 0, 1))
+    assert (listed, counts) == (
+        {**dict.fromkeys(edited + deleted, "changed"), "person/2/erased": "rejected"},
+        (1002, 0, 1),
+    )
     assert stored(site) == {**dict.fromkeys(edited, "edit"), **dict.fromkeys(["person/1/plain", *after], "good")}
 
 
@@ -311,7 +314,8 @@ def test_writes_that_cannot_be_examined_are_listed(guarded_site):
         confirm(site, request_purge(site, key))
     subjects = ["person/2/", "person/3/", "person/4/"]
     for subject in subjects:
-        erase(site, subject)
+        erase(site, subject, code=EXIT_PENDING)
+        site.strongroom("erase", "approve", subject, "--reason", "checked", "--yes", client="root")
     assert revert(site, "person/", *period(before, last)) == (
         {purged: "unavailable", **dict.fromkeys(subjects[:2], "hidden")},
         (0, 0, 0),

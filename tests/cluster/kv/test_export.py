@@ -17,6 +17,7 @@ from harness.backup.restore import time_between_writes
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S
 from harness.command import Command, next_line
 from harness.erasure.cluster import (
+    RETURNS_LEVEL,
     cancel_erasure,
     deployment as deployment,
     erase,
@@ -239,6 +240,7 @@ def test_a_takeover_ends_an_export_and_its_changes(deployment):
 
 
 def test_changes_bring_a_receiver_up_to_date(one_node):
+    one_node.nodes[0].max_feature_level = RETURNS_LEVEL
     sr = start(one_node, records={f"person/{person}/{name}": "old" for person in range(5) for name in "bc"})
     full = sr.json("export")
     since, time = str(full[-1]["revision"]), time_between_writes()
@@ -267,6 +269,7 @@ def test_changes_bring_a_receiver_up_to_date(one_node):
 
 
 def test_an_erasure_is_named_although_all_keys_were_written_again(one_node):
+    one_node.nodes[0].max_feature_level = RETURNS_LEVEL
     keys = ["person/1/Patient", "person/2/Patient"]
     sr = start(one_node, records=dict.fromkeys(keys, "old"))
     since = str(one_node.revision())
@@ -426,7 +429,7 @@ def test_an_import_rejects_a_truncated_export(one_node, tmp_path):
     assert receive(sr.json("export")) == {"a": "1", "b": "2"}
 
 
-def test_an_import_fails_if_a_compaction_may_have_removed_an_erasure(one_node, tmp_path):
+def test_an_import_skips_an_erased_subject_also_after_a_compaction(one_node, tmp_path):
     sr = start(one_node, 0, {"person/1/a": "v", "person/2/a": "v"})
     sr("export", "--file", tmp_path / "old")
     erase(one_node, "person/1/")
@@ -436,13 +439,12 @@ def test_an_import_fails_if_a_compaction_may_have_removed_an_erasure(one_node, t
     for source in tmp_path / "foreign", "-":
         assert sr.run(["import", source], 0, foreign, {}).stderr.count(b"does not check for purged values") == 1
     assert b"purged" not in sr.run(["import", "-"], 0, b'{"key": "other", "value": "v"}', {}).stderr
-    assert "1 erased subjects" in sr.fails(1, "import", "-", stdin=foreign.replace(b"/2/", b"/1/"))
+    assert b"person/1/ was erased" in sr.run(["import", "-"], 0, foreign.replace(b"/2/", b"/1/"), {}).stderr
     node = one_node.nodes[0]
     written = send(node, messages.PutRequest(key=b"other"))
     send(node, messages.CompactionRequest(revision=written.header.revision, physical=True))
-    assert "lacks the history" in sr.fails(1, "import", tmp_path / "old")
-    assert "lacks the history" in sr.fails(1, "import", tmp_path / "foreign")
-    assert "lacks the history" in sr.fails(1, "import", "-", stdin=(tmp_path / "old").read_bytes())
+    for source in tmp_path / "old", "-":
+        assert b"person/1/ was erased" in sr.run(["import", source], 0, (tmp_path / "old").read_bytes(), {}).stderr
     assert sr("list", "person/") == b"person/2/a\tv\n"
     sr("export", "--file", tmp_path / "new")
     sr("import", tmp_path / "new")

@@ -17,7 +17,7 @@ from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 from harness import messages
 from harness.admin import admin, metric
 from harness.audit import cluster as audited
-from harness.cluster import ROOT, WAIT_TIMEOUT_S, wait_for
+from harness.cluster import EXIT_PENDING, ROOT, WAIT_TIMEOUT_S, wait_for
 from harness.consistency import wait_equal
 from harness.erasure.cluster import erase, send
 from harness.faults import disk
@@ -162,7 +162,7 @@ def test_an_erasure_frees_retained_history_in_a_full_database(one_node):
     one_node.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "8y"}]})
     wait_for(lambda: put(node, "person/1/plan", os.urandom(MIB // 2)), "a full database")
     wait_for(lambda: metric(node, 'cluster_alarms{alarm="NOSPACE"}') == 1, "the alarm")
-    erase(one_node, "person/1/")
+    erase(one_node, "person/1/", code=EXIT_PENDING)
     one_node.strongroom("pending", "confirm", "person/1/", "--yes", "--reason", "checked", client="root")
     compact(one_node)
     wait_for_puts(node)

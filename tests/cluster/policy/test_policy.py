@@ -324,19 +324,22 @@ def test_the_shown_policy_can_be_applied_with_any_character(one_node):
     assert run(one_node, "policy", "apply", path, client="app")[0]["changes"] == []
 
 
-def test_a_weakening_takes_effect_when_the_grace_period_ends(one_node):
+@pytest.mark.parametrize("level, version, ending", [(1, 2, "pending.expire"), (2, 1, "pending.timeout")])
+def test_an_unconfirmed_weakening_takes_effect_only_below_level_2(one_node, level, version, ending):
     node = one_node.nodes[0]
-    node.grace_period_ms = 2000
+    node.grace_period_ms, node.max_feature_level = 2000, level
     audited.configure([node])
     one_node.start()
     assert (
         run(one_node, "policy", "apply", edited(one_node, {"audit.read_prefixes": None}), client="app")[0]["pending_id"]
         == 1
     )
-    wait_for(lambda: metric(node, "policy_version") == 2, "the grace period to end")
+    wait_for(lambda: not run(one_node, "pending", "list", client="app"), "the grace period to end")
+    wait_for(lambda: metric(node, "policy_version") == version, f"version {version}")
     request, expiry = audited.search(one_node, "--operation", "pending")
-    assert (request["operation"], expiry["operation"]) == ("pending.request", "pending.expire")
-    assert 'requester="app"' in expiry["detail"] and "audit.read_prefixes: person/ -> none" in expiry["detail"]
+    assert (request["operation"], expiry["operation"]) == ("pending.request", ending)
+    assert 'requester="app"' in expiry["detail"]
+    assert ("audit.read_prefixes: person/ -> none" in expiry["detail"]) == (level == 1)
 
 
 def test_a_promotion_restarts_the_grace_period(tmp_path):

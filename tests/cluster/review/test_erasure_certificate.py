@@ -9,8 +9,9 @@ import pytest
 from harness import messages as m
 from harness.audit.cluster import configure, search
 from harness.audit.review import pages
-from harness.cluster import WAIT_TIMEOUT_S
+from harness.cluster import EXIT_PENDING, WAIT_TIMEOUT_S
 from harness.erasure.cluster import (
+    RETURNS_LEVEL,
     deployment as deployment,
     erase,
     method,
@@ -67,11 +68,19 @@ def test_only_the_request_that_was_carried_out_counts(one_node, level):
                 success=[{"request_put": {"key": b"person/1/%030000d" % i}} for i in range(first, first + 20)]
             ),
         )
-    decide(one_node, "erase --yes", "mistake")
+
+    def hide(reason):
+        assert one_node.strongroom("erase", "--yes", SUBJECT, "--reason", reason, check=False).returncode == (
+            0 if level == 1 else EXIT_PENDING
+        )
+        if level == 2:
+            decide(one_node, "erase approve --yes", "approved", client="root")
+
+    hide("mistake")
     decide(one_node, "pending cancel", "withdrawn")
     assert decisions(certificate(one_node, "none")) == [None, None]
     reason = 'article 17" records=9 continued=1'
-    decide(one_node, "erase --yes", reason)
+    hide(reason)
     decide(one_node, "erase --yes", "repeated", client="root")
     hidden = certificate(one_node, "hidden")
     assert decisions(hidden) == [("app", reason), None] and hidden["due"] and "more records" in hidden["limitations"]
@@ -83,10 +92,12 @@ def test_only_the_request_that_was_carried_out_counts(one_node, level):
     assert "before their retention" in found["limitations"] and ("may be incomplete" in found["limitations"]) == (
         level == 1
     )
-    logged = str(search(one_node, "--operation", "erasure.erase,erasure.destroy"))
-    assert ("erasure=1" in logged, "repeated=1" in logged) == (level == 2, level == 2)
+    assert ("erasure=1" in str(search(one_node, "--operation", "erasure.erase,erasure.destroy"))) == (level == 2)
 
     decide(one_node, "erase --yes", "once more")
+    if level == 2:
+        assert {**certificate(one_node, "complete"), "time": None} == {**found, "time": None}
+        return
     again = certificate(one_node, "hidden")
     assert again["earlier"]["request"] == found["request"] and "requested again" in again["earlier"]["limitations"][0]
     decide(one_node, "hold place --case inquest", "order")  # it cancels that request
@@ -98,7 +109,7 @@ def test_only_the_request_that_was_carried_out_counts(one_node, level):
 
 
 def test_a_later_write_leaves_the_evidence(one_node):
-    node = start(one_node)
+    node = start(one_node, max_feature_level=RETURNS_LEVEL)
     erase(one_node, SUBJECT)
     before = certificate(one_node, "complete")
     put(node, b"person/1/a", b"again")
@@ -112,7 +123,8 @@ def test_a_later_write_leaves_the_evidence(one_node):
 
 
 def test_a_request_that_a_hold_has_canceled_is_shown_until_the_next(one_node):
-    start(one_node, grace_period_ms=None, administrators=["root", "app"])
+    """From feature level 2 on, a hold suspends it instead."""
+    start(one_node, grace_period_ms=None, administrators=["root", "app"], max_feature_level=1)
     decide(one_node, "erase --yes", "article 17")
     request = certificate(one_node, "hidden")["request"]
     decide(one_node, "hold place --case inquest", "order", client="root")
@@ -150,11 +162,11 @@ def test_the_end_of_the_grace_period_has_no_author(one_node):
     wait_complete(node, 1)
     assert [author for author, _ in decisions(certificate(one_node, "complete"))] == ["app", ""]
     text = one_node.strongroom("erase", "certificate", SUBJECT).stdout
-    assert "article\\n17" in text and " automatically " in text and f"member {node.name}: destroyed by 2" in text
+    assert "article\\n17" in text and " automatically" in text and f"member {node.name}: destroyed by 2" in text
 
 
 def test_an_earlier_erasure_is_no_evidence_of_a_later_one(one_node):
-    node = start(one_node)
+    node = start(one_node, max_feature_level=RETURNS_LEVEL)
     for subject in "person/never/", SUBJECT:
         erase(one_node, subject, "--wait", "0")
     for key in b"person/1/a", b"person/1/b":
@@ -175,10 +187,11 @@ def test_an_earlier_erasure_is_no_evidence_of_a_later_one(one_node):
     assert "is disabled" in found["limitations"]
 
 
-def test_the_key_holders_are_those_of_that_time(deployment):
+@pytest.mark.parametrize("level", [1, 2])
+def test_the_key_holders_are_those_of_that_time(deployment, level):
     cluster = deployment.cluster
     cluster.nodes[0].backup["claim_timeout"] = "2s"
-    start(cluster)
+    start(cluster, max_feature_level=level)
     deployment.wait_backed_up()
     target = ("target", cluster.nodes[0].backup["targets"][0]["name"], True)
     everywhere = [*(("member", node.name, True) for node in cluster.nodes), target]
@@ -195,8 +208,11 @@ def test_the_key_holders_are_those_of_that_time(deployment):
     wait_complete(cluster.nodes[0], 3)
     for subject, notes in (SUBJECT, []), ("person/2/", ["app has stated that it was wiped: shredded"]):
         found = certificate(cluster, "complete", subject)
-        assert locations(found) == everywhere and all(one["time"] for one in found["locations"])
-        assert [one["note"] for one in found["locations"] if one["note"]] == notes
+        # The member was removed before the second erasure was complete. Only the audit log has the statement of its wipe.
+        former = dead.name if notes else None
+        expected = sorted(("former" if name == former else kind, name, True) for kind, name, _ in everywhere)
+        assert locations(found) == expected and all(one["time"] for one in found["locations"])
+        assert level == 2 or [one["note"] for one in found["locations"] if one["note"]] == notes
 
 
 def test_the_evidence_survives_a_takeover(deployment):
@@ -214,7 +230,7 @@ def test_the_evidence_survives_a_takeover(deployment):
     wait_complete(node, 1)
     after = certificate(cluster, "complete")
     assert all(after[name] == before[name] for name in ("request", "destruction", "records", "locations", "completed"))
-    assert "took over" in after["limitations"] and "A restore" in pages([node], "CountAudit")[-1].gaps[0]
+    assert after["certificate"] == before["certificate"] and "A restore" in pages([node], "CountAudit")[-1].gaps[0]
     assert "may have been lost" in certificate(cluster, "none", "person/2/")["limitations"]
     exported = cluster.strongroom("export", "--purpose", "request", "--subject", "person/2/", check=False).stdout
     assert "versions of records" in str(json.loads(exported.splitlines()[-1])["audit_gaps"])

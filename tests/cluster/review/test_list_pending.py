@@ -120,7 +120,10 @@ def test_the_effects_on_records(office):
         office.do("app", "kv/put", key=key)
     for subject in b"person/1/", b"person/2/":
         office.do("ann", "policy/set-retention", subject=subject, retain_until="2151-03-14", reason="child")
-    office.do("ann", "erasure/erase", subject=b"person/1/", reason="request\n9")
+    with pytest.raises(Denied, match="ERASURE_PENDING"):
+        office.do("ann", "erasure/erase", subject=b"person/1/", reason="request\n9")
+    assert "retain-until date" in text_of(office.pending()[0])
+    office.do("bea", "erasure/approve", subject=b"person/1/", reason="checked")
     office.do("ann", "policy/set-retention", subject=b"person/2/", retain_until="2001-01-01", reason="typo")
     office.do("ann", "policy/purge", key=b'person/2/"\xff', reason="misfiled")
     for case in "inquest", "lawsuit":
@@ -140,6 +143,8 @@ def test_the_effects_on_records(office):
             and "!The retention has not expired: this data is to be kept until 2151-03-14" in text
         )
     assert 'the case "lawsuit", on "person/3/", whose release is pending too' in text_of(release)
+    printed = office.strongroom("pending", "list", "--effects", client="root").stdout
+    assert all(effect["text"] in printed for action in actions for effect in action["effects"])
     office.do("bea", "policy/confirm", id=release["id"])
     assert "!No other hold remains" in text_of(office.pending()[2])
 
@@ -208,13 +213,15 @@ def test_a_long_chain_and_stale_declarations_are_reported(office):
 
 
 def test_pages(office):
+    office.apply_policy({"approval.unapproved_erasures_per_day": 103})
     assert office.pending() == []
     office.request("ann", "release", 0)
     for number in range(100, 203):
         office.request("ann", "erasure", number)
     first = office.do("ann", "review/list-pending")
     second = office.do("ann", "review/list-pending", page_token=first["next_page_token"])
-    assert "next_page_token" not in second
+    last = office.do("ann", "review/list-pending", page_token=second["next_page_token"])  # the rest of the register
+    assert last.keys() == {"header"}
     assert [base64.b64decode(action["subject"]) for action in first["actions"] + second["actions"]] == [
         b"person/%d/" % i for i in (0, *range(100, 203))
     ]

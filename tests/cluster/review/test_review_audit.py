@@ -194,7 +194,5 @@ def test_pages_continue_on_other_nodes_and_end_at_moved_entries(deployment):
         "Watchers" in pages(nodes, "CountAudit", query={"subject": PERSON, "since_ms": milliseconds(now())})[-1].gaps[0]
     )
     erasure = pages(nodes, "DescribeErasure", subject=PERSON)[-1]
-    assert (
-        erasure.state == m.ErasureQueryResponse.COMPLETE and not erasure.HasField("request") and not erasure.locations
-    )
-    assert "were moved" in str(erasure.limitations)
+    assert erasure.state == m.ErasureQueryResponse.COMPLETE and erasure.request.reason == "article 17"
+    assert erasure.locations and "were moved" not in str(erasure.limitations)  # the register does not need the log

@@ -183,6 +183,7 @@ METHODS = [
     ("strongroom.v1.Auth/DescribeCaller", b"", USERS),
     ("strongroom.v1.Erasure/Erase", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Cancel", field(1, "none"), ROOT),
+    ("strongroom.v1.Erasure/Approve", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Confirm", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Query", field(1, "none"), ROOT),
     ("strongroom.v1.Erasure/Resolve", b"", ROOT),

@@ -128,12 +128,19 @@ def place_hold(browser, case, reason="coroner's order"):
 
 def request_erasure(browser, reason="request 17"):
     browser.press("Request erasure")
-    browser.submit("Hide the records and request erasure", {"Reason": reason, "Type ERASE to continue": "ERASE"})
+    browser.submit("Request the erasure", {"Reason": reason, "Type ERASE to continue": "ERASE"})
 
 
-def approve(browser, near, reason="checked"):
+def approve(browser, near, reason="checked", button="Approve and carry out"):
     """Approves the request whose description has the text near."""
     browser.press("Approvals")
     browser.press("Approve", near)
-    browser.submit("Approve and carry out", {"Reason": reason})
+    browser.submit(button, {"Reason": reason})
     browser.see(r"Approved\.")
+
+
+def carry_out_erasure(browser, near, reason="checked"):
+    """Approves an erasure, and then ends its grace period."""
+    approve(browser, near, reason, "Approve and start the waiting period")
+    browser.see("Step 1 of 3")
+    approve(browser, near, reason)

@@ -8,7 +8,7 @@ const original = window.fetch;
 window.release = null;
 window.fetch = async (url, options) => {
   const response = await original(url, options);
-  if (!url.endsWith(path) || !response.ok || skipped-- > 0) return response;
+  if (!url.endsWith(path) || response.status >= 500 || skipped-- > 0) return response;
   window.fetch = original;
   window.servedBy = new URL(url).origin;
   await new Promise(resolve => { window.release = resolve; });

@@ -14,6 +14,8 @@ from harness.backup.restore import BackedUpCluster
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
 
 PATTERN = "person/*/"
+# The highest feature level at which an erased subject can be written again. An upgraded cluster keeps such people.
+RETURNS_LEVEL = 1
 
 
 def method(channel, path, request):

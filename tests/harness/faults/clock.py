@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Helpers for tests that shift the clocks of nodes."""
 
+import contextlib
 import time
 
 from harness.admin import metric
-from harness.cluster import wait_for
+from harness.cluster import BUILD, wait_for
 from harness.consistency import checks
 from harness.settings import reload
 
@@ -24,3 +25,20 @@ def confirm(node, shift_s, **options):
         **options,
     )
     wait_for(lambda: metric(node, "clock_jumped") == 0, "the clock to be trusted")
+
+
+def prepare_fast_forward(cluster, program="strongroomd_fast_forward"):
+    """Makes the nodes run a program that obeys fast_forward, from their next start on."""
+    for node in cluster.nodes:
+        node.program = BUILD / "tests/harness/programs" / program
+        node.environment = {**node.environment, "FAST_FORWARD": str(cluster.dir / "fast-forward")}
+
+
+@contextlib.contextmanager
+def fast_forward(cluster):
+    """Within the block, every grace period ends at once. The leader's last report of the time can arrive just after it."""
+    (cluster.dir / "fast-forward").touch()
+    try:
+        yield
+    finally:
+        (cluster.dir / "fast-forward").unlink()

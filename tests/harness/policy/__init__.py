@@ -5,7 +5,7 @@ import json
 
 import yaml
 
-KEYS = """access indexes audit auth erasure backup repair cluster.administrators cluster.sealers cluster.takeover_keys cluster.preferred_zones
+KEYS = """access approval indexes audit auth erasure backup repair cluster.administrators cluster.sealers cluster.takeover_keys cluster.preferred_zones
 cluster.zone_failure_tolerance cluster.consistency_check_interval encryption.master_key.max_age encryption.data_key
 encryption.backup_secret client.max_request_bytes client.max_txn_ops client.share_percent storage.quota_bytes
 storage.dictionaries storage.retention storage.history_retention storage.history_retention_revisions cluster.public_keys""".split()

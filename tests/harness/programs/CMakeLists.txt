@@ -25,11 +25,17 @@ target_link_options(strongroomd_next PRIVATE LINKER:--wrap=sr_config_load)
 add_executable(strongroomd_false_index false_index.c)
 target_link_libraries(strongroomd_false_index PRIVATE sr_daemon)
 target_link_options(strongroomd_false_index PRIVATE LINKER:--wrap=sr_audit_indexer_add)
-# strongroomd without one of the rules that restrict an administrator.
-add_executable(strongroomd_unguarded unguarded.c)
+# strongroomd whose grace periods a test can end.
+set(fast_forward LINKER:--wrap=sr_grace_periods_next_ms,--wrap=sr_proposer_propose)
+add_executable(strongroomd_fast_forward fast_forward.c)
+target_link_libraries(strongroomd_fast_forward PRIVATE sr_daemon)
+target_link_options(strongroomd_fast_forward PRIVATE ${fast_forward})
+# The same without one of the rules that restrict an administrator or a privacy officer.
+add_executable(strongroomd_unguarded unguarded.c fast_forward.c)
 target_link_libraries(strongroomd_unguarded PRIVATE sr_daemon)
-target_link_options(strongroomd_unguarded PRIVATE
-    LINKER:--wrap=sr_access_permits,--wrap=sr_access_change_widens,--wrap=sr_access_withholds,--wrap=sr_safeguards_check)
+target_link_options(strongroomd_unguarded PRIVATE ${fast_forward}
+    LINKER:--wrap=sr_access_permits,--wrap=sr_access_change_widens,--wrap=sr_access_withholds,--wrap=sr_safeguards_check
+    LINKER:--wrap=sr_subject_period,--wrap=sr_approval_is_allowed)
 # strongroomd whose controller runs only when it is woken.
 add_executable(strongroomd_only_woken only_woken.c)
 target_link_libraries(strongroomd_only_woken PRIVATE sr_daemon)

@@ -8,6 +8,8 @@
 
 #include "storage/state/auth/users.h"
 #include "storage/state/auth/widening.h"
+#include "storage/state/erasure/due.h"
+#include "storage/state/policy/confirmation.h"
 #include "storage/state/policy/safeguards.h"
 #include "tests/wrap.h"
 
@@ -43,4 +45,14 @@ WRAP(enum sr_api_error, sr_safeguards_check,
     enum sr_api_error error = __real_sr_safeguards_check(store, command);
     return is_removed(error == SR_API_TOO_FEW_REPLICAS ? "replicas" : "history") ? SR_API_NONE
                                                                                  : error;
+}
+
+WRAP(uint64_t, sr_subject_period, (const struct sr_policy *policy, struct sr_bytes subject))
+{
+    return is_removed("retention") ? 0 : __real_sr_subject_period(policy, subject);
+}
+
+WRAP(bool, sr_approval_is_allowed, (const struct sr_confirmation *confirmation))
+{
+    return is_removed("approvers") || __real_sr_approval_is_allowed(confirmation);
 }

@@ -6,7 +6,7 @@
 #include "base/alloc.h"
 #include "node/backup/manager.h"
 #include "node/cluster/backup_secret.h"
-#include "node/cluster/erasure.h"
+#include "node/cluster/erasure/task.h"
 #include "proto/command.h"
 #include "tests/simulation/world.h"
 

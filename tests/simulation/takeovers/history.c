@@ -89,6 +89,10 @@ unsigned history_add_life(struct node *node, unsigned person, struct sr_subject 
         world_trace("%s returns, with life %u", HISTORY_NAME(FACT_HELD + person),
                     history.life_count);
         world_count(COUNT_RETURNED_PEOPLE);
+        if (world_has(SCENARIO_LEVEL_2)) {
+            world_violate("access: the ID of the erased %s is used again",
+                          HISTORY_NAME(FACT_HELD + person));
+        }
         life->may_be_erased = lacks_erasure(node->process.machine->cluster, person);
     }
     history.people[person].last_life = history.life_count;
@@ -346,6 +350,7 @@ void history_add_cluster(struct node *node)
     check_generation(cluster);
     check_access(cluster, node->store, first);
     check_destroyed_keys(cluster);
+    check_register(cluster, node->store, first);
     first->writes = check_loss(cluster, node->store);
     check_witnessed();
 }
@@ -421,7 +426,9 @@ void history_observe(struct node *node, uint64_t writes)
         }
     }
     note_keys(cluster, node->store);
-    if (has_changed) {
+    check_register(cluster, node->store, &next);
+    if (has_changed || next.requested != history_latest(cluster)->requested ||
+        next.certified != history_latest(cluster)->certified) {
         sr_check(cluster->snapshot_count < SNAPSHOTS_MAX);
         cluster->snapshots[cluster->snapshot_count++] = next;
     }

@@ -61,6 +61,8 @@ struct snapshot {
     int64_t revision;
     uint64_t writes; /* a bit for each that it has had and not deleted, even if it was erased */
     const struct version *facts[FACTS];
+    unsigned requested; /* a bit for each person with an open request in the register */
+    unsigned certified; /* and for each with a certificate */
 };
 
 struct cluster {
@@ -74,6 +76,7 @@ struct cluster {
     unsigned keys;                  /* a bit for each life whose key it has */
     uint32_t erased_epochs[PEOPLE]; /* as in its subject table; a higher one shows an erasure */
     unsigned discarded; /* a bit for each cluster whose remainder it or an ancestor has given up */
+    uint8_t certificates[PEOPLE][SR_SHA256_BYTES]; /* their digests; zero: there is none */
 };
 
 /* Each write has a record of its own. */
@@ -115,7 +118,11 @@ struct announcement {
     uint64_t time_ms;
 };
 
+/* What a person's command decides about the request for an erasure. */
+enum decision { DECISION_NONE, DECISION_REQUEST, DECISION_APPROVE, DECISION_CANCEL };
+
 struct history {
+    enum decision decision; /* of the command that is being applied */
     struct cluster clusters[CLUSTERS_MAX];
     size_t cluster_count;
     struct version versions[VERSIONS_MAX];
@@ -211,6 +218,12 @@ uint64_t check_loss(const struct cluster *cluster, struct sr_store *store);
 void check_access(const struct cluster *cluster, struct sr_store *store, struct snapshot *first);
 /* Each change that is witnessed is in every later cluster that has reached a witness. */
 void check_witnessed(void);
+
+/* ---- check_register.c ---- */
+
+/* Checks the register of @cluster in @store, and records it in @now, whose facts are set. That is
+ * either the first snapshot of a new cluster, or follows the latest one. */
+void check_register(struct cluster *cluster, struct sr_store *store, struct snapshot *now);
 
 /* ---- check_keys.c ---- */
 

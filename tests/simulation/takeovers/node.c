@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "node/backup/witnesses.h"
 #include "node/cluster/backup_secret.h"
-#include "node/cluster/erasure.h"
+#include "node/cluster/erasure/task.h"
 #include "node/cluster/policy/task.h"
 #include "node/consensus/core/log_start.h"
 #include "node/datadir/joined.h"

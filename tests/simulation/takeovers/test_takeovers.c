@@ -64,6 +64,16 @@ static void the_first_seeds_pass_and_have_every_event(void **state)
     }
 }
 
+static void the_seeds_of_past_faults_pass(void **state)
+{
+    struct run_result result;
+    (void)state;
+    run_passing(920001, true,
+                &result); /* a fenced cluster withdrew a page of keys with its earlier version */
+    run_passing(921827, true,
+                &result); /* a promoted cluster stored a backup before its announcement */
+}
+
 static void a_seed_determines_its_run(void **state)
 {
     struct run_result first, again, other;
@@ -106,11 +116,12 @@ static void a_removed_rule_is_found(void **state)
 
 int main(void)
 {
-    struct CMUnitTest tests[2 + REMOVALS] = {
+    struct CMUnitTest tests[3 + REMOVALS] = {
         cmocka_unit_test(the_first_seeds_pass_and_have_every_event),
-        cmocka_unit_test(a_seed_determines_its_run)};
+        cmocka_unit_test(a_seed_determines_its_run),
+        cmocka_unit_test(the_seeds_of_past_faults_pass)};
     for (size_t i = 0; i < REMOVALS; i++) {
-        tests[2 + i] = (struct CMUnitTest){.name = rule_names[removals[i].rule],
+        tests[3 + i] = (struct CMUnitTest){.name = rule_names[removals[i].rule],
                                            .test_func = a_removed_rule_is_found,
                                            .initial_state = &removals[i]};
     }

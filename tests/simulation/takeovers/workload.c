@@ -86,18 +86,53 @@ enum sr_api_error workload_change_policy(struct node *node, Strongroom__V1__Poli
     return node_commit(node, SR_COMMAND(POLICY, policy, &change));
 }
 
-enum sr_api_error workload_change_erasure(struct node *node, struct sr_bytes subject, bool cancels)
+/* An approval has no requester, like one from a voter's configuration. */
+static enum sr_api_error decide_erasure(struct node *node, struct sr_bytes subject,
+                                        enum decision decision)
 {
     uint8_t random[SR_KEY_BYTES];
     Strongroom__ErasureErase request = STRONGROOM__ERASURE_ERASE__INIT;
     sr_random_bytes(random, sizeof(random));
     request.subject = sr_binary_from(subject);
     request.reason = sr_unconst(REASON);
-    request.requester = sr_unconst("administrator");
+    request.requester = sr_unconst(decision == DECISION_APPROVE ? "" : "administrator");
     request.random = (ProtobufCBinaryData){sizeof(random), random};
-    Strongroom__ErasureChange change = cancels ? SR_ERASURE_CHANGE(CANCEL, cancel, &request)
-                                               : SR_ERASURE_CHANGE(ERASE, erase, &request);
-    return node_commit(node, SR_COMMAND(ERASURE, erasure, &change));
+    Strongroom__ErasureChange change = SR_ERASURE_CHANGE(ERASE, erase, &request);
+    if (decision == DECISION_APPROVE) {
+        change = SR_ERASURE_CHANGE(APPROVE, approve, &request);
+    } else if (decision == DECISION_CANCEL) {
+        change = SR_ERASURE_CHANGE(CANCEL, cancel, &request);
+    }
+    history.decision = decision;
+    enum sr_api_error error = node_commit(node, SR_COMMAND(ERASURE, erasure, &change));
+    history.decision = DECISION_NONE;
+    return error;
+}
+
+enum sr_api_error workload_change_erasure(struct node *node, struct sr_bytes subject, bool cancels)
+{
+    return decide_erasure(node, subject, cancels ? DECISION_CANCEL : DECISION_REQUEST);
+}
+
+/* From feature level 2 on, what no second person approves expires. This person is often late. */
+static void act_as_second_person(struct node *node)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(node->store);
+    if (policy->n_pending > 0 && world_chance(6)) {
+        Strongroom__V1__PendingActionRequest request = STRONGROOM__V1__PENDING_ACTION_REQUEST__INIT;
+        request.id = policy->pending[world_random(policy->n_pending)]->id;
+        (void)workload_change_policy(node, SR_POLICY_CHANGE(CONFIRM, confirm, &request));
+    }
+    unsigned person = (unsigned)world_random(history.person_count);
+    if ((history_latest(node->process.machine->cluster)->requested >> person & 1) == 0 ||
+        is_true(node, FACT_HIDDEN + person) || !world_chance(3)) {
+        return;
+    }
+    enum decision decision = world_chance(8) ? DECISION_CANCEL : DECISION_APPROVE;
+    if (decide_erasure(node, PERSON_PREFIX(person), decision) == SR_API_NONE &&
+        decision == DECISION_APPROVE) {
+        world_count(COUNT_APPROVALS);
+    }
 }
 
 static void toggle_user(struct node *node, unsigned user)
@@ -202,6 +237,9 @@ void workload_step(struct node *node)
         return; /* its controller has not started yet */
     }
     people_step(node);
+    if (world_has(SCENARIO_LEVEL_2)) {
+        act_as_second_person(node);
+    }
     if (world_chance(12)) {
         workload_change_access(node);
     }

@@ -223,7 +223,8 @@ static void erase_first_people(void)
     if (world_has(SCENARIO_SWEEPS)) {
         await_sweep(voter);
     }
-    for (size_t i = 0; world_has(SCENARIO_RETURNS) && i < count; i++) {
+    bool returns = world_has(SCENARIO_RETURNS) && !world_has(SCENARIO_LEVEL_2);
+    for (size_t i = 0; returns && i < count; i++) {
         for (uint64_t ms = 0; !people_return(voter, people[i]); ms += TICK_MS) {
             sr_check(ms < ERASURE_MS_MAX);
             advance(TICK_MS);

@@ -519,7 +519,10 @@ class AsyncClient(AsyncDriver):
     async def erase(
         self, subject: Data, reason: str, *, repeat: bytes | None = None, timeout: float | None = None
     ) -> Erasure:
-        """Hides a subject, such as "person/4711/". After the cluster's grace period, its key is destroyed."""
+        """Hides a subject, such as "person/4711/". After the cluster's grace period, its key is destroyed.
+
+        If the erasure needs an approval, the request is only recorded, and the error has the reason ERASURE_PENDING.
+        """
         return erasure_of(*await self._call(_native.ERASE, subject, reason, timeout=timeout, repeat=repeat))
 
     async def cancel_erasure(

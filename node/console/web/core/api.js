@@ -160,7 +160,7 @@ export async function nextItems(path, request, field, options) {
 }
 
 /** Whether all witnesses get the changes so far within a few seconds. Until they do, a takeover could undo one (decision 0204). */
-async function awaitWitnesses() {
+export async function awaitWitnesses() {
   const signal = AbortSignal.any([changes.signal, AbortSignal.timeout(WITNESS_WAIT_MS)]);
   try {
     for (let index; ; await sleep(200)) {

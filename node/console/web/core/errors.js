@@ -47,7 +47,7 @@ const EXPLANATIONS = new Map(
       "The cluster was recovered, and may lack some legal holds. Your operations team must complete the recovery first.",
     SECOND_APPROVER: "A different person must approve this. Open Approvals again to see who can.",
     SECOND_PERSON_UNKNOWN:
-      "This approval needs an administrator's certificate on one side. Open Approvals again to see who can give it.",
+      "This approval needs two listed approvers, or an administrator's certificate on one side. Open Approvals again to see who can give it.",
     SHARE_EXCEEDED: BUSY,
     SUBJECT_CHANGED:
       "This person's records or their erasure request have changed since you opened the page. Find the person again, and review their page.",

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Switches between pages. Browsers write the address, the title, and the state of each history entry to disk, so none of those
-// names a person. An entry has only a random key for a visit in memory.
+// names a person. An entry has only a random key for a visit in memory, and the address has only the page of the navigation.
 import { abortCalls } from "./api.js";
 import { button, el, fill, focus, name, notice } from "./dom.js";
 import { decode } from "./format.js";
 import { session } from "./session.js";
 
 const visits = new Map();
+const WANTED_KEY = "strongroom-page";
 let routes = {};
 let current = null;
 
@@ -16,12 +17,27 @@ export function setRoutes(table) {
   routes = table;
 }
 
+const addressOf = (page) => `/?page=${routes[page].parent ?? page}`;
+
+/** Notes the page in the address, before a sign-in replaces that. The note survives the visit to an identity provider. */
+export function rememberLink() {
+  const page = new URLSearchParams(location.search).get("page");
+  if (Object.hasOwn(routes, page) && !routes[page].parent) sessionStorage.setItem(WANTED_KEY, page);
+}
+
+/** Opens the page that rememberLink has noted, or else the first. */
+export function followLink() {
+  const page = sessionStorage.getItem(WANTED_KEY);
+  sessionStorage.removeItem(WANTED_KEY);
+  go(Object.hasOwn(routes, page) ? page : "find");
+}
+
 function navigationLink(page, isCurrent) {
   const click = (event) => {
     event.preventDefault();
     go(page);
   };
-  return el("a", { href: "/", "aria-current": isCurrent && "page", click }, routes[page].title);
+  return el("a", { href: addressOf(page), "aria-current": isCurrent && "page", click }, routes[page].title);
 }
 
 /** Replaces everything on the screen with the result of `render`, which has an h1. Without a `section`, there is no navigation. */
@@ -47,7 +63,7 @@ function show(visit) {
 export function go(page, argument) {
   const key = crypto.randomUUID();
   visits.set(key, { page, argument });
-  history.pushState(key, "");
+  history.pushState(key, "", addressOf(page));
   show(visits.get(key));
 }
 

@@ -31,13 +31,18 @@ const OBSTACLES = {
   SAME_PERSON: "You have requested this, so a different person must approve it.",
   NEEDS_ADMINISTRATOR: "Your roles do not permit you to approve this.",
   NEEDS_CERTIFICATE:
-    "You cannot approve this. If one side uses single sign-on, the other needs an administrator's certificate and key, " +
-    "because the identity provider could create both accounts.",
+    "You cannot approve this. If one side uses single sign-on, the policy must list both as approvers, or the other needs " +
+    "an administrator's certificate and key, because the identity provider could create both accounts.",
   ONLY_WAITS: "This cannot be approved now, for the reason under Effect.",
 };
 
+const awaitsApproval = (effect, period) => [
+  `${effect} when a second person approves. `,
+  el("strong", `Without an approval, the request expires after ${period}.`),
+];
+
 /** Explains, in the dialog of a request, when `effect` happens. Returns { element, isShown }, because that takes a call. */
-export function gracePeriodNotice(effect) {
+export function gracePeriodNotice(effect, describeWait = awaitsApproval) {
   const result = { isShown: false };
   result.element = loaded(async () => {
     const graceMs = Number((await call("erasure/status")).grace_period_ms ?? 0);
@@ -45,11 +50,10 @@ export function gracePeriodNotice(effect) {
     if (graceMs === 0) return notice("bad", `${effect} at once, because this cluster has no waiting period.`);
     return el(
       "p",
-      `${effect} when a second person approves, `,
-      el("strong", `or automatically after ${duration(graceMs)}`),
-      ". Until then, you can withdraw the request under Approvals.",
+      describeWait(effect, duration(graceMs)),
+      " Until then, you can withdraw the request under Approvals.",
       session.credential &&
-        " You use single sign-on, so that person must sign in with an administrator's certificate and key.",
+        " You use single sign-on, so the policy must list both of you as approvers, or that person must sign in with an administrator's certificate and key.",
     );
   });
   return result;
@@ -66,6 +70,14 @@ const effectsOf = (action) =>
     ]),
   );
 
+function dueOf(action) {
+  if (!action.due_ms) return action.only_approves ? "It stays open until a person decides it." : "Not known yet";
+  const outcome = action.is_approved
+    ? ". Unless it is rejected, it then takes effect."
+    : ". Without an approval, it then does not take effect.";
+  return ["About ", timestamp(action.due_ms), action.eligibility !== "ONLY_WAITS" && outcome];
+}
+
 const summaryOf = (action, showSubject) =>
   facts([
     action.subject && ["Concerns", showSubject(action.subject)],
@@ -73,19 +85,10 @@ const summaryOf = (action, showSubject) =>
     ["Requested by", [name(action.requester), " on ", timestamp(action.time_ms)]],
     ["Reason given", action.reason ? name(action.reason) : el("span.soft", "None")],
     ["Effect", effectsOf(action)],
-    [
-      "Due",
-      action.due_ms
-        ? [
-            "About ",
-            timestamp(action.due_ms),
-            action.eligibility !== "ONLY_WAITS" && ". Unless it is rejected, it then takes effect without an approval.",
-          ]
-        : "Not known yet",
-    ],
+    ["Due", dueOf(action)],
   ]);
 
-/** `step` is "confirm" or "cancel". The revision keeps a decision from applying to a later request for the same person. */
+/** `step` is "confirm", "cancel", or for an erasure also "approve". The revision keeps a decision from applying to a later request for the same person. */
 const decide = (action, step, reason) =>
   action.id
     ? change(`policy/${step}`, { id: action.id, reason })
@@ -110,12 +113,17 @@ async function checkEffects(action) {
 function approve(action) {
   confirmChange({
     title: `Approve: ${titleOf(action)}`,
-    content: [summaryOf(action, plainSubject), reasonField()],
-    action: "Approve and carry out",
+    content: [
+      summaryOf(action, plainSubject),
+      action.only_approves &&
+        el("p", "It takes effect after the waiting period. Until then, it can be rejected under Approvals."),
+      reasonField(),
+    ],
+    action: action.only_approves ? "Approve and start the waiting period" : "Approve and carry out",
     style: "danger",
     async perform({ reason }) {
       if (action.id) await checkEffects(action);
-      const response = await decide(action, "confirm", reason);
+      const response = await decide(action, action.only_approves && !action.id ? "approve" : "confirm", reason);
       if (action.id) refresh();
       else go("certificate", action.subject);
       announce(
@@ -130,7 +138,7 @@ function reject(action, verb) {
   confirmChange({
     title: `${verb}: ${titleOf(action)}`,
     content: [
-      el("p", "The following will not happen.", !action.id && " The records become visible again."),
+      el("p", "The following will not happen.", !action.id && " Any hidden records become visible again."),
       effectsOf(action),
       reasonField(),
     ],

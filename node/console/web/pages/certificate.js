@@ -13,14 +13,32 @@ import { callerName } from "../core/session.js";
 const POLL_PAUSES_MS = [1000, 1000, 2000, 2000, 4000, 5000, 5000, 10000, 10000, 20000, 30000, 30000];
 const KINDS = { member: "Server", target: "Backups", former: "Storage that is no longer used" };
 
+const isUndecided = (record) => ["AWAITING_APPROVAL", "SUSPENDED"].includes(record?.state);
+
+/** Describes an open request that has not changed the person's records. `record` may be any ErasureRecord, or undefined. */
+export const undecidedNotice = (record) =>
+  isUndecided(record) &&
+  notice(
+    "warn",
+    el(
+      "strong",
+      record.state === "SUSPENDED"
+        ? "An erasure is requested, but a legal hold suspends it. "
+        : "An erasure is requested, and waits for approval. ",
+    ),
+    `The records are unchanged. The deadline is ${time(record.deadline_ms)}. `,
+    button("See who can approve", () => go("approvals"), "link"),
+  );
+
 function stateNotice(erasure) {
+  if (isUndecided(erasure.record)) return undecidedNotice(erasure.record);
   switch (erasure.state) {
     case "HIDDEN":
       return notice(
         "warn",
-        el("strong", "Step 1 of 3: waiting for approval. "),
+        el("strong", "Step 1 of 3: the time to undo. "),
         "The records are hidden, but not destroyed. ",
-        erasure.due_ms && `Without a decision, they are destroyed at about ${time(erasure.due_ms)}. `,
+        erasure.due_ms && `The waiting period ends at about ${time(erasure.due_ms)}. `,
         button("See who can approve", () => go("approvals"), "link"),
       );
     case "DESTROYING":
@@ -76,9 +94,7 @@ const decisionOf = (decision, by = "by") =>
         el(
           "p",
           timestamp(decision.time_ms),
-          decision.author
-            ? [`, ${by} `, name(decision.author)]
-            : ", by the cluster, without a second person's approval",
+          decision.author ? [`, ${by} `, name(decision.author)] : ", by the cluster",
         ),
         decision.reason && el("p", "Reason: ", name(decision.reason)),
         decision.entry && el("p.soft", `Entry ${decision.entry} of the audit log`),
@@ -100,7 +116,7 @@ const locationsTable = (locations) =>
   );
 
 function evidence(subject, erasure) {
-  const { state, request, destruction } = erasure;
+  const { state, request, destruction, record } = erasure;
   const isDeleted = state === "DESTROYING" || state === "COMPLETE";
   return [
     card(
@@ -113,6 +129,8 @@ function evidence(subject, erasure) {
             `${count(erasure.records, "current record")}, and all earlier versions`,
           ],
         state && ["Requested", decisionOf(request)],
+        record?.reference && ["Reference", name(record.reference)],
+        state && record?.approval && ["Approved", decisionOf(record.approval)],
         isDeleted && ["Carried out", decisionOf(destruction, "approved by")],
         state === "COMPLETE" && ["Completed", timestamp(erasure.completed_ms)],
       ]),
@@ -126,7 +144,9 @@ function evidence(subject, erasure) {
       ` on ${time(erasure.time_ms)}, to `,
       name(callerName()),
       ". This page is not signed.",
-      destruction && " An auditor can check it against the audit log.",
+      erasure.certificate
+        ? " An auditor can verify the signed certificate, which `strongroom erase certificate --json` prints."
+        : destruction && " An auditor can check it against the audit log.",
     ),
   ];
 }

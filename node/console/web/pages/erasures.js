@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Requests erasures, and lists them. No index finds a person afterward, so these lists are the way back to a certificate.
-import { call, change, nextItems } from "../core/api.js";
+import { awaitWitnesses, call, change, nextItems } from "../core/api.js";
 import { callerOf, denialOf, detailOf, entriesWithCoverage } from "../core/audit.js";
-import { card, disclosure, el, name, notice, table, timestamp } from "../core/dom.js";
+import { badge, card, disclosure, el, name, notice, table, timestamp } from "../core/dom.js";
 import { UserError } from "../core/errors.js";
 import { count, date, decode } from "../core/format.js";
 import { confirmChange, field, reasonField } from "../core/forms.js";
@@ -14,13 +14,40 @@ import { gracePeriodNotice } from "./approvals.js";
 const STEPS = {
   "erasure.erase": "Request",
   "erasure.cancel": "Cancellation",
-  "erasure.confirm": "Approval",
+  "erasure.approve": "Approval",
+  "erasure.suspend": "Suspension",
+  "erasure.expire": "Expiry",
+  "erasure.confirm": "Approval without a wait",
   "erasure.destroy": "Destruction",
 };
 
+const STATES = {
+  AWAITING_APPROVAL: "Waits for an approval",
+  SUSPENDED: "Suspended by a legal hold",
+  HIDDEN: "Hidden; can still be undone",
+  DESTROYING: "Being destroyed",
+  COMPLETE: "Complete",
+};
+
+const describeWait = (effect, period) => [
+  `${effect} `,
+  el("strong", `${period} after they are hidden`),
+  `. A request that needs an approval expires after ${period} without one.`,
+];
+
+/** The cluster reports a request that needs an approval as an error, although it has recorded it. */
+async function sendRequest(request) {
+  try {
+    return await change("erasure/erase", request);
+  } catch (error) {
+    if (error.reason !== "ERASURE_PENDING") throw error;
+    return { isWitnessed: await awaitWitnesses() };
+  }
+}
+
 /** `person` is the response of Review.DescribeSubject. The cluster rejects the request if the records have changed since then. */
 export function requestErasure(subject, person) {
-  const timing = gracePeriodNotice("They are destroyed for good, also in the backups,");
+  const timing = gracePeriodNotice("They are destroyed for good, also in the backups,", describeWait);
   confirmChange({
     title: "Request an erasure",
     content: [
@@ -28,7 +55,8 @@ export function requestErasure(subject, person) {
         "p",
         name(decode(subject)),
         ` has ${count(person.records, "record")} with ${count(person.versions, "version")}. `,
-        el("strong", "They are hidden at once, also from the staff who care for this person."),
+        el("strong", "They are hidden, also from the staff who care for this person,"),
+        " once a second person approves, or at once if no retention covers them.",
         " First check in your application that this is the right person, and respond to any access request.",
       ),
       timing.element,
@@ -39,37 +67,40 @@ export function requestErasure(subject, person) {
         ),
       person.retention === "UNKNOWN" && notice("warn", "It is not known until when these records are to be retained."),
       reasonField(),
+      field("Your reference for the case (optional)", "reference"),
       field("Type ERASE to continue", "consent", { required: true }),
     ],
-    action: "Hide the records and request erasure",
+    action: "Request the erasure",
     style: "danger",
-    async perform({ reason, consent }) {
+    async perform({ reason, reference, consent }) {
       if (consent.toUpperCase() !== "ERASE")
         throw new UserError("Type the word ERASE into the last field. Nothing was changed.");
       // Without a grace period, this call is final, and the user must have been able to read that.
       if (!timing.isShown)
         throw new UserError("The waiting period has not been loaded. Read it above first. Nothing was changed.");
-      const response = await change("erasure/erase", { subject, reason, unchanged_since: person.revision });
+      const response = await sendRequest({ subject, reason, reference, unchanged_since: person.revision });
       go("certificate", subject);
       announce("The erasure is requested.", response);
     },
   });
 }
 
-async function fetchRequests(hidden_after) {
-  const { hidden = [], more_hidden: hasMore } = await call("erasure/status", { hidden_after });
-  return { items: hidden, next: hasMore && hidden.at(-1).subject };
+async function fetchRequests(requests_after) {
+  const { requests = [], next_requests_after: next } = await call("erasure/status", { requests_after });
+  return { items: requests.toSorted((a, b) => a.deadline_ms - b.deadline_ms), next };
 }
 
 const requestsTable = (requests) =>
   table(
-    "Requested erasures",
-    ["Person", "Requested by", "Reason", "Due"],
+    "Open requests",
+    ["Person", "Reference", "Reason", "Requested by", "State", "Deadline"],
     requests.map((request) => [
       personLink(request.subject, "certificate"),
-      name(request.requester),
-      name(request.reason),
-      timestamp(request.due_ms),
+      name(request.reference),
+      name(request.request.reason),
+      name(request.request.author),
+      STATES[request.state] ?? request.state,
+      [timestamp(request.deadline_ms), request.deadline_ms < Date.now() && [" ", badge("warn", "Overdue")]],
     ]),
   );
 
@@ -104,7 +135,7 @@ export const erasuresPage = () => [
     "p",
     "Choose a person to follow their erasure, or to print its certificate. To request an erasure, find the person first.",
   ),
-  card("Waiting for approval", paged(fetchRequests, requestsTable)),
+  card("Register", paged(fetchRequests, requestsTable)),
   card("History", entriesWithCoverage({ operations: Object.keys(STEPS).join() }, stepsTable)),
   // This examines every subject, so it runs only on request.
   card(

@@ -28,7 +28,7 @@ export function placeHold(subject, person) {
         " cannot be erased, and all versions of their records are kept. They can still be read and changed.",
       ),
       person.erasure?.state === "HIDDEN" &&
-        notice("warn", "This cancels the requested erasure. Request it again after the hold is released."),
+        notice("warn", "This suspends the requested erasure, and makes the records visible again."),
       field("Case", "case_name", {
         required: true,
         maxBytes: 128,
@@ -63,10 +63,7 @@ function releaseHold(hold) {
         ". The holds of other cases stay.",
       ),
       gracePeriodNotice("The hold ends").element,
-      el(
-        "p",
-        "If the hold has canceled an erasure, request that again afterward. The person's page shows whether it has.",
-      ),
+      el("p", "If the hold has suspended an erasure, that request then returns under Approvals."),
       reasonField(),
     ],
     action: "Request the release",

@@ -9,7 +9,7 @@ import { go } from "../core/router.js";
 import { mayChange } from "../core/session.js";
 import { accessesCard } from "./accesses.js";
 import { fetchActions } from "./approvals.js";
-import { earlierErasures } from "./certificate.js";
+import { earlierErasures, undecidedNotice } from "./certificate.js";
 import { requestErasure } from "./erasures.js";
 import { holdsTable, placeHold } from "./holds.js";
 
@@ -101,6 +101,7 @@ export function personPage(subject) {
       fill(buttons, actions(subject, person));
       return [
         obstacles(person),
+        undecidedNotice(erasure.record),
         earlierErasures(subject, erasure),
         el(
           "div.grid",

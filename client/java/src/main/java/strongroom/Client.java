@@ -336,7 +336,10 @@ public final class Client implements AutoCloseable {
                 response -> response.text("lines").lines().toList());
     }
 
-    /** Hides a subject, such as "person/4711/". After the cluster's grace period, its records are deleted and its key is destroyed. */
+    /**
+     * Hides a subject, such as "person/4711/". After the cluster's grace period, its records are deleted and its key is destroyed.
+     * If the erasure needs an approval, the request is only recorded, and the call fails with the reason ERASURE_PENDING.
+     */
     public CallFuture<Erasure> erase(String subject, String reason) {
         return caller.write("strongroom/erasure/erase", about(subject).set("reason", reason), Erasure::decodeErase);
     }

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Finds the erasures that the backups of a restore have, and its subject keys lack (decision 0296).
- * If a cluster's own keys are gone, a restore uses those of a successor, which may have taken over
- * without the last erasures. Its keys then decrypt the erased person's versions in the archives.
- * The control row of such an erasure is the store's own, so no merge repeats it.
+ * Decides the erasures from below feature level 2, after which a person could return under the same
+ * ID. A later erasure is final, and needs none of this (decision 0399).
+ *
+ * This finds the erasures that the backups of a restore have, and its subject keys lack (decision
+ * 0296). If a cluster's own keys are gone, a restore uses those of a successor, which may have
+ * taken over without the last erasures. Its keys then decrypt the erased person's versions in the
+ * archives. The control row of such an erasure is the store's own, so no merge repeats it.
  *
  * An erased subject also has a key if the person has returned, or if a legal hold has prevented the
  * erasure in an earlier takeover. The key epochs of two clusters cannot be compared, so the
@@ -50,12 +53,13 @@ static void search_close(struct search *search)
     sr_buf_wipe(&search->plain);
 }
 
-/* Whether the subject of @erasure, which may be NULL, still has a key. */
+/* Whether the subject of @erasure, which may be NULL, has a key, and may have returned. */
 static bool is_doubtful(const struct search *search, const struct sr_control_row *erasure)
 {
     /* A row's ID is one byte for its kind, followed by the subject's ID. */
     return erasure != NULL && erasure->value.size > 0 &&
-           sr_subjects_info(search->table, erasure->id + 1).has_key;
+           sr_subjects_info(search->table, erasure->id + 1).has_key &&
+           !sr_control_is_final_erasure(erasure);
 }
 
 static bool is_readable(struct search *search, const struct sr_events *event)
@@ -173,9 +177,9 @@ static void append_erasures(const struct sr_control_index *index, struct sr_buf 
     }
 }
 
-int sr_control_select_missed_erasures(struct sr_control_install *install, struct sr_view *view,
-                                      const struct sr_control_index *stored,
-                                      struct sr_keys_doubts doubts, struct sr_err *err)
+int sr_legacy_select_missed_erasures(struct sr_control_install *install, struct sr_view *view,
+                                     const struct sr_control_index *stored,
+                                     struct sr_keys_doubts doubts, struct sr_err *err)
 {
     SR_AUTO(search_close) struct search search = {.table = view->store->subjects};
     if (doubts.are_foreign) {
@@ -198,4 +202,13 @@ int sr_control_select_missed_erasures(struct sr_control_install *install, struct
     SR_TRY(examine_versions(&search, view, err));
     select_erasures(install, &search, doubts.are_foreign);
     return SR_OK;
+}
+
+/* Trusted keys also have the erasures that their cluster has inherited. Its own erasures can be
+ * later than the keys, so only their log index decides those. */
+bool sr_legacy_has_returned(const struct sr_control_install *install,
+                            const struct sr_control_row *erasure, struct sr_keys_point keys)
+{
+    return keys.cluster_id != 0 && erasure->stamp.cluster_id != keys.cluster_id &&
+           sr_control_index_find(&install->returned, erasure->id) != NULL;
 }

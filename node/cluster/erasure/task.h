@@ -5,10 +5,11 @@
  * keys of those whose grace period has expired (decision 0079), and sweeps unused subjects
  * (decision 0168).
  */
-#ifndef SR_NODE_CLUSTER_ERASURE_H
-#define SR_NODE_CLUSTER_ERASURE_H
+#ifndef SR_NODE_CLUSTER_ERASURE_TASK_H
+#define SR_NODE_CLUSTER_ERASURE_TASK_H
 
 #include "node/cluster/controller_loop.h"
+#include "node/cluster/erasure/requests.h"
 #include "storage/state/erasure/sweep.h"
 
 /* Initialize to zero. */
@@ -22,6 +23,7 @@ struct sr_erasure_task {
     uint64_t started_ms; /* monotonic; when the goal was set */
     uint64_t warning_ms; /* monotonic; when to warn that it is not reached */
 
+    struct sr_request_task requests;
     struct sr_sweep sweep;
     uint64_t sweep_steps;   /* of the current sweep */
     uint64_t next_sweep_ms; /* monotonic */

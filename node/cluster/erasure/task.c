@@ -5,7 +5,7 @@
  * directory; or its log, which once contained the first epoch key. Values written before their
  * pattern was configured have no such key, so they must be gone from both the state and the log.
  */
-#include "node/cluster/erasure.h"
+#include "node/cluster/erasure/task.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -19,14 +19,18 @@
 #include "proto/budgets.h"
 #include "proto/command.h"
 #include "proto/file_names.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "proto/subject.h"
 #include "storage/encryption/aead.h"
 #include "storage/erasure/subject_pages.h"
+#include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/erasure/due.h"
 #include "storage/state/erasure/grace_period.h"
+#include "storage/state/erasure/register.h"
 #include "storage/state/policy/identities.h"
 #include "storage/state/policy/policy_state.h"
 #include "storage/state/policy/suspensions.h"
@@ -183,16 +187,110 @@ static void complete(const struct sr_controller_loop_options *node,
     }
 }
 
+static bool is_revoked(const Strongroom__V1__PolicyState *policy, const char *author,
+                       const struct sr_hidden_subject *due)
+{
+    return sr_identities_is_revoked_author(policy, author) ||
+           sr_suspensions_cover(policy, author, due->revision, due->time_ms);
+}
+
+/* Reads the request that has hidden @due. Returns false if the store cannot be read now. */
+static bool load_request(struct sr_store *store, const struct sr_hidden_subject *due,
+                         struct sr_erasure_request *ret)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    struct sr_err err = {0};
+    if (sr_view_open(store, &view, &err) != SR_OK) {
+        return false;
+    }
+    struct sr_subject subject = sr_subject_named(sr_view_cipher(view), due->prefix);
+    return sr_register_load(view, subject.id, ret, &err) == SR_OK;
+}
+
+/* Whether a person has approved the suspended request @record, which may be NULL, although its
+ * requester was revoked already. That approver was warned. Without this exception, the request of
+ * an officer who has left could never be carried out. */
+static bool is_reconsidered(const Strongroom__V1__PolicyState *policy,
+                            const struct sr_hidden_subject *due,
+                            const Strongroom__ErasureRecord *record)
+{
+    return record != NULL && record->suspension != NULL &&
+           !sr_identities_is_revoked_since(policy, due->requester, record->approval->time_ms) &&
+           !sr_suspensions_cover(policy, due->requester, due->revision, due->time_ms);
+}
+
+/* Whether a retention period opposes the approved request @record now, although none did at its
+ * approval. A retain-until date replaces the period, and cannot change while @due is hidden. */
+static bool is_newly_retained(const struct sr_policy *policy, const struct sr_hidden_subject *due,
+                              const Strongroom__ErasureRecord *record)
+{
+    struct sr_period_end end =
+        sr_period_end_of(sr_subject_period(policy, due->prefix), due->last_write_ms, due->time_ms);
+    return record->own_date == STRONGROOM__RETAIN_UNTIL__NO_DATE &&
+           record->retained_until_ms <= record->approval->time_ms &&
+           end.time_ms > sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
+}
+
+/* Returns why the key of @due must not be destroyed, or NULL. @record is that of its request, and
+ * is NULL below feature level 2. */
+static const char *find_obstacle(const struct sr_controller_loop_options *node,
+                                 const struct sr_hidden_subject *due,
+                                 const Strongroom__ErasureRecord *record)
+{
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(node->store);
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(node->store);
+    const char *approver =
+        record != NULL && record->approval != NULL ? record->approval->author : "";
+    if (due->deleted > 0) { /* it can no longer be stopped */
+        return NULL;
+    }
+    /* A restore takes the holds and the hidden subjects from different times. */
+    if (sr_hold_set_protects(retention.holds, due->prefix)) {
+        return SR_REASON_HELD;
+    }
+    if (record != NULL && record->approval == NULL) {
+        return "it has no approval";
+    }
+    if (approver[0] != 0 && is_revoked(policy, approver, due)) {
+        return "the identity that approved it is revoked";
+    }
+    if (record != NULL && is_newly_retained(&node->config->policy, due, record)) {
+        return "a retention was added or extended after its approval";
+    }
+    return is_revoked(policy, due->requester, due) && !is_reconsidered(policy, due, record)
+               ? "the identity that requested it is revoked"
+               : NULL;
+}
+
+/* Fills @step and @change with what happens to @due. Returns false if that is unknown for now. */
+static bool decide(const struct sr_controller_loop_options *node,
+                   const struct sr_hidden_subject *due, Strongroom__ErasureErase *step,
+                   Strongroom__ErasureChange *change)
+{
+    SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
+    bool uses_register = sr_store_feature_level(node->store) >= SR_LEVEL_FINAL_ERASURES;
+    if (uses_register && !load_request(node->store, due, &request)) {
+        return false;
+    }
+    const char *obstacle = find_obstacle(node, due, uses_register ? &request.record : NULL);
+    strongroom__erasure_erase__init(step);
+    step->subject = sr_binary_from(due->prefix);
+    step->reason = sr_unconst(obstacle != NULL ? obstacle : "the grace period has expired");
+    if (obstacle != NULL && uses_register) {
+        *change = SR_ERASURE_CHANGE(SUSPEND, suspend, step);
+        return true;
+    }
+    step->requester = sr_unconst(due->requester); /* for the audit entry */
+    *change = obstacle != NULL ? SR_ERASURE_CHANGE(CANCEL, cancel, step)
+                               : SR_ERASURE_CHANGE(DESTROY, destroy, step);
+    return true;
+}
+
 /* Destroys a batch of the due keys in the rows from @row, which it advances, to before @end. */
 static enum sr_api_error expire_rows(const struct sr_controller_loop_options *node,
                                      const Strongroom__ErasureState *state, uint32_t *row,
                                      uint32_t end)
 {
-    static char reason[] = "the grace period has expired";
-    static char held[] = SR_CANCELED_BY_HOLD;
-    static char revoked[] = "the identity that requested it is revoked";
-    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(node->store);
-    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(node->store);
     const struct sr_hidden_subject *due[EXPIRY_BATCH];
     Strongroom__ErasureErase requests[EXPIRY_BATCH];
     Strongroom__ErasureChange changes[EXPIRY_BATCH];
@@ -202,26 +300,12 @@ static enum sr_api_error expire_rows(const struct sr_controller_loop_options *no
     size_t count = 0;
     while (*row < end && count < EXPIRY_BATCH) {
         due[count] = sr_subjects_row_hidden(sr_store_subjects(node->store), (*row)++);
-        if (due[count] == NULL || sr_grace_period_left_ms(state, due[count]) > 0) {
+        if (due[count] == NULL || sr_grace_period_left_ms(state, due[count]) > 0 ||
+            !decide(node, due[count], &requests[count], &changes[count])) {
             sr_hidden_subject_unref(due[count]);
             continue;
         }
-        strongroom__erasure_erase__init(&requests[count]);
-        requests[count].subject = sr_binary_from(due[count]->prefix);
-        requests[count].reason = reason;
-        requests[count].requester = sr_unconst(due[count]->requester); /* for the audit entry */
         requests[count].random = (ProtobufCBinaryData){SR_KEY_BYTES, random[count]};
-        changes[count] = SR_ERASURE_CHANGE(DESTROY, destroy, &requests[count]);
-        /* A restore takes the holds and the hidden subjects from different times. */
-        bool is_held = sr_hold_set_protects(retention.holds, due[count]->prefix);
-        bool can_cancel = due[count]->deleted == 0;
-        if (can_cancel &&
-            (is_held || sr_identities_is_revoked_author(policy, due[count]->requester) ||
-             sr_suspensions_cover(policy, due[count]->requester, due[count]->revision,
-                                  due[count]->time_ms))) {
-            requests[count].reason = is_held ? held : revoked;
-            changes[count] = SR_ERASURE_CHANGE(CANCEL, cancel, &requests[count]);
-        }
         count++;
     }
     enum sr_api_error error = count > 0 ? propose_all(node, changes, count) : SR_API_NONE;
@@ -307,6 +391,7 @@ static void sweep(struct sr_erasure_task *task, const struct sr_controller_loop_
 
 void sr_erasure_task_close(struct sr_erasure_task *task)
 {
+    sr_request_task_close(&task->requests);
     sr_sweep_close(&task->sweep);
 }
 
@@ -338,6 +423,7 @@ void sr_erasure_task_tick(struct sr_erasure_task *task,
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
     SR_SHARED const Strongroom__ErasureState *state = sr_store_erasure(node->store);
+    sr_request_task_tick(&task->requests, node);
     if (!info.is_leader || sr_erasure_is_inherited(node->store, state)) {
         return;
     }

@@ -1,0 +1,357 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reads and writes the rows of the register (docs/formats/control-rows.md).
+ *
+ * The rows of ended requests are kept forever, so they have only the subject's ID. A subject can
+ * have any number of dropped requests. The last is stored under that ID. It moves to a hash of the
+ * ID and its time when the next one replaces it, and that one records the time.
+ */
+#include "storage/state/erasure/register.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "base/check.h"
+#include "base/secret.h"
+#include "storage/erasure/certificate.h"
+#include "storage/mvcc/control/open_requests.h"
+#include "storage/mvcc/erasure/subject_value.h"
+#include "storage/mvcc/history/retention.h"
+#include "storage/state/control/lookup.h"
+#include "storage/state/control/stamp.h"
+#include "storage/state/policy/policy_state.h"
+
+/* All key holders of one time, and as many that replace them before the erasure is complete. */
+#define HOLDERS_MAX ((size_t)2 * (SR_KEY_HOLDERS_MAX + SR_KEY_COPIES_MAX))
+
+/* There is only one key, so the ID of its row is constant. */
+static const uint8_t key_id[SR_SUBJECT_ID_BYTES];
+
+struct sr_holder_list {
+    Strongroom__ErasureHolder items[HOLDERS_MAX];
+    Strongroom__ErasureHolder *pointers[HOLDERS_MAX];
+};
+
+Strongroom__ErasureStep sr_erasure_step_of(uint64_t time_ms, const char *author, const char *reason)
+{
+    Strongroom__ErasureStep step = STRONGROOM__ERASURE_STEP__INIT;
+    step.time_ms = time_ms;
+    step.author = sr_unconst(author);
+    step.reason = sr_unconst(reason);
+    return step;
+}
+
+/* ---- Reading ---- */
+
+int sr_register_load(struct sr_view *view, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                     struct sr_erasure_request *ret, struct sr_err *err)
+{
+    Strongroom__ControlValue *value = NULL;
+    memcpy(ret->subject_id, id, SR_SUBJECT_ID_BYTES);
+    SR_TRY(sr_control_look_up(view, SR_CONTROL_KIND(OPEN_REQUEST), id, &value, err));
+    ret->stored = value;
+    ret->exists = value != NULL;
+    ret->record = value != NULL ? *value->open_request
+                                : (Strongroom__ErasureRecord)STRONGROOM__ERASURE_RECORD__INIT;
+    ret->record.subject_id = (ProtobufCBinaryData){SR_SUBJECT_ID_BYTES, ret->subject_id};
+    return SR_OK;
+}
+
+void sr_erasure_request_close(struct sr_erasure_request *request)
+{
+    sr_shared_unref(request->stored);
+    sr_free(request->holders);
+}
+
+Strongroom__ErasureRecord__State sr_register_state(struct sr_view *view,
+                                                   const Strongroom__ErasureState *state,
+                                                   const struct sr_erasure_request *request)
+{
+    struct sr_subject_info info =
+        sr_subjects_info(sr_store_subjects(sr_view_store(view)), request->subject_id);
+    if (info.is_hidden) {
+        return SR_REQUEST_STATE(HIDDEN);
+    }
+    if (info.erased != 0 && !info.has_key) {
+        return sr_erasure_is_pending(state, info.erased) ? SR_REQUEST_STATE(DESTROYING)
+                                                         : SR_REQUEST_STATE(COMPLETE);
+    }
+    SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    return sr_hold_set_protects(retention.holds, sr_bytes_from(request->record.subject))
+               ? SR_REQUEST_STATE(SUSPENDED)
+               : SR_REQUEST_STATE(AWAITING_APPROVAL);
+}
+
+bool sr_register_next(struct sr_store *store, struct sr_buf *position)
+{
+    uint8_t id[SR_SUBJECT_ID_BYTES];
+    if (!sr_open_requests_next(sr_store_open_requests(store), sr_buf_bytes(position), id)) {
+        return false;
+    }
+    sr_buf_clear(position);
+    sr_buf_append(position, id, sizeof(id));
+    return true;
+}
+
+size_t sr_register_open_count(struct sr_store *store)
+{
+    return sr_open_requests_count(sr_store_open_requests(store));
+}
+
+int sr_register_certificate(struct sr_view *view, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                            Strongroom__ErasureCertificate **ret, struct sr_err *err)
+{
+    SR_SHARED Strongroom__ControlValue *value = NULL;
+    SR_TRY(sr_control_look_up(view, SR_CONTROL_KIND(CERTIFICATE), id, &value, err));
+    *ret = value != NULL ? sr_shared_copy(&value->certificate->base) : NULL;
+    return SR_OK;
+}
+
+int sr_register_last_dropped(struct sr_view *view, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                             Strongroom__ErasureRecord **ret, struct sr_err *err)
+{
+    SR_SHARED Strongroom__ControlValue *value = NULL;
+    SR_TRY(sr_control_look_up(view, SR_CONTROL_KIND(DROPPED_REQUEST), id, &value, err));
+    *ret = value != NULL ? sr_shared_copy(&value->dropped_request->base) : NULL;
+    return SR_OK;
+}
+
+/* Copies the private key to @ret_seed, which the caller wipes. Sets @ret_exists. */
+static int read_seed(struct sr_view *view, uint8_t ret_seed[SR_CURVE_KEY_BYTES], bool *ret_exists,
+                     struct sr_err *err)
+{
+    SR_SHARED Strongroom__ControlValue *value = NULL;
+    SR_TRY(sr_control_look_up(view, SR_CONTROL_KIND(CERTIFICATE_SEED), key_id, &value, err));
+    *ret_exists = value != NULL;
+    if (value != NULL) {
+        memcpy(ret_seed, value->certificate_seed.data, SR_CURVE_KEY_BYTES);
+        sr_secret_wipe(value->certificate_seed.data, SR_CURVE_KEY_BYTES);
+    }
+    return SR_OK;
+}
+
+int sr_register_public_key(struct sr_view *view, struct sr_buf *out, struct sr_err *err)
+{
+    uint8_t seed[SR_CURVE_KEY_BYTES];
+    SR_AUTO_WIPE(seed);
+    bool exists = false;
+    SR_TRY(read_seed(view, seed, &exists, err));
+    return exists ? sr_ed25519_public(seed, sr_buf_extend(out, SR_CURVE_KEY_BYTES), err) : SR_OK;
+}
+
+/* ---- Open requests ---- */
+
+void sr_register_begin(struct sr_store *store, struct sr_erasure_request *request,
+                       struct sr_bytes subject, Strongroom__ErasureStep step)
+{
+    const struct sr_policy defaults = sr_policy_defaults();
+    const struct sr_policy *policy = sr_policy_current(store);
+    policy = policy != NULL ? policy : &defaults;
+    request->request = step;
+    request->record.request = &request->request;
+    request->record.subject = sr_binary_from(subject);
+    request->record.deadline_ms = step.time_ms + sr_policy_erasure_deadline_ms(policy);
+    request->record.expires_ms = step.time_ms + policy->erasure.grace_period_ms;
+}
+
+void sr_register_store(struct sr_store *store, struct sr_erasure_request *request)
+{
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(OPEN_REQUEST, open_request, &request->record);
+    sr_control_stamp_subject(store, SR_CONTROL_KIND(OPEN_REQUEST), request->subject_id, &value);
+    request->exists = true;
+}
+
+void sr_register_suspend(struct sr_store *store, struct sr_erasure_request *request,
+                         Strongroom__ErasureStep step)
+{
+    request->suspension = step;
+    request->record.suspension = &request->suspension;
+    request->record.approval = request->record.destruction = NULL;
+    request->record.n_holders = 0;
+    request->record.expires_ms = 0;
+    sr_register_store(store, request);
+}
+
+/* Adds a key holder, or changes the kind of a member that has become a former one. A target is
+ * identified by its name, and has the @id 0. */
+static void note_holder(struct sr_erasure_request *request, const char *kind, uint64_t id,
+                        char *name)
+{
+    Strongroom__ErasureRecord *record = &request->record;
+    for (size_t i = 0; i < record->n_holders; i++) {
+        Strongroom__ErasureHolder *known = record->holders[i];
+        if (known->id == id && (id != 0 || strcmp(known->name, name) == 0)) {
+            known->kind = sr_unconst(kind);
+            return;
+        }
+    }
+    if (record->n_holders < HOLDERS_MAX) {
+        Strongroom__ErasureHolder *added = &request->holders->items[record->n_holders];
+        strongroom__erasure_holder__init(added);
+        added->kind = sr_unconst(kind);
+        added->id = id;
+        added->name = name;
+        record->holders[record->n_holders++] = added;
+    }
+}
+
+/* Moves the holders to a list that can grow, and marks them as former ones until they are seen
+ * again. */
+static void edit_holders(struct sr_erasure_request *request)
+{
+    Strongroom__ErasureRecord *record = &request->record;
+    sr_check(request->holders == NULL); /* a command notes them once */
+    request->holders = sr_zalloc(sizeof(*request->holders));
+    record->n_holders = record->n_holders < HOLDERS_MAX ? record->n_holders : HOLDERS_MAX;
+    for (size_t i = 0; i < record->n_holders; i++) {
+        request->holders->items[i] = *record->holders[i];
+        request->holders->items[i].kind = sr_unconst("former");
+        request->holders->pointers[i] = &request->holders->items[i];
+    }
+    record->holders = request->holders->pointers;
+}
+
+void sr_register_note_holders(struct sr_erasure_request *request,
+                              const Strongroom__ErasureState *state)
+{
+    edit_holders(request);
+    for (size_t i = 0; i < state->n_members; i++) {
+        if (state->members[i]->name[0] != 0) { /* otherwise no node has claimed the slot */
+            note_holder(request, "member", state->members[i]->id, state->members[i]->name);
+        }
+    }
+    for (size_t i = 0; i < state->n_targets; i++) {
+        note_holder(request, "target", 0, state->targets[i]->name);
+    }
+    /* At the completion, a former holder that is still listed never had this key. */
+    for (size_t i = 0; request->record.end == NULL && i < state->n_copies; i++) {
+        const Strongroom__KeyCopy *copy = state->copies[i];
+        if (sr_erasure_target(state, copy->target)->name[0] == 0) {
+            note_holder(request, "former", copy->id, copy->name);
+        }
+    }
+}
+
+/* ---- Ending ---- */
+
+/* Turns @request into the record that is kept forever. */
+static void end(uint64_t cluster_id, struct sr_erasure_request *request,
+                Strongroom__ErasureRecord__State state, Strongroom__ErasureStep step)
+{
+    request->end = step;
+    request->record.end = &request->end;
+    request->record.state = state;
+    request->record.cluster_id = cluster_id;
+    request->record.subject = (ProtobufCBinaryData){0};
+    request->record.expires_ms = 0;
+}
+
+static void remove_open_row(struct sr_store *store, struct sr_erasure_request *request)
+{
+    sr_control_stamp_subject(store, SR_CONTROL_KIND(OPEN_REQUEST), request->subject_id, NULL);
+    request->exists = false;
+}
+
+static void store_dropped(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                          Strongroom__ErasureRecord *record)
+{
+    Strongroom__ControlValue value = SR_CONTROL_VALUE(DROPPED_REQUEST, dropped_request, record);
+    sr_control_stamp_subject(store, SR_CONTROL_KIND(DROPPED_REQUEST), id, &value);
+}
+
+/* Stores the ended @request as its subject's last dropped one. */
+static int append_dropped(struct sr_view *writer, struct sr_erasure_request *request,
+                          struct sr_err *err)
+{
+    SR_SHARED Strongroom__ErasureRecord *previous = NULL;
+    SR_TRY(sr_register_last_dropped(writer, request->subject_id, &previous, err));
+    if (previous != NULL) {
+        uint8_t name[SR_SUBJECT_ID_BYTES + sizeof(uint64_t)];
+        uint8_t id[SR_CONTROL_ID_BYTES];
+        request->record.previous_ms = previous->request->time_ms;
+        memcpy(name, request->subject_id, SR_SUBJECT_ID_BYTES);
+        sr_put_u64(name + SR_SUBJECT_ID_BYTES, previous->request->time_ms);
+        sr_control_id(SR_CONTROL_KIND(DROPPED_REQUEST), (struct sr_bytes){name, sizeof(name)}, id);
+        store_dropped(sr_view_store(writer), id + 1, previous);
+    }
+    store_dropped(sr_view_store(writer), request->subject_id, &request->record);
+    return SR_OK;
+}
+
+int sr_register_drop(struct sr_view *writer, uint64_t cluster_id,
+                     struct sr_erasure_request *request, Strongroom__ErasureRecord__State state,
+                     Strongroom__ErasureStep step, struct sr_err *err)
+{
+    end(cluster_id, request, state, step);
+    SR_TRY(append_dropped(writer, request, err));
+    /* The open row goes last, so that a concurrent reader finds one of the two. */
+    remove_open_row(sr_view_store(writer), request);
+    return SR_OK;
+}
+
+int sr_register_ensure_key(struct sr_view *writer, const uint8_t *random, struct sr_err *err)
+{
+    uint8_t seed[SR_CURVE_KEY_BYTES];
+    SR_AUTO_WIPE(seed);
+    bool exists = false;
+    SR_TRY(read_seed(writer, seed, &exists, err));
+    if (!exists) {
+        /* The derivation is one-way, so the seed does not reveal what else comes from @random. */
+        sr_subject_derive(random, SR_DERIVE_CERTIFICATE, sr_bytes_of(""), seed);
+        ProtobufCBinaryData bytes = {sizeof(seed), seed};
+        Strongroom__ControlValue value =
+            SR_CONTROL_VALUE(CERTIFICATE_SEED, certificate_seed, bytes);
+        sr_control_stamp_subject(sr_view_store(writer), SR_CONTROL_KIND(CERTIFICATE_SEED), key_id,
+                                 &value);
+    }
+    return SR_OK;
+}
+
+static int store_certificate(struct sr_store *store, const struct sr_erasure_request *request,
+                             const uint8_t seed[SR_CURVE_KEY_BYTES], struct sr_err *err)
+{
+    SR_AUTO(sr_erasure_certificate_close) struct sr_erasure_certificate certificate = {0};
+    SR_TRY(sr_erasure_certificate_sign(&request->record, seed, &certificate, err));
+    Strongroom__ControlValue value =
+        SR_CONTROL_VALUE(CERTIFICATE, certificate, &certificate.message);
+    sr_control_stamp_subject(store, SR_CONTROL_KIND(CERTIFICATE), request->subject_id, &value);
+    return SR_OK;
+}
+
+int sr_register_certify(struct sr_view *writer, const Strongroom__ErasureState *state,
+                        const uint8_t id[SR_SUBJECT_ID_BYTES], uint64_t wall_ms, struct sr_err *err)
+{
+    SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
+    SR_SHARED Strongroom__ErasureCertificate *earlier = NULL;
+    uint8_t seed[SR_CURVE_KEY_BYTES];
+    SR_AUTO_WIPE(seed);
+    bool has_key = false;
+    SR_TRY(sr_register_load(writer, id, &request, err));
+    if (!request.exists ||
+        sr_register_state(writer, state, &request) != SR_REQUEST_STATE(COMPLETE)) {
+        return SR_OK;
+    }
+    SR_TRY(read_seed(writer, seed, &has_key, err));
+    if (!has_key) {
+        return SR_OK;
+    }
+    SR_TRY(sr_register_certificate(writer, id, &earlier, err));
+    /* The subject keys can be newer than the last backup of this row. The signed record itself must
+     * then state what it lacks, or it would show an erasure without a second person. */
+    const char *caveat = request.record.destruction != NULL
+                             ? ""
+                             : "a takeover has lost the last decisions, and the list of the key "
+                               "holders of that time";
+    end(state->cluster_id, &request, SR_REQUEST_STATE(COMPLETE),
+        sr_erasure_step_of(wall_ms, "", caveat));
+    request.record.revision =
+        0; /* it only identifies a review, which a certificate does not need */
+    sr_register_note_holders(&request, state);
+    /* A diverged cluster can have had its own request for the subject. The certificate that may
+     * have been handed out must stay, so this request is kept with the dropped ones. */
+    SR_TRY(earlier != NULL ? append_dropped(writer, &request, err)
+                           : store_certificate(sr_view_store(writer), &request, seed, err));
+    remove_open_row(sr_view_store(writer), &request);
+    return SR_OK;
+}

@@ -1,0 +1,529 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that an erasure is approved, final, and recorded once (decisions 0399 to 0401)."""
+
+import base64
+import contextlib
+import hashlib
+import json
+import shutil
+import signal
+import subprocess
+import time
+
+import pytest
+
+from harness import messages
+from harness.admin import metric
+from harness.backup.access import back_up_changes, hidden, run
+from harness.backup.recover import backdate, recover
+from harness.backup.site import Site
+from harness.backup.takeover import JUST_STOPPED, LATER_BACKUPS, SERVED_SINCE, accept_losses
+from harness.cluster import EXIT_PENDING, wait_for
+from harness.command import cli_json
+from harness.erasure.cluster import PATTERN, record_wipes, send, status
+from harness.faults.clock import DAY_S, fast_forward, prepare_fast_forward
+from harness.faults.inject import give_clocks, set_clock
+from harness.identity.cluster import Denied, TokenCluster
+from harness.members import wait_level
+from harness.settings import configure
+
+RETAINED = {"storage.retention": [{"keys": PATTERN, "period": "2922d"}]}
+APPROVERS = [
+    {"name": "Dana", "identities": ["oidc:corp:dana", "oidc:corp:dana-admin"]},
+    {"name": "Noor", "identities": ["oidc:corp:noor"]},
+]
+
+
+class Office(TokenCluster):
+    """Has the people 1 to 5. The accounts dana, dana-admin, noor, and unlisted are privacy officers."""
+
+    def set_up(self, settings):
+        for number in range(1, 6):
+            self.run("app", f"put person/{number}/notes text")
+        self.apply_policy(settings)
+        return self
+
+    def do(self, account, path, **request):
+        return self.call(self.issuer.token(account, ["privacy-officer"]), "strongroom/" + path, **request)
+
+    def step(self, account, step, number):
+        return self.do(account, f"erasure/{step}", subject=f"person/{number}/".encode(), reason=f"by {account}")
+
+    def request(self, number, *options, client="root"):
+        words = f"erase person/{number}/ --reason request-{number} --yes".split()
+        return self.strongroom(*words, *options, client=client, check=False)
+
+    def record(self, number):
+        return self.run("root", f"erase status person/{number}/")[0]["record"]
+
+    def wait_state(self, number, state):
+        wait_for(lambda: self.record(number)["state"] == state, lambda: f"{state}: {self.record(number)}")
+
+    def readable(self):
+        kvs = self.call(None, "kv/range", client="app", key=b"person/", range_end=b"person0").get("kvs", [])
+        return [int(base64.b64decode(kv["key"]).split(b"/")[1]) for kv in kvs]
+
+    def toggle_hold(self, number, verb):
+        line = f"hold {verb} person/{number}/ --case claim --reason order"
+        return self.agree(line) if verb == "release" else self.run("root", line)
+
+
+@pytest.fixture
+def office(tmp_path):
+    made = Office(tmp_path)
+    prepare_fast_forward(made)
+    with made:
+        yield made
+
+
+def test_a_retained_person_is_unchanged_until_a_second_person_approves(office):
+    office.set_up(RETAINED)
+    assert office.request(1, "--reference", "case-17").returncode == EXIT_PENDING
+    assert office.readable() == [1, 2, 3, 4, 5]
+    office.run("app", "put person/1/later text")
+    [listed] = office.run("officer", "pending list")
+    assert (listed["id"], listed["state"], listed["reference"]) == ("person/1/", "awaiting_approval", "case-17")
+    wait_for(lambda: metric(office.nodes[0], 'pending_actions{kind="erasure"}') == 1, "the metric")
+    assert "other than its requester" in office.error("root", "erase approve person/1/ --reason mine --yes")
+
+    office.nodes[0].kill()
+    office.start()
+    assert "SUBJECT_CHANGED" in office.error("officer", "erase approve person/1/ --reason checked --yes --json")
+    assert office.record(1)["records"] == 2
+    office.run("officer", "erase approve person/1/ --reason checked --yes")
+    assert office.readable() == [2, 3, 4, 5] and office.record(1)["approval"]["author"] == "officer"
+    office.run("officer", "erase approve person/1/ --reason again --yes")
+    assert office.record(1)["state"] == "hidden" and office.record(1)["approval"]["reason"] == "checked"
+
+    office.run("root", "pending cancel person/1/ --reason mistake")
+    assert office.readable() == [1, 1, 2, 3, 4, 5] and office.record(1)["state"] == "canceled"
+    assert office.run("root", "pending list") == []
+
+
+def test_silence_lets_requests_and_actions_expire(office):
+    office.set_up({**RETAINED, "erasure.grace_period": "1s"})
+    office.toggle_hold(2, "place")
+    assert office.request(1).returncode == EXIT_PENDING
+    for line in "hold release person/2/ --case claim --reason r", "role grant-permission rota read person/ --prefix":
+        done = office.strongroom(*line.split(), "--detailed-exit-code", client="root", check=False)
+        assert done.returncode == EXIT_PENDING, done.stderr
+    wait_for(lambda: office.run("root", "pending list") == [], "everything to expire")
+    assert office.record(1)["state"] == "expired" and office.readable() == [1, 2, 3, 4, 5]
+    assert len(office.run("root", "hold list")) == 1
+    assert "permission denied" in office.error("rota", "get person/1/notes")
+    ended = office.run("root", "audit search --operation pending.timeout,pending.expire,erasure.expire")
+    assert sorted(entry["operation"] for entry in ended) == ["erasure.expire", "pending.timeout", "pending.timeout"]
+
+
+def test_only_a_daily_number_of_erasures_needs_no_approver(office):
+    office.set_up({"approval.unapproved_erasures_per_day": 2})
+    first_day = None
+    for number in range(1, 6):
+        office.request(number)
+        first_day = first_day or office.record(1)["request"]["time"][:10]
+    days = 1 + (office.record(5)["request"]["time"][:10] != first_day)
+    assert 2 <= len(hidden(office)) <= 2 * days
+    (office.dir / "list").write_text("person/3/\nperson/4/\nperson/5/\n")
+    office.run("officer", f"erase approve --from {office.dir}/list --reason batch --yes")
+    assert office.readable() == []
+
+
+def test_a_hold_suspends_a_request_until_a_person_decides_it(office):
+    office.set_up({"erasure.grace_period": "7d"})
+    assert office.request(1).returncode == 0  # no retention opposes it
+    for number in 1, 2:
+        office.toggle_hold(number, "place")
+    assert "under a legal hold" in office.request(2).stderr
+    assert office.readable() == [1, 2, 3, 4, 5]
+    assert "under a legal hold" in office.error("officer", "erase approve person/1/ --reason r --yes")
+    for number in 1, 2:
+        assert office.record(number)["state"] == "suspended"
+        office.toggle_hold(number, "release")
+        record = office.record(number)
+        assert (record["state"], record["expires"]) == ("awaiting_approval", None)
+        assert record["request"]["reason"] == f"request-{number}"
+    assert office.request(1).returncode == EXIT_PENDING, "a retry is no decision"
+    assert office.readable() == [1, 2, 3, 4, 5]
+    office.run("officer", "pending confirm person/1/ --reason checked --yes")
+    assert office.record(1)["state"] == "complete"
+
+
+def test_a_hold_on_a_prefix_suspends_a_hidden_subject(office):
+    office.set_up({})
+    assert office.request(1).returncode == 0
+    office.run("root", "hold place person/ --prefix --case inquiry --reason order")
+    office.wait_state(1, "suspended")
+    assert office.readable() == [1, 2, 3, 4, 5] and office.record(1)["approval"] is None
+
+
+def test_a_held_subject_does_not_stop_a_list(office):
+    office.set_up({"approval.unapproved_erasures_per_day": 0})
+    office.toggle_hold(1, "place")
+    (office.dir / "list").write_text("".join(f"person/{number}/\n" for number in range(1, 101)))
+    for client, command, count in ("root", "erase", 0), ("officer", "erase approve", 99):
+        assert "person/1/ is under a legal hold" in office.error(
+            client, f"{command} --from {office.dir}/list --reason r --yes"
+        )
+        assert len(office.run("root", "pending list")) == 100 and len(hidden(office)) == count
+
+
+@pytest.fixture
+def office_with_clock(tmp_path):
+    made = Office(tmp_path)
+    give_clocks(made)
+    with made:
+        yield made.set_up({"storage.retention": [{"keys": PATTERN, "period": "2d"}]})
+
+
+def test_a_clock_that_has_jumped_does_not_end_a_retention(office_with_clock):
+    office, node = office_with_clock, office_with_clock.nodes[0]
+    set_clock(node, 4 * DAY_S)
+    wait_for(lambda: metric(node, "clock_jumped") == 1, "the node to notice the jump")
+    assert office.request(1).returncode == EXIT_PENDING
+
+
+def test_a_date_that_one_person_has_set_does_not_remove_the_approval(office_with_clock):
+    office, node = office_with_clock, office_with_clock.nodes[0]
+    day = time.strftime("%Y-%m-%d", time.gmtime(time.time() + 3 * DAY_S))
+    assert not office.run("root", f"retention set person/1/ --until {day} --reason routine")[0].get("pending_id")
+    set_clock(node, 6 * DAY_S)
+    node.kill()
+    configure(node, {"cluster.clock_confirmed_at": time.strftime("%FT%TZ", time.gmtime(time.time() + 6 * DAY_S))})
+    office.start()
+    wait_for(lambda: metric(node, "clock_jumped") == 0, "the clock to be trusted")
+    office.run("app", "put person/1/today text")
+    assert (office.request(1).returncode, office.request(2).returncode) == (EXIT_PENDING, 0)
+
+
+@pytest.mark.parametrize("settings", [RETAINED, {"approval.unapproved_erasures_per_day": 0}])
+def test_an_approver_must_look_again_if_the_retention_has_grown(office, settings):
+    office.set_up(settings)
+    assert office.request(1).returncode == EXIT_PENDING
+    office.run("app", "retention set person/1/ --until 2099-01-01 --reason readmitted")
+    assert "SUBJECT_CHANGED" in office.error("officer", "erase approve person/1/ --reason r --yes --json")
+    assert "NOT EXPIRED" in office.strongroom("pending", "list", client="root").stdout
+    office.run("officer", "erase approve person/1/ --reason r --yes")
+
+
+def test_a_voter_does_not_approve_a_person_who_is_retained_again(office):
+    def code():
+        return office.run("root", "pending list")[0]["confirmation_code"]
+
+    office.set_up({"approval.unapproved_erasures_per_day": 0})
+    office.request(1)
+    reviewed = code()
+    office.run("app", "retention set person/1/ --until 2099-01-01 --reason readmitted")
+    configure(office.nodes[0], {"cluster.confirmed_actions": [reviewed]})
+    office.nodes[0].process.send_signal(signal.SIGHUP)
+    wait_for(lambda: "NOT EXPIRED" in office.strongroom("pending", "list", client="root").stdout, "the new review")
+    assert code() != reviewed and office.record(1)["state"] == "awaiting_approval"
+
+
+def test_a_retention_that_is_added_after_the_approval_suspends_the_request(office):
+    office.set_up({"erasure.grace_period": "7d"})
+    assert office.request(1).returncode == 0
+    office.apply_policy(RETAINED)
+    with fast_forward(office):
+        office.wait_state(1, "awaiting_approval")
+    assert office.readable() == [1, 2, 3, 4, 5]
+    assert "retention: UNKNOWN" in office.strongroom("pending", "list", client="root").stdout
+
+
+def test_an_approval_does_not_cover_a_requester_who_is_revoked_later(office):
+    office.set_up(RETAINED)
+    office.toggle_hold(1, "place")
+    office.request(1, client="deputy")
+    office.toggle_hold(1, "release")
+    office.run("officer", "erase approve person/1/ --reason checked --yes")
+    office.run("root", "identity revoke deputy --reason stolen")
+    with fast_forward(office):
+        office.wait_state(1, "awaiting_approval")
+        office.run("officer", "erase approve person/1/ --reason genuine --yes")
+        office.wait_state(1, "complete")
+
+
+def test_two_identities_of_one_listed_person_confirm_nothing(office):
+    people = [
+        {"name": "Ruth", "identities": ["root", "deputy"]},
+        {"name": "Dana", "identities": ["oidc:corp:dana", "officer"]},
+    ]
+    office.set_up({**RETAINED, "approval.approvers": people})
+    office.request(1)
+    with pytest.raises(Denied, match="ERASURE_PENDING"):
+        office.step("dana", "erase", 2)
+    for client, number in ("deputy", 1), ("officer", 2):
+        assert "other than its requester" in office.error(client, f"pending confirm person/{number}/ --reason r --yes")
+    office.run("officer", "pending confirm person/1/ --reason checked --yes")
+
+
+def test_two_listed_accounts_approve_with_a_time_to_undo(office):
+    office.set_up({**RETAINED, "approval.approvers": APPROVERS})
+    with pytest.raises(Denied, match="ERASURE_PENDING"):
+        office.step("dana", "erase", 1)
+    for account, step in ("dana", "approve"), ("dana-admin", "approve"), ("unlisted", "approve"), ("noor", "confirm"):
+        with pytest.raises(Denied, match="SECOND_"):
+            office.step(account, step, 1)
+    [listed] = office.do("noor", "review/list-pending")["actions"]
+    assert listed["eligibility"] == "ALLOWED" and listed["only_approves"]
+    office.step("noor", "approve", 1)
+    assert hidden(office) == [1]
+    with pytest.raises(Denied, match="SECOND_"):
+        office.step("noor", "confirm", 1)
+
+    office.toggle_hold(2, "place")
+    action = office.do("dana", "policy/release-hold", subject=b"person/2/", case_name="claim", reason="r")["pending_id"]
+    assert office.do("noor", "policy/confirm", id=action)["pending_id"] == action
+    assert len(office.run("root", "hold list")) == 1
+    assert office.run("root", "pending list")[0]["approver"] == "oidc:corp:noor"
+
+
+def test_an_approval_takes_effect_after_the_grace_period(office):
+    office.set_up({**RETAINED, "approval.approvers": APPROVERS})
+    office.toggle_hold(2, "place")
+    with pytest.raises(Denied, match="ERASURE_PENDING"):
+        office.step("dana", "erase", 1)
+    office.step("noor", "approve", 1)
+    release = {"subject": b"person/2/", "case_name": "claim", "reason": "r"}
+    office.do("noor", "policy/confirm", id=office.do("dana", "policy/release-hold", **release)["pending_id"])
+    with fast_forward(office):
+        office.wait_state(1, "complete")
+        wait_for(lambda: office.run("root", "hold list") == [], "the release")
+    record = office.record(1)
+    assert (record["request"]["author"], record["approval"]["author"]) == ("oidc:corp:dana", "oidc:corp:noor")
+    entries = office.run("root", "audit search --operation erasure.destroy,pending.expire")
+    assert ["approver=oidc:corp:noor" in entry["detail"].replace('"', "") for entry in entries] == [True, True]
+
+
+def test_changing_the_approvers_takes_two_certificates(office):
+    office.set_up({"approval.approvers": APPROVERS})
+    settings = office.call(None, "strongroom/policy/get", client="root")["state"]["settings"]
+    # This swap keeps the set of all identities, and makes dana-admin a second person.
+    swapped = {"oidc:corp:dana-admin": "oidc:corp:noor", "oidc:corp:noor": "oidc:corp:dana-admin"}
+    settings = [{**one, "value": swapped.get(one.get("value"), one.get("value", ""))} for one in settings]
+    token = office.issuer.token("olga", ["ops"])
+    assert "CERTIFICATE_REQUIRED" in office.outcome(token, "strongroom/policy/apply", settings=settings)
+    action = office.call(None, "strongroom/policy/apply", client="root", settings=settings)["pending_id"]
+    assert "CERTIFICATE_REQUIRED" in office.outcome(token, "strongroom/policy/confirm", id=action)
+    office.run("officer", f"pending confirm {action}")
+
+
+def test_a_lone_administrator_approves_from_the_configuration_of_a_voter(office):
+    office.set_up(RETAINED)
+    office.request(1)
+    node = office.nodes[0]
+    configure(node, {"cluster.confirmed_actions": [office.run("root", "pending list")[0]["confirmation_code"]]})
+    node.process.send_signal(signal.SIGHUP)
+    office.wait_state(1, "hidden")
+    [entry] = office.run("root", "audit search --operation erasure.approve")
+    assert "confirmed_by=cluster.confirmed_actions" in entry["detail"].replace('"', "")
+
+
+def test_an_officer_takes_over_the_request_of_a_mere_password(office):
+    """An administrator could have created that user, so its request must not count as a first person's."""
+    office.set_up(RETAINED)
+    office.agree("role grant-permission care erase person/ --prefix")
+    (office.dir / "password").write_text("Twelve-ch4rs")
+    office.agree(f"user passwd app --new-password-file {office.dir}/password")
+    token = office.call(None, "auth/authenticate", name="app", password="Twelve-ch4rs")["token"]
+    with pytest.raises(Denied, match="ERASURE_PENDING"):
+        office.call(
+            None, "strongroom/erasure/erase", headers={"Authorization": token}, subject=b"person/1/", reason="r"
+        )
+    assert "other than its requester" in office.error("root", "erase approve person/1/ --reason r --yes")
+    assert office.request(1).returncode == EXIT_PENDING
+    assert "other than its requester" in office.error("root", "erase approve person/1/ --reason r --yes")
+    office.run("officer", "erase approve person/1/ --reason r --yes")
+
+
+def test_many_releases_block_no_other_kind(office):
+    hold = {"case_name": "claim", "reason": "r"}
+    for number in range(20):
+        office.do("dana", "policy/hold", subject=b"person/%d/" % number, allow_empty=True, **hold)
+        office.do("dana", "policy/release-hold", subject=b"person/%d/" % number, **hold)
+    office.run("root", "role grant-permission rota read person/ --prefix")
+    ids = [str(action["id"]) for action in office.run("root", "pending list")]
+    assert len(ids) == 21
+    office.run("root", "pending cancel " + " ".join(ids))
+    assert office.run("root", "pending list") == []
+
+
+# ---- Certificates and takeovers ----
+
+
+@pytest.fixture
+def site(tmp_path):
+    with contextlib.closing(Site(tmp_path, claim_timeout="1s")) as made:
+        made.first.subjects = [PATTERN]
+        yield made
+
+
+def certificate_of(cluster, number):
+    return json.loads(cluster.strongroom("erase", "certificate", f"person/{number}/", "--json", check=False).stdout)
+
+
+def is_rejected(cluster, number):
+    return "cannot be used again" in cluster.strongroom("put", f"person/{number}/late", "x", check=False).stderr
+
+
+def test_a_certificate_verifies_offline_and_survives_a_restore(site, tmp_path):
+    site.run()
+    cluster = site.cluster
+    run(cluster, "put person/1/notes a", "put person/2/notes b")
+    run(cluster, "erase person/1/ --reason request --reference case-17 --yes")
+    issued = certificate_of(cluster, 1)
+    signer = cli_json(cluster, "erase", "status")[0]["certificate_key"]
+    assert is_rejected(cluster, 1)
+    run(cluster, "erase person/1/ --reason repeated --yes")
+    assert certificate_of(cluster, 1)["certificate"] == issued["certificate"]
+
+    def verify(content, key=signer):
+        (tmp_path / "file").write_text(json.dumps(content))
+        return cluster.strongroom("erase", "verify", tmp_path / "file", "--signer", key, check=False)
+
+    assert "case-17" in verify(issued).stdout and "target far" in verify(issued).stdout
+    record = base64.b64decode(issued["certificate"]["record"])
+    forged = {**issued["certificate"], "record": base64.b64encode(record.replace(b"case-17", b"case-18")).decode()}
+    assert verify({**issued, "certificate": forged}).returncode == 1
+    assert verify({**issued, "subject": "person/2/"}).returncode == 1
+    assert verify(issued, hashlib.sha256(b"another").hexdigest()).returncode == 1
+
+    # The format is enough for other tools.
+    (tmp_path / "key").write_bytes(bytes.fromhex("302a300506032b6570032100" + signer))
+    (tmp_path / "signed").write_bytes(b"strongroom erasure certificate 1\n" + record)
+    (tmp_path / "signature").write_bytes(base64.b64decode(issued["certificate"]["signature"]))
+    openssl = "openssl pkeyutl -verify -rawin -pubin -keyform DER -inkey key -in signed -sigfile signature"
+    subprocess.run(openssl.split(), cwd=tmp_path, check=True, capture_output=True)
+
+    back_up_changes(cluster)
+    site.first.kill()
+    new = site.restored()
+    restored = wait_for(lambda: (one := certificate_of(new, 1))["state"] == "complete" and one, "the inherited state")
+    assert restored["certificate"] == issued["certificate"] and is_rejected(new, 1)
+    status = cli_json(new, "erase", "status")[0]
+    assert (status["pending"], status["certificate_key"]) == ([], signer)
+
+
+@pytest.mark.parametrize("was_complete", [True, False])
+def test_a_recovery_from_before_a_person_keeps_the_erasure(site, was_complete):
+    site.run()
+    cluster, node = site.cluster, site.first
+    run(cluster, "put person/1/notes stays")
+    back_up_changes(cluster)
+    assert node.stop() == 0
+    snapshot = shutil.copytree(node.data_dir, site.path / "snapshot")
+    if not was_complete:  # the members of a lost cluster are former key holders, for which an erasure waits
+        cluster = site.restored()
+        node = cluster.nodes[0]
+    else:
+        cluster.start()
+    run(cluster, "put person/2/notes goes", "erase person/2/ --reason request --yes")
+    issued = certificate_of(cluster, 2)["certificate"]
+    assert (issued is not None) == was_complete
+    back_up_changes(cluster)
+    node.kill()
+
+    site.first.data_dir = snapshot
+    backdate(snapshot)
+    new = site.spare()
+    rejected = recover(new, new.nodes[0], [site.first], "--takeover-key", site.key)
+    assert accept_losses(rejected, LATER_BACKUPS, SERVED_SINCE, JUST_STOPPED).returncode == 0
+    new.start()
+    assert is_rejected(new, 2)
+    assert "ever destroyed" not in new.strongroom("audit", "report", check=False).stdout
+    if was_complete:
+        assert certificate_of(new, 2)["state"] == "complete" and certificate_of(new, 2)["certificate"] == issued
+    else:
+        assert certificate_of(new, 2)["state"] == "destroying"
+
+
+def test_more_complete_erasures_than_the_state_lists_stay_complete_after_a_restore(site):
+    site.run()
+    (site.path / "list").write_text("".join(f"person/{number}/\n" for number in range(140)))
+    assert cli_json(site.cluster, "erase", "--from", site.path / "list", "--reason", "batch", "--yes")[0]["complete"]
+    wait_for(lambda: not send(site.first, messages.ErasureStatusRequest()).requests, "all certificates")
+    back_up_changes(site.cluster)
+    site.first.kill()
+    new = site.restored()
+    wait_for(lambda: status(new.nodes[0]).state.completed == 140, "the inherited state")
+    assert certificate_of(new, 139)["state"] == "complete"
+
+
+def test_a_later_hold_on_a_prefix_does_not_revive_an_erased_person(site):
+    site.run()
+    cluster, node = site.cluster, site.first
+    run(cluster, "put person/1/notes stays", "put person/2/notes goes")
+    back_up_changes(cluster)
+    assert node.stop() == 0
+    snapshot = shutil.copytree(node.data_dir, site.path / "snapshot")
+    cluster.start()
+    run(cluster, "erase person/2/ --reason request --yes")
+    back_up_changes(cluster)
+    node.kill()
+    second = site.restored()
+    run(second, "hold place person/ --prefix --case inquiry --reason order")
+    back_up_changes(second)
+    second.nodes[0].kill()
+
+    node.data_dir = snapshot
+    backdate(snapshot)
+    new = site.spare()
+    rejected = recover(new, new.nodes[0], [node], "--takeover-key", site.key)
+    assert accept_losses(rejected, LATER_BACKUPS, SERVED_SINCE, JUST_STOPPED).returncode == 0
+    new.start()
+    assert is_rejected(new, 2) and len(cli_json(new, "hold", "list")) == 1
+    assert new.strongroom("get", "person/", "--prefix", "--keys-only").stdout.split() == ["person/1/notes"]
+
+
+def test_a_certificate_states_that_a_takeover_has_lost_its_decisions(site):
+    cluster, node = site.cluster, site.first
+    node.grace_period_ms, node.administrators = None, ["root", "app"]
+    cluster.pki.client("root")
+    site.run()
+    run(cluster, "put person/1/notes a", "erase person/1/ --reason request --yes")
+    back_up_changes(cluster)
+    earlier = site.copy_target("earlier")
+    run(cluster, "pending confirm person/1/ --reason checked --yes", client="root")
+    node.kill()
+    for path in list(site.target.rglob("*")):  # the keys have reached the target, but the last backups have not
+        name = path.relative_to(site.target)
+        if path.is_file() and "subjects" not in name.parts and not (earlier / name).exists():
+            path.unlink()
+    new = site.restored()
+    record_wipes(new)
+    record = wait_for(
+        lambda: (one := cli_json(new, "erase", "status", "person/1/")[0]["record"])["end"] and one, "its end"
+    )
+    assert "a takeover has lost" in record["end"]["reason"]
+
+
+def test_an_upgrade_keeps_a_returned_person_and_needs_an_approval_for_a_hidden_one(site):
+    cluster, node = site.cluster, site.first
+    node.max_feature_level = 1
+    site.run()
+    for number in 1, 2, 3:
+        run(cluster, f"put person/{number}/notes first", f"erase person/{number}/ --reason old --yes")
+    run(cluster, "put person/1/notes returned", "put person/2/notes returned", "erase person/2/ --reason again --yes")
+    run(cluster, "put person/4/notes requested")
+    cluster.apply_policy({"erasure.grace_period": "4s"})
+    run(cluster, "erase person/4/ --reason pending --yes --wait 0")
+    node.kill()  # which pauses the grace period
+    node.max_feature_level = None
+    node.write_config()
+    cluster.start()
+    wait_level(cluster, [node], 2)
+
+    def check(cluster):
+        run(cluster, "put person/1/more text")
+        assert cluster.strongroom("get", "person/1/notes").stdout.strip() == "returned"
+        assert is_rejected(cluster, 2) and is_rejected(cluster, 3)
+        wait_for(
+            lambda: [one.get("state") for one in cli_json(cluster, "pending", "list")] == ["awaiting_approval"], "4"
+        )
+        assert cluster.strongroom("get", "person/4/notes").stdout.strip() == "requested"
+
+    check(cluster)
+    back_up_changes(cluster)
+    node.kill()
+    new = site.restored()
+    check(new)
+    assert record_wipes(new)
