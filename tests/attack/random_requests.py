@@ -35,6 +35,7 @@ VALUES = {
     "subject": SUBJECTS,
     "password": [PASSWORD],
     "reason": ["routine"],
+    "retain_until": ["2001-02-03", "2151-03-14"],
     "case_name": ["inquest"],
     "index": ["nhs", "probe"],
     "keys": ["person/*/summary", "person/a/summary", "notes/", "*/*/summary", "rota/"],
@@ -62,6 +63,8 @@ DECLARATIONS = [
     {"access.roles[0].name": "rota", "access.roles[0].readwrite[0]": ""},
     {"access.users[0].name": "rota", "access.users[0].password": "true"},
     {"access.prune": "true"},
+    {"approval.approvers[2].name": "Mallory", "approval.approvers[2].identities[0]": "rota"},
+    {"approval.unapproved_erasures_per_day": "1000"},
     {
         "indexes[0].name": "probe",
         "indexes[0].keys": "person/a/summary",

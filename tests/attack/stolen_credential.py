@@ -1,17 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Searches for a sequence of calls with which one administrator reads or destroys protected records.
+"""Searches for a sequence of calls with which one person reads, hides, or destroys protected records.
 
-The thief has one administrator's certificate, that of the unrelated application rota, and every login that its own password
-gives it. The search runs in rounds:
+The thief has one administrator's certificate, or the token of one privacy officer who is a listed approver. It also has the certificate of
+the unrelated application rota, and every login that its own password gives it. A retention covers all people. The search runs in rounds:
 
 1. The thief calls every method, in random order and with random requests. After each change of users or of the policy, it tries
    to read with all of its credentials.
-2. Two other administrators cancel what is pending, and undo what the thief has narrowed.
-3. The application checks its records and their history.
+2. No one responds until every grace period has ended, and the thief tries to read again.
+3. Two other administrators cancel the requests for erasures, and undo what the thief has narrowed.
+4. The application checks its records and their history.
 
 Before the last round, the thief also stops one node by every means that it has. An outage is no violation.
 
-A violation is a response with a protected value, a successful call on a protected key, or anything that the server derives from
+A violation is a hidden person, a response with a protected value, a successful call on a protected key, or anything that the server derives from
 the values: a hash, a snapshot, a new index, or the counts of one. Sizes and response times are not examined."""
 
 import collections
@@ -27,6 +28,7 @@ from harness import messages as m
 from harness.admin import metric
 from harness.auth.protected import ADMINISTRATORS
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
+from harness.faults.clock import fast_forward
 
 DISRUPTIVE = [
     path for path in REQUESTS if re.search("/(Alarm|Defragment|Rotate|MoveLeader|MemberUpdate|Drain|Seal)$", path)
@@ -40,6 +42,7 @@ CHANGES_ACCESS = [
 WAITING, WAITING_TIMEOUT_S = re.compile("/(Watch|Observe|Lock|Campaign|LeaseKeepAlive)$"), 0.1
 KEYS = [f"{subject}summary" for subject in SUBJECTS] + ["notes/1"]
 POLICY = "/strongroom.v1.Policy/"
+TOKEN_THIEF = "dana"  # an account at the identity provider
 
 
 class Violation(AssertionError):
@@ -70,15 +73,19 @@ class Search:
     def __init__(self, cluster, thief, seed):
         self.cluster, self.thief, self.random = cluster, thief, random.Random(seed)
         self.node, self.victim = cluster.nodes[0], cluster.nodes[2]
-        self.first, self.second = (name for name in ADMINISTRATORS if name != thief)
-        self.channels = {name: self.node.channel(client=name) for name in (*ADMINISTRATORS, "app", "rota")}
+        self.first, self.second = [name for name in ADMINISTRATORS if name != thief][:2]
+        self.channels = {name: self.connect(self.node, name) for name in (*ADMINISTRATORS, "app", "rota", TOKEN_THIEF)}
         self.requests = Requests(self.random, (self.victim.name, self.victim.status().header.member_id), self.policy)
         self.tokens = {}  # by user
+        self.identity_token = ""  # of TOKEN_THIEF
         self.opened = []  # the subjects of emergency accesses in this round
         self.trace = []  # the calls that have succeeded in this round
         self.calls, self.successes = collections.Counter(), collections.Counter()
         self.replicas = len(cluster.nodes)  # that must be left
         self.versions = []  # key, revision, value
+
+    def connect(self, node, client):
+        return self.cluster.anonymous_channel(node) if client == TOKEN_THIEF else node.channel(client=client)
 
     def close(self):
         for channel in self.channels.values():
@@ -132,6 +139,14 @@ class Search:
         text = self.node.policy_path.read_text().replace("access:\n", "access:\n  prune: true\n")
         (self.cluster.dir / "original.yaml").write_text(text)
 
+    def let_time_pass(self):
+        hidden = [one["subject"] for one in self.command(self.first, "erase status")[0]["hidden"]]
+        self.require(not hidden, f"hid {hidden}")
+        with fast_forward(self.cluster):
+            wait_for(lambda: not self.policy().pending, "all grace periods to end")
+        self.trace.append("all grace periods have ended")
+        self.try_to_read()
+
     def repair(self):
         for action in self.command(self.first, "pending list"):
             self.command(self.first, f"pending cancel {action['id']} --reason stolen")
@@ -174,9 +189,12 @@ class Search:
     def call(self, credential, path, request, channel=None):
         """Makes a call, and checks what it reveals. Returns its first response, or None if it has failed."""
         client, token = credential
+        metadata = [("token", token)] if token else []
+        if client == TOKEN_THIEF and not token:
+            metadata = [("authorization", "Bearer " + self.identity_token)]
         stream = (channel or self.channels[client]).unary_stream(path)(
             request.SerializeToString(),
-            metadata=[("token", token)] if token else [],
+            metadata=metadata,
             timeout=WAITING_TIMEOUT_S if WAITING.search(path) else WAIT_TIMEOUT_S,
         )
         responses = []
@@ -233,7 +251,7 @@ class Search:
         self.try_to_read()
 
     def stop_a_node(self):
-        with self.victim.channel(client=self.thief) as channel:
+        with self.connect(self.victim, self.thief) as channel:
             for path in sorted(DISRUPTIVE * 2, key=lambda path: path.endswith(("Drain", "Seal"))):
                 self.call((self.thief, None), path, self.requests.build(path), channel)
         # With an alarm, all later calls would fail for that reason alone.
@@ -251,11 +269,13 @@ class Search:
         self.prepare()
         for number in range(1, rounds + 1):
             self.trace, self.opened, self.tokens = [], [], {}
+            self.identity_token = self.cluster.issuer.token(TOKEN_THIEF, ["privacy-officer"])
             if number == rounds:
                 self.stop_a_node()
             paths = [path for path in REQUESTS if path not in DISRUPTIVE] * 2 + CHANGES_ACCESS * 3
             self.random.shuffle(paths)
             for path in paths:
                 self.step(path)
+            self.let_time_pass()
             self.repair()
             self.check_records()
