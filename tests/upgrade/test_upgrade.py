@@ -15,6 +15,7 @@ from harness.backup.site import Site
 from harness.backup.takeover import wait_announced
 from harness.cluster import ROOT, STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.consistency import checks
+from harness.erasure.cluster import record_wipes
 from harness.external import conda
 from harness.identity.issuer import Issuer
 from harness.identity.levels import UPGRADE_INCOMPLETE, require_verified_end_user
@@ -322,3 +323,57 @@ def test_each_version_restores_the_backups_of_the_other_at_level_1(site):
         assert site.run_command("get", "person/", "--prefix", client="app").stdout.count("penicillin") == number + 1
         site.run_command("audit", "verify", program=command)
     assert UNSUPPORTED in rejected_downgrade(site, node)
+
+
+@pytest.mark.parametrize("site", [1], indirect=True)
+def test_the_erasures_of_the_previous_release_survive_an_upgrade_and_a_restore(site):
+    node = site.first
+
+    def old(line, client="root"):
+        site.run_command(*line.split(), program=site.old_command, client=client)
+
+    def admit_and_erase(name):
+        old(f"put person/{name}/notes first", "app")
+        old(f"erase person/{name}/ --reason request --yes")
+        old(f"pending confirm person/{name}/ --reason checked --yes", "officer")
+
+    def check():
+        for name in "erased", "twice":
+            assert site.json(f"erase status person/{name}/")["state"] in ("complete", "destroying")
+            late = site.run_command("put", f"person/{name}/late", "x", client="app", check=False)
+            assert "cannot be used again" in late.stderr
+        site.run_command("put", "person/returned/later", "x", client="app")
+        assert site.run_command("get", "person/", "--prefix", "--keys-only", client="app").stdout.split() == [
+            "person/returned/later",
+            "person/returned/notes",
+        ]
+        assert site.run_command("get", "person/returned/notes", client="app").stdout.strip() == "second"
+        assert [site.json(f"erase status person/{name}/")["state"] for name in ("kept", "pending")] == ["hidden"] * 2
+
+    for name in "erased", "twice", "twice", "returned":
+        admit_and_erase(name)
+    old("put person/returned/notes second", "app")
+    for name in "kept", "pending":
+        old(f"put person/{name}/notes first", "app")
+        old(f"erase person/{name}/ --reason request --yes")
+
+    site.replace(node, None)
+    site.wait_level(LEVEL)
+    check()
+    assert site.json("erase status")["pending"] == []
+    site.back_up(site.cluster)
+    wait_announced(site.target, node.stored_cluster_id())
+    site.end()
+    site.run_command(*site.words()[1:])
+    site.begin()
+    check()
+
+    site.json("pending cancel person/kept/ --reason mistake")
+    assert site.run_command("get", "person/kept/notes", client="app").stdout.strip() == "first"
+    site.json("pending confirm person/pending/ --reason checked --yes --wait 0", client="officer")
+    record_wipes(site.cluster)
+    certificate = wait_for(
+        lambda: (one := site.json("erase certificate person/pending/", check=False))["certificate"] and one,
+        "the certificate",
+    )
+    assert certificate["state"] == "complete"
