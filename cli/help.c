@@ -21,8 +21,7 @@ static const char exit_codes[] =
     "6\tthe lease, or the position in the change feed, was lost\n"
     "7\tthe request was executed, but its response was lost or could not be printed\n"
     "8\tthe cluster is not healthy\n"
-    "9\tthe change only waits for a second person; except for `erase`, only with "
-    "--detailed-exit-code";
+    "9\tthe change waits for a second person (erase, or --detailed-exit-code)";
 
 static void write_usage(FILE *out, const struct command *command, help_writer *write)
 {
