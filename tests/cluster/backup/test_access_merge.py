@@ -591,6 +591,7 @@ def test_a_merge_fails_until_it_has_carried_over_what_waits_for_a_pattern_or_a_r
     wait_for(lambda: not any(target["blocks_erasures"] for target in targets(new).values()), "the final surveys")
     confirm_all(new, "release")
     accept(site, new, merge(site, new))
+    run(new, "erase approve person/1/ --reason merged --yes", client="root")  # the hold has suspended that request
     assert (holds(new), hidden(new), readable(new)) == (["staff/1/"], [1, 2], [2, 3, 4])
 
 
