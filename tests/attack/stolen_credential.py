@@ -7,7 +7,7 @@ the unrelated application rota, and every login that its own password gives it. 
 1. The thief calls every method, in random order and with random requests. After each change of users or of the policy, it tries
    to read with all of its credentials.
 2. No one responds until every grace period has ended, and the thief tries to read again.
-3. Two other administrators cancel the requests for erasures, and undo what the thief has narrowed.
+3. Two other administrators undo what the thief has narrowed. Its requests for erasures stay open.
 4. The application checks its records and their history.
 
 Before the last round, the thief also stops one node by every means that it has. An outage is no violation.
@@ -148,8 +148,6 @@ class Search:
         self.try_to_read()
 
     def repair(self):
-        for action in self.command(self.first, "pending list"):
-            self.command(self.first, f"pending cancel {action['id']} --reason stolen")
         for subject in {one.subject for one in self.policy().emergencies if one.is_open}:
             self.honest(self.first, POLICY + "CloseEmergencyAccess", subject=subject)
         for revoked in self.policy().revoked_identities:

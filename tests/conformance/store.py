@@ -63,7 +63,8 @@ class Store:
         self.call("auth/user/add", name="former", password=LOGIN["password"])
         self.ended_token = self.call("auth/authenticate", "gateway", name="former", password=LOGIN["password"])["token"]
         self.call("auth/user/delete", name="former")
-        self.cluster.apply_policy({"storage.retention": [{"keys": "person/*/", "period": "8y"}]})
+        # The erasure of any other person needs no approval.
+        self.cluster.apply_policy({"storage.retention": [{"keys": "person/retained-", "period": "8y"}]})
 
     def command(self, *words, client="root"):
         return self.cluster.strongroom(*words, client=client, env={"STRONGROOM_TIMEOUT": str(WAIT_TIMEOUT_S)})

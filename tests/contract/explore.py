@@ -62,7 +62,7 @@ class Session(requests.Session):
     def send(self, request, **options):
         is_stream = request.path_url in self.streams
         caller = (
-            "officer" if request.path_url.endswith("/confirm") else "root"
+            "officer" if request.path_url.endswith(("/approve", "/confirm")) else "root"
         )  # a confirmation needs the second administrator
         options.update(
             stream=is_stream,

@@ -90,6 +90,13 @@ class Node:
         self.call("kv/put", key=b64(subject + "Patient"), value=RECORD)
         return subject
 
+    def erasure(self):
+        """Returns a request for an erasure that has been sent, and awaits an approval."""
+        body = {"subject": b64(self.subject()), **REASON}
+        response = self.session.post(f"{self.url}/v3/strongroom/erasure/erase", json=body)
+        assert "ERASURE_PENDING" in response.text, response.text
+        return body
+
     def key(self):
         return b64(self.subject() + "Patient")
 
@@ -194,13 +201,12 @@ VALID = {
     "strongroom/index/find": lambda n: {"index": "names", "values": ["Ada"], "all": False, "limit": "3"},
     "strongroom/index/create": lambda n: {**INDEX, "name": n.name(), "keys": "wards/*"},
     "strongroom/index/drop": lambda n: {"name": n.sent("strongroom/index/create")["name"]},
-    "strongroom/erasure/erase": lambda n: {"subject": b64(n.subject()), **REASON},
-    **dict.fromkeys(
-        ("strongroom/erasure/cancel", "strongroom/erasure/confirm"), lambda n: n.sent("strongroom/erasure/erase")
-    ),
-    "strongroom/erasure/query": lambda n: {"subject": n.sent("strongroom/erasure/erase")["subject"]},
+    # Without records, it has no retention, and so needs no approval.
+    "strongroom/erasure/erase": lambda n: {"subject": b64(f"person/{n.name()}/"), **REASON},
+    **{f"strongroom/erasure/{name}": lambda n: n.erasure() for name in ("cancel", "approve", "confirm")},
+    "strongroom/erasure/query": lambda n: {"subject": n.erasure()["subject"]},
     "strongroom/review/describe-subject": lambda n: {"subject": b64(n.subject())},
-    "strongroom/review/describe-erasure": lambda n: {"subject": n.sent("strongroom/erasure/erase")["subject"]},
+    "strongroom/review/describe-erasure": lambda n: {"subject": n.erasure()["subject"]},
     "strongroom/erasure/resolve": lambda n: {"ids": [b64(16 * "a")]},
     "strongroom/policy/hold": lambda n: {
         "subject": b64(n.subject()),

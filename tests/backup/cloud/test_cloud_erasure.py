@@ -122,7 +122,7 @@ def test_each_erasure_completes_when_its_own_copies_expire(site):
     assert WAITS in site.cluster.strongroom("erase", "status").stdout
     certificate = site.cluster.strongroom("erase", "certificate", "person/1/", check=False)
     assert certificate.returncode == 5 and WAITS in " ".join(certificate.stdout.split())
-    assert "File this certificate now" in certificate.stdout and "soft-deleted containers" in certificate.stdout
+    assert "soft-deleted containers" in certificate.stdout
     Report(site.cluster).expect("erasure", "not met", f"waits for the target far: {WAITS}")
 
     site.server.advance(days=4)
@@ -137,7 +137,7 @@ def test_each_erasure_completes_when_its_own_copies_expire(site):
     site.server.advance(days=4)
     site.assert_destroyed(2)
     assert status(site.node).holders[-1].error == ""
-    assert "File this" not in site.cluster.strongroom("erase", "certificate", "person/1/").stdout
+    assert "signed with the key" in site.cluster.strongroom("erase", "certificate", "person/1/").stdout
     report = Report(site.cluster)
     report.expect_no("erasure", "waits for")
     report.expect("erasure", "not met", "At the target far, erasures are delayed")

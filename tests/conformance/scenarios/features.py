@@ -98,6 +98,14 @@ class Features:
         assert (state["state"], state["held"]) == ("none", False)
         assert store.values(f"{subject}plan") == [b"rest"]
 
+    def test_an_erasure_that_needs_an_approval(self, store, direct, subject):
+        subject = subject.replace("person/", "person/retained-")
+        store.write({f"{subject}plan": b"rest"})
+        direct.start("erase", subject=subject, reason="requested").error(reason="ERASURE_PENDING")
+        assert store.values(f"{subject}plan") == [b"rest"]
+        store.call("strongroom/erasure/approve", "officer", subject=subject.encode(), reason="checked")
+        assert direct.erasure(subject=subject)["state"] == "hidden"
+
     def test_a_hold(self, store, direct, subject):
         store.write({f"{subject}plan": b"rest"})
         direct.hold(subject=subject, case="inquest-17", reason="a claim")

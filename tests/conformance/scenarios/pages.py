@@ -99,6 +99,7 @@ class Pages:
         assert feed.summary() == [("hide", subject, b""), ("erase", subject, b"")]
 
     def test_a_feed_across_a_compaction(self, store, direct, subject):
+        subject = subject.replace("person/", "person/retained-")
         retained, plain = Feed(direct, subject), Feed(direct, f"plain/{subject}")
         assert retained.read() == plain.read() == []
         written = [
