@@ -210,7 +210,8 @@ def test_point_in_time_restore(disaster, tmp_path):
 def test_all_backups_verify(disaster):
     """The counts that `backup verify` reports match an independent listing of the bucket."""
     output = run_backup_command(disaster, "verify")
-    kinds = [disaster.part(name, 1) for name in disaster.objects if name.endswith(".sra")]
+    # The disaster can come between an archive and its manifest, without which it is no backup.
+    kinds = [disaster.part(name, 1) for name in disaster.objects if name.endswith(".srm")]
     assert number_in(r"good +(\d+) full", output) == kinds.count("full") > 0
     assert number_in(r"and (\d+) incremental backups: ", output) == kinds.count("incremental") > 0
 
