@@ -335,7 +335,8 @@ def test_an_application_extends_a_retention_and_an_officer_confirms_a_shortening
         ("person/a-1/", "2001-02-03")
     ]
 
-    office.text("ann", "erase due --all --reason schedule --yes")
+    office.request("ann", "erase due --all --reason schedule --yes")  # the period is still running
+    office.text("bea", "erase approve person/a-1/ --reason checked --yes")
     extend = "retention set person/a-1/ --until 2151-03-14 --reason inquiry"
     assert "first cancel its erasure" in office.error("ward", extend)
     assert "being erased" in office.error("ward", "retention show person/a-1/")
