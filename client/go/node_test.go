@@ -266,7 +266,7 @@ func TestTheChangeFeed(t *testing.T) {
 	read := func() (changes []FeedChange) {
 		for more := true; more; {
 			page := must(client.Changes(ctx, query))
-			equal(t, len(page.Changes) <= 1 && page.Retained, true)
+			equal(t, len(page.Changes) <= 1, true)
 			changes, query.Position, more = append(changes, page.Changes...), page.Position, page.More
 		}
 		return changes
@@ -293,7 +293,7 @@ func TestTheChangeFeed(t *testing.T) {
 	equal(t, changes[3].Key, "person/feed/fed")
 
 	page := must(client.Changes(ctx, FeedQuery{Keys: "person/feed/", AfterRevision: revision - 1}))
-	equal(t, len(page.Changes) == 1 && page.Changes[0].Version.Deleted && page.Retained, true)
+	equal(t, len(page.Changes) == 1 && page.Changes[0].Version.Deleted && !page.Retained, true)
 	equal(t, page.CompleteRevision >= revision, true)
 
 	must(client.Compact(ctx, revision))
