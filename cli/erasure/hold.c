@@ -165,8 +165,8 @@ const struct command hold_commands[] = {
           "have released it."),
     COMMAND(
         "hold place", "SUBJECT", place, "place a legal hold on a subject or a prefix",
-        "Takes effect at once, and cancels a pending erasure of the subject. Below a prefix, "
-        "pending erasures are blocked, and canceled when they are due. If the case has this hold "
+        "Takes effect at once, and suspends the requested erasures of the subjects that it covers. "
+        "If the case has this hold "
         "already, this cancels a pending release, and keeps the first reason.",
         OPTIONS(CASE_OPTION, REASON_OPTION,
                 OPTION("--prefix", "hold all present and future subjects that begin with SUBJECT"),

@@ -55,7 +55,7 @@ func (c *Client) Erasure(ctx context.Context, subject string) (Erasure, error) {
 	return Erasure{ErasureState(response.numbers[2]), response.time(3), response.numbers[5] != 0}, clientv3.ContextError(ctx, err)
 }
 
-// Hold places a case's legal hold on a subject, which blocks or cancels its erasure, and retains its history. It is for
+// Hold places a case's legal hold on a subject, which blocks or suspends its erasure, and retains its history. It is for
 // administrators and privacy officers, and fails if the subject has no records.
 func (c *Client) Hold(ctx context.Context, subject, caseName, reason string) error {
 	_, err := c.callWithKeys(ctx, methodPolicyHold, message{}.text(1, subject).text(2, reason).text(60, caseName))

@@ -499,7 +499,7 @@ enum strongroom_code strongroom_erase_query(struct strongroom *client,
                                             const struct strongroom_options *options,
                                             const struct strongroom_result **ret);
 
-/* Places the legal hold of the case @case_name on @subject, which blocks its erasure, cancels a
+/* Places the legal hold of the case @case_name on @subject, which blocks its erasure, suspends a
  * pending one, and retains its history. For administrators and privacy officers.
  * STRONGROOM_REJECTED: the subject has no records.
  * - Options: repeat.

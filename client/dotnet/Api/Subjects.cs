@@ -64,7 +64,7 @@ public sealed partial class StrongroomClient
         return new Erasure(response.Choice<ErasureState>("state"), response.OptionalTime("due_ms"), response.Flag("held"));
     }
 
-    /// <summary>Places a case's legal hold, which blocks or cancels the erasure of a subject with records, and retains its history.</summary>
+    /// <summary>Places a case's legal hold, which blocks or suspends the erasure of a subject with records, and retains its history.</summary>
     public Task HoldAsync(Bytes subject, string caseName, string reason, RequestId? repeat = null,
         CancellationToken cancellationToken = default) =>
         ChangePolicyAsync("hold", subject, reason, request => request.Text("case_name", caseName), repeat, cancellationToken);

@@ -308,7 +308,7 @@ export class ClientView {
     );
   }
 
-  /** Places a case's legal hold, which blocks or cancels the erasure of a subject, and retains its history. */
+  /** Places a case's legal hold, which blocks or suspends the erasure of a subject, and retains its history. */
   async hold(subject: Data, caseName: string, reason: string, options: WriteOptions = {}): Promise<void> {
     known.check(options, known.WRITE);
     const request = { subject: encode.base64(subject), case_name: caseName, reason };

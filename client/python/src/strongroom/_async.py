@@ -538,7 +538,7 @@ class AsyncClient(AsyncDriver):
     async def hold(
         self, subject: Data, case: str, reason: str, *, repeat: bytes | None = None, timeout: float | None = None
     ) -> None:
-        """Places a case's legal hold, which blocks or cancels the erasure of a subject with records, and retains its history."""
+        """Places a case's legal hold, which blocks or suspends the erasure of a subject with records, and retains its history."""
         await self._call(_native.HOLD, subject, reason, items=(case,), timeout=timeout, repeat=repeat)
 
     async def release_hold(

@@ -538,7 +538,7 @@ class Client(SyncDriver):
     def hold(
         self, subject: Data, case: str, reason: str, *, repeat: bytes | None = None, timeout: float | None = None
     ) -> None:
-        """Places a case's legal hold, which blocks or cancels the erasure of a subject with records, and retains its history."""
+        """Places a case's legal hold, which blocks or suspends the erasure of a subject with records, and retains its history."""
         self._call(_native.HOLD, subject, reason, items=(case,), timeout=timeout, repeat=repeat)
 
     def release_hold(

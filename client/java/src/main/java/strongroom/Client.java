@@ -354,7 +354,7 @@ public final class Client implements AutoCloseable {
         return caller.read("strongroom/erasure/query", about(subject), Erasure::decodeQuery);
     }
 
-    /** Places a case's legal hold, which blocks or cancels the erasure of a subject with records, and retains its history. */
+    /** Places a case's legal hold, which blocks or suspends the erasure of a subject with records, and retains its history. */
     public CallFuture<Void> hold(String subject, String caseName, String reason) {
         return caller.write(
                 "strongroom/policy/hold",
