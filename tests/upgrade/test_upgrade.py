@@ -15,7 +15,6 @@ from harness.backup.site import Site
 from harness.backup.takeover import wait_announced
 from harness.cluster import ROOT, STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.consistency import checks
-from harness.erasure.cluster import record_wipes
 from harness.external import conda
 from harness.identity.issuer import Issuer
 from harness.identity.levels import UPGRADE_INCOMPLETE, require_verified_end_user
@@ -371,7 +370,8 @@ def test_the_erasures_of_the_previous_release_survive_an_upgrade_and_a_restore(s
     site.json("pending cancel person/kept/ --reason mistake")
     assert site.run_command("get", "person/kept/notes", client="app").stdout.strip() == "first"
     site.json("pending confirm person/pending/ --reason checked --yes --wait 0", client="officer")
-    record_wipes(site.cluster)
+    for holder in site.json("erase status")["former_holders"]:
+        site.json(f"erase wiped {holder['id']} --reason shredded")
     certificate = wait_for(
         lambda: (one := site.json("erase certificate person/pending/", check=False))["certificate"] and one,
         "the certificate",
