@@ -23,15 +23,15 @@ static struct removal {
     uint64_t known_seed;
     const char *violation; /* the start of its text */
 } removals[] = {
-    {RULE_TOTAL_ORDER, 2, "order:"},
+    {RULE_TOTAL_ORDER, 1, "order:"},
     {RULE_READ_AT_START, 2, "fence: a node serves after its start"},
-    {RULE_ANNOUNCE_FIRST, 3, "access: a witnessed change is missing"},
-    {RULE_READ_AFTER_WRITING, 36, "access: a witnessed change is missing"},
+    {RULE_ANNOUNCE_FIRST, 13, "access: a witnessed change is missing"},
+    {RULE_READ_AFTER_WRITING, 58, "access: a witnessed change is missing"},
     {RULE_READ_EVERY_SOURCE, 4, "access: a readable change is missing"},
-    {RULE_JOIN_ROWS, 38, "access: a readable change is missing"},
-    {RULE_COMPARE_DIGESTS, 18, "keys: a backup has lost a key"},
+    {RULE_JOIN_ROWS, 2, "access: a readable change is missing"},
+    {RULE_COMPARE_DIGESTS, 3, "keys: a backup has lost a key"},
     {RULE_WITNESS_BEFORE_DESTROYING, 3, "keys: an erasure is not witnessed"},
-    {RULE_DECIDE_BEFORE_DESTROYING, 57, "keys: a hold is ignored"},
+    {RULE_DECIDE_BEFORE_DESTROYING, 20, "keys: a hold is ignored"},
 };
 #define REMOVALS (sizeof(removals) / sizeof(removals[0]))
 _Static_assert(REMOVALS == RULES - 1, "each rule needs a row");
