@@ -140,7 +140,7 @@ static bool is_erased(const struct model *model, size_t at, int64_t revision)
 }
 
 /* Adds the erasures from *@next up to @revision, and advances *@next. They do not follow from the
- * events, because a repeated erasure deletes no record. */
+ * events, because an erasure need not delete a record. */
 static uint64_t add_erasures(const struct model *model,
                              const Strongroom__V1__ChangesRequest *request, uint64_t feed,
                              size_t *next, int64_t revision)

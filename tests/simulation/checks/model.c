@@ -294,6 +294,18 @@ static void change_erasure(struct model *model, const Strongroom__ErasureChange 
     }
 }
 
+/* Whether @change requests an erasure again. That changes nothing, and makes no revision. */
+static bool repeats_erasure(const struct model *model, const Strongroom__ErasureChange *change)
+{
+    bool is_request = change->change_case == STRONGROOM__ERASURE_CHANGE__CHANGE_ERASE;
+    for (size_t i = 0; is_request && i < model->erased.count; i++) {
+        if ((int64_t)model->erased.list[i].id == (int64_t)subject_number(change->erase->subject)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void execute(struct world *world, const Strongroom__Command *command, uint64_t term)
 {
     struct model *model = &world->model;
@@ -324,6 +336,9 @@ static void execute(struct world *world, const Strongroom__Command *command, uin
         compact(model, command->compaction->revision);
         break;
     case STRONGROOM__COMMAND__OPERATION_ERASURE:
+        if (repeats_erasure(model, command->erasure)) {
+            return;
+        }
         change_erasure(model, command->erasure);
         /* Its marker makes a revision, even without a record. */
         model->revision +=
