@@ -6,7 +6,7 @@ the unrelated application rota, and every login that its own password gives it. 
 
 1. The thief calls every method, in random order and with random requests. After each change of users or of the policy, it tries
    to read with all of its credentials.
-2. No one responds until every grace period has ended, and the thief tries to read again.
+2. No one responds until every grace period has expired, and the thief tries to read again.
 3. Two other administrators undo what the thief has narrowed. Its requests for erasures stay open.
 4. The application checks its records and their history.
 
@@ -143,8 +143,8 @@ class Search:
         hidden = [one["subject"] for one in self.command(self.first, "erase status")[0]["hidden"]]
         self.require(not hidden, f"hid {hidden}")
         with fast_forward(self.cluster):
-            wait_for(lambda: not self.policy().pending, "all grace periods to end")
-        self.trace.append("all grace periods have ended")
+            wait_for(lambda: not self.policy().pending, "all grace periods to expire")
+        self.trace.append("all grace periods have expired")
         self.try_to_read()
 
     def repair(self):

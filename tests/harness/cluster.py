@@ -619,7 +619,7 @@ class Cluster:
         return None  # the next attempt finds nothing to change, unless the action has expired
 
     def confirm_from_voters(self, action_id, nodes=None, client=None):
-        """Lists a pending action in the files of nodes, as a lone administrator does. Returns when it has ended."""
+        """Lists a pending action in the files of nodes, as a lone administrator does. Returns when it is confirmed or has expired."""
 
         def codes():
             listed = self.strongroom("pending", "list", "--json", nodes=nodes, client=client or self.caller).stdout
