@@ -1,7 +1,8 @@
 # The strongroom command: one file a subcommand.
 add_executable(strongroom
     commands.c completion.c help.c main.c manual.c parse.c profile.c
-    access/emergency.c access/identity.c access/merge_changes.c access/merge_signers.c access/row_text.c
+    access/emergency.c access/identity.c access/merge_changes.c access/merge_difference.c access/merge_signers.c
+    access/merge_subjects.c access/row_text.c
     access/witness.c
     audit/audit.c audit/audit_follow.c audit/audit_inputs.c audit/audit_search.c
     audit/report.c audit/report_print.c audit/report_signature.c

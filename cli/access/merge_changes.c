@@ -27,62 +27,15 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "cli/access/merge_internal.h"
 #include "cli/access/row_text.h"
 #include "cli/auth/auth.h"
 #include "proto/access_change.h"
-#include "proto/erasure.pb-c.h"
 #include "proto/limits.h"
 #include "proto/pending_action.h"
 #include "storage/state/control/values.h"
 
-#define REASON "merged from a superseded cluster"
-
-/* One row in which the clusters differ. At least one of the values is set. */
-struct difference {
-    struct merge_changes *changes;
-    struct sr_arena *arena;
-    const struct sr_control_row *row;
-    const Strongroom__ControlValue *own, *other; /* NULL: that cluster lacks the fact */
-    const Strongroom__ControlValue *named;       /* @other, or else @own */
-};
-
 /* ---- Rows ---- */
-
-static bool has_value(const struct sr_control_row *row)
-{
-    return row != NULL && row->value.size > 0;
-}
-
-static const struct sr_control_row *find_named(const struct sr_control_index *index,
-                                               Strongroom__ControlValue__KindCase kind,
-                                               struct sr_bytes name)
-{
-    uint8_t id[SR_CONTROL_ID_BYTES];
-    sr_control_id(kind, name, id);
-    return sr_control_index_find(index, id);
-}
-
-/* Returns the row of @kind that has the same name as @row. */
-static const struct sr_control_row *find_sibling(const struct sr_control_index *index,
-                                                 Strongroom__ControlValue__KindCase kind,
-                                                 const struct sr_control_row *row)
-{
-    uint8_t id[SR_CONTROL_ID_BYTES];
-    memcpy(id, row->id, sizeof(id));
-    id[0] = (uint8_t)kind;
-    return sr_control_index_find(index, id);
-}
-
-/* NULL if @row has no value. An invalid one is reported when its own row is translated. */
-static const Strongroom__ControlValue *value_of(const struct difference *difference,
-                                                const struct sr_control_row *row)
-{
-    Strongroom__ControlValue *value = NULL;
-    if (has_value(row)) {
-        (void)sr_control_value_unpack(row, difference->arena, &value, &(struct sr_err){0});
-    }
-    return value;
-}
 
 /* Returns the own pending action that has the same object as @action, or NULL. */
 static const Strongroom__V1__PendingAction *own_action(const struct difference *difference,
@@ -91,8 +44,8 @@ static const Strongroom__V1__PendingAction *own_action(const struct difference *
     SR_AUTO(sr_buf_close) struct sr_buf name = {0};
     sr_action_append_object(action, &name);
     const Strongroom__ControlValue *value =
-        value_of(difference, find_named(&difference->changes->own, SR_CONTROL_KIND(PENDING),
-                                        sr_buf_bytes(&name)));
+        merge_value_of(difference, merge_find_named(&difference->changes->own,
+                                                    SR_CONTROL_KIND(PENDING), sr_buf_bytes(&name)));
     return value != NULL ? value->pending : NULL;
 }
 
@@ -115,39 +68,13 @@ static bool stays(const struct difference *difference, Strongroom__ControlValue_
                   const Strongroom__ControlPrincipal *principal)
 {
     struct sr_bytes name = sr_bytes_of(principal->name);
-    const struct sr_control_row *own = find_named(&difference->changes->own, kind, name);
-    const struct sr_control_row *newer = find_named(&difference->changes->newer, kind, name);
-    return is_principal(value_of(difference, own), principal) &&
-           (newer == NULL || is_principal(value_of(difference, newer), principal));
+    const struct sr_control_row *own = merge_find_named(&difference->changes->own, kind, name);
+    const struct sr_control_row *newer = merge_find_named(&difference->changes->newer, kind, name);
+    return is_principal(merge_value_of(difference, own), principal) &&
+           (newer == NULL || is_principal(merge_value_of(difference, newer), principal));
 }
 
-/* ---- Changes ---- */
-
-/* Adds a change without a call, whose text is @verb and the row's name. The result is valid until
- * the next change is added. */
-static struct merge_change *add_without_call(const struct difference *difference,
-                                             enum merge_phase phase, const char *verb)
-{
-    struct merge_change *change =
-        (void *)sr_buf_extend(&difference->changes->list, sizeof(*change));
-    *change = (struct merge_change){.phase = phase, .row = difference->row};
-    sr_buf_append_text(&change->text, verb);
-    sr_buf_append_text(&change->text, " ");
-    row_text_describe(difference->named, &change->text);
-    return change;
-}
-
-/* Adds a change that calls @method with a copy of @request. Returns its text, which the caller may
- * extend until the next change is added. */
-static struct sr_buf *add(const struct difference *difference, enum merge_phase phase,
-                          const char *verb, enum sr_method_id method,
-                          const ProtobufCMessage *request)
-{
-    struct merge_change *change = add_without_call(difference, phase, verb);
-    change->method = method;
-    change->request = sr_message_copy(request);
-    return &change->text;
-}
+/* ---- Listed changes ---- */
 
 static const char *verb_of(const struct difference *difference)
 {
@@ -156,15 +83,10 @@ static const char *verb_of(const struct difference *difference)
 
 static void list_only(const struct difference *difference)
 {
-    add_without_call(difference, MERGE_LIST_ONLY, verb_of(difference));
+    merge_add_without_call(difference, MERGE_LIST_ONLY, verb_of(difference));
 }
 
 /* ---- Conflicts ---- */
-
-static bool is_newer(const struct merge_changes *changes, const struct sr_control_row *row)
-{
-    return sr_control_index_find(&changes->newer, row->id) != NULL;
-}
 
 /* Whether the other cluster's @row, which is not newer, may be a change that the own history has
  * never seen. A cluster whose disks were rolled back reuses its log indexes, so two stamps of one
@@ -182,9 +104,9 @@ static bool may_be_unseen(const struct merge_changes *changes, const struct sr_c
 static bool is_erased(const struct merge_changes *changes, const struct sr_control_row *row)
 {
     const struct sr_control_row *erasure =
-        find_sibling(&changes->own, SR_CONTROL_KIND(ERASURE), row);
+        merge_find_sibling(&changes->own, SR_CONTROL_KIND(ERASURE), row);
     const struct sr_control_row *request =
-        find_sibling(&changes->own, SR_CONTROL_KIND(HIDDEN), row);
+        merge_find_sibling(&changes->own, SR_CONTROL_KIND(HIDDEN), row);
     return erasure != NULL && request != NULL &&
            sr_control_stamp_compare(erasure->stamp, request->stamp) >= 0;
 }
@@ -199,7 +121,7 @@ static void add_conflict(const struct difference *difference)
         difference->own != NULL && difference->other != NULL &&
         (is_request || kind == SR_CONTROL_KIND(HOLD) || kind == SR_CONTROL_KIND(REVOKED_IDENTITY));
     if (!is_in_both && !(is_request && is_erased(difference->changes, difference->row))) {
-        add_without_call(difference, MERGE_CONFLICT, verb_of(difference));
+        merge_add_without_call(difference, MERGE_CONFLICT, verb_of(difference));
     }
 }
 
@@ -210,7 +132,7 @@ static void merge_authentication(const struct difference *difference)
 {
     Etcdserverpb__AuthEnableRequest request = ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
     if (difference->own == NULL) {
-        add(difference, MERGE_CONFIGURE, "enable", SR_METHOD_AUTH_ENABLE, &request.base);
+        merge_add_call(difference, MERGE_CONFIGURE, "enable", SR_METHOD_AUTH_ENABLE, &request.base);
     } else {
         list_only(difference);
     }
@@ -228,12 +150,14 @@ static void merge_principal(const struct difference *difference)
         return;
     }
     if (difference->own->kind_case == SR_CONTROL_KIND(USER)) {
-        add(difference, MERGE_RESTRICT, "delete", SR_METHOD_AUTH_USER_DELETE, &user.base);
+        merge_add_call(difference, MERGE_RESTRICT, "delete", SR_METHOD_AUTH_USER_DELETE,
+                       &user.base);
     } else {
-        add(difference, MERGE_RESTRICT, "delete", SR_METHOD_AUTH_ROLE_DELETE, &role.base);
+        merge_add_call(difference, MERGE_RESTRICT, "delete", SR_METHOD_AUTH_ROLE_DELETE,
+                       &role.base);
     }
     if (difference->other != NULL) {
-        add_without_call(difference, MERGE_LIST_ONLY, "new");
+        merge_add_without_call(difference, MERGE_LIST_ONLY, "new");
     }
 }
 
@@ -253,7 +177,8 @@ static void merge_password(const struct difference *difference)
     Strongroom__V1__UserClearPasswordRequest request =
         STRONGROOM__V1__USER_CLEAR_PASSWORD_REQUEST__INIT;
     request.name = user->name;
-    add(difference, MERGE_RESTRICT, "clear", SR_METHOD_AUTH_USER_CLEAR_PASSWORD, &request.base);
+    merge_add_call(difference, MERGE_RESTRICT, "clear", SR_METHOD_AUTH_USER_CLEAR_PASSWORD,
+                   &request.base);
 }
 
 /* A new grant would widen access, so it is only listed. A removed one needs no call if the merge
@@ -268,7 +193,8 @@ static void merge_grant(const struct difference *difference)
     if (difference->other != NULL) {
         list_only(difference);
     } else if (stays(difference, SR_CONTROL_KIND(USER), grant->user)) {
-        add(difference, MERGE_RESTRICT, "revoke", SR_METHOD_AUTH_USER_REVOKE_ROLE, &request.base);
+        merge_add_call(difference, MERGE_RESTRICT, "revoke", SR_METHOD_AUTH_USER_REVOKE_ROLE,
+                       &request.base);
     }
 }
 
@@ -293,8 +219,8 @@ static void merge_permission(const struct difference *difference)
             ETCDSERVERPB__AUTH_ROLE_GRANT_PERMISSION_REQUEST__INIT;
         request.name = own->role->name;
         request.perm = other;
-        add(difference, MERGE_RESTRICT, "narrow to", SR_METHOD_AUTH_ROLE_GRANT_PERMISSION,
-            &request.base);
+        merge_add_call(difference, MERGE_RESTRICT, "narrow to",
+                       SR_METHOD_AUTH_ROLE_GRANT_PERMISSION, &request.base);
     } else {
         Etcdserverpb__AuthRoleRevokePermissionRequest request =
             ETCDSERVERPB__AUTH_ROLE_REVOKE_PERMISSION_REQUEST__INIT;
@@ -303,10 +229,10 @@ static void merge_permission(const struct difference *difference)
         request.role = own->role->name;
         request.key = own->permission->key;
         request.range_end = own->permission->range_end;
-        add(&revoked, MERGE_RESTRICT, "revoke", SR_METHOD_AUTH_ROLE_REVOKE_PERMISSION,
-            &request.base);
+        merge_add_call(&revoked, MERGE_RESTRICT, "revoke", SR_METHOD_AUTH_ROLE_REVOKE_PERMISSION,
+                       &request.base);
         if (other != NULL) {
-            add_without_call(difference, MERGE_LIST_ONLY, "new");
+            merge_add_without_call(difference, MERGE_LIST_ONLY, "new");
         }
     }
 }
@@ -324,8 +250,8 @@ static void merge_rule(const struct difference *difference)
     bool narrows = request.revoke ? rule->rule->kind == STRONGROOM__V1__RULE__KIND__ERASE
                                   : sr_rule_kind_restricts(rule->rule->kind);
     if (has_role && narrows) {
-        add(difference, MERGE_RESTRICT, request.revoke ? "remove" : "add",
-            SR_METHOD_AUTH_ROLE_CHANGE_RULE, &request.base);
+        merge_add_call(difference, MERGE_RESTRICT, request.revoke ? "remove" : "add",
+                       SR_METHOD_AUTH_ROLE_CHANGE_RULE, &request.base);
     } else if (has_role || !request.revoke) {
         list_only(difference);
     }
@@ -383,8 +309,8 @@ static void merge_policy(const struct difference *difference)
         list_only(difference);
     } else if (!are_same_settings(&own, &request) &&
                (pending == NULL || !are_same_settings(pending->policy, &request))) {
-        struct sr_buf *text =
-            add(difference, MERGE_CONFIGURE, "apply", SR_METHOD_POLICY_APPLY, &request.base);
+        struct sr_buf *text = merge_add_call(difference, MERGE_CONFIGURE, "apply",
+                                             SR_METHOD_POLICY_APPLY, &request.base);
         append_missing(&own, &request, " -", text);
         append_missing(&request, &own, " +", text);
     }
@@ -396,7 +322,7 @@ static void merge_hold(const struct difference *difference)
     Strongroom__V1__PendingAction release = SR_ACTION(RELEASE_HOLD, release_hold, &request);
     request.subject = difference->named->hold->subject;
     request.case_name = difference->named->hold->case_name;
-    request.reason = sr_unconst(REASON);
+    request.reason = sr_unconst(MERGE_REASON);
     /* A release has to wait, so the hold will still block an erasure that followed it. The command
      * must then report the merge as incomplete (merge_changes_follows_release). */
     if (difference->other == NULL) {
@@ -407,9 +333,10 @@ static void merge_hold(const struct difference *difference)
         request.allow_empty = true; /* its records may be only in the remainder */
         char *reason = difference->named->hold->reason;
         request.reason = reason[0] != 0 ? reason : request.reason;
-        add(difference, MERGE_PROTECT, "place", SR_METHOD_POLICY_HOLD, &request.base);
+        merge_add_call(difference, MERGE_PROTECT, "place", SR_METHOD_POLICY_HOLD, &request.base);
     } else if (difference->other == NULL && own_action(difference, &release) == NULL) {
-        add(difference, MERGE_ERASE, "release", SR_METHOD_POLICY_RELEASE_HOLD, &request.base);
+        merge_add_call(difference, MERGE_ERASE, "release", SR_METHOD_POLICY_RELEASE_HOLD,
+                       &request.base);
     }
 }
 
@@ -421,7 +348,7 @@ static void merge_revocation(const struct difference *difference)
     if (difference->other != NULL) {
         uint64_t id = difference->other->revocation;
         sr_buf_append(&difference->changes->revocations, &id, sizeof(id));
-        add_without_call(difference, MERGE_REVOKE, "add");
+        merge_add_without_call(difference, MERGE_REVOKE, "add");
     }
 }
 
@@ -431,15 +358,16 @@ static void merge_revoked_identity(const struct difference *difference)
 {
     const struct sr_policy *policy = &difference->changes->own_policy;
     const Strongroom__V1__RevokedIdentity *revoked = difference->named->revoked_identity;
-    char reason[sizeof(REASON) + SR_ACTOR_BYTES_MAX + 32];
-    (void)snprintf(reason, sizeof(reason), REASON ", where %.*s revoked it", SR_ACTOR_BYTES_MAX,
-                   revoked->administrator);
+    char reason[sizeof(MERGE_REASON) + SR_ACTOR_BYTES_MAX + 32];
+    (void)snprintf(reason, sizeof(reason), MERGE_REASON ", where %.*s revoked it",
+                   SR_ACTOR_BYTES_MAX, revoked->administrator);
     Strongroom__V1__IdentityRequest request = STRONGROOM__V1__IDENTITY_REQUEST__INIT;
     request.name = revoked->name;
     request.reason = reason;
     if (difference->own == NULL && policy->cluster.administrators_count > 0 &&
         !sr_policy_lists_administrator(policy, revoked->name)) {
-        add(difference, MERGE_RESTRICT, "add", SR_METHOD_POLICY_REVOKE_IDENTITY, &request.base);
+        merge_add_call(difference, MERGE_RESTRICT, "add", SR_METHOD_POLICY_REVOKE_IDENTITY,
+                       &request.base);
     } else if (difference->own == NULL || difference->other == NULL) {
         list_only(difference);
     }
@@ -453,7 +381,7 @@ static bool has_newer_purge(const struct difference *difference, struct sr_bytes
     sr_control_key_id(key, id);
     for (size_t i = 0; i < newer->count; i++) {
         const Strongroom__ControlValue *value = newer->rows[i].id[0] == SR_CONTROL_KIND(PURGE)
-                                                    ? value_of(difference, &newer->rows[i])
+                                                    ? merge_value_of(difference, &newer->rows[i])
                                                     : NULL;
         if (value != NULL && memcmp(value->purge->key_id.data, id, sizeof(id)) == 0) {
             return true;
@@ -471,15 +399,15 @@ static bool was_carried_out(const struct difference *difference,
 {
     const struct sr_control_index *newer = &difference->changes->newer;
     if (action->kind_case == SR_ACTION_KIND(POLICY)) {
-        Strongroom__V1__PolicyApplyRequest applied = settings_of(
-            value_of(difference, find_named(newer, SR_CONTROL_KIND(POLICY), sr_bytes_of(""))));
+        Strongroom__V1__PolicyApplyRequest applied = settings_of(merge_value_of(
+            difference, merge_find_named(newer, SR_CONTROL_KIND(POLICY), sr_bytes_of(""))));
         return are_same_settings(action->policy, &applied);
     }
     if (action->kind_case == SR_ACTION_KIND(RELEASE_HOLD)) {
         uint8_t id[SR_CONTROL_ID_BYTES];
         sr_control_hold_id(action->release_hold->subject, action->release_hold->case_name, id);
         const struct sr_control_row *hold = sr_control_index_find(newer, id);
-        return hold != NULL && !has_value(hold);
+        return hold != NULL && !merge_has_value(hold);
     }
     return action->kind_case == SR_ACTION_KIND(PURGE) &&
            has_newer_purge(difference, sr_bytes_from(action->purge->key));
@@ -490,171 +418,12 @@ static void merge_pending(const struct difference *difference)
     const Strongroom__V1__PendingAction *action = difference->named->pending;
     Strongroom__V1__PendingActionRequest request = STRONGROOM__V1__PENDING_ACTION_REQUEST__INIT;
     request.id = action->id;
-    request.reason = sr_unconst(REASON);
+    request.reason = sr_unconst(MERGE_REASON);
     if (difference->other != NULL) {
         list_only(difference);
     } else if (!was_carried_out(difference, action)) {
-        add(difference, MERGE_PROTECT, "cancel", SR_METHOD_POLICY_CANCEL, &request.base);
+        merge_add_call(difference, MERGE_PROTECT, "cancel", SR_METHOD_POLICY_CANCEL, &request.base);
     }
-}
-
-/* ---- Erasures ---- */
-
-/* A subject (a person) is hidden from the request for its erasure until the grace period ends. Both
- * that end and a cancellation leave a tombstone. Only the first also leaves an erasure row, and a
- * cancellation here would then undo an erasure. */
-static void merge_hidden(const struct difference *difference)
-{
-    Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
-    request.subject = difference->named->hidden->request->subject;
-    request.reason = sr_unconst(REASON);
-    if (difference->own == NULL) {
-        char *reason = difference->named->hidden->request->reason;
-        request.reason = reason[0] != 0 ? reason : request.reason;
-        add(difference, MERGE_ERASE, "request", SR_METHOD_ERASURE_ERASE, &request.base);
-    } else if (difference->other == NULL &&
-               find_sibling(&difference->changes->newer, SR_CONTROL_KIND(ERASURE),
-                            difference->row) == NULL) {
-        add(difference, MERGE_PROTECT, "cancel", SR_METHOD_ERASURE_CANCEL, &request.base);
-    }
-}
-
-/* Requests an erasure that still awaits its approval in the other cluster. One that has hidden or
- * erased its subject there is merged by those rows instead. */
-static void merge_open_request(const struct difference *difference)
-{
-    const struct merge_changes *changes = difference->changes;
-    if (difference->own != NULL || !is_newer(changes, difference->row) ||
-        has_value(find_sibling(&changes->other, SR_CONTROL_KIND(HIDDEN), difference->row)) ||
-        has_value(find_sibling(&changes->other, SR_CONTROL_KIND(ERASURE), difference->row))) {
-        return;
-    }
-    const Strongroom__ErasureRecord *record = difference->other->open_request;
-    Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
-    request.subject = record->subject;
-    request.reason = record->request->reason;
-    request.reference = record->reference;
-    add(difference, MERGE_ERASE, "request", SR_METHOD_ERASURE_ERASE, &request.base);
-}
-
-/* Notes the ID of a subject that the other cluster has erased. Its row has no name, so the caller
- * must resolve it. The own row of a merged erasure is a `hidden` one. Without the comparison of
- * stamps, a repeated merge would request an erasure again that an administrator has canceled
- * since. A cancellation by the erasing cluster itself does not count: it is from a diverged
- * history, which has never seen the erasure. */
-static void note_erasure(struct merge_changes *changes, const struct sr_control_row *row)
-{
-    const struct sr_control_row *own = find_sibling(&changes->own, SR_CONTROL_KIND(HIDDEN), row);
-    const struct sr_control_row *request =
-        find_sibling(&changes->own, SR_CONTROL_KIND(OPEN_REQUEST), row);
-    /* A merged erasure that a retention opposes hides nothing, so its cancellation leaves only this
-     * tombstone. */
-    if (request != NULL && !has_value(request) && !has_value(own) &&
-        (own == NULL || sr_control_stamp_compare(request->stamp, own->stamp) > 0)) {
-        own = request;
-    }
-    bool is_decided =
-        has_value(own) || (own != NULL && own->stamp.cluster_id != row->stamp.cluster_id &&
-                           sr_control_stamp_compare(own->stamp, row->stamp) > 0);
-    if (has_value(row) && !is_decided &&
-        !has_value(find_sibling(&changes->newer, SR_CONTROL_KIND(HIDDEN), row))) {
-        sr_buf_append(&changes->erased_ids, row->id + 1, SR_CONTROL_ID_BYTES - 1);
-    }
-}
-
-/* Counts an erasure, or a request for one, whose subject pattern the own policy lacks. The running
- * cluster could neither find nor erase that subject, so the merge must not be reported as
- * finished. */
-static int check_pattern(struct merge_changes *changes, const struct sr_control_row *row,
-                         struct sr_err *err)
-{
-    bool is_hidden = row->id[0] == SR_CONTROL_KIND(HIDDEN);
-    if (!has_value(row) || (!is_hidden && row->id[0] != SR_CONTROL_KIND(ERASURE))) {
-        return SR_OK;
-    }
-    SR_AUTO(sr_arena_close) struct sr_arena arena;
-    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
-    Strongroom__ControlValue *value = NULL;
-    SR_TRY(sr_control_value_unpack(row, &arena, &value, err));
-    changes->without_pattern += !sr_policy_lists(
-        changes->own_policy.erasure.subjects, changes->own_policy.erasure.subjects_count,
-        is_hidden ? value->hidden->pattern : value->erasure->pattern);
-    return SR_OK;
-}
-
-bool merge_changes_follows_release(const struct merge_changes *changes,
-                                   const struct merge_change *change)
-{
-    const Strongroom__V1__EraseRequest *request = (const void *)change->request;
-    return change->request->descriptor == &strongroom__v1__erase_request__descriptor &&
-           sr_hold_set_protects(changes->released, sr_bytes_from(request->subject));
-}
-
-/* Callers of add can extend a text, so the terminating 0 is appended only at the end. */
-static void terminate_texts(struct merge_changes *changes, size_t from_bytes)
-{
-    struct merge_change *list = (void *)changes->list.data;
-    for (size_t i = from_bytes / sizeof(*list); i < changes->list.size / sizeof(*list); i++) {
-        sr_buf_append_u8(&list[i].text, 0);
-    }
-}
-
-/* A completed erasure is merged as a request, so that it gets a grace period in this cluster
- * too. */
-void merge_changes_add_erasure(struct merge_changes *changes, struct sr_bytes subject)
-{
-    Strongroom__HiddenSubject request = STRONGROOM__HIDDEN_SUBJECT__INIT;
-    Strongroom__ControlHidden hidden = STRONGROOM__CONTROL_HIDDEN__INIT;
-    Strongroom__ControlValue value = SR_CONTROL_VALUE(HIDDEN, hidden, &hidden);
-    request.subject = sr_binary_from(subject);
-    hidden.request = &request;
-    struct difference difference = {
-        .changes = changes,
-        .row = find_named(&changes->newer, SR_CONTROL_KIND(ERASURE), subject),
-        .other = &value,
-        .named = &value};
-    size_t before = changes->list.size;
-    if (difference.row != NULL) {
-        merge_hidden(&difference);
-    }
-    terminate_texts(changes, before);
-}
-
-/* ---- Retain-until dates ---- */
-
-/* Only the cluster can decrypt the date, and so decides whether the change must wait. */
-void merge_changes_add_date(struct merge_changes *changes, struct sr_bytes subject)
-{
-    SR_AUTO(sr_arena_close) struct sr_arena arena;
-    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
-    Strongroom__ControlValue removed =
-        SR_CONTROL_VALUE(RETAIN_UNTIL, retain_until, (ProtobufCBinaryData){0});
-    struct difference difference = {
-        .changes = changes,
-        .arena = &arena,
-        .row = find_named(&changes->other, SR_CONTROL_KIND(RETAIN_UNTIL), subject)};
-    if (difference.row == NULL) {
-        return;
-    }
-    difference.other = value_of(&difference, difference.row);
-    difference.named = difference.other != NULL ? difference.other : &removed;
-    Strongroom__V1__SetRetentionRequest request = STRONGROOM__V1__SET_RETENTION_REQUEST__INIT;
-    request.subject = sr_binary_from(subject);
-    request.reason = sr_unconst(REASON);
-    request.remove = difference.other == NULL;
-    request.encrypted_date = difference.named->retain_until;
-    size_t before = changes->list.size;
-    struct sr_buf *text = NULL;
-    if (is_newer(changes, difference.row)) {
-        text = add(&difference, MERGE_RESTRICT, request.remove ? "remove" : "set",
-                   SR_METHOD_POLICY_SET_RETENTION, &request.base);
-    } else {
-        text =
-            &add_without_call(&difference, MERGE_CONFLICT, request.remove ? "removed" : "changed")
-                 ->text;
-    }
-    row_text_append(text, " of ", subject);
-    terminate_texts(changes, before);
 }
 
 /* ---- All rows ---- */
@@ -669,7 +438,7 @@ static void translate(const struct difference *difference)
         return;
     }
     /* The conflict of a date is added later, when its subject has been resolved. */
-    if (!is_newer(difference->changes, difference->row) &&
+    if (!merge_is_newer(difference->changes, difference->row) &&
         difference->named->kind_case != SR_CONTROL_KIND(RETAIN_UNTIL)) {
         add_conflict(difference);
         return;
@@ -729,19 +498,19 @@ static int compare_row(struct merge_changes *changes, const struct sr_control_ro
     /* A person can return and be erased again. Both rows have equal values, so the comparison below
      * would skip the second erasure. */
     if (row->id[0] == SR_CONTROL_KIND(ERASURE)) {
-        note_erasure(changes, row);
+        merge_note_erasure(changes, row);
         return SR_OK;
     }
-    if (has_value(own) ? sr_bytes_equal(own->value, row->value) : !has_value(row)) {
+    if (merge_has_value(own) ? sr_bytes_equal(own->value, row->value) : !merge_has_value(row)) {
         return SR_OK;
     }
     SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
     Strongroom__ControlValue *own_value = NULL, *other_value = NULL;
-    if (has_value(own)) {
+    if (merge_has_value(own)) {
         SR_TRY(sr_control_value_unpack(own, &arena, &own_value, err));
     }
-    if (has_value(row)) {
+    if (merge_has_value(row)) {
         SR_TRY(sr_control_value_unpack(row, &arena, &other_value, err));
     }
     sr_check(own_value != NULL || other_value != NULL);
@@ -765,8 +534,8 @@ int merge_changes_list(struct merge_changes *changes, struct sr_bytes own, struc
     (void)sr_control_later_policy(own, &(struct sr_control_stamp){0}, &changes->own_policy);
     for (size_t i = 0; i < changes->other.count; i++) {
         const struct sr_control_row *row = &changes->other.rows[i];
-        if (is_newer(changes, row)) {
-            SR_TRY(check_pattern(changes, row, err));
+        if (merge_is_newer(changes, row)) {
+            SR_TRY(merge_check_pattern(changes, row, err));
             SR_TRY(compare_row(changes, row, err));
         } else if (row->id[0] != SR_CONTROL_KIND(ERASURE) && may_be_unseen(changes, row)) {
             /* An erasure that is not newer is no conflict, because both have erased that subject.
@@ -774,7 +543,7 @@ int merge_changes_list(struct merge_changes *changes, struct sr_bytes own, struc
             SR_TRY(compare_row(changes, row, err));
         }
     }
-    terminate_texts(changes, 0);
+    merge_terminate_texts(changes, 0);
     return SR_OK;
 }
 
