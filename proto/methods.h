@@ -278,6 +278,9 @@ enum sr_method_audit {
     X(ERASURE_LIST_DUE, "/strongroom.v1.Erasure/ListDue",                                          \
       V1(list_due_request), V1(list_due_response),                                                 \
       "/strongroom/erasure/list-due", "erasure.list_due", IF_REJECTED)                             \
+    X(ERASURE_LIST_CLOSED, "/strongroom.v1.Erasure/ListClosed",                                    \
+      V1(list_closed_request), V1(list_closed_response),                                           \
+      "/strongroom/erasure/list-closed", "erasure.list_closed", IF_REJECTED)                       \
     X(ERASURE_RESOLVE, "/strongroom.v1.Erasure/Resolve",                                           \
       V1(resolve_request), V1(resolve_response),                                                   \
       "/strongroom/erasure/resolve", "erasure.resolve", IF_REJECTED)                               \

@@ -23,6 +23,7 @@
 #include "cli/erasure/erase_print.h"
 #include "cli/erasure/erase_record.h"
 #include "cli/rpc/remote.h"
+#include "cli/rpc/report_source.h"
 #include "cli/util/output.h"
 #include "cli/util/progress.h"
 #include "cli/util/text.h"
@@ -200,6 +201,23 @@ static int run_status(struct command_context *ctx)
     }
     erase_print_status(status, hidden, requests);
     return EXIT_DONE;
+}
+
+static void print_closed(void *arg, const Strongroom__ErasureRecord *record)
+{
+    (void)arg;
+    if (!output_is_json()) {
+        erase_record_print_closed(stdout, record);
+    }
+    output_result(erase_record_json(record), "%s", "");
+}
+
+static int run_closed(struct command_context *ctx)
+{
+    struct remote_source source = remote_source_of(command_remote(ctx));
+    return report_each_closed_request(&source.base, print_closed, NULL, &ctx->err)
+               ? EXIT_DONE
+               : sr_remote_fail(source.remote, &ctx->err);
 }
 
 /* ---- Erasing ---- */
@@ -690,6 +708,12 @@ const struct command erase_commands[] = {
         "members and targets that "
         "may "
         "still have a destroyed key, the former key holders, and the backups with readable copies.",
+        REMOTE_OPTIONS),
+    COMMAND(
+        "erase closed", "", run_closed, "list the requests that are closed",
+        "Lists the requests that are complete, were canceled, or have expired, in no particular "
+        "order. Most have only the ID of their subject, which is the first half of its SHA-256. "
+        "It needs the permission to read the audit log.",
         REMOTE_OPTIONS),
     COMMAND("erase certificate", "SUBJECT", erase_certificate,
             "print the evidence of a subject's erasure",

@@ -12,6 +12,8 @@
 #include "cli/util/output.h"
 #include "storage/erasure/subject_table.h"
 
+#define ID_CHARS (2 * SR_SUBJECT_ID_BYTES + 1)
+
 static const char *state_of(const Strongroom__ErasureRecord *record)
 {
     static const char *const names[] = {"unknown",    "awaiting_approval", "suspended", "hidden",
@@ -23,6 +25,13 @@ static const char *state_of(const Strongroom__ErasureRecord *record)
 static struct strongroom_bytes subject_of(const Strongroom__ErasureRecord *record)
 {
     return (struct strongroom_bytes){(const char *)record->subject.data, record->subject.len};
+}
+
+static const char *id_of(const Strongroom__ErasureRecord *record, char buffer[ID_CHARS])
+{
+    return record->subject_id.len == SR_SUBJECT_ID_BYTES
+               ? sr_hex(record->subject_id.data, SR_SUBJECT_ID_BYTES, buffer)
+               : "";
 }
 
 /* ---- JSON ---- */
@@ -46,13 +55,10 @@ json_t *erase_record_json(const Strongroom__ErasureRecord *record)
     if (record == NULL) {
         return json_null();
     }
-    char id[2 * SR_SUBJECT_ID_BYTES + 1] = "";
-    if (record->subject_id.len == SR_SUBJECT_ID_BYTES) {
-        (void)sr_hex(record->subject_id.data, SR_SUBJECT_ID_BYTES, id);
-    }
+    char id[ID_CHARS];
     json_t *object =
-        json_pack("{ss ss so so so so so so so so sI}", "state", state_of(record), "subject_id", id,
-                  "reference", sr_json_string(record->reference), "request",
+        json_pack("{ss ss so so so so so so so so sI}", "state", state_of(record), "subject_id",
+                  id_of(record, id), "reference", sr_json_string(record->reference), "request",
                   step_json(record->request), "approval", step_json(record->approval), "suspension",
                   step_json(record->suspension), "destruction", step_json(record->destruction),
                   "end", step_json(record->end), "deadline", time_json(record->deadline_ms),
@@ -98,7 +104,7 @@ void erase_record_print(FILE *out, const Strongroom__ErasureRecord *record)
     print_step(out, "suspended:", record->suspension);
     print_step(out, "approved:", record->approval);
     print_step(out, "deleted:", record->destruction);
-    print_step(out, "ended:", record->end);
+    print_step(out, "closed:", record->end);
     if (record->end == NULL) {
         fprintf(out, "  deadline:  %s\n", sr_rfc3339_text(record->deadline_ms, time));
     }
@@ -107,6 +113,18 @@ void erase_record_print(FILE *out, const Strongroom__ErasureRecord *record)
                 sr_rfc3339_text(record->expires_ms, time));
     }
     (void)fflush(out);
+}
+
+void erase_record_print_closed(FILE *out, const Strongroom__ErasureRecord *record)
+{
+    char id[ID_CHARS];
+    if (record->subject.len > 0) {
+        erase_print_escaped(out, "erasure of ", subject_of(record));
+        fputc('\n', out);
+    } else {
+        fprintf(out, "erasure of the subject with the ID %s\n", id_of(record, id));
+    }
+    erase_record_print(out, record);
 }
 
 void erase_record_review(FILE *out, const Strongroom__ErasureRecord *record)

@@ -16,5 +16,7 @@ json_t *erase_record_json(const Strongroom__ErasureRecord *record);
 void erase_record_print(FILE *out, const Strongroom__ErasureRecord *record);
 /* The same, after a line with its subject. */
 void erase_record_review(FILE *out, const Strongroom__ErasureRecord *record);
+/* Like erase_record_print, after a line with the subject of the closed @record, or with its ID. */
+void erase_record_print_closed(FILE *out, const Strongroom__ErasureRecord *record);
 
 #endif

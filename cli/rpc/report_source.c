@@ -15,8 +15,9 @@ static const void *call(struct report_source *source, enum sr_method_id method,
                         const ProtobufCMessage *request, enum sr_grpc_code *ret_code,
                         struct sr_err *err)
 {
-    if (method == SR_METHOD_AUDIT_READ) {
-        sr_arena_reset(&remote_of(source)->arena); /* the log can be larger than the memory */
+    /* The log and the register can be larger than the memory. */
+    if (method == SR_METHOD_AUDIT_READ || method == SR_METHOD_ERASURE_LIST_CLOSED) {
+        sr_arena_reset(&remote_of(source)->arena);
     }
     return sr_remote_call(remote_of(source), method, REMOTE_READ, request, ret_code, err);
 }

@@ -13,7 +13,7 @@ strongroom_library(sr_api
         cluster/admin.c cluster/member_changes.c cluster/members.c cluster/members_view.c
         cluster/switchover.c
         encryption/placement.c encryption/rotation.c
-        erasure/erasure.c erasure/request_page.c
+        erasure/erasure.c
         failover/failover.c
         history/history.c
         index/index.c

@@ -265,7 +265,7 @@ static bool react(struct sr_controller_loop *loop)
 
 static void run_round(struct sr_controller_loop *loop)
 {
-    sr_policy_task_tick(&loop->policy, &loop->options);
+    sr_policy_task_tick(&loop->policy, &loop->options, loop->erasure.requests.first_expiry_ms);
     /* The end of a grace period may just have changed the policy, on which the rest depends. */
     follow_config(loop);
     sr_controller_tick(loop->controller);

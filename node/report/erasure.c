@@ -33,40 +33,6 @@ static void list_hidden(struct report *report, const Strongroom__V1__ErasureStat
         status->state->hidden_count, status->more_hidden ? " Only the first are listed here." : "");
 }
 
-/* A suspended request is in order until its hold is released. */
-static void list_undecided(struct report *report,
-                           const Strongroom__V1__ErasureStatusResponse *status)
-{
-    json_t *rows =
-        report_add_table(report, "Undecided requests for erasure", "strongroom pending list");
-    size_t awaiting = 0;
-    for (size_t i = 0; i < status->n_requests; i++) {
-        const Strongroom__ErasureRecord *record = status->requests[i];
-        bool awaits = record->state == STRONGROOM__ERASURE_RECORD__STATE__AWAITING_APPROVAL;
-        if (record->request == NULL ||
-            (!awaits && record->state != STRONGROOM__ERASURE_RECORD__STATE__SUSPENDED)) {
-            continue;
-        }
-        awaiting += awaits;
-        report_add_row(rows, "{so ss so so so so}", "subject",
-                       report_json_bytes(record->subject.data, record->subject.len), "state",
-                       awaits ? "awaits an approval" : "suspended by a legal hold", "reference",
-                       report_json_text(record->reference), "requester",
-                       report_json_text(record->request->author), "requested",
-                       report_json_time(record->request->time_ms), "deadline",
-                       report_json_time(record->deadline_ms));
-    }
-    if (awaiting > 0) {
-        report_not_met(report, "Approve or cancel them; see `strongroom pending list`.",
-                       "Requests for erasure that await an approval: %zu.", awaiting);
-    }
-    if (status->next_requests_after.len > 0) {
-        report_not_verifiable(report, "See `strongroom pending list`.",
-                              "Only the first %zu open requests for erasure were examined.",
-                              status->n_requests);
-    }
-}
-
 static void list_readable(struct report *report,
                           const Strongroom__V1__ErasureStatusResponse *status)
 {
@@ -216,11 +182,6 @@ static void list_ineffective_requests(struct report *report)
     if (json_object_size(history->canceled) > 0) {
         report_conclude(report, "Canceled requests: %s.", report_names(report, history->canceled));
     }
-    if (json_object_size(history->expired) > 0) {
-        report_not_verifiable(report, "Check that each was unwanted, or request it again.",
-                              "Requests that expired without an approval: %s.",
-                              report_names(report, history->expired));
-    }
     if (json_object_size(history->empty_erasures) > 0) {
         report_not_verifiable(
             report, "Compare each ID with its request, and erase the right subject if they differ.",
@@ -233,7 +194,10 @@ static void list_ineffective_requests(struct report *report)
 static void summarize_erasures(struct report *report, const Strongroom__ErasureState *state)
 {
     const struct report_entries *found = &report->found[REPORT_TOPIC_ERASURES];
-    report_summarize_entries(report, REPORT_TOPIC_ERASURES, "erasure");
+    /* The entries of an erasure can have moved or expired, unlike its request. */
+    if (report_closed_requests(report) == 0 || found->effective_count > 0) {
+        report_summarize_entries(report, REPORT_TOPIC_ERASURES, "erasure");
+    }
     if (report->log_err.status == SR_OK && found->effective_count > 0) {
         report_conclude(report, "Subjects: %s.", report_names(report, found->subjects));
     }
@@ -318,15 +282,14 @@ void report_erasure(struct report *report)
                        "The former key holder %016" PRIx64 " (%s%s%s) is not recorded as wiped.",
                        copy->id, erase_copy_kind(copy), copy->name[0] != 0 ? " " : "", copy->name);
     }
-    list_undecided(report, status);
+    report_undecided_requests(report, status);
     list_hidden(report, status);
     list_readable(report, status);
     if (state->erasures > 0) {
         list_residues(report);
     }
     list_holds(report);
-    if (report_check_audit_coverage(report)) {
-        list_ineffective_requests(report);
-    }
+    (void)report_check_audit_coverage(report);
+    list_ineffective_requests(report);
     report_add_audit_entries(report, REPORT_TOPIC_ERASURES);
 }

@@ -32,7 +32,6 @@ void report_reset_history(struct report *report)
         .open_emergencies = report_new_names(report),
         .earlier_emergencies = report_new_names(report),
         .canceled = report_new_names(report),
-        .expired = report_new_names(report),
         .canceled_by_holds = report_new_names(report),
         .empty_erasures = report_new_names(report),
         .unmarked_purges = report_new_names(report),
@@ -224,9 +223,6 @@ static void follow_erasure(struct report *report, const struct sr_audit_entry *e
         return;
     }
     map_remove(history->requesters, subject);
-    if (report_entry_is(entry, "erasure.expire") && is_in_period(report, entry)) {
-        report_add_name(history->expired, subject);
-    }
     if (!report_entry_is(entry, "erasure.cancel")) {
         return;
     }

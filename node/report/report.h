@@ -96,7 +96,6 @@ struct report_history {
     /* Sets of names, about the period. */
     json_t *earlier_emergencies; /* open at its start; see report_name_emergency */
     json_t *canceled;            /* subjects whose erasure was canceled */
-    json_t *expired;             /* the subjects of requests that got no approval in time */
     json_t *empty_erasures;      /* erased subjects that are not known to have had a record */
     json_t *unmarked_purges;     /* purged keys without retained_until */
 
@@ -264,6 +263,15 @@ void report_summarize_entries(struct report *report, enum report_topic topic, co
  */
 const Strongroom__V1__KeyListResponse *report_list_keys(struct report *report, size_t index,
                                                         bool locates);
+
+/* ---- requests.c ---- */
+
+/* Adds the requests for erasure in @status that await an approval or are suspended. */
+void report_undecided_requests(struct report *report,
+                               const Strongroom__V1__ErasureStatusResponse *status);
+/* Adds the requests that were closed in the period, and extends history.canceled. Returns how many
+ * of them are complete. */
+uint64_t report_closed_requests(struct report *report);
 
 /* ---- The sections, in the order of the report ---- */
 

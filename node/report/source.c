@@ -4,6 +4,8 @@
  */
 #include "node/report/source.h"
 
+#include "proto/message.h"
+
 const void *report_source_call(struct report_source *source, enum sr_method_id method,
                                const ProtobufCMessage *request, struct sr_err *err)
 {
@@ -60,4 +62,30 @@ bool report_each_hold(struct report_source *source,
         }
     } while (page != NULL && page->more);
     return page != NULL;
+}
+
+bool report_each_closed_request(struct report_source *source,
+                                void (*visit)(void *arg, const Strongroom__ErasureRecord *record),
+                                void *arg, struct sr_err *err)
+{
+    Strongroom__V1__ListClosedRequest request = STRONGROOM__V1__LIST_CLOSED_REQUEST__INIT;
+    SR_AUTO(sr_buf_close) struct sr_buf token = {0};
+    do {
+        request.page_token = sr_binary_from(sr_buf_bytes(&token));
+        enum sr_grpc_code code = SR_GRPC_OK;
+        const Strongroom__V1__ListClosedResponse *page = source->operations->call(
+            source, SR_METHOD_ERASURE_LIST_CLOSED, &request.base, &code, err);
+        if (page == NULL) {
+            /* A node of release 0.9.0 lacks the method, and its cluster has no register. */
+            return code == SR_GRPC_UNIMPLEMENTED;
+        }
+        for (size_t i = 0; i < page->n_requests; i++) {
+            if (page->requests[i]->request != NULL && page->requests[i]->end != NULL) {
+                visit(arg, page->requests[i]);
+            }
+        }
+        sr_buf_clear(&token);
+        sr_buf_append(&token, page->next_page_token.data, page->next_page_token.len);
+    } while (token.size > 0);
+    return true;
 }

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/err.h"
 #include "proto/api_error.h"
+#include "proto/erasure.pb-c.h"
 #include "proto/methods.h"
 #include "proto/policy.pb-c.h"
 #include "storage/policy/policy.h"
@@ -23,8 +24,8 @@ struct report_source {
 struct report_source_operations {
     /* Returns the response, or NULL with @err and @ret_code set. A NULL @request is empty. The
      * response is valid until the source is closed, except that a page (of Audit/Read,
-     * Policy/ListHolds, or Erasure/ListDue) lasts only until the next has been requested.
-     * Audit/Read also invalidates all earlier responses. */
+     * Policy/ListHolds, Erasure/ListDue, or Erasure/ListClosed) lasts only until the next has been
+     * requested. The first and the last also invalidate all earlier responses. */
     const void *(*call)(struct report_source *source, enum sr_method_id method,
                         const ProtobufCMessage *request, enum sr_grpc_code *ret_code,
                         struct sr_err *err);
@@ -61,5 +62,10 @@ int report_fetch_policy(struct report_source *source, const Strongroom__V1__Poli
 bool report_each_hold(struct report_source *source,
                       void (*visit)(void *arg, const Strongroom__V1__LegalHold *hold), void *arg,
                       struct sr_err *err);
+/* Likewise for each closed request for an erasure, which has its steps `request` and `end`.
+ * Invalidates earlier responses. */
+bool report_each_closed_request(struct report_source *source,
+                                void (*visit)(void *arg, const Strongroom__ErasureRecord *record),
+                                void *arg, struct sr_err *err);
 
 #endif

@@ -47,6 +47,7 @@ static bool is_permitted(enum sr_method_id method)
     case SR_METHOD_BACKUP_STATUS:
     case SR_METHOD_CLUSTER_MEMBER_STATUS:
     case SR_METHOD_ENCRYPTION_LIST:
+    case SR_METHOD_ERASURE_LIST_CLOSED:
     case SR_METHOD_ERASURE_LIST_DUE:
     case SR_METHOD_ERASURE_STATUS:
     case SR_METHOD_ETCD_CLUSTER_MEMBER_LIST:

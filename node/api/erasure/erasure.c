@@ -15,7 +15,6 @@
 #include "node/api/auth/auth.h"
 #include "node/api/backup/backup.h"
 #include "node/api/erasure/query.h"
-#include "node/api/erasure/request_page.h"
 #include "node/api/policy/retention.h"
 #include "node/backup/erasure/readable.h"
 #include "node/backup/erasure/undeletable.h"
@@ -343,6 +342,32 @@ static void list_holders(struct sr_api *api, struct holder_list *list,
     response->n_holders = state->epoch > 0 ? list->current.count : 0;
 }
 
+/* Returns the error for a page that was read with @status. */
+static enum sr_api_error page_error(int status)
+{
+    return status == SR_OK        ? SR_API_NONE
+           : status == SR_INVALID ? SR_API_PAGE_TOKEN
+           : status == SR_LIMIT   ? SR_API_TOO_MANY_REQUESTS
+                                  : SR_API_STOPPED;
+}
+
+enum sr_api_error api_read_open_requests(struct sr_api *api, struct sr_bytes after,
+                                         size_t count_max, struct sr_request_page *ret)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    struct sr_err err = {0};
+    int status = sr_view_open(api->env->store, &view, &err);
+    return page_error(status == SR_OK ? sr_request_page_read_open(view, after, count_max, ret, &err)
+                                      : status);
+}
+
+static int read_certificate_key(struct sr_store *store, struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_TRY(sr_view_open(store, &view, err));
+    return sr_register_public_key(view, out, err);
+}
+
 static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
                                   ProtobufCMessage *message)
 {
@@ -360,10 +385,14 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
         list_hidden(policy_of(api), hidden, sr_bytes_from(after), &response);
     enum sr_api_error failure =
         api_retention_review_erasures(api, listed->items, response.n_hidden);
-    SR_AUTO(api_request_page_close) struct api_request_page requests = {0};
+    SR_AUTO(sr_request_page_close) struct sr_request_page requests = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf certificate_key = {0};
     if (failure == SR_API_NONE) {
-        failure = api_request_page_read(store, sr_bytes_from(request->requests_after),
-                                        SR_HIDDEN_LISTED_MAX, &requests);
+        failure = api_read_open_requests(api, sr_bytes_from(request->requests_after),
+                                         SR_HIDDEN_LISTED_MAX, &requests);
+    }
+    if (failure == SR_API_NONE) {
+        failure = page_error(read_certificate_key(store, &certificate_key, &(struct sr_err){0}));
     }
     if (failure != SR_API_NONE) {
         sr_call_fail_api(call, failure);
@@ -372,7 +401,7 @@ static void handle_erasure_status(struct sr_api *api, struct sr_call *call,
     response.requests = requests.records;
     response.n_requests = requests.count;
     response.next_requests_after = sr_binary_from(sr_buf_bytes(&requests.next_after));
-    response.certificate_key = sr_binary_from(sr_buf_bytes(&requests.certificate_key));
+    response.certificate_key = sr_binary_from(sr_buf_bytes(&certificate_key));
     response.subjects = sr_subjects_count(sr_store_subjects(store));
     list_holders(api, &holders, &response);
     response.grace_period_ms = policy_of(api)->erasure.grace_period_ms;
@@ -406,11 +435,11 @@ static int read_register(struct sr_view *view, const Strongroom__ErasureState *s
 {
     Strongroom__V1__ErasureQueryResponse *response = &ret->response;
     struct sr_err err = {0};
-    /* Apply removes the open row last, so this order cannot miss a request that is ending. */
+    /* Apply removes the open row last, so this order cannot miss a request that is being closed. */
     SR_TRY(sr_register_load(view, id, &ret->open, &err));
     SR_TRY(sr_register_certificate(view, id, &response->certificate, &err));
     if (ret->open.exists) {
-        ret->open.record.state = sr_register_state(view, state, &ret->open);
+        sr_register_describe(view, state, &ret->open);
         response->record = &ret->open.record;
     }
     /* A diverged cluster can have certified the erasure of a person whom a hold has kept here. That
@@ -424,11 +453,11 @@ static int read_register(struct sr_view *view, const Strongroom__ErasureState *s
         return SR_OK;
     }
     if (response->certificate != NULL) {
-        ret->ended = sr_unconst(sr_erasure_certificate_record(response->certificate));
+        ret->closed = sr_unconst(sr_erasure_certificate_record(response->certificate));
     } else {
-        SR_TRY(sr_register_last_dropped(view, id, &ret->ended, &err));
+        SR_TRY(sr_register_last_dropped(view, id, &ret->closed, &err));
     }
-    response->record = ret->ended;
+    response->record = ret->closed;
     return SR_OK;
 }
 
@@ -445,8 +474,8 @@ static int query(struct sr_store *store, const Strongroom__ErasureState *state,
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_store_retention(store);
     response->held = sr_hold_set_protects(retention.holds, name);
     /* A sweep removes an erased subject from the table, but not its certificate. */
-    bool is_erased =
-        info.erased != 0 || (ret->ended != NULL && ret->ended->state == SR_REQUEST_STATE(COMPLETE));
+    bool is_erased = info.erased != 0 ||
+                     (ret->closed != NULL && ret->closed->state == SR_REQUEST_STATE(COMPLETE));
     /* A subject that has a key again was written after its erasure, below feature level 2. The
      * state of that erasure would be taken as proof that the person is gone (decision 0330). */
     if (info.has_key || !is_erased) {
@@ -541,15 +570,33 @@ static int reply_due(struct sr_api *api, struct sr_call *call,
 static void fail_page(struct sr_call *call, int status)
 {
     if (status != SR_OK) {
-        sr_call_fail_api(call, status == SR_INVALID ? SR_API_PAGE_TOKEN
-                               : status == SR_LIMIT ? SR_API_TOO_MANY_REQUESTS
-                                                    : SR_API_STOPPED);
+        sr_call_fail_api(call, page_error(status));
     }
 }
 
 static void handle_list_due(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     fail_page(call, reply_due(api, call, (const Strongroom__V1__ListDueRequest *)message));
+}
+
+static int reply_closed(struct sr_api *api, struct sr_call *call,
+                        const Strongroom__V1__ListClosedRequest *request, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_request_page_close) struct sr_request_page page = {0};
+    SR_TRY(sr_view_open(api->env->store, &view, err));
+    SR_TRY(sr_request_page_read_closed(view, sr_bytes_from(request->page_token), &page, err));
+    Strongroom__V1__ListClosedResponse response = STRONGROOM__V1__LIST_CLOSED_RESPONSE__INIT;
+    response.requests = page.records;
+    response.n_requests = page.count;
+    response.next_page_token = sr_binary_from(sr_buf_bytes(&page.next_after));
+    api_reply(api, call, sr_view_revision(view), &response.base);
+    return SR_OK;
+}
+
+static void handle_list_closed(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
+{
+    fail_page(call, reply_closed(api, call, (const void *)message, &(struct sr_err){0}));
 }
 
 static int reply_resolved(struct sr_api *api, struct sr_call *call,
@@ -594,6 +641,8 @@ static const struct api_method methods[] = {
     {SR_METHOD_ERASURE_STATUS, handle_erasure_status,
      .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {SR_METHOD_ERASURE_LIST_DUE, handle_list_due, .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
+    {SR_METHOD_ERASURE_LIST_CLOSED, handle_list_closed,
+     .flags = ADMIN_ONLY | READS_AUDIT | LINEARIZABLE},
     {SR_METHOD_ERASURE_RESOLVE, handle_resolve, .flags = ADMIN_ONLY | LINEARIZABLE},
     {SR_METHOD_ERASURE_QUERY, handle_erasure_query, .flags = ADMIN_ONLY | ERASES | LINEARIZABLE},
     {0},

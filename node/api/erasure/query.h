@@ -8,7 +8,7 @@
 #include "node/api/core/core.h"
 #include "proto/erasure.pb-c.h"
 #include "storage/erasure/hidden_set.h"
-#include "storage/state/erasure/register.h"
+#include "storage/state/erasure/request_page.h"
 
 /* A response without a header, and the memory to which it points. It must not be copied. */
 struct api_erasure_query {
@@ -16,7 +16,7 @@ struct api_erasure_query {
     Strongroom__HiddenSubject request;
     struct sr_hidden_set *hidden;
     struct sr_erasure_request open;
-    Strongroom__ErasureRecord *ended; /* a reference, as is response.certificate */
+    Strongroom__ErasureRecord *closed; /* a reference, as is response.certificate */
 };
 
 /* Fills the zeroed @ret for the subject @name, with what the authorized @call may see. Fails with
@@ -28,8 +28,12 @@ static inline void api_erasure_query_close(struct api_erasure_query *query)
 {
     sr_hidden_set_unref(query->hidden);
     sr_erasure_request_close(&query->open);
-    sr_shared_unref(query->ended);
+    sr_shared_unref(query->closed);
     sr_shared_unref(query->response.certificate);
 }
+
+/* Like sr_request_page_read_open, in a view of its own. Runs on a client loop. */
+enum sr_api_error api_read_open_requests(struct sr_api *api, struct sr_bytes after,
+                                         size_t count_max, struct sr_request_page *ret);
 
 #endif

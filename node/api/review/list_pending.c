@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/worker.h"
-#include "node/api/erasure/request_page.h"
+#include "node/api/erasure/query.h"
 #include "node/api/policy/retention.h"
 #include "node/api/review/pending_effects.h"
 #include "node/api/review/pending_eligibility.h"
@@ -26,6 +26,7 @@
 #include "storage/state/backup/remainder.h"
 #include "storage/state/cluster/cluster.h"
 #include "storage/state/erasure/grace_period.h"
+#include "storage/state/erasure/request_page.h"
 #include "storage/state/policy_change/pending_command.h"
 #include "storage/state/subject/erasure.h"
 
@@ -51,7 +52,7 @@ struct page {
     struct api_effects_basis basis; /* the page has a reference to each part */
     struct sr_hidden_set *hidden;
     Strongroom__HiddenSubject erasures[PAGE_ERASURES];
-    struct api_request_page requests;
+    struct sr_request_page requests;
     struct item *items;
     size_t count;
     bool is_costly;
@@ -73,7 +74,7 @@ static void free_page(struct api_worker *worker)
     sr_shared_unref(page->basis.erasure);
     sr_hold_set_unref(page->basis.holds);
     sr_hidden_set_unref(page->hidden);
-    api_request_page_close(&page->requests);
+    sr_request_page_close(&page->requests);
     sr_buf_close(&page->next_token);
     sr_buf_close(&page->body);
     sr_free(page->items);
@@ -181,8 +182,7 @@ static Strongroom__V1__PendingReview review_of_erasure(const Strongroom__HiddenS
 static enum sr_api_error select_requests(struct sr_api *api, const struct sr_call *call,
                                          struct page *page, struct sr_bytes after)
 {
-    enum sr_api_error error =
-        api_request_page_read(api->env->store, after, PAGE_ERASURES, &page->requests);
+    enum sr_api_error error = api_read_open_requests(api, after, PAGE_ERASURES, &page->requests);
     for (size_t i = 0; error == SR_API_NONE && i < page->requests.count; i++) {
         const Strongroom__ErasureRecord *record = page->requests.records[i];
         Strongroom__V1__PendingReview review = STRONGROOM__V1__PENDING_REVIEW__INIT;

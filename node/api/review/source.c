@@ -151,7 +151,7 @@ static const void *call(struct report_source *base, enum sr_method_id method,
     }
     struct sr_arena *arena = &source->responses;
     if (method == SR_METHOD_AUDIT_READ || method == SR_METHOD_POLICY_LIST_HOLDS ||
-        method == SR_METHOD_ERASURE_LIST_DUE) {
+        method == SR_METHOD_ERASURE_LIST_DUE || method == SR_METHOD_ERASURE_LIST_CLOSED) {
         arena = &source->page;
         sr_arena_reset(arena);
     }

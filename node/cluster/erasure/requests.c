@@ -94,13 +94,24 @@ static void attend(struct batch *batch, const Strongroom__ErasureRecord *record,
         *change = SR_ERASURE_CHANGE(APPROVE, approve, step);
     } else if (!batch->is_leader) {
         return;
-    } else if (awaits && record->expires_ms != 0 && record->expires_ms <= now.earliest_ms) {
+    } else if (awaits && sr_register_has_expired(batch->state, record, now.earliest_ms)) {
         *change = SR_ERASURE_CHANGE(EXPIRE, expire,
                                     new_step(batch, record, "it got no approval in time"));
     } else if (is_held && needs_suspension(record, state)) {
         *change = SR_ERASURE_CHANGE(SUSPEND, suspend, new_step(batch, record, SR_REASON_HELD));
     } else if (state == SR_REQUEST_STATE(COMPLETE)) {
         *change = SR_ERASURE_CHANGE(CERTIFY, certify, new_step(batch, record, "it is complete"));
+    }
+}
+
+static void note_awaiting(struct sr_request_pass *pass, const Strongroom__ErasureState *state,
+                          const Strongroom__ErasureRecord *record)
+{
+    uint64_t left_ms = sr_register_expiry_left_ms(state, record);
+    pass->awaiting++;
+    if (left_ms > 0 && left_ms != UINT64_MAX &&
+        (pass->first_expiry_ms == 0 || state->clock_ms + left_ms < pass->first_expiry_ms)) {
+        pass->first_expiry_ms = state->clock_ms + left_ms;
     }
 }
 
@@ -119,7 +130,9 @@ static int read_batch(struct sr_request_task *task, struct batch *batch, struct 
         SR_TRY(sr_register_load(view, task->position.data, request, err));
         if (request->exists) {
             Strongroom__ErasureRecord__State state = sr_register_state(view, batch->state, request);
-            task->awaiting += state == SR_REQUEST_STATE(AWAITING_APPROVAL);
+            if (state == SR_REQUEST_STATE(AWAITING_APPROVAL)) {
+                note_awaiting(&task->pass, batch->state, &request->record);
+            }
             attend(batch, &request->record, state,
                    sr_hold_set_protects(retention.holds, sr_bytes_from(request->record.subject)));
         }
@@ -136,7 +149,7 @@ static int run_batch(struct sr_request_task *task, const struct sr_controller_lo
     struct batch batch = {.node = node, .state = state, .is_leader = is_leader};
     uint64_t started_ms = sr_clock_monotonic_ms();
     int status = read_batch(task, &batch, &(struct sr_err){0});
-    task->spent_ms += sr_clock_monotonic_ms() - started_ms;
+    task->pass.spent_ms += sr_clock_monotonic_ms() - started_ms;
     bool has_failed = batch.command_count > 0 &&
                       sr_proposer_propose_all(node->proposer, batch.commands, batch.command_count,
                                               node->config->name, CHANGE_TIMEOUT_MS) != SR_API_NONE;
@@ -157,10 +170,10 @@ static bool lists_erasures(const struct sr_config *config)
 
 static void end_pass(struct sr_request_task *task, struct sr_store *store)
 {
-    sr_store_report_awaiting_erasures(store, task->awaiting);
-    task->next_pass_ms = sr_clock_monotonic_ms() + task->spent_ms * PAUSE_FACTOR;
-    task->awaiting = 0;
-    task->spent_ms = 0;
+    sr_store_report_awaiting_erasures(store, task->pass.awaiting);
+    task->next_pass_ms = sr_clock_monotonic_ms() + task->pass.spent_ms * PAUSE_FACTOR;
+    task->first_expiry_ms = task->pass.first_expiry_ms;
+    task->pass = (struct sr_request_pass){0};
     sr_buf_clear(&task->position);
 }
 
@@ -175,7 +188,7 @@ void sr_request_task_tick(struct sr_request_task *task,
                                        lists_erasures(node->config));
     if (!has_work || sr_erasure_is_inherited(node->store, state) ||
         sr_register_open_count(node->store) == 0) {
-        task->awaiting = 0;
+        task->pass = (struct sr_request_pass){0};
         end_pass(task, node->store);
         return;
     }

@@ -9,12 +9,19 @@
 
 #include "node/cluster/controller_loop.h"
 
+/* What a pass through all open requests has found so far. */
+struct sr_request_pass {
+    int64_t awaiting;         /* the requests that await an approval */
+    uint64_t first_expiry_ms; /* of those, on the clock of the grace periods; 0: none is ahead */
+    uint64_t spent_ms;        /* on reading */
+};
+
 /* Initialize to zero. */
 struct sr_request_task {
     struct sr_buf position; /* the last subject ID of the current pass; empty: none is running */
-    int64_t awaiting;       /* the requests of that pass that await an approval */
-    uint64_t spent_ms;      /* on reading, in that pass */
-    uint64_t next_pass_ms;  /* monotonic */
+    struct sr_request_pass pass;
+    uint64_t first_expiry_ms; /* of the last complete pass, for sr_policy_task_tick */
+    uint64_t next_pass_ms;    /* monotonic */
 };
 
 /* Continues the pass through all open requests, or starts one that is due. Call it once a second.

@@ -55,11 +55,15 @@ static void init(const struct sr_controller_loop_options *node)
 }
 
 /* Returns the shortest rest of a grace period, or NOTHING_PENDING. */
-static uint64_t next_due_ms(struct sr_store *store, const Strongroom__V1__PolicyState *state)
+static uint64_t next_due_ms(struct sr_store *store, const Strongroom__V1__PolicyState *state,
+                            uint64_t request_expiry_ms)
 {
     SR_AUTO_PTR(sr_hidden_set_unref) struct sr_hidden_set *hidden = NULL;
     SR_SHARED const Strongroom__ErasureState *erasure = sr_store_erasure_with(store, &hidden);
     uint64_t min_ms = sr_grace_periods_next_ms(erasure, hidden);
+    if (request_expiry_ms > erasure->clock_ms && request_expiry_ms - erasure->clock_ms < min_ms) {
+        min_ms = request_expiry_ms - erasure->clock_ms;
+    }
     for (size_t i = 0; i < state->n_pending; i++) {
         uint64_t left_ms = state->pending[i]->grace_period_ms - state->pending[i]->elapsed_ms;
         if (left_ms < min_ms && !sr_action_is_decided(state->pending[i])) {
@@ -228,14 +232,15 @@ void sr_policy_task_react(struct sr_policy_task *task,
     }
 }
 
-void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller_loop_options *node)
+void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller_loop_options *node,
+                         uint64_t request_expiry_ms)
 {
     struct sr_consensus_info info;
     sr_consensus_info(node->consensus, &info);
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
     if (info.is_leader && !sr_policy_needs_init(node->store, state)) {
         expire_emergencies(node, state);
-        count_time(task, node, &info, next_due_ms(node->store, state));
+        count_time(task, node, &info, next_due_ms(node->store, state, request_expiry_ms));
     }
 }
 

@@ -29,9 +29,10 @@ struct sr_policy_task {
 void sr_policy_task_react(struct sr_policy_task *task,
                           const struct sr_controller_loop_options *node);
 /* Runs one round, which counts the grace periods and ends emergency accesses. Call it once a
- * second. Blocks while it proposes. */
-void sr_policy_task_tick(struct sr_policy_task *task,
-                         const struct sr_controller_loop_options *node);
+ * second. Blocks while it proposes. @request_expiry_ms is when the first request for an erasure
+ * expires, on the clock of the grace periods; 0: none does. */
+void sr_policy_task_tick(struct sr_policy_task *task, const struct sr_controller_loop_options *node,
+                         uint64_t request_expiry_ms);
 /* Proposes @change with the random bytes that apply needs. Blocks for up to 5 s, and has the
  * results of sr_proposer_propose. */
 enum sr_api_error sr_policy_propose(struct sr_proposer *proposer, const char *node_name,

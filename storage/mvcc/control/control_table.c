@@ -25,6 +25,14 @@
 #define HOLD_KEY_START 0xff
 /* Likewise for open requests. Their tombstones, of which there are as many, keep the plain key. */
 #define OPEN_REQUEST_KEY_START 0xfe
+/* Likewise for closed requests, so that listing them need not decrypt the date of each person. */
+#define CLOSED_REQUEST_KEY_START 0xfd
+#define POSITION_BYTES           (sizeof(uint64_t) + KEY_BYTES)
+
+static bool is_closed_request(uint8_t kind)
+{
+    return kind == SR_CONTROL_CERTIFICATE_KIND || kind == SR_CONTROL_DROPPED_REQUEST_KIND;
+}
 
 /* ---- Apply thread ---- */
 
@@ -115,6 +123,8 @@ static void derive_key(const struct sr_lmdb *lmdb, const uint8_t id[SR_CONTROL_I
     }
     if (id[0] == SR_CONTROL_HOLD_KIND) {
         out[0] = HOLD_KEY_START;
+    } else if (is_closed_request(id[0])) {
+        out[0] = CLOSED_REQUEST_KEY_START;
     }
 }
 
@@ -301,6 +311,141 @@ int sr_control_get(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES], 
     }
     return SR_OK;
 }
+
+/* ---- Listing the closed requests ---- */
+
+/* The keys after `after`, up to and including `last`. */
+struct key_span {
+    uint8_t after[KEY_BYTES];
+    uint8_t last[KEY_BYTES];
+};
+
+/* A closed request, and its place in the table. */
+struct listed_row {
+    uint8_t key[KEY_BYTES];
+    uint8_t id[SR_CONTROL_ID_BYTES];
+};
+
+/* Appends the next flushed closed requests to @rows, and lowers the end of @span to the last key
+ * that it has examined, if there are more than @count_max. */
+static int list_flushed_closed(struct sr_view *view, size_t count_max, struct key_span *span,
+                               struct sr_buf *rows, struct sr_err *err)
+{
+    SR_AUTO_PTR(mdb_cursor_close) MDB_cursor *cursor = NULL;
+    SR_AUTO(sr_buf_wipe) struct sr_buf row = {0};
+    MDB_val key = {KEY_BYTES, span->after};
+    MDB_val value = {0};
+    size_t count = 0;
+    int code = mdb_cursor_open(view->txn, view->store->lmdb.control, &cursor);
+    for (MDB_cursor_op step = MDB_SET_RANGE;
+         code == 0 && (code = mdb_cursor_get(cursor, &key, &value, step)) == 0 &&
+         *(const uint8_t *)key.mv_data == CLOSED_REQUEST_KEY_START;
+         step = MDB_NEXT) {
+        sr_buf_clear(&row);
+        SR_TRY(sr_control_decrypt(&view->decryptor, view->txn,
+                                  (struct sr_bytes){key.mv_data, key.mv_size},
+                                  (struct sr_bytes){value.mv_data, value.mv_size}, &row, err));
+        if (memcmp(key.mv_data, span->after, KEY_BYTES) == 0) {
+            continue;
+        }
+        /* About one in 256 other rows also starts with this byte. */
+        if (is_closed_request(row.data[0])) {
+            sr_buf_append(rows, key.mv_data, KEY_BYTES);
+            sr_buf_append(rows, row.data, SR_CONTROL_ID_BYTES);
+        }
+        if (++count == count_max) {
+            memcpy(span->last, key.mv_data, KEY_BYTES);
+            break;
+        }
+    }
+    return code == 0 || code == MDB_NOTFOUND
+               ? SR_OK
+               : sr_lmdb_failed(code, "read the closed requests for erasures", err);
+}
+
+/* Appends the closed requests in @recent whose keys will be in @span to @rows. */
+static void list_unflushed_closed(const struct sr_lmdb *lmdb, const struct sr_memtable *recent,
+                                  const struct key_span *span, struct sr_buf *rows)
+{
+    static const uint8_t first[SR_CONTROL_ID_BYTES] = {SR_CONTROL_CERTIFICATE_KIND};
+    struct sr_memtable_cursor cursor;
+    sr_memtable_seek(&cursor, recent, (struct sr_bytes){first, sizeof(first)}, false);
+    const struct sr_memtable_entry *entry = NULL;
+    while ((entry = sr_memtable_next(&cursor, INT64_MAX)) != NULL &&
+           is_closed_request(sr_memtable_key(entry).data[0])) {
+        uint8_t key[KEY_BYTES];
+        derive_key(lmdb, sr_memtable_key(entry).data, key);
+        if (memcmp(key, span->after, KEY_BYTES) > 0 && memcmp(key, span->last, KEY_BYTES) <= 0) {
+            sr_buf_append(rows, key, KEY_BYTES);
+            sr_buf_append(rows, sr_memtable_key(entry).data, SR_CONTROL_ID_BYTES);
+        }
+    }
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return memcmp(a, b, KEY_BYTES);
+}
+
+/* Appends the IDs of the first @count_max distinct @rows to @ids, and ends @span at the last of
+ * them if it omits any. */
+static void take_first(struct sr_buf *rows, size_t count_max, struct key_span *span,
+                       struct sr_buf *ids)
+{
+    const struct listed_row *list = (const void *)rows->data;
+    size_t count = rows->size / sizeof(*list);
+    if (count > 0) {
+        qsort(rows->data, count, sizeof(*list), compare_keys);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (i > 0 && compare_keys(&list[i - 1], &list[i]) == 0) {
+            continue; /* it has changed since it was flushed */
+        }
+        if (ids->size == count_max * SR_CONTROL_ID_BYTES) {
+            memcpy(span->last, list[i - 1].key, KEY_BYTES);
+            return;
+        }
+        sr_buf_append(ids, list[i].id, SR_CONTROL_ID_BYTES);
+    }
+}
+
+int sr_control_list_closed(struct sr_view *view, size_t count_max, struct sr_buf *position,
+                           struct sr_buf *ids, struct sr_err *err)
+{
+    const struct sr_lmdb *lmdb = &view->store->lmdb;
+    /* Each database has its own order. A position from another would silently skip rows. */
+    uint64_t order = sr_siphash(lmdb->digests.key, sr_bytes_of("order of the control rows"));
+    struct key_span span = {.after = {CLOSED_REQUEST_KEY_START},
+                            .last = {CLOSED_REQUEST_KEY_START + 1}};
+    if (position->size > 0) {
+        if (position->size != POSITION_BYTES || sr_get_u64(position->data) != order ||
+            position->data[sizeof(order)] != CLOSED_REQUEST_KEY_START) {
+            return sr_err_set(err, SR_INVALID, "the position is not from this database");
+        }
+        memcpy(span.after, position->data + sizeof(order), KEY_BYTES);
+    }
+    SR_AUTO(sr_buf_close) struct sr_buf rows = {0}; /* of struct listed_row */
+    if (view->open_status != SR_OK ||
+        list_flushed_closed(view, count_max, &span, &rows, &view->err) != SR_OK) {
+        return sr_view_failed(view, err);
+    }
+    for (size_t i = 0; i < SR_TABLES_WITH_VALUES; i++) {
+        const struct sr_memtable *recent =
+            view->tables[i] != NULL ? atomic_load(&view->tables[i]->recent_rows) : NULL;
+        if (recent != NULL) {
+            list_unflushed_closed(lmdb, recent, &span, &rows);
+        }
+    }
+    take_first(&rows, count_max, &span, ids);
+    sr_buf_clear(position);
+    if (span.last[0] == CLOSED_REQUEST_KEY_START) {
+        sr_buf_append_u64(position, order);
+        sr_buf_append(position, span.last, KEY_BYTES);
+    }
+    return SR_OK;
+}
+
+/* ---- Reading all rows ---- */
 
 /* Appends the IDs of the rows from the revision @since on to @ids, and adds their sizes to @bytes.
  */

@@ -7,8 +7,8 @@
  * The key is hashed with a secret so that the disk cannot confirm a guessed name. The revision
  * is unencrypted, so that an incremental backup can skip old rows without decrypting them.
  *
- *    key    a keyed hash of the row's ID, 16 bytes; the first byte is 255 for a legal hold, and
- *           254 for an open request for an erasure
+ *    key    a keyed hash of the row's ID, 16 bytes; the first byte is 255 for a legal hold,
+ *           254 for an open request for an erasure, and 253 for a closed one
  *    value  the row's revision u64; the packed row, encrypted and bound to the key and that
  *           revision
  *
@@ -58,6 +58,13 @@ int sr_control_each(struct sr_view *view, int64_t since,
  */
 int sr_control_get(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES], struct sr_buf *out,
                    struct sr_err *err);
+
+/* Any thread: sets the empty @ids to the IDs of the next closed requests for erasures, at most
+ * @count_max > 0, including unflushed ones. Their order is that of this database's keys.
+ * @position is empty at first, and again after the last page. SR_INVALID: it is from another node,
+ * or from before a rotation of the data key. Any other error fails the store. */
+int sr_control_list_closed(struct sr_view *view, size_t count_max, struct sr_buf *position,
+                           struct sr_buf *ids, struct sr_err *err);
 
 /* Any thread: returns the index of the last published log entry that has changed a row. A change
  * is witnessed once every witness has reached that index (node/backup/witnesses.h). A witness is

@@ -27,12 +27,14 @@
 #define SR_CONTROL_ID_BYTES 17
 /* This layer knows only a few kinds. The row of a legal hold has an extra field, and those of a
  * subject's erasure, of its retain-until date, and of the register of erasures can be looked up.
- * The open requests of that register can also be listed. */
-#define SR_CONTROL_HOLD_KIND          9
-#define SR_CONTROL_ERASURE_KIND       14
-#define SR_CONTROL_DATE_KIND          16
-#define SR_CONTROL_OPEN_REQUEST_KIND  17
-#define SR_CONTROL_LAST_REGISTER_KIND 20
+ * The open and the closed requests of that register can also be listed. */
+#define SR_CONTROL_HOLD_KIND            9
+#define SR_CONTROL_ERASURE_KIND         14
+#define SR_CONTROL_DATE_KIND            16
+#define SR_CONTROL_OPEN_REQUEST_KIND    17
+#define SR_CONTROL_CERTIFICATE_KIND     18
+#define SR_CONTROL_DROPPED_REQUEST_KIND 19
+#define SR_CONTROL_LAST_REGISTER_KIND   20
 
 /* Whether rows of @kind belong to the register of erasures (storage/state/erasure/register.h). */
 static inline bool sr_control_is_register_kind(uint8_t kind)

@@ -10,6 +10,8 @@
 
 _Static_assert(SR_CONTROL_ERASURE_KIND == SR_CONTROL_KIND(ERASURE), "the kind of an erasure");
 _Static_assert(SR_CONTROL_OPEN_REQUEST_KIND == SR_CONTROL_KIND(OPEN_REQUEST) &&
+                   SR_CONTROL_CERTIFICATE_KIND == SR_CONTROL_KIND(CERTIFICATE) &&
+                   SR_CONTROL_DROPPED_REQUEST_KIND == SR_CONTROL_KIND(DROPPED_REQUEST) &&
                    SR_CONTROL_LAST_REGISTER_KIND == SR_CONTROL_KIND(CERTIFICATE_SEED),
                "the kinds of the register");
 

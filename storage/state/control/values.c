@@ -93,7 +93,7 @@ static bool is_complete(const Strongroom__ControlValue *value)
     case SR_CONTROL_KIND(OPEN_REQUEST):
         return value->open_request->request != NULL && value->open_request->subject.len > 0;
     case SR_CONTROL_KIND(DROPPED_REQUEST):
-        return value->dropped_request->request != NULL;
+        return value->dropped_request->request != NULL && value->dropped_request->end != NULL;
     case SR_CONTROL_KIND(CERTIFICATE_SEED):
         return value->certificate_seed.len == SR_CURVE_KEY_BYTES;
     case SR_CONTROL_KIND(PURGE):

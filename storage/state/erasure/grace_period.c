@@ -17,10 +17,6 @@
 #include "proto/message.h"
 #include "storage/state/erasure/due.h"
 
-/* A due date is kept while it is this accurate, so that clients see a stable value. Each advance
- * would otherwise shift it a little. The exact tolerance affects only the date that is shown. */
-#define DUE_TOLERANCE_MS 60000
-
 /* A deadline is valid only on the clock that has set it. A new request has the clock ID 0, which no
  * stored state has. */
 static bool has_started(const Strongroom__ErasureState *state,
@@ -61,8 +57,8 @@ static uint64_t due_ms_of(const Strongroom__ErasureState *state,
     /* The replicated clock stands still during an outage, so the date is estimated again from the
      * calendar time of its last advance. */
     uint64_t due_ms = state->clock_wall_ms + sr_grace_period_left_ms(state, hidden);
-    bool is_close =
-        due_ms <= hidden->due_ms + DUE_TOLERANCE_MS && hidden->due_ms <= due_ms + DUE_TOLERANCE_MS;
+    bool is_close = due_ms <= hidden->due_ms + SR_DUE_TOLERANCE_MS &&
+                    hidden->due_ms <= due_ms + SR_DUE_TOLERANCE_MS;
     return is_close ? hidden->due_ms : due_ms;
 }
 

@@ -16,6 +16,10 @@
 #include "storage/erasure/subject_cipher.h"
 #include "storage/policy/policy.h"
 
+/* A due date is kept while it is this accurate, so that clients see a stable value. Each advance
+ * would otherwise shift it a little. The exact tolerance affects only the date that is shown. */
+#define SR_DUE_TOLERANCE_MS 60000
+
 /* ---- Any thread ---- */
 
 /* Returns the rest of the grace period of @hidden; 0: it has expired. A period that has not started

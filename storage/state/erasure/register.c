@@ -2,9 +2,12 @@
  *
  * Reads and writes the rows of the register (docs/formats/control-rows.md).
  *
- * The rows of ended requests are kept forever, so they have only the subject's ID. A subject can
- * have any number of dropped requests. The last is stored under that ID. It moves to a hash of the
- * ID and its time when the next one replaces it, and that one records the time.
+ * A subject can have any number of closed requests. Its last certificate and its last dropped
+ * request are stored under its ID. When another replaces one of them, that moves to a hash of the
+ * ID and its time. A dropped request records the time of the previous one.
+ *
+ * These rows are kept forever, and must not name an erased person. So a dropped request has its
+ * subject only until the next one is closed, and a certificate never has it.
  */
 #include "storage/state/erasure/register.h"
 
@@ -20,6 +23,7 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/control/lookup.h"
 #include "storage/state/control/stamp.h"
+#include "storage/state/erasure/grace_period.h"
 #include "storage/state/policy/policy_state.h"
 
 /* All key holders of one time, and as many that replace them before the erasure is complete. */
@@ -81,6 +85,39 @@ Strongroom__ErasureRecord__State sr_register_state(struct sr_view *view,
     return sr_hold_set_protects(retention.holds, sr_bytes_from(request->record.subject))
                ? SR_REQUEST_STATE(SUSPENDED)
                : SR_REQUEST_STATE(AWAITING_APPROVAL);
+}
+
+uint64_t sr_register_expiry_left_ms(const Strongroom__ErasureState *state,
+                                    const Strongroom__ErasureRecord *record)
+{
+    if (record->expires_ms == 0) {
+        return UINT64_MAX;
+    }
+    /* A takeover starts a new clock at 0, on which the request gets its whole time again. */
+    uint64_t expiry_ms = record->expiry_clock_id == state->clock_id
+                             ? record->expiry_clock_ms
+                             : record->expires_ms - record->request->time_ms;
+    return expiry_ms > state->clock_ms ? expiry_ms - state->clock_ms : 0;
+}
+
+/* The clock's first advance after a request includes some time before it. The calendar keeps that
+ * from shortening the time to decide. */
+bool sr_register_has_expired(const Strongroom__ErasureState *state,
+                             const Strongroom__ErasureRecord *record, uint64_t wall_ms)
+{
+    return sr_register_expiry_left_ms(state, record) == 0 && wall_ms >= record->expires_ms;
+}
+
+void sr_register_describe(struct sr_view *view, const Strongroom__ErasureState *state,
+                          struct sr_erasure_request *request)
+{
+    Strongroom__ErasureRecord *record = &request->record;
+    record->state = sr_register_state(view, state, request);
+    uint64_t left_ms = sr_register_expiry_left_ms(state, record);
+    if (left_ms > 0 && left_ms != UINT64_MAX &&
+        state->clock_wall_ms + left_ms > record->expires_ms + SR_DUE_TOLERANCE_MS) {
+        record->expires_ms = state->clock_wall_ms + left_ms;
+    }
 }
 
 bool sr_register_next(struct sr_store *store, struct sr_buf *position)
@@ -153,6 +190,15 @@ void sr_register_begin(struct sr_store *store, struct sr_erasure_request *reques
     request->record.subject = sr_binary_from(subject);
     request->record.deadline_ms = step.time_ms + sr_policy_erasure_deadline_ms(policy);
     request->record.expires_ms = step.time_ms + policy->erasure.grace_period_ms;
+    SR_SHARED const Strongroom__ErasureState *state =
+        sr_system_record_current(store, SR_SYSTEM_ERASURE);
+    request->record.expiry_clock_id = state->clock_id;
+    request->record.expiry_clock_ms = state->clock_ms + policy->erasure.grace_period_ms;
+}
+
+static void clear_expiry(Strongroom__ErasureRecord *record)
+{
+    record->expires_ms = record->expiry_clock_id = record->expiry_clock_ms = 0;
 }
 
 void sr_register_store(struct sr_store *store, struct sr_erasure_request *request)
@@ -169,7 +215,7 @@ void sr_register_suspend(struct sr_store *store, struct sr_erasure_request *requ
     request->record.suspension = &request->suspension;
     request->record.approval = request->record.destruction = NULL;
     request->record.n_holders = 0;
-    request->record.expires_ms = 0;
+    clear_expiry(&request->record);
     sr_register_store(store, request);
 }
 
@@ -233,24 +279,42 @@ void sr_register_note_holders(struct sr_erasure_request *request,
     }
 }
 
-/* ---- Ending ---- */
+/* ---- Closing ---- */
 
 /* Turns @request into the record that is kept forever. */
-static void end(uint64_t cluster_id, struct sr_erasure_request *request,
-                Strongroom__ErasureRecord__State state, Strongroom__ErasureStep step)
+static void close_request(uint64_t cluster_id, struct sr_erasure_request *request,
+                          Strongroom__ErasureRecord__State state, Strongroom__ErasureStep step)
 {
     request->end = step;
     request->record.end = &request->end;
     request->record.state = state;
     request->record.cluster_id = cluster_id;
-    request->record.subject = (ProtobufCBinaryData){0};
-    request->record.expires_ms = 0;
+    clear_expiry(&request->record);
+}
+
+static Strongroom__ErasureRecord without_subject(const Strongroom__ErasureRecord *record)
+{
+    Strongroom__ErasureRecord copy = *record;
+    copy.subject = (ProtobufCBinaryData){0};
+    return copy;
 }
 
 static void remove_open_row(struct sr_store *store, struct sr_erasure_request *request)
 {
     sr_control_stamp_subject(store, SR_CONTROL_KIND(OPEN_REQUEST), request->subject_id, NULL);
     request->exists = false;
+}
+
+/* Stores @value, a replaced row of the subject @id, under a name of its own. */
+static void archive(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES], uint64_t time_ms,
+                    Strongroom__ControlValue value)
+{
+    uint8_t name[SR_SUBJECT_ID_BYTES + sizeof(uint64_t)];
+    uint8_t row_id[SR_CONTROL_ID_BYTES];
+    memcpy(name, id, SR_SUBJECT_ID_BYTES);
+    sr_put_u64(name + SR_SUBJECT_ID_BYTES, time_ms);
+    sr_control_id(value.kind_case, (struct sr_bytes){name, sizeof(name)}, row_id);
+    sr_control_stamp_subject(store, value.kind_case, row_id + 1, &value);
 }
 
 static void store_dropped(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
@@ -260,33 +324,23 @@ static void store_dropped(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID
     sr_control_stamp_subject(store, SR_CONTROL_KIND(DROPPED_REQUEST), id, &value);
 }
 
-/* Stores the ended @request as its subject's last dropped one. */
-static int append_dropped(struct sr_view *writer, struct sr_erasure_request *request,
-                          struct sr_err *err)
-{
-    SR_SHARED Strongroom__ErasureRecord *previous = NULL;
-    SR_TRY(sr_register_last_dropped(writer, request->subject_id, &previous, err));
-    if (previous != NULL) {
-        uint8_t name[SR_SUBJECT_ID_BYTES + sizeof(uint64_t)];
-        uint8_t id[SR_CONTROL_ID_BYTES];
-        request->record.previous_ms = previous->request->time_ms;
-        memcpy(name, request->subject_id, SR_SUBJECT_ID_BYTES);
-        sr_put_u64(name + SR_SUBJECT_ID_BYTES, previous->request->time_ms);
-        sr_control_id(SR_CONTROL_KIND(DROPPED_REQUEST), (struct sr_bytes){name, sizeof(name)}, id);
-        store_dropped(sr_view_store(writer), id + 1, previous);
-    }
-    store_dropped(sr_view_store(writer), request->subject_id, &request->record);
-    return SR_OK;
-}
-
 int sr_register_drop(struct sr_view *writer, uint64_t cluster_id,
                      struct sr_erasure_request *request, Strongroom__ErasureRecord__State state,
                      Strongroom__ErasureStep step, struct sr_err *err)
 {
-    end(cluster_id, request, state, step);
-    SR_TRY(append_dropped(writer, request, err));
+    struct sr_store *store = sr_view_store(writer);
+    SR_SHARED Strongroom__ErasureRecord *previous = NULL;
+    SR_TRY(sr_register_last_dropped(writer, request->subject_id, &previous, err));
+    close_request(cluster_id, request, state, step);
+    if (previous != NULL) {
+        Strongroom__ErasureRecord nameless = without_subject(previous);
+        request->record.previous_ms = previous->request->time_ms;
+        archive(store, request->subject_id, previous->request->time_ms,
+                SR_CONTROL_VALUE(DROPPED_REQUEST, dropped_request, &nameless));
+    }
+    store_dropped(store, request->subject_id, &request->record);
     /* The open row goes last, so that a concurrent reader finds one of the two. */
-    remove_open_row(sr_view_store(writer), request);
+    remove_open_row(store, request);
     return SR_OK;
 }
 
@@ -312,10 +366,35 @@ static int store_certificate(struct sr_store *store, const struct sr_erasure_req
                              const uint8_t seed[SR_CURVE_KEY_BYTES], struct sr_err *err)
 {
     SR_AUTO(sr_erasure_certificate_close) struct sr_erasure_certificate certificate = {0};
-    SR_TRY(sr_erasure_certificate_sign(&request->record, seed, &certificate, err));
+    Strongroom__ErasureRecord nameless = without_subject(&request->record);
+    SR_TRY(sr_erasure_certificate_sign(&nameless, seed, &certificate, err));
     Strongroom__ControlValue value =
         SR_CONTROL_VALUE(CERTIFICATE, certificate, &certificate.message);
     sr_control_stamp_subject(store, SR_CONTROL_KIND(CERTIFICATE), request->subject_id, &value);
+    return SR_OK;
+}
+
+/* Prepares the earlier rows of the subject @id for its certificate. A diverged cluster can have
+ * certified an erasure while this one still had the key. That certificate may have been handed out,
+ * and so is kept. But it must not stand for this erasure, which has another date and other key
+ * holders. */
+static int supersede_closed(struct sr_view *writer, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                            struct sr_err *err)
+{
+    SR_SHARED Strongroom__ErasureCertificate *earlier = NULL;
+    SR_SHARED Strongroom__ErasureRecord *dropped = NULL;
+    SR_TRY(sr_register_certificate(writer, id, &earlier, err));
+    SR_TRY(sr_register_last_dropped(writer, id, &dropped, err));
+    SR_SHARED const Strongroom__ErasureRecord *certified =
+        earlier != NULL ? sr_erasure_certificate_record(earlier) : NULL;
+    if (certified != NULL) {
+        archive(sr_view_store(writer), id, certified->end->time_ms,
+                SR_CONTROL_VALUE(CERTIFICATE, certificate, earlier));
+    }
+    if (dropped != NULL && dropped->subject.len > 0) {
+        Strongroom__ErasureRecord nameless = without_subject(dropped);
+        store_dropped(sr_view_store(writer), id, &nameless);
+    }
     return SR_OK;
 }
 
@@ -323,7 +402,6 @@ int sr_register_certify(struct sr_view *writer, const Strongroom__ErasureState *
                         const uint8_t id[SR_SUBJECT_ID_BYTES], uint64_t wall_ms, struct sr_err *err)
 {
     SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
-    SR_SHARED Strongroom__ErasureCertificate *earlier = NULL;
     uint8_t seed[SR_CURVE_KEY_BYTES];
     SR_AUTO_WIPE(seed);
     bool has_key = false;
@@ -336,22 +414,19 @@ int sr_register_certify(struct sr_view *writer, const Strongroom__ErasureState *
     if (!has_key) {
         return SR_OK;
     }
-    SR_TRY(sr_register_certificate(writer, id, &earlier, err));
+    SR_TRY(supersede_closed(writer, id, err));
     /* The subject keys can be newer than the last backup of this row. The signed record itself must
      * then state what it lacks, or it would show an erasure without a second person. */
     const char *caveat = request.record.destruction != NULL
                              ? ""
                              : "a takeover has lost the last decisions, and the list of the key "
                                "holders of that time";
-    end(state->cluster_id, &request, SR_REQUEST_STATE(COMPLETE),
-        sr_erasure_step_of(wall_ms, "", caveat));
-    request.record.revision =
-        0; /* it only identifies a review, which a certificate does not need */
+    close_request(state->cluster_id, &request, SR_REQUEST_STATE(COMPLETE),
+                  sr_erasure_step_of(wall_ms, "", caveat));
+    /* This only identifies a review, which a certificate does not need. */
+    request.record.revision = 0;
     sr_register_note_holders(&request, state);
-    /* A diverged cluster can have had its own request for the subject. The certificate that may
-     * have been handed out must stay, so this request is kept with the dropped ones. */
-    SR_TRY(earlier != NULL ? append_dropped(writer, &request, err)
-                           : store_certificate(sr_view_store(writer), &request, seed, err));
+    SR_TRY(store_certificate(sr_view_store(writer), &request, seed, err));
     remove_open_row(sr_view_store(writer), &request);
     return SR_OK;
 }

@@ -48,6 +48,17 @@ void sr_erasure_request_close(struct sr_erasure_request *request);
 Strongroom__ErasureRecord__State sr_register_state(struct sr_view *view,
                                                    const Strongroom__ErasureState *state,
                                                    const struct sr_erasure_request *request);
+/* Sets the fields of the open @request that clients see, but that are not stored: its state, and
+ * the date of its expiry after any outage. The result must not be stored. */
+void sr_register_describe(struct sr_view *view, const Strongroom__ErasureState *state,
+                          struct sr_erasure_request *request);
+/* Returns for how many more milliseconds the cluster must serve before the undecided @record may
+ * expire, or UINT64_MAX if it never does. Any thread. */
+uint64_t sr_register_expiry_left_ms(const Strongroom__ErasureState *state,
+                                    const Strongroom__ErasureRecord *record);
+/* Whether the undecided @record may expire at @wall_ms. Any thread. */
+bool sr_register_has_expired(const Strongroom__ErasureState *state,
+                             const Strongroom__ErasureRecord *record, uint64_t wall_ms);
 /* Whether a request in @state leaves its subject unchanged until a person decides it. */
 static inline bool sr_request_is_undecided(Strongroom__ErasureRecord__State state)
 {
@@ -81,7 +92,7 @@ void sr_register_suspend(struct sr_store *store, struct sr_erasure_request *requ
 /* Adds the key holders of @state to @request. */
 void sr_register_note_holders(struct sr_erasure_request *request,
                               const Strongroom__ErasureState *state);
-/* Ends @request in the cluster @cluster_id, in the @state CANCELED or EXPIRED. */
+/* Closes @request in the cluster @cluster_id, in the @state CANCELED or EXPIRED. */
 int sr_register_drop(struct sr_view *writer, uint64_t cluster_id,
                      struct sr_erasure_request *request, Strongroom__ErasureRecord__State state,
                      Strongroom__ErasureStep step, struct sr_err *err);

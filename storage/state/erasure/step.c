@@ -416,8 +416,8 @@ static int suspend(struct step *step, struct sr_err *err)
 
 static int expire(struct step *step, struct sr_err *err)
 {
-    uint64_t expires_ms = step->request.record.expires_ms;
-    if (step->hidden != NULL || expires_ms == 0 || step->wall_ms < expires_ms) {
+    if (step->hidden != NULL ||
+        !sr_register_has_expired(&step->builder->state, &step->request.record, step->wall_ms)) {
         return sr_reject(err, SR_API_ERASURE_NOT_DUE);
     }
     return sr_register_drop(step->change.view, step->builder->state.cluster_id, &step->request,

@@ -26,6 +26,7 @@
 #include "storage/state/backup/backups.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/erasure/erasure_command.h"
+#include "storage/state/erasure/register.h"
 #include "storage/state/policy/admission.h"
 #include "storage/state/policy/confirmation.h"
 #include "storage/state/policy/identities.h"
@@ -218,19 +219,20 @@ int sr_pending_cancel(struct sr_policy_step *step,
     return SR_OK;
 }
 
-/* Pending erasures, whose subjects are hidden, are in the erasure state, but use the same reports
- * of time. They do not advance while that state still belongs to the previous cluster. */
+/* Hidden subjects and undecided requests have their clock in the erasure state, but use the same
+ * reports of time. They do not advance while that state still belongs to the previous cluster. */
 static int advance_erasures(struct sr_policy_step *step, uint64_t elapsed_ms)
 {
     SR_SHARED const Strongroom__ErasureState *state =
         sr_system_record_current(step->store, SR_SYSTEM_ERASURE);
-    bool has_hidden = state->hidden_count > 0 && !sr_erasure_is_inherited(step->store, state);
+    bool is_needed = (state->hidden_count > 0 || sr_register_open_count(step->store) > 0) &&
+                     !sr_erasure_is_inherited(step->store, state);
     Strongroom__ErasureElapse elapse = STRONGROOM__ERASURE_ELAPSE__INIT;
     elapse.elapsed_ms = elapsed_ms;
     Strongroom__ErasureChange change = SR_ERASURE_CHANGE(ELAPSE, elapse, &elapse);
-    return has_hidden ? sr_erasure_apply(step->change, &change, step->command->wall_ms,
-                                         &(struct sr_reply){0}, step->err)
-                      : SR_OK;
+    return is_needed ? sr_erasure_apply(step->change, &change, step->command->wall_ms,
+                                        &(struct sr_reply){0}, step->err)
+                     : SR_OK;
 }
 
 /* Whether an unread remainder can have a reason not to carry out @action: a legal hold, the renewal

@@ -66,6 +66,7 @@ def test_every_method_of_strongroom_has_a_path(connection):
     for path in (
         "audit/status",
         "erasure/status",
+        "erasure/list-closed",
         "erasure/list-due",
         "policy/list-holds",
         "backup/status",

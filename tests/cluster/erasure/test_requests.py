@@ -76,6 +76,21 @@ def office(tmp_path):
         yield made
 
 
+def restart_later(office, days):
+    node = office.nodes[0]
+    set_clock(node, days * DAY_S)
+    node.kill()
+    now = time.strftime("%FT%TZ", time.gmtime(time.time() + days * DAY_S))
+    configure(node, {"cluster.clock_confirmed_at": now})
+    office.start()
+    wait_for(lambda: metric(node, "clock_jumped") == 0, "the clock to be trusted")
+
+
+def erasure_section(cluster, **options):
+    report = json.loads(cluster.strongroom("audit", "report", "--json", check=False, **options).stdout)
+    return next(section for section in report["sections"] if section["id"] == "erasure")
+
+
 def test_a_retained_person_is_unchanged_until_a_second_person_approves(office):
     office.set_up(RETAINED)
     assert office.request(1, "--reference", "case-17").returncode == EXIT_PENDING
@@ -113,6 +128,36 @@ def test_silence_lets_requests_and_actions_expire(office):
     assert "permission denied" in office.error("rota", "get person/1/notes")
     ended = office.run("root", "audit search --operation pending.timeout,pending.expire,erasure.expire")
     assert sorted(entry["operation"] for entry in ended) == ["erasure.expire", "pending.timeout", "pending.timeout"]
+    assert "expired without an approval: person/1/" in str(erasure_section(office, client="root"))
+
+
+def test_a_closed_request_names_its_subject_only_until_the_next(office):
+    def closed():
+        return sorted((one["state"], one.get("subject", "")) for one in office.run("root", "erase closed"))
+
+    office.set_up(RETAINED)
+    for earlier in [], [("canceled", "")]:
+        office.request(1)
+        office.run("root", "pending cancel person/1/ --reason mistake")
+        assert closed() == [*earlier, ("canceled", "person/1/")]
+    office.request(1)
+    assert closed() == [("canceled", "")] * 2
+    office.run("officer", "pending confirm person/1/ --reason checked --yes")
+    assert closed() == [("canceled", ""), ("canceled", ""), ("complete", "")]
+    assert "1 complete, 2 canceled, and 0 expired" in erasure_section(office, client="root")["conclusion"]
+    assert "PAGE_TOKEN" in office.outcome(None, "strongroom/erasure/list-closed", client="root", page_token=bytes(24))
+
+
+def test_an_outage_does_not_use_up_the_time_to_approve(tmp_path):
+    office = Office(tmp_path)
+    give_clocks(office)
+    with office:
+        office.set_up(RETAINED)
+        office.request(1)
+        expiry = office.record(1)["expires"]
+        restart_later(office, days=8)
+        wait_for(lambda: office.record(1)["expires"] != expiry, "the new date")
+        office.run("officer", "erase approve person/1/ --reason checked --yes")
 
 
 def test_only_a_daily_number_of_erasures_needs_no_approver(office):
@@ -183,14 +228,10 @@ def test_a_clock_that_has_jumped_does_not_end_a_retention(office_with_clock):
 
 
 def test_a_date_that_one_person_has_set_does_not_remove_the_approval(office_with_clock):
-    office, node = office_with_clock, office_with_clock.nodes[0]
+    office = office_with_clock
     day = time.strftime("%Y-%m-%d", time.gmtime(time.time() + 3 * DAY_S))
     assert not office.run("root", f"retention set person/1/ --until {day} --reason routine")[0].get("pending_id")
-    set_clock(node, 6 * DAY_S)
-    node.kill()
-    configure(node, {"cluster.clock_confirmed_at": time.strftime("%FT%TZ", time.gmtime(time.time() + 6 * DAY_S))})
-    office.start()
-    wait_for(lambda: metric(node, "clock_jumped") == 0, "the clock to be trusted")
+    restart_later(office, days=6)
     office.run("app", "put person/1/today text")
     assert (office.request(1).returncode, office.request(2).returncode) == (EXIT_PENDING, 0)
 
@@ -429,7 +470,7 @@ def test_a_recovery_from_before_a_person_keeps_the_erasure(site, was_complete):
     assert accept_losses(rejected, LATER_BACKUPS, SERVED_SINCE, JUST_STOPPED).returncode == 0
     new.start()
     assert is_rejected(new, 2)
-    assert "ever destroyed" not in new.strongroom("audit", "report", check=False).stdout
+    assert ("1 complete" in erasure_section(new)["conclusion"]) == was_complete
     if was_complete:
         assert certificate_of(new, 2)["state"] == "complete" and certificate_of(new, 2)["certificate"] == issued
     else:
@@ -438,14 +479,17 @@ def test_a_recovery_from_before_a_person_keeps_the_erasure(site, was_complete):
 
 def test_more_complete_erasures_than_the_state_lists_stay_complete_after_a_restore(site):
     site.run()
-    (site.path / "list").write_text("".join(f"person/{number}/\n" for number in range(140)))
+    (site.path / "list").write_text("".join(f"person/{number}/\n" for number in range(300)))
     assert cli_json(site.cluster, "erase", "--from", site.path / "list", "--reason", "batch", "--yes")[0]["complete"]
     wait_for(lambda: not send(site.first, messages.ErasureStatusRequest()).requests, "all certificates")
+    subject_ids = sorted(hashlib.sha256(b"person/%d/" % number).hexdigest()[:32] for number in range(300))
+    assert sorted(one["subject_id"] for one in cli_json(site.cluster, "erase", "closed")) == subject_ids
     back_up_changes(site.cluster)
     site.first.kill()
     new = site.restored()
-    wait_for(lambda: status(new.nodes[0]).state.completed == 140, "the inherited state")
-    assert certificate_of(new, 139)["state"] == "complete"
+    wait_for(lambda: status(new.nodes[0]).state.completed == 300, "the inherited state")
+    assert certificate_of(new, 299)["state"] == "complete"
+    assert sorted(one["subject_id"] for one in cli_json(new, "erase", "closed")) == subject_ids
 
 
 def test_a_later_hold_on_a_prefix_does_not_revive_an_erased_person(site):
@@ -499,26 +543,31 @@ def test_a_certificate_states_that_a_takeover_has_lost_its_decisions(site):
 def test_an_upgrade_keeps_a_returned_person_and_needs_an_approval_for_a_hidden_one(site):
     cluster, node = site.cluster, site.first
     node.max_feature_level = 1
+    prepare_fast_forward(cluster)
     site.run()
     for number in 1, 2, 3:
         run(cluster, f"put person/{number}/notes first", f"erase person/{number}/ --reason old --yes")
     run(cluster, "put person/1/notes returned", "put person/2/notes returned", "erase person/2/ --reason again --yes")
     run(cluster, "put person/4/notes requested")
-    cluster.apply_policy({"erasure.grace_period": "4s"})
+    cluster.apply_policy({"erasure.grace_period": "7d"})
     run(cluster, "erase person/4/ --reason pending --yes --wait 0")
-    node.kill()  # which pauses the grace period
+    node.kill()
     node.max_feature_level = None
     node.write_config()
     cluster.start()
     wait_level(cluster, [node], 2)
 
+    def states(cluster):
+        return [one.get("state") for one in cli_json(cluster, "pending", "list")]
+
+    with fast_forward(cluster):
+        wait_for(lambda: states(cluster) == ["awaiting_approval"], "the end of the grace period")
+
     def check(cluster):
         run(cluster, "put person/1/more text")
         assert cluster.strongroom("get", "person/1/notes").stdout.strip() == "returned"
         assert is_rejected(cluster, 2) and is_rejected(cluster, 3)
-        wait_for(
-            lambda: [one.get("state") for one in cli_json(cluster, "pending", "list")] == ["awaiting_approval"], "4"
-        )
+        assert states(cluster) == ["awaiting_approval"]
         assert cluster.strongroom("get", "person/4/notes").stdout.strip() == "requested"
 
     check(cluster)

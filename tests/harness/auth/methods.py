@@ -148,6 +148,7 @@ METHODS = [
     ("strongroom.v1.Policy/GetRetention", field(1, "care/1/"), READERS),
     ("strongroom.v1.Policy/GetRetention", field(1, "other/1/"), ROOT),
     ("strongroom.v1.Erasure/ListDue", b"", ROOT),
+    ("strongroom.v1.Erasure/ListClosed", b"", ROOT),
     ("strongroom.v1.Policy/AddDictionary", b"", ROOT),
     ("strongroom.v1.Review/ListPending", b"", ROOT),
     ("strongroom.v1.Policy/RemoveDictionary", b"", ROOT),

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Checks that the register of erasures never contradicts the history (decision 0401). Status, the
- * console, and the report all read that register. It exists from feature level 2 on.
+ * Checks that the register of erasures never contradicts the history (decision 0401). Status and
+ * the console show what this file reads, and check_report.c examines the report. It exists from
+ * feature level 2 on.
  *
  * The history knows what has happened to each person without the register. This file adds only
  * which requests and certificates each cluster has shown, in order to notice when one disappears.
@@ -77,8 +78,11 @@ static void check_state(const struct cluster *cluster, const struct snapshot *no
 /* ---- Log entries ---- */
 
 /* A superseded cluster can still have the key in a remainder, or upload it again. */
-static void check_new_certificate(const struct cluster *cluster, unsigned person)
+static void check_new_certificate(const struct cluster *cluster, unsigned person,
+                                  const struct evidence *evidence)
 {
+    sr_check(history.certificate_count < CERTIFICATES_MAX);
+    memcpy(history.certificates[history.certificate_count++], evidence->digest, SR_SHA256_BYTES);
     world_count(COUNT_CERTIFICATES);
     if (history_life_at(cluster, person) != NO_LIFE) {
         violate(cluster, person, "a person with a key gets a certificate");
@@ -95,13 +99,17 @@ static void check_change(const struct cluster *cluster, const struct snapshot *n
 {
     const struct snapshot *before = history_latest(cluster);
     unsigned life = history.people[person].first_life;
-    if (!has_bit(before->certified, person) && evidence->has_certificate) {
-        check_new_certificate(cluster, person);
-    } else if (memcmp(cluster->certificates[person], evidence->digest, SR_SHA256_BYTES) != 0) {
-        violate(cluster, person, "a certificate changes");
+    /* A request from a diverged history gets a certificate of its own. */
+    bool is_closed =
+        has_bit(before->requested, person) && evidence->state == SR_REQUEST_STATE(UNKNOWN);
+    if (memcmp(cluster->certificates[person], evidence->digest, SR_SHA256_BYTES) != 0) {
+        if (evidence->has_certificate && (is_closed || !has_bit(before->certified, person))) {
+            check_new_certificate(cluster, person, evidence);
+        } else {
+            violate(cluster, person, "a certificate changes");
+        }
     }
-    if (has_bit(before->requested, person) && evidence->state == SR_REQUEST_STATE(UNKNOWN) &&
-        now->facts[FACT_HELD + person]->value && !evidence->has_certificate &&
+    if (is_closed && now->facts[FACT_HELD + person]->value && !evidence->has_certificate &&
         history.decision != DECISION_CANCEL) {
         violate(cluster, person, "the request for a held person is forgotten");
     }
@@ -128,10 +136,10 @@ static unsigned certified_in_sources(const struct cluster *cluster)
     return bits;
 }
 
-static bool was_issued(unsigned person, const uint8_t digest[SR_SHA256_BYTES])
+static bool was_issued(const uint8_t digest[SR_SHA256_BYTES])
 {
-    for (size_t i = 0; i < history.cluster_count; i++) {
-        if (memcmp(history.clusters[i].certificates[person], digest, SR_SHA256_BYTES) == 0) {
+    for (size_t i = 0; i < history.certificate_count; i++) {
+        if (memcmp(history.certificates[i], digest, SR_SHA256_BYTES) == 0) {
             return true;
         }
     }
@@ -145,7 +153,7 @@ static void check_inherited(const struct cluster *cluster, const struct snapshot
     if (!evidence->has_certificate && has_bit(certified_in_sources(cluster), person)) {
         violate(cluster, person, "a takeover loses a certificate");
     }
-    if (evidence->has_certificate && !was_issued(person, evidence->digest)) {
+    if (evidence->has_certificate && !was_issued(evidence->digest)) {
         violate(cluster, person, "a takeover changes a certificate");
     }
     /* The version is the new cluster's own if a hold has prevented another cluster's erasure. */
@@ -175,4 +183,5 @@ void check_register(struct cluster *cluster, struct sr_store *store, struct snap
         now->requested |= (unsigned)(evidence.state != SR_REQUEST_STATE(UNKNOWN)) << person;
         now->certified |= (unsigned)evidence.has_certificate << person;
     }
+    check_report(cluster, view, now);
 }

@@ -44,6 +44,7 @@ enum {
 #define SNAPSHOTS_MAX     256
 #define BACKUPS_MAX       2048
 #define ANNOUNCEMENTS_MAX 64
+#define CERTIFICATES_MAX  128
 
 struct version {
     unsigned fact;
@@ -139,6 +140,9 @@ struct history {
     size_t backup_count;
     struct announcement announcements[ANNOUNCEMENTS_MAX];
     size_t announcement_count;
+    /* The digests of all that any cluster has signed. */
+    uint8_t certificates[CERTIFICATES_MAX][SR_SHA256_BYTES];
+    size_t certificate_count;
 };
 extern struct history history;
 
@@ -224,6 +228,11 @@ void check_witnessed(void);
 /* Checks the register of @cluster in @store, and records it in @now, whose facts are set. That is
  * either the first snapshot of a new cluster, or follows the latest one. */
 void check_register(struct cluster *cluster, struct sr_store *store, struct snapshot *now);
+
+/* ---- check_report.c ---- */
+
+/* Checks the report of the cluster in @view against @now, which check_register has completed. */
+void check_report(const struct cluster *cluster, struct sr_view *view, const struct snapshot *now);
 
 /* ---- check_keys.c ---- */
 

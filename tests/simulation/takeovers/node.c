@@ -222,7 +222,7 @@ static _Noreturn void run_controller(struct node *node)
     for (unsigned round = 1;; round++) {
         SR_SHARED const Strongroom__Membership *membership = sr_store_membership(node->store);
         sr_policy_task_react(&policy, &options);
-        sr_policy_task_tick(&policy, &options);
+        sr_policy_task_tick(&policy, &options, erasure.requests.first_expiry_ms);
         sr_backup_secret_tick(&secret, &controller, !node_is_standby(node), membership);
         sr_erasure_task_react(&erasure, &options);
         sr_erasure_task_tick(&erasure, &options);

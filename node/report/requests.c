@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Reports the register of erasures (decision 0401), as a part of the section on erasure. The
+ * register is kept forever and survives takeovers, so none of this depends on the audit log.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/hex.h"
+#include "node/report/report.h"
+#include "storage/erasure/subject_table.h"
+
+#define STATE(NAME) STRONGROOM__ERASURE_RECORD__STATE__##NAME
+
+/* A suspended request is in order until its hold is released. */
+void report_undecided_requests(struct report *report,
+                               const Strongroom__V1__ErasureStatusResponse *status)
+{
+    json_t *rows =
+        report_add_table(report, "Undecided requests for erasure", "strongroom pending list");
+    size_t awaiting = 0;
+    for (size_t i = 0; i < status->n_requests; i++) {
+        const Strongroom__ErasureRecord *record = status->requests[i];
+        bool awaits = record->state == STRONGROOM__ERASURE_RECORD__STATE__AWAITING_APPROVAL;
+        if (record->request == NULL ||
+            (!awaits && record->state != STRONGROOM__ERASURE_RECORD__STATE__SUSPENDED)) {
+            continue;
+        }
+        awaiting += awaits;
+        report_add_row(rows, "{so ss so so so so}", "subject",
+                       report_json_bytes(record->subject.data, record->subject.len), "state",
+                       awaits ? "awaits an approval" : "suspended by a legal hold", "reference",
+                       report_json_text(record->reference), "requester",
+                       report_json_text(record->request->author), "requested",
+                       report_json_time(record->request->time_ms), "deadline",
+                       report_json_time(record->deadline_ms));
+    }
+    if (awaiting > 0) {
+        report_not_met(report, "Approve or cancel them; see `strongroom pending list`.",
+                       "Requests for erasure that await an approval: %zu.", awaiting);
+    }
+    if (status->next_requests_after.len > 0) {
+        report_not_verifiable(report, "See `strongroom pending list`.",
+                              "Only the first %zu open requests for erasure were examined.",
+                              status->n_requests);
+    }
+}
+
+struct closed_listing {
+    struct report *report;
+    json_t *rows; /* the newest, in the order of their closing */
+    uint64_t complete, canceled, expired;
+    json_t *expired_subjects; /* a set of names: those without a later request */
+};
+
+static json_t *author_of(const Strongroom__ErasureStep *step)
+{
+    return step != NULL && step->author[0] != 0 ? report_json_text(step->author) : json_null();
+}
+
+static json_t *row_of(const Strongroom__ErasureRecord *record)
+{
+    char id[2 * SR_SUBJECT_ID_BYTES + 1] = "";
+    if (record->subject_id.len == SR_SUBJECT_ID_BYTES) {
+        (void)sr_hex(record->subject_id.data, SR_SUBJECT_ID_BYTES, id);
+    }
+    return json_pack("{ss ss so so so so so so}", "subject_id", id, "state",
+                     record->state == STATE(COMPLETE)   ? "complete"
+                     : record->state == STATE(CANCELED) ? "canceled"
+                                                        : "expired",
+                     "reference", report_json_text(record->reference), "requester",
+                     author_of(record->request), "requested",
+                     report_json_time(record->request->time_ms), "approver",
+                     author_of(record->approval), "deadline", report_json_time(record->deadline_ms),
+                     "closed", report_json_time(record->end->time_ms));
+}
+
+/* Times in RFC 3339 sort as text. */
+static const char *closing_time(const json_t *row)
+{
+    const char *text = json_string_value(json_object_get(row, "closed"));
+    return text != NULL ? text : "";
+}
+
+/* Takes ownership of @row. The register is not sorted, so the oldest row is dropped only here. */
+static void insert_row(json_t *rows, json_t *row)
+{
+    size_t low = 0;
+    for (size_t high = json_array_size(rows); low < high;) {
+        size_t middle = low + (high - low) / 2;
+        if (strcmp(closing_time(json_array_get(rows, middle)), closing_time(row)) <= 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    json_array_insert_new(rows, low, row);
+    if (json_array_size(rows) > REPORT_ENTRIES_MAX) {
+        json_array_remove(rows, 0);
+    }
+}
+
+static void add_closed(void *arg, const Strongroom__ErasureRecord *record)
+{
+    struct closed_listing *listing = arg;
+    const struct sr_audit_query *period = &listing->report->query;
+    uint64_t time_ms = record->end->time_ms;
+    if (time_ms < period->since_ms || (period->until_ms != 0 && time_ms > period->until_ms)) {
+        return;
+    }
+    listing->complete += record->state == STATE(COMPLETE);
+    listing->canceled += record->state == STATE(CANCELED);
+    listing->expired += record->state == STATE(EXPIRED);
+    if (record->subject.len > 0) {
+        report_add_name(record->state == STATE(EXPIRED) ? listing->expired_subjects
+                                                        : listing->report->history.canceled,
+                        sr_bytes_from(record->subject));
+    }
+    insert_row(listing->rows, row_of(record));
+}
+
+uint64_t report_closed_requests(struct report *report)
+{
+    struct sr_err err = {0};
+    struct closed_listing listing = {
+        .report = report,
+        .rows = report_add_table(report, "Closed requests for erasure", "strongroom erase closed"),
+        .expired_subjects = report_new_names(report)};
+    /* The pages must come from one node, and must not invalidate the report's other responses. */
+    SR_AUTO_PTR(report_source_close)
+    struct report_source *node = report->source->operations->open_responder(report->source);
+    if (!report_each_closed_request(node, add_closed, &listing, &err)) {
+        (void)report_check_request(report, &err);
+        return 0;
+    }
+    uint64_t count = listing.complete + listing.canceled + listing.expired;
+    if (count > 0) {
+        report_conclude(report,
+                        "Requests closed in the period: %" PRIu64 " complete, %" PRIu64
+                        " canceled, and %" PRIu64 " expired.",
+                        listing.complete, listing.canceled, listing.expired);
+    }
+    if (count > json_array_size(listing.rows)) {
+        report_note(report, "Closed requests for erasure: these are the newest %zu of %" PRIu64 ".",
+                    json_array_size(listing.rows), count);
+    }
+    if (json_object_size(listing.expired_subjects) > 0) {
+        report_not_verifiable(
+            report, "Request each again. If it was unwanted, then cancel it with a reason.",
+            "Requests that expired without an approval: %s.",
+            report_names(report, listing.expired_subjects));
+    }
+    return listing.complete;
+}
