@@ -99,9 +99,7 @@ void sr_staged_close(struct sr_staged *staged)
     if (staged == NULL) {
         return;
     }
-    if (staged->pinned) {
-        sr_pin_end(staged->writer->store, &staged->pin);
-    }
+    sr_staged_unpin(staged);
     sr_snapshot_writer_close(staged->writer);
     sr_statehash_free(staged->hash);
     EVP_CIPHER_CTX_free(staged->sum);
@@ -445,8 +443,7 @@ static int finish_state(struct sr_staged *staged, struct sr_err *err)
     SR_TRY(flush_final_state(staged, err));
     /* The verification closes and reopens the store, so the pin must end first. It flushes nothing,
      * and so compacts nothing. */
-    sr_pin_end(staged->writer->store, &staged->pin);
-    staged->pinned = false;
+    sr_staged_unpin(staged);
     return sr_snapshot_writer_verify(staged->writer, staged->versions, sr_staged_verify, staged,
                                      err);
 }
@@ -500,6 +497,11 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
         SR_TRY(
             sr_control_install_select_purges(install, writer->store, staged->state.revision, err));
     }
+    /* Installing the rules flushes, and that would compact. But a subject that is newer than the
+     * stored keys gets its key only if the import finds one of its versions, and an earlier backup
+     * can need that key. The import ends the pin, and so does sr_staged_close after an error. */
+    SR_TRY(sr_pin_begin(writer->store, &staged->pin, err));
+    staged->pinned = true;
     /* The order matters. The import of the subjects deletes erased records, for which it needs the
      * latest holds and retention. The remaining rows in turn need the subject keys. */
     SR_TRY(sr_control_install_rules(install, writer->store, err));

@@ -144,4 +144,13 @@ int sr_staged_sum(struct sr_staged *staged, const void *data, size_t size, struc
  * finalizes both sums. */
 int sr_staged_verify(void *arg, struct sr_err *err);
 
+/* Ends the pin of @staged, if it has one. Flushes can then compact again. */
+static inline void sr_staged_unpin(struct sr_staged *staged)
+{
+    if (staged->pinned) {
+        sr_pin_end(staged->writer->store, &staged->pin);
+        staged->pinned = false;
+    }
+}
+
 #endif

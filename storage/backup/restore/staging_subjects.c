@@ -36,6 +36,8 @@
 /* How many versions to read in one view. Between two views, the sweep checks for a cancellation,
  * and writes its deletions if enough have accumulated. */
 #define BATCH_EVENTS 20000
+/* How long such a batch may take before compaction resumes. */
+#define BATCH_SECONDS_MAX 600
 /* A database up to this size is always checked in full after the sweep. */
 #define RECHECK_BYTES_MAX ((uint64_t)64 * 1024 * 1024)
 
@@ -270,6 +272,9 @@ static int read_batch(struct sweep *sweep, struct sr_err *err)
     if (stopping != NULL && atomic_load(stopping)) {
         return sr_err_set(err, SR_CLOSED, "canceled");
     }
+    /* Otherwise the pin would expire during the sweep of a large store. */
+    sr_pin_extend(sweep->store, &sweep->staged->pin,
+                  (size_t)SR_SNAPSHOT_RATE_MIN * BATCH_SECONDS_MAX);
     SR_TRY(sr_view_open(sweep->store, &view, err));
     sr_events_open(&events, view, sweep->revision, sweep->sub, NULL);
     int status = visit_versions(sweep, &events, &work, err);
@@ -413,7 +418,8 @@ static void sweep_close(struct sweep *sweep)
 
 int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
 {
-    sr_check(!staged->pinned); /* the sweep reuses the pin of the final flush */
+    /* The pin keeps the flushes of the sweep from compacting versions that it has yet to read. */
+    sr_check(staged->pinned);
     struct sr_store *store = staged->writer->store;
     SR_AUTO(sweep_close)
     struct sweep sweep = {.staged = staged, .store = store};
@@ -423,12 +429,9 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
     /* A store that never had subjects needs no sweep. If only incremental backups had some, and the
      * keys are lost, the sweep must still find their records. */
     if (store->system_records[SR_SYSTEM_ERASURE] == NULL && !staged->has_encrypted) {
+        sr_staged_unpin(staged);
         return sr_audit_record_origin(store, &staged->options.origin, err);
     }
-    /* The pin keeps the flushes of the sweep from compacting versions that it has yet to read.
-     * After an error, sr_staged_close ends it. */
-    SR_TRY(sr_pin_begin(store, &staged->pin, err));
-    staged->pinned = true;
     /* The entry of the origin precedes those of the deletions. */
     SR_TRY(sr_audit_record_origin(store, &staged->options.origin, err));
     SR_TRY(sweep_versions(&sweep, err));
@@ -436,8 +439,7 @@ int sr_staged_import_subjects(struct sr_staged *staged, struct sr_err *err)
         drop_later_subjects(&sweep);
         SR_TRY(begin_epoch(&sweep, err));
     }
-    sr_pin_end(store, &staged->pin);
-    staged->pinned = false;
+    sr_staged_unpin(staged);
     /* Reopening reads the keys back from the disk. The limit 0 makes it check every page of the
      * database again. If no version was added or removed, the records and their index are still the
      * pages that were just verified, so a large database gets the short check of a node's start. */
