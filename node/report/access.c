@@ -111,7 +111,8 @@ static void list_pending(struct report *report)
                     report_count(report, state->n_pending, "pending action"),
                     report_names(report, requesters));
     report_not_met(report, "Confirm or cancel each; see `strongroom pending list`.",
-                   "Pending actions take effect without a review when they are due.");
+                   "Pending actions wait for a second person. Below feature level 2, they take "
+                   "effect without one when they are due.");
 }
 
 /* Apply marks a grant as widening only if its keys are protected at that time. */

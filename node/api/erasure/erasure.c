@@ -351,14 +351,19 @@ static enum sr_api_error page_error(int status)
                                   : SR_API_STOPPED;
 }
 
+static int read_open_requests(struct sr_store *store, struct sr_bytes after, size_t count_max,
+                              struct sr_request_page *ret, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_TRY(sr_view_open(store, &view, err));
+    return sr_request_page_read_open(view, after, count_max, ret, err);
+}
+
 enum sr_api_error api_read_open_requests(struct sr_api *api, struct sr_bytes after,
                                          size_t count_max, struct sr_request_page *ret)
 {
-    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
-    struct sr_err err = {0};
-    int status = sr_view_open(api->env->store, &view, &err);
-    return page_error(status == SR_OK ? sr_request_page_read_open(view, after, count_max, ret, &err)
-                                      : status);
+    return page_error(
+        read_open_requests(api->env->store, after, count_max, ret, &(struct sr_err){0}));
 }
 
 static int read_certificate_key(struct sr_store *store, struct sr_buf *out, struct sr_err *err)
