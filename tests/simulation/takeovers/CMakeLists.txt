@@ -1,7 +1,8 @@
 # Mixes restores, recoveries, and promotions in virtual time. See docs/simulation.md.
 add_library(takeovers OBJECT
-    check_access.c check_keys.c check_loss.c check_order.c check_register.c check_report.c consensus.c disk_copy.c faults.c
-    history.c machine.c node.c offline.c operator.c people.c process.c promotion.c remainders.c rules.c run.c standby.c
+    checks/access.c checks/keys.c checks/loss.c checks/order.c checks/register.c checks/report.c
+    consensus.c disk_copy.c faults.c history.c machine.c node.c offline.c operator.c people.c process.c promotion.c
+    remainders.c rules.c run.c standby.c
     targets.c workload.c world.c)
 target_link_libraries(takeovers PUBLIC coroutine sr_backup_manager sr_controller
     $<TARGET_PROPERTY:strongroom,LINK_LIBRARIES>)

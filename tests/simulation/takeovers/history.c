@@ -476,7 +476,8 @@ static void add_announcement(unsigned target, const struct process *sender, cons
     }
 }
 
-static void add_backup(unsigned target, const char *name, struct sr_bytes content)
+static void add_backup(unsigned target, const struct process *sender, const char *name,
+                       struct sr_bytes content)
 {
     SR_AUTO_PTR(sr_manifest_free) struct sr_manifest *manifest = NULL;
     struct sr_err err = {0};
@@ -490,6 +491,7 @@ static void add_backup(unsigned target, const char *name, struct sr_bytes conten
     backup->snapshot = history_at(backup->cluster, manifest->body->index);
     backup->revision = manifest->body->until_revision;
     backup->event = world.events;
+    backup->late_arrival_ms = sender->is_dead ? world.now_ms : 0;
 }
 
 void history_add_object(unsigned target, const struct process *sender, const char *name,
@@ -500,7 +502,7 @@ void history_add_object(unsigned target, const struct process *sender, const cha
     if (strncmp(name, SR_ANNOUNCEMENT_PREFIX, strlen(SR_ANNOUNCEMENT_PREFIX)) == 0) {
         add_announcement(target, sender, name);
     } else if (sr_object_parse(name, &parts) && parts.type == SR_OBJECT_MANIFEST) {
-        add_backup(target, name, content);
+        add_backup(target, sender, name, content);
     }
 }
 

@@ -108,7 +108,8 @@ struct backup {
     const struct cluster *cluster;
     const struct snapshot *snapshot;
     int64_t revision;
-    uint64_t event; /* of its arrival */
+    uint64_t event;           /* of its arrival */
+    uint64_t late_arrival_ms; /* 0, unless its sender had stopped by then */
     bool is_deleted;
 };
 
@@ -194,7 +195,7 @@ void history_delete_object(unsigned target, const char *name);
 /* Whether any backup of @cluster was deleted at @target. */
 bool history_has_expired(const struct cluster *cluster, unsigned target);
 
-/* ---- check_order.c: order and fencing ---- */
+/* ---- checks/order.c: order and fencing ---- */
 
 /* The new @cluster is above every generation that its takeover could see. */
 void check_generation(const struct cluster *cluster);
@@ -205,7 +206,7 @@ void check_serving(const struct node *node);
 /* With all links up and all machines on, only the highest generation serves. */
 void check_one_serves(void);
 
-/* ---- check_loss.c ---- */
+/* ---- checks/loss.c ---- */
 
 /* Whether the takeover @run had to read @backup's cluster at its target. It need not read a
  * generation below its parent, nor what the operator has accepted to be unreadable. */
@@ -216,25 +217,25 @@ bool check_is_source(const struct takeover_run *run, const struct backup *backup
 /* Checks the records of the new @cluster in @store, and returns the writes that it has. */
 uint64_t check_loss(const struct cluster *cluster, struct sr_store *store);
 
-/* ---- check_access.c ---- */
+/* ---- checks/access.c ---- */
 
 /* Checks the facts of the new @cluster in @store, and sets their versions in @first. */
 void check_access(const struct cluster *cluster, struct sr_store *store, struct snapshot *first);
 /* Each change that is witnessed is in every later cluster that has reached a witness. */
 void check_witnessed(void);
 
-/* ---- check_register.c ---- */
+/* ---- checks/register.c ---- */
 
 /* Checks the register of @cluster in @store, and records it in @now, whose facts are set. That is
  * either the first snapshot of a new cluster, or follows the latest one. */
 void check_register(struct cluster *cluster, struct sr_store *store, struct snapshot *now);
 
-/* ---- check_report.c ---- */
+/* ---- checks/report.c ---- */
 
 /* Checks the report of the cluster in @view against @now, which check_register has completed. */
 void check_report(const struct cluster *cluster, struct sr_view *view, const struct snapshot *now);
 
-/* ---- check_keys.c ---- */
+/* ---- checks/keys.c ---- */
 
 /* Returns a bit for each life whose key the recovery key finds at @target. */
 unsigned check_keys_at(unsigned target);

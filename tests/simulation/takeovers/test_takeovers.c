@@ -68,10 +68,12 @@ static void the_seeds_of_past_faults_pass(void **state)
 {
     struct run_result result;
     (void)state;
-    run_passing(920001, true,
-                &result); /* a fenced cluster withdrew a page of keys with its earlier version */
-    run_passing(921827, true,
-                &result); /* a promoted cluster stored a backup before its announcement */
+    /* A fenced cluster withdrew a page of keys with its earlier version. */
+    run_passing(920001, true, &result);
+    /* A promoted cluster stored a backup before its announcement. */
+    run_passing(921827, true, &result);
+    /* A restore compacted the only version of a subject before it had derived the key. */
+    run_passing(1100275, true, &result);
 }
 
 static void a_seed_determines_its_run(void **state)

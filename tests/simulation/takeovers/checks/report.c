@@ -2,8 +2,8 @@
  *
  * Checks that the compliance report never contradicts the history about a request for an erasure.
  *
- * The simulated nodes have no API. So this file answers the report's calls from the store, with the
- * functions that the handlers use, and then examines the tables that the report has built.
+ * The simulated nodes have no API. So this file responds to the report's calls from the store, with
+ * the functions that the handlers use, and then examines the tables that the report has built.
  */
 #include <string.h>
 

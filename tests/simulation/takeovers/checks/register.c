@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Checks that the register of erasures never contradicts the history (decision 0401). Status and
- * the console show what this file reads, and check_report.c examines the report. It exists from
+ * the console show what this file reads, and checks/report.c examines the report. It exists from
  * feature level 2 on.
  *
  * The history knows what has happened to each person without the register. This file adds only

@@ -89,13 +89,20 @@ unsigned check_keys_at(unsigned target)
 
 /* ---- Deletions ---- */
 
+/* Whether the manifest of @backup was in flight when its sender stopped, and has arrived only just
+ * now. A deletion follows a listing, which cannot have shown it. */
+static bool has_just_arrived(const struct backup *backup)
+{
+    return backup->late_arrival_ms != 0 && world.now_ms < backup->late_arrival_ms + 1000;
+}
+
 /* Returns a backup at @target with records of @life that @cluster has not given up, or NULL. */
 static const struct backup *find_dependent(const struct cluster *cluster, unsigned target,
                                            unsigned life)
 {
     for (size_t i = 0; i < history.backup_count; i++) {
         const struct backup *backup = &history.backups[i];
-        if (backup->target == target && !backup->is_deleted &&
+        if (backup->target == target && !backup->is_deleted && !has_just_arrived(backup) &&
             (cluster->discarded >> backup->cluster->number & 1) == 0 &&
             (backup->snapshot->writes & history.lives[life].writes) != 0) {
             return backup;
