@@ -36,12 +36,12 @@ const char *sr_erasure_confirmation_code(uint64_t cluster_id,
     sr_put_u64(key + sizeof(uint64_t),
                (record->suspension != NULL ? record->suspension : record->request)->time_ms);
     /* So does a new review. If the person has been admitted again, apply rejects the approval and
-     * stores the new retention. The voter would otherwise approve that in its next pass. */
-    uint8_t review[2 * sizeof(uint64_t) + 1];
+     * stores a review with a higher revision. The voter would otherwise approve that in its next
+     * pass. */
+    uint8_t review[2 * sizeof(uint64_t)];
     sr_put_u64(review,
                sr_siphash(key, (struct sr_bytes){record->subject.data, record->subject.len}));
-    sr_put_u64(review + sizeof(uint64_t), record->retained_until_ms);
-    review[2 * sizeof(uint64_t)] = (uint8_t)record->own_date;
+    sr_put_u64(review + sizeof(uint64_t), (uint64_t)record->revision);
     (void)snprintf(out, SR_CONFIRMATION_CODE_CHARS, SR_ERASURE_CODE_PREFIX "%016" PRIx64,
                    sr_siphash(key, (struct sr_bytes){review, sizeof(review)}));
     return out;

@@ -184,15 +184,14 @@ static int note_earlier_version(void *arg, const struct sr_target_object *object
     return SR_OK;
 }
 
-/* Whether @name is known to have a noncurrent version. */
-static bool has_earlier_version(struct sr_target *target, const char *name)
+/* Whether @name may have a noncurrent version. */
+static bool may_have_earlier_version(struct sr_target *target, const char *name)
 {
     struct version_search search = {.name = name};
-    if (target->operations->list_versions != NULL) {
-        (void)target->operations->list_versions(target, name, note_earlier_version, &search,
-                                                &(struct sr_err){0});
-    }
-    return search.is_found;
+    return target->operations->list_versions != NULL &&
+           (target->operations->list_versions(target, name, note_earlier_version, &search,
+                                              &(struct sr_err){0}) != SR_OK ||
+            search.is_found);
 }
 
 /* Removes @name if its writer was superseded during its upload. */
@@ -204,7 +203,7 @@ static int withdraw(struct sr_target *target, const char *name, struct sr_err *e
     }
     /* A removal takes all versions, and a backup may need an earlier one, such as one that a delete
      * marker had hidden. The successor has then not removed this name yet, and will find both. */
-    if (!has_earlier_version(target, name)) {
+    if (!may_have_earlier_version(target, name)) {
         (void)target->operations->remove(target, name, err);
     }
     return sr_err_set(err, SR_REJECTED, "%s", cause.text);

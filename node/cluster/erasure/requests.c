@@ -79,9 +79,10 @@ static bool needs_suspension(const Strongroom__ErasureRecord *record,
            (state == SR_REQUEST_STATE(HIDDEN) && record->destruction == NULL);
 }
 
-/* Adds the command that @record needs in @state, if any. */
+/* Adds the command that @record needs in @state, if any. @is_newly_retained is as for
+ * sr_register_is_newly_retained. */
 static void attend(struct batch *batch, const Strongroom__ErasureRecord *record,
-                   Strongroom__ErasureRecord__State state, bool is_held)
+                   Strongroom__ErasureRecord__State state, bool is_held, bool is_newly_retained)
 {
     Strongroom__ErasureChange *change = &batch->changes[batch->command_count];
     /* The checked clock ignores a jump of the wall clock (decision 0078). */
@@ -99,6 +100,8 @@ static void attend(struct batch *batch, const Strongroom__ErasureRecord *record,
                                     new_step(batch, record, "it got no approval in time"));
     } else if (is_held && needs_suspension(record, state)) {
         *change = SR_ERASURE_CHANGE(SUSPEND, suspend, new_step(batch, record, SR_REASON_HELD));
+    } else if (is_newly_retained) {
+        *change = SR_ERASURE_CHANGE(SUSPEND, suspend, new_step(batch, record, SR_REASON_RETAINED));
     } else if (state == SR_REQUEST_STATE(COMPLETE)) {
         *change = SR_ERASURE_CHANGE(CERTIFY, certify, new_step(batch, record, "it is complete"));
     }
@@ -122,6 +125,7 @@ static int read_batch(struct sr_request_task *task, struct batch *batch, struct 
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_TRY(sr_view_open(batch->node->store, &view, err));
     SR_AUTO(sr_retention_close) struct sr_retention retention = sr_view_retention(view);
+    uint64_t now_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
     for (size_t i = 0; i < BATCH_REQUESTS; i++) {
         struct sr_erasure_request *request = &batch->requests[i];
         if (!sr_register_next(batch->node->store, &task->position)) {
@@ -133,8 +137,13 @@ static int read_batch(struct sr_request_task *task, struct batch *batch, struct 
             if (state == SR_REQUEST_STATE(AWAITING_APPROVAL)) {
                 note_awaiting(&task->pass, batch->state, &request->record);
             }
+            bool is_newly_retained = false;
+            SR_TRY(sr_register_is_newly_retained(view, &batch->node->config->policy,
+                                                 &request->record, now_ms, &is_newly_retained,
+                                                 err));
             attend(batch, &request->record, state,
-                   sr_hold_set_protects(retention.holds, sr_bytes_from(request->record.subject)));
+                   sr_hold_set_protects(retention.holds, sr_bytes_from(request->record.subject)),
+                   is_newly_retained);
         }
     }
     return SR_OK;

@@ -195,16 +195,21 @@ static bool is_revoked(const Strongroom__V1__PolicyState *policy, const char *au
 }
 
 /* Reads the request that has hidden @due. Returns false if the store cannot be read now. */
-static bool load_request(struct sr_store *store, const struct sr_hidden_subject *due,
-                         struct sr_erasure_request *ret)
+static bool load_request(const struct sr_controller_loop_options *node,
+                         const struct sr_hidden_subject *due, struct sr_erasure_request *ret,
+                         bool *ret_is_newly_retained)
 {
+    struct sr_store *store = node->store;
+    uint64_t now_ms = sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     struct sr_err err = {0};
     if (sr_view_open(store, &view, &err) != SR_OK) {
         return false;
     }
     struct sr_subject subject = sr_subject_named(sr_view_cipher(view), due->prefix);
-    return sr_register_load(view, subject.id, ret, &err) == SR_OK;
+    return sr_register_load(view, subject.id, ret, &err) == SR_OK &&
+           sr_register_is_newly_retained(view, &node->config->policy, &ret->record, now_ms,
+                                         ret_is_newly_retained, &err) == SR_OK;
 }
 
 /* Whether a person has approved the suspended request @record, which may be NULL, although its
@@ -217,18 +222,6 @@ static bool is_reconsidered(const Strongroom__V1__PolicyState *policy,
     return record != NULL && record->suspension != NULL &&
            !sr_identities_is_revoked_since(policy, due->requester, record->approval->time_ms) &&
            !sr_suspensions_cover(policy, due->requester, due->revision, due->time_ms);
-}
-
-/* Whether a retention period opposes the approved request @record now, although none did at its
- * approval. A retain-until date replaces the period, and cannot change while @due is hidden. */
-static bool is_newly_retained(const struct sr_policy *policy, const struct sr_hidden_subject *due,
-                              const Strongroom__ErasureRecord *record)
-{
-    struct sr_period_end end =
-        sr_period_end_of(sr_subject_period(policy, due->prefix), due->last_write_ms, due->time_ms);
-    return record->own_date == STRONGROOM__RETAIN_UNTIL__NO_DATE &&
-           record->retained_until_ms <= record->approval->time_ms &&
-           end.time_ms > sr_checked_clock(sr_clock_wall_ms()).earliest_ms;
 }
 
 /* Returns why the key of @due must not be destroyed, or NULL. @record is that of its request, and
@@ -254,9 +247,6 @@ static const char *find_obstacle(const struct sr_controller_loop_options *node,
     if (approver[0] != 0 && is_revoked(policy, approver, due)) {
         return "the identity that approved it is revoked";
     }
-    if (record != NULL && is_newly_retained(&node->config->policy, due, record)) {
-        return "a retention was added or extended after its approval";
-    }
     return is_revoked(policy, due->requester, due) && !is_reconsidered(policy, due, record)
                ? "the identity that requested it is revoked"
                : NULL;
@@ -269,10 +259,13 @@ static bool decide(const struct sr_controller_loop_options *node,
 {
     SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
     bool uses_register = sr_store_feature_level(node->store) >= SR_LEVEL_FINAL_ERASURES;
-    if (uses_register && !load_request(node->store, due, &request)) {
+    bool is_newly_retained = false;
+    if (uses_register && !load_request(node, due, &request, &is_newly_retained)) {
         return false;
     }
-    const char *obstacle = find_obstacle(node, due, uses_register ? &request.record : NULL);
+    const char *obstacle = is_newly_retained
+                               ? SR_REASON_RETAINED
+                               : find_obstacle(node, due, uses_register ? &request.record : NULL);
     strongroom__erasure_erase__init(step);
     step->subject = sr_binary_from(due->prefix);
     step->reason = sr_unconst(obstacle != NULL ? obstacle : "the grace period has expired");

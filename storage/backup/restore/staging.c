@@ -529,8 +529,9 @@ static int update_state(struct sr_staged *staged, struct sr_err *err)
     /* The keys can show an erasure that no backup has. Without a row for it, a later recovery from
      * an old disk would revive the person. But a compromised member may have forged distrusted
      * keys. */
-    return options->keys_doubts.are_distrusted ? SR_OK
-                                               : sr_control_add_from_keys(writer->store, err);
+    return options->keys_doubts.are_distrusted
+               ? SR_OK
+               : sr_control_add_from_keys(writer->store, options->keys_point, err);
 }
 
 int sr_staged_finish(struct sr_staged *staged, struct sr_staged_result *ret, struct sr_err *err)

@@ -47,8 +47,8 @@ void sr_control_note_change(struct sr_store *store)
 
 static bool can_look_up(uint8_t kind)
 {
-    return kind == SR_CONTROL_ERASURE_KIND || kind == SR_CONTROL_DATE_KIND ||
-           sr_control_is_register_kind(kind);
+    return kind == SR_CONTROL_HOLD_KIND || kind == SR_CONTROL_ERASURE_KIND ||
+           kind == SR_CONTROL_DATE_KIND || sr_control_is_register_kind(kind);
 }
 
 /* Lets views find the @packed row until it is flushed. */

@@ -84,10 +84,7 @@ void sr_control_row_pack(const struct sr_control_row *row, struct sr_buf *out)
     size_t end = out->size + size;
     sr_buf_reserve_wiping(out, size);
     sr_buf_append(out, row->id, sizeof(row->id));
-    sr_buf_append_u64(out, row->stamp.generation);
-    sr_buf_append_u64(out, row->stamp.start_ms);
-    sr_buf_append_u64(out, row->stamp.cluster_id);
-    sr_buf_append_u64(out, row->stamp.index);
+    sr_control_stamp_pack(row->stamp, out);
     sr_buf_append_u64(out, (uint64_t)row->revision);
     sr_buf_append_u64(out, row->time_ms);
     sr_buf_append_u16(out, (uint16_t)row->author.size);
@@ -108,10 +105,7 @@ bool sr_control_row_read(struct sr_reader *reader, struct sr_control_row *ret)
         return false;
     }
     sr_read_copy(reader, ret->id, sizeof(ret->id));
-    ret->stamp.generation = sr_read_u64(reader);
-    ret->stamp.start_ms = sr_read_u64(reader);
-    ret->stamp.cluster_id = sr_read_u64(reader);
-    ret->stamp.index = sr_read_u64(reader);
+    ret->stamp = sr_control_stamp_unpack(sr_read_bytes(reader, 4 * sizeof(uint64_t)));
     ret->revision = (int64_t)sr_read_u64(reader);
     ret->time_ms = sr_read_u64(reader);
     ret->author = sr_read_bytes(reader, sr_read_u16(reader));
@@ -200,4 +194,23 @@ void sr_control_newer(struct sr_bytes own, struct sr_bytes other, struct sr_buf 
             sr_control_row_pack(&candidate, out);
         }
     }
+}
+
+void sr_control_stamp_pack(struct sr_control_stamp stamp, struct sr_buf *out)
+{
+    sr_buf_append_u64(out, stamp.generation);
+    sr_buf_append_u64(out, stamp.start_ms);
+    sr_buf_append_u64(out, stamp.cluster_id);
+    sr_buf_append_u64(out, stamp.index);
+}
+
+struct sr_control_stamp sr_control_stamp_unpack(struct sr_bytes packed)
+{
+    struct sr_reader reader = sr_reader_of(packed.data, packed.size);
+    struct sr_control_stamp stamp;
+    stamp.generation = sr_read_u64(&reader);
+    stamp.start_ms = sr_read_u64(&reader);
+    stamp.cluster_id = sr_read_u64(&reader);
+    stamp.index = sr_read_u64(&reader);
+    return stamp;
 }

@@ -25,7 +25,7 @@
 /* The row's kind u8, and the first 16 bytes of the SHA-256 of its name. A tombstone thus does
  * not keep the name of what was deleted. */
 #define SR_CONTROL_ID_BYTES 17
-/* This layer knows only a few kinds. The row of a legal hold has an extra field, and those of a
+/* This layer knows only a few kinds. The row of a legal hold has an extra field. It and those of a
  * subject's erasure, of its retain-until date, and of the register of erasures can be looked up.
  * The open and the closed requests of that register can also be listed. */
 #define SR_CONTROL_HOLD_KIND            9
@@ -72,6 +72,10 @@ struct sr_control_row {
 /* Returns a negative number, zero, or a positive number, as memcmp does. A takeover uses this
  * outside a merge, for example to find the source with the latest policy. */
 int sr_control_stamp_compare(struct sr_control_stamp a, struct sr_control_stamp b);
+/* Appends the four fields of @stamp to @out, each as u64. */
+void sr_control_stamp_pack(struct sr_control_stamp stamp, struct sr_buf *out);
+/* The reverse. If @packed is empty, the result is below every real stamp. */
+struct sr_control_stamp sr_control_stamp_unpack(struct sr_bytes packed);
 
 /* Appends @row to the list @out, from which it must not borrow, because @out may be reallocated.
  * Aborts if the size of the author exceeds 16 bits, or that of the value 32. */

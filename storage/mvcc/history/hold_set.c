@@ -54,7 +54,8 @@ struct subtree_summary {
 size_t sr_hold_cost(const Strongroom__V1__LegalHold *hold)
 {
     return SR_HOLD_OVERHEAD_BYTES + hold->subject.len + strlen(hold->reason) +
-           strlen(hold->requester) + strlen(hold->case_name);
+           strlen(hold->requester) + strlen(hold->case_name) + hold->known_erasures.len +
+           hold->release_stamp.len;
 }
 
 /* The policy record stores the combined digest, which reveals a lost or changed hold at startup. */
@@ -66,14 +67,25 @@ static uint64_t digest_of(const Strongroom__V1__LegalHold *hold)
     return sr_get_u64(digest);
 }
 
+/* Copies @bytes to @to, and makes it point there. Returns the end of the copy. */
+static uint8_t *move_bytes(ProtobufCBinaryData *bytes, uint8_t *to)
+{
+    if (bytes->len > 0) {
+        memcpy(to, bytes->data, bytes->len);
+    }
+    bytes->data = to;
+    return to + bytes->len;
+}
+
 /* The element has no reference until a node takes one. */
 static struct element *element_new(const Strongroom__V1__LegalHold *from)
 {
     size_t reason_size = strlen(from->reason) + 1;
     size_t requester_size = strlen(from->requester) + 1;
     size_t case_size = strlen(from->case_name) + 1;
+    size_t bytes_size = from->subject.len + from->known_erasures.len + from->release_stamp.len;
     struct element *element =
-        sr_alloc(sizeof(*element) + case_size + reason_size + requester_size + from->subject.len);
+        sr_alloc(sizeof(*element) + case_size + reason_size + requester_size + bytes_size);
     Strongroom__V1__LegalHold *hold = &element->hold;
     atomic_init(&element->references, 0);
     *hold = *from;
@@ -83,10 +95,9 @@ static struct element *element_new(const Strongroom__V1__LegalHold *from)
     hold->reason = memcpy(element->strings, from->reason, reason_size);
     hold->requester = memcpy(element->strings + reason_size, from->requester, requester_size);
     hold->case_name = memcpy(hold->requester + requester_size, from->case_name, case_size);
-    hold->subject.data = (uint8_t *)hold->case_name + case_size;
-    if (from->subject.len > 0) {
-        memcpy(hold->subject.data, from->subject.data, from->subject.len);
-    }
+    uint8_t *end = move_bytes(&hold->subject, (uint8_t *)hold->case_name + case_size);
+    end = move_bytes(&hold->known_erasures, end);
+    (void)move_bytes(&hold->release_stamp, end);
     element->cost = sr_hold_cost(hold);
     element->digest = digest_of(hold);
     return element;

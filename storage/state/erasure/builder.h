@@ -11,6 +11,7 @@
 #include "proto/limits.h"
 #include "proto/subject.h"
 #include "storage/state/erasure/key_copies.h"
+#include "storage/state/erasure/known_erasures.h"
 #include "storage/state/subject/erasure_state.h"
 
 /* The next erasure state. It borrows from the command, and from a copy of the current state, which
@@ -29,6 +30,7 @@ struct sr_erasure_builder {
     Strongroom__ErasureTarget target_copies[SR_KEY_HOLDERS_MAX];
     struct sr_key_copies copies;
     uint64_t previous[SR_PREVIOUS_CLUSTERS_MAX];
+    struct sr_known_erasures known;
     Strongroom__LegacyErasure legacy;
     bool repeats_erasure; /* of another cluster, where its grace period has passed */
     /* A takeover repeats a step that another cluster has decided. It has the rows of the register

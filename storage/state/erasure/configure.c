@@ -9,6 +9,7 @@
 #include "storage/state/erasure/configure.h"
 
 #include "proto/cluster.pb-c.h"
+#include "proto/level.h"
 #include "proto/rejection.h"
 #include "proto/subject.h"
 #include "storage/erasure/certificate.h"
@@ -251,12 +252,30 @@ static int catch_up_with_certificates(struct sr_erasure_builder *builder, struct
     return SR_OK;
 }
 
+/* Adds the erasures of an inherited state, and those that a takeover has @merged, to the known
+ * ones. */
+static void note_known_erasures(struct sr_erasure_builder *builder, struct sr_bytes merged)
+{
+    Strongroom__ErasureState *state = &builder->state;
+    struct sr_known_erasures *known = &builder->known;
+    *known = (struct sr_known_erasures){0};
+    sr_known_erasures_add_list(known, sr_bytes_from(state->known_erasures));
+    if (sr_erasure_is_inherited(builder->store, state)) {
+        sr_known_erasures_add(known, state->cluster_id, state->erasure_index);
+    }
+    sr_known_erasures_add_list(known, merged);
+    state->known_erasures = (ProtobufCBinaryData){known->size, known->bytes};
+}
+
 int sr_erasure_configure(struct sr_erasure_builder *builder, const struct sr_change *change,
                          const Strongroom__ErasureConfigure *command, struct sr_err *err)
 {
     size_t first_added = builder->state.n_patterns;
     if (sr_erasure_is_inherited(builder->store, &builder->state)) {
         SR_TRY(catch_up_with_certificates(builder, err));
+    }
+    if (sr_apply_feature_level(builder->store) >= SR_LEVEL_FINAL_ERASURES) {
+        note_known_erasures(builder, sr_bytes_from(command->known_erasures));
     }
     SR_TRY(sr_reject(err, configure(builder, command)));
     return classify_patterns(builder, change, first_added, err);

@@ -2,12 +2,12 @@
  *
  * Reads and writes the rows of the register (docs/formats/control-rows.md).
  *
- * A subject can have any number of closed requests. Its last certificate and its last dropped
- * request are stored under its ID. When another replaces one of them, that moves to a hash of the
- * ID and its time. A dropped request records the time of the previous one.
+ * A subject can have any number of closed requests, also from diverged clusters. So each dropped
+ * request is stored under a hash of the subject's ID and its time, and the last also under that ID.
+ * A certificate is under the ID, and moves to such a hash if another replaces it.
  *
- * These rows are kept forever, and must not name an erased person. So a dropped request has its
- * subject only until the next one is closed, and a certificate never has it.
+ * These rows are kept forever, and must not name an erased person. So only the copy of the last
+ * dropped request has its subject, until the subject gets a certificate.
  */
 #include "storage/state/erasure/register.h"
 
@@ -23,7 +23,9 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/control/lookup.h"
 #include "storage/state/control/stamp.h"
+#include "storage/state/erasure/due.h"
 #include "storage/state/erasure/grace_period.h"
+#include "storage/state/erasure/retain_until.h"
 #include "storage/state/policy/policy_state.h"
 
 /* All key holders of one time, and as many that replace them before the erasure is complete. */
@@ -85,6 +87,30 @@ Strongroom__ErasureRecord__State sr_register_state(struct sr_view *view,
     return sr_hold_set_protects(retention.holds, sr_bytes_from(request->record.subject))
                ? SR_REQUEST_STATE(SUSPENDED)
                : SR_REQUEST_STATE(AWAITING_APPROVAL);
+}
+
+int sr_register_is_newly_retained(struct sr_view *view, const struct sr_policy *policy,
+                                  const Strongroom__ErasureRecord *record, uint64_t now_ms,
+                                  bool *ret, struct sr_err *err)
+{
+    struct sr_subjects *table = sr_store_subjects(sr_view_store(view));
+    struct sr_bytes subject = sr_bytes_from(record->subject);
+    struct sr_subject_info info = sr_subject_info_of(table, subject);
+    const struct sr_hidden_subject *hidden =
+        info.is_hidden ? sr_subjects_row_hidden(table, info.row) : NULL;
+    struct sr_period_end end = {0};
+    if (hidden != NULL && hidden->deleted == 0) { /* otherwise it can no longer be stopped */
+        end = sr_period_end_of(sr_subject_period(policy, subject), hidden->last_write_ms,
+                               hidden->time_ms);
+    }
+    sr_hidden_subject_unref(hidden);
+    *ret = end.time_ms > now_ms && end.time_ms > record->retained_until_ms;
+    if (*ret) { /* a review shows a retain-until date instead of a period that ends before it */
+        struct sr_retain_until own;
+        SR_TRY(sr_retain_until_get(view, subject, &own, err));
+        *ret = end.time_ms > own.date_ms;
+    }
+    return SR_OK;
 }
 
 uint64_t sr_register_expiry_left_ms(const Strongroom__ErasureState *state,
@@ -305,7 +331,7 @@ static void remove_open_row(struct sr_store *store, struct sr_erasure_request *r
     request->exists = false;
 }
 
-/* Stores @value, a replaced row of the subject @id, under a name of its own. */
+/* Stores @value, a closed request of the subject @id, under a name of its own. */
 static void archive(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES], uint64_t time_ms,
                     Strongroom__ControlValue value)
 {
@@ -324,24 +350,17 @@ static void store_dropped(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID
     sr_control_stamp_subject(store, SR_CONTROL_KIND(DROPPED_REQUEST), id, &value);
 }
 
-int sr_register_drop(struct sr_view *writer, uint64_t cluster_id,
-                     struct sr_erasure_request *request, Strongroom__ErasureRecord__State state,
-                     Strongroom__ErasureStep step, struct sr_err *err)
+void sr_register_drop(struct sr_store *store, uint64_t cluster_id,
+                      struct sr_erasure_request *request, Strongroom__ErasureRecord__State state,
+                      Strongroom__ErasureStep step)
 {
-    struct sr_store *store = sr_view_store(writer);
-    SR_SHARED Strongroom__ErasureRecord *previous = NULL;
-    SR_TRY(sr_register_last_dropped(writer, request->subject_id, &previous, err));
     close_request(cluster_id, request, state, step);
-    if (previous != NULL) {
-        Strongroom__ErasureRecord nameless = without_subject(previous);
-        request->record.previous_ms = previous->request->time_ms;
-        archive(store, request->subject_id, previous->request->time_ms,
-                SR_CONTROL_VALUE(DROPPED_REQUEST, dropped_request, &nameless));
-    }
+    Strongroom__ErasureRecord nameless = without_subject(&request->record);
+    archive(store, request->subject_id, nameless.request->time_ms,
+            SR_CONTROL_VALUE(DROPPED_REQUEST, dropped_request, &nameless));
     store_dropped(store, request->subject_id, &request->record);
     /* The open row goes last, so that a concurrent reader finds one of the two. */
     remove_open_row(store, request);
-    return SR_OK;
 }
 
 int sr_register_ensure_key(struct sr_view *writer, const uint8_t *random, struct sr_err *err)

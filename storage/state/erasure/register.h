@@ -5,7 +5,7 @@
  * evidence survives a takeover, and does not depend on the audit log.
  *
  *    open_request ──complete──► certificate          signed once, and never changed
- *          └──canceled, expired──► dropped_request   a subject's last one; it links to the earlier
+ *          └──canceled, expired──► dropped_request   one for each such request
  *
  * An open request stores who has decided what, but not its state. That follows from the subject
  * table and the legal holds. A takeover can take those from other points in time than the row, and
@@ -20,6 +20,7 @@
 
 #include "proto/control.pb-c.h"
 #include "storage/mvcc/view.h"
+#include "storage/policy/policy.h"
 #include "storage/state/subject/erasure.h"
 
 #define SR_REQUEST_STATE(NAME) STRONGROOM__ERASURE_RECORD__STATE__##NAME
@@ -59,6 +60,13 @@ uint64_t sr_register_expiry_left_ms(const Strongroom__ErasureState *state,
 /* Whether the undecided @record may expire at @wall_ms. Any thread. */
 bool sr_register_has_expired(const Strongroom__ErasureState *state,
                              const Strongroom__ErasureRecord *record, uint64_t wall_ms);
+/* The reason for the suspension of a request that the next function finds. */
+#define SR_REASON_RETAINED "a retention was added or extended after its approval"
+/* Sets @ret to whether a period of @policy retains the hidden subject of @record at @now_ms, and
+ * for longer than its last review has shown. Any thread. Fails only if the store fails. */
+int sr_register_is_newly_retained(struct sr_view *view, const struct sr_policy *policy,
+                                  const Strongroom__ErasureRecord *record, uint64_t now_ms,
+                                  bool *ret, struct sr_err *err);
 /* Whether a request in @state leaves its subject unchanged until a person decides it. */
 static inline bool sr_request_is_undecided(Strongroom__ErasureRecord__State state)
 {
@@ -93,9 +101,9 @@ void sr_register_suspend(struct sr_store *store, struct sr_erasure_request *requ
 void sr_register_note_holders(struct sr_erasure_request *request,
                               const Strongroom__ErasureState *state);
 /* Closes @request in the cluster @cluster_id, in the @state CANCELED or EXPIRED. */
-int sr_register_drop(struct sr_view *writer, uint64_t cluster_id,
-                     struct sr_erasure_request *request, Strongroom__ErasureRecord__State state,
-                     Strongroom__ErasureStep step, struct sr_err *err);
+void sr_register_drop(struct sr_store *store, uint64_t cluster_id,
+                      struct sr_erasure_request *request, Strongroom__ErasureRecord__State state,
+                      Strongroom__ErasureStep step);
 /* Creates the key that signs certificates from the SR_KEY_BYTES of @random, unless it exists. */
 int sr_register_ensure_key(struct sr_view *writer, const uint8_t *random, struct sr_err *err);
 /* Replaces the open request of the subject @id by its certificate, if the erasure is complete in

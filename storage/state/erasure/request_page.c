@@ -4,6 +4,8 @@
  */
 #include "storage/state/erasure/request_page.h"
 
+#include <string.h>
+
 #include "base/alloc.h"
 #include "proto/confirmation_code.h"
 #include "proto/limits.h"
@@ -62,6 +64,26 @@ int sr_request_page_read_open(struct sr_view *view, struct sr_bytes after, size_
     return SR_OK;
 }
 
+/* Appends the dropped @record, with its subject if that has had no later request, and is not
+ * erased. A diverged cluster can have dropped a request for a person whom another has erased. */
+static int add_dropped(struct sr_view *view, Strongroom__ErasureRecord record,
+                       struct sr_request_page *page, struct sr_err *err)
+{
+    const uint8_t *id = record.subject_id.data;
+    SR_AUTO(sr_erasure_request_close) struct sr_erasure_request open = {0};
+    SR_SHARED Strongroom__ErasureRecord *last = NULL;
+    bool is_erased = false;
+    SR_TRY(sr_register_load(view, id, &open, err));
+    SR_TRY(sr_register_last_dropped(view, id, &last, err));
+    SR_TRY(sr_control_has_erasure(view, id, &is_erased, err));
+    if (!open.exists && !is_erased && last != NULL &&
+        last->request->time_ms == record.request->time_ms) {
+        record.subject = last->subject;
+    }
+    (void)add_record(page, record);
+    return SR_OK;
+}
+
 /* Appends the request in the row @id, unless that is malformed. */
 static int add_closed(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES],
                       struct sr_request_page *page, struct sr_err *err)
@@ -79,15 +101,11 @@ static int add_closed(struct sr_view *view, const uint8_t id[SR_CONTROL_ID_BYTES
         }
         return SR_OK;
     }
-    /* Only the row under the subject's own ID has a subject, so @id also finds a later request. */
-    SR_AUTO(sr_erasure_request_close) struct sr_erasure_request later = {0};
-    Strongroom__ErasureRecord record = *value->dropped_request;
-    SR_TRY(sr_register_load(view, id + 1, &later, err));
-    if (later.exists) {
-        record.subject = (ProtobufCBinaryData){0};
-    }
-    (void)add_record(page, record);
-    return SR_OK;
+    ProtobufCBinaryData subject_id = value->dropped_request->subject_id;
+    /* The row under the subject's own ID is only a copy. */
+    bool is_listed = subject_id.len == SR_SUBJECT_ID_BYTES &&
+                     memcmp(subject_id.data, id + 1, subject_id.len) != 0;
+    return is_listed ? add_dropped(view, *value->dropped_request, page, err) : SR_OK;
 }
 
 int sr_request_page_read_closed(struct sr_view *view, struct sr_bytes after,

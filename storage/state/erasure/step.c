@@ -130,15 +130,41 @@ static bool is_undecided(const struct step *step)
                                        step->change.view, &step->builder->state, &step->request));
 }
 
-/* Whether the subject's retain-until date or its period has not ended. Elsewhere, a date replaces
- * the period. But one person can set a date at the period's present end, and could then erase later
- * records alone. The request must have been reviewed in this step. */
-static bool is_retained(const struct step *step, uint64_t last_write_ms)
+/* Whether the subject's retain-until date or its period has not ended. The request must have been
+ * reviewed in this step. */
+static bool is_retained(const struct step *step)
 {
     const Strongroom__ErasureRecord *record = &step->request.record;
     return record->own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD ||
-           record->retained_until_ms > sr_erase_checked_now_ms(step) ||
-           sr_erase_period_end(step, last_write_ms).time_ms > sr_erase_checked_now_ms(step);
+           record->retained_until_ms > sr_erase_checked_now_ms(step);
+}
+
+/* Whether an approver who was @shown that review would have to look at the @current one. */
+static bool has_grown(const Strongroom__ErasureRecord *shown,
+                      const Strongroom__ErasureRecord *current)
+{
+    /* An unknown end is an upper bound, which moves with the time of the review. */
+    bool is_retained_longer =
+        !current->retention_unknown && current->retained_until_ms > shown->retained_until_ms;
+    bool has_new_date =
+        current->own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD &&
+        (shown->own_date != current->own_date || shown->date_revision != current->date_revision);
+    return is_retained_longer || has_new_date ||
+           current->retention_unknown > shown->retention_unknown ||
+           (!current->has_more_records && current->records > shown->records);
+}
+
+/* Updates the review of the request, and returns whether it has grown. A change of the policy
+ * creates no revision, so the request then gets a higher one in any case. Otherwise an approver
+ * with the earlier review would pass. */
+static bool update_review(struct step *step, uint64_t last_write_ms)
+{
+    const Strongroom__ErasureRecord shown = step->request.record;
+    Strongroom__ErasureRecord *current = &step->request.record;
+    sr_erase_note_review(step, step->records, last_write_ms);
+    bool is_larger = step->request.exists && has_grown(&shown, current);
+    current->revision += is_larger && current->revision == shown.revision;
+    return is_larger;
 }
 
 /* ---- Requests ---- */
@@ -243,7 +269,11 @@ static int begin_request(struct step *step, struct sr_err *err)
 {
     SR_SHARED Strongroom__ErasureRecord *previous = NULL;
     SR_TRY(sr_register_last_dropped(step->change.view, step->subject.id, &previous, err));
-    sr_register_begin(step->change.store, &step->request, step->keys.begin, decision_of(step));
+    /* The expiry and the deadline follow from this time, and must not inherit a jump of the clock.
+     */
+    Strongroom__ErasureStep request = decision_of(step);
+    request.time_ms = sr_erase_checked_now_ms(step);
+    sr_register_begin(step->change.store, &step->request, step->keys.begin, request);
     step->request.record.reference = step->command->reference;
     /* An undecided request and its cancellation create no revision. In an idle store, the review of
      * the previous request would therefore pass for that of this one. */
@@ -269,7 +299,7 @@ static int register_request(struct step *step, struct sr_err *err)
         request->request.author = step->command->requester;
         request->record.request = &request->request;
     }
-    sr_erase_note_review(step, step->records, last_write_ms);
+    (void)update_review(step, last_write_ms);
     if (!is_held(step) && sr_erase_grace_period(step) == 0) {
         Strongroom__ErasureStep decision =
             sr_erasure_step_of(step->wall_ms, "", "the policy had no grace period");
@@ -277,8 +307,7 @@ static int register_request(struct step *step, struct sr_err *err)
         return destroy_as(step, decision, err);
     }
     /* Only a person decides a suspended request. Otherwise an application's next retry would. */
-    bool needs_person =
-        is_held(step) || is_retained(step, last_write_ms) || request->record.suspension != NULL;
+    bool needs_person = is_held(step) || is_retained(step) || request->record.suspension != NULL;
     if (needs_person || !take_allowance(step)) {
         return defer(step, is_changed, last_write_ms, err);
     }
@@ -318,24 +347,27 @@ static int request_erasure(struct step *step, struct sr_err *err)
 
 /* ---- Decisions ---- */
 
+/* Rejects a decision about the hidden subject if the policy has begun to retain it. The leader then
+ * suspends the request, which updates its review. */
+static int check_retention(struct step *step, struct sr_err *err)
+{
+    bool is_newly_retained = false;
+    if (step->uses_register) {
+        SR_TRY(sr_register_is_newly_retained(
+            step->change.view, sr_policy_current(step->change.store), &step->request.record,
+            sr_erase_checked_now_ms(step), &is_newly_retained, err));
+    }
+    return is_newly_retained ? sr_reject(err, SR_API_SUBJECT_CHANGED) : SR_OK;
+}
+
 /* Examines the visible subject again before a decision takes effect. The approver was shown the
  * stored review, but the person may have been admitted again since then. */
 static int review_again(struct step *step, struct sr_err *err)
 {
-    const Strongroom__ErasureRecord shown = step->request.record;
-    const Strongroom__ErasureRecord *current = &step->request.record;
     uint64_t last_write_ms = 0;
     SR_TRY(sr_erase_charge(step, err));
     SR_TRY(sr_erase_find_last_write(step, &last_write_ms, err));
-    sr_erase_note_review(step, step->records, last_write_ms);
-    /* An unknown end is an upper bound, which moves with the time of the review. */
-    bool is_retained_longer =
-        !current->retention_unknown && current->retained_until_ms > shown.retained_until_ms;
-    bool has_new_date = current->own_date == STRONGROOM__RETAIN_UNTIL__DATE_AHEAD &&
-                        shown.own_date != current->own_date;
-    if (is_retained_longer || has_new_date ||
-        current->retention_unknown > shown.retention_unknown ||
-        (!step->is_large && current->records > shown.records)) {
+    if (update_review(step, last_write_ms)) {
         sr_register_store(step->change.store, &step->request); /* for the next review */
         return sr_reject(err, SR_API_SUBJECT_CHANGED);
     }
@@ -352,7 +384,7 @@ static int approve(struct step *step, struct sr_err *err)
         step->change.store->apply_context->caller == NULL && decision.author[0] == 0;
     SR_TRY(is_from_voter ? SR_OK : check_second_person(step, true, err));
     SR_TRY(check_reviewed(step, err));
-    SR_TRY(step->hidden == NULL ? review_again(step, err) : SR_OK);
+    SR_TRY(step->hidden == NULL ? review_again(step, err) : check_retention(step, err));
     const Strongroom__ErasureStep *earlier = step->request.record.approval;
     if (step->hidden == NULL || earlier == NULL || earlier->author[0] == 0) {
         set_approval(step, decision);
@@ -365,7 +397,7 @@ static int confirm(struct step *step, struct sr_err *err)
 {
     SR_TRY(check_second_person(step, false, err));
     SR_TRY(check_reviewed(step, err));
-    SR_TRY(step->hidden == NULL ? review_again(step, err) : SR_OK);
+    SR_TRY(step->hidden == NULL ? review_again(step, err) : check_retention(step, err));
     if (step->hidden == NULL || step->request.record.approval == NULL) {
         set_approval(step, decision_of(step));
     }
@@ -390,11 +422,11 @@ static int cancel(struct step *step, struct sr_err *err)
     } else {
         SR_TRY(sr_erase_toggle(step, *step->hidden, err));
     }
-    return step->uses_register
-               ? sr_register_drop(step->change.view, step->builder->state.cluster_id,
-                                  &step->request, SR_REQUEST_STATE(CANCELED), decision_of(step),
-                                  err)
-               : SR_OK;
+    if (step->uses_register) {
+        sr_register_drop(step->change.store, step->builder->state.cluster_id, &step->request,
+                         SR_REQUEST_STATE(CANCELED), decision_of(step));
+    }
+    return SR_OK;
 }
 
 /* ---- Steps of the leader ---- */
@@ -420,9 +452,10 @@ static int expire(struct step *step, struct sr_err *err)
         !sr_register_has_expired(&step->builder->state, &step->request.record, step->wall_ms)) {
         return sr_reject(err, SR_API_ERASURE_NOT_DUE);
     }
-    return sr_register_drop(step->change.view, step->builder->state.cluster_id, &step->request,
-                            SR_REQUEST_STATE(EXPIRED),
-                            sr_erasure_step_of(step->wall_ms, "", step->command->reason), err);
+    sr_register_drop(step->change.store, step->builder->state.cluster_id, &step->request,
+                     SR_REQUEST_STATE(EXPIRED),
+                     sr_erasure_step_of(step->wall_ms, "", step->command->reason));
+    return SR_OK;
 }
 
 static int destroy_if_due(struct step *step, struct sr_err *err)

@@ -284,16 +284,32 @@ static void describe_retention(const struct step *step, uint64_t last_write_ms,
     }
 }
 
+static void note_records(struct step *step, uint64_t records,
+                         const Strongroom__ErasureEntry *retention)
+{
+    Strongroom__ErasureRecord *record = &step->request.record;
+    record->records = records;
+    record->has_more_records = step->is_large;
+    record->retained_until_ms = retention->retained_until_ms;
+    record->retention_unknown = retention->retention_unknown;
+    record->own_date = retention->own_date;
+    record->date_revision = step->own_date.revision;
+}
+
 void sr_erase_note_review(struct step *step, uint64_t records, uint64_t last_write_ms)
 {
     Strongroom__ErasureRecord *record = &step->request.record;
     Strongroom__ErasureEntry retention = STRONGROOM__ERASURE_ENTRY__INIT;
     describe_retention(step, last_write_ms, &retention);
-    record->records = records;
-    record->has_more_records = step->is_large;
-    record->retained_until_ms = retention.retained_until_ms;
-    record->retention_unknown = retention.retention_unknown;
-    record->own_date = retention.own_date;
+    /* Elsewhere, a date replaces the period. But one person can set a date at the period's present
+     * end, and could then erase later records alone. So a review shows the later of the two. */
+    struct sr_period_end end = sr_erase_period_end(step, last_write_ms);
+    if (end.time_ms > step->own_date.date_ms && end.time_ms > sr_erase_checked_now_ms(step)) {
+        retention.own_date = STRONGROOM__RETAIN_UNTIL__NO_DATE;
+        retention.retained_until_ms = end.time_ms;
+        retention.retention_unknown = end.is_unknown;
+    }
+    note_records(step, records, &retention);
     if (record->revision < step->change.store->apply.revision) {
         record->revision = step->change.store->apply.revision;
     }
@@ -301,9 +317,9 @@ void sr_erase_note_review(struct step *step, uint64_t records, uint64_t last_wri
 
 /* Adds the finished erasure @entry to the register. */
 static int note_destruction(struct step *step, const Strongroom__ErasureEntry *entry,
-                            uint64_t last_write_ms, struct sr_err *err)
+                            struct sr_err *err)
 {
-    sr_erase_note_review(step, entry->records, last_write_ms);
+    note_records(step, entry->records, entry);
     step->request.record.has_copies = entry->has_copies;
     step->request.record.erased_ms = entry->time_ms;
     sr_register_note_holders(&step->request, &step->builder->state);
@@ -375,5 +391,5 @@ int sr_erase_destroy(struct step *step, struct sr_err *err)
         state->unlisted_epoch = state->key_epoch;
     }
     sr_erase_reply_erased(step, entry);
-    return step->uses_register ? note_destruction(step, entry, last_write_ms, err) : SR_OK;
+    return step->uses_register ? note_destruction(step, entry, err) : SR_OK;
 }

@@ -23,11 +23,14 @@
 #include "proto/level.h"
 #include "proto/rejection.h"
 #include "storage/audit/key_list.h"
+#include "storage/mvcc/control/control_table.h"
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/control/values.h"
 #include "storage/state/erasure/erasure_command.h"
+#include "storage/state/erasure/known_erasures.h"
 #include "storage/state/erasure/register.h"
 #include "storage/state/policy_change/step_internal.h"
 #include "storage/state/subject/erasure_state.h"
@@ -165,6 +168,34 @@ static int has_erasure_to_stop(struct sr_policy_step *step, struct sr_bytes subj
     return SR_OK;
 }
 
+/* Appends the stamp of the release that precedes the new @hold to @out, if there is one. Placing
+ * the hold replaces that tombstone, and a takeover would then take an older disk's hold to be in
+ * force. */
+static int find_release(struct sr_policy_step *step, const Strongroom__V1__LegalHold *hold,
+                        struct sr_buf *out)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_hold_id(hold->subject, hold->case_name, id);
+    SR_TRY(sr_control_get(step->change->view, id, &packed, step->err));
+    struct sr_reader reader = sr_reader_of(packed.data, packed.size);
+    struct sr_control_row row;
+    if (sr_control_row_read(&reader, &row) && row.value.size == 0) {
+        sr_control_stamp_pack(row.stamp, out);
+    }
+    return SR_OK;
+}
+
+/* Adds the erasures that precede a new hold to @known. The hold's stamp shows that for those of
+ * this cluster, but only until another cluster renews the hold. */
+static void list_earlier_erasures(struct sr_store *store, struct sr_known_erasures *known)
+{
+    SR_SHARED const Strongroom__ErasureState *state =
+        sr_system_record_current(store, SR_SYSTEM_ERASURE);
+    sr_known_erasures_add_list(known, sr_bytes_from(state->known_erasures));
+    sr_known_erasures_add(known, state->cluster_id, state->erasure_index);
+}
+
 static int place(struct sr_policy_step *step, const Strongroom__V1__HoldRequest *request)
 {
     const Strongroom__Command *command = step->command;
@@ -192,6 +223,18 @@ static int place(struct sr_policy_step *step, const Strongroom__V1__HoldRequest 
     hold->erased_epoch = sr_subject_info_of(step->store->subjects, subject).erased;
     SR_TRY(sr_reject(step->err, check_names(request)));
     SR_TRY(sr_reject(step->err, check_subject(step->change->patterns, request)));
+    struct sr_known_erasures known = {0};
+    SR_AUTO(sr_buf_close) struct sr_buf release = {0};
+    /* A renewal covers the same people as before, so it keeps these. */
+    if (earlier != NULL) {
+        hold->known_erasures = earlier->known_erasures;
+        hold->release_stamp = earlier->release_stamp;
+    } else if (hold->is_prefix && sr_apply_feature_level(step->store) >= SR_LEVEL_FINAL_ERASURES) {
+        SR_TRY(find_release(step, hold, &release));
+        list_earlier_erasures(step->store, &known);
+        hold->known_erasures = (ProtobufCBinaryData){known.size, known.bytes};
+        hold->release_stamp = sr_binary_from(sr_buf_bytes(&release));
+    }
     /* A takeover can combine a hold with such an erasure. Placing that hold again must still cancel
      * its release. */
     if (earlier == NULL &&

@@ -30,6 +30,7 @@
 struct comparison {
     struct sr_store *store;
     const Strongroom__ErasureState *state; /* it has a pattern */
+    struct sr_keys_point keys;
     /* The rows before the comparison. They need no update, because each subject is visited once. */
     struct sr_control_index rows;
     struct sr_arena arena;
@@ -103,6 +104,12 @@ static int add_erasure(struct comparison *comparison, const struct sr_control_ro
         /* The erasure has followed its request, so its stamp must be above that too. */
         after = sr_control_stamp_compare(request->stamp, after) > 0 ? request->stamp : after;
     }
+    /* A later hold on a prefix must be able to show that its cluster had this erasure
+     * (known_erasures.h). Generation 0 still ranks below every real stamp. */
+    if (row.is_final && after.generation == 0 && comparison->keys.index > 0) {
+        after = (struct sr_control_stamp){.cluster_id = comparison->keys.cluster_id,
+                                          .index = comparison->keys.index - 1};
+    }
     replace_row(comparison, old, after, &value);
     return SR_OK;
 }
@@ -149,7 +156,7 @@ static int read_rows(struct sr_store *store, struct sr_buf *out, struct sr_err *
     return sr_control_read_without_dates(view, out, err);
 }
 
-int sr_control_add_from_keys(struct sr_store *store, struct sr_err *err)
+int sr_control_add_from_keys(struct sr_store *store, struct sr_keys_point keys, struct sr_err *err)
 {
     SR_SHARED const Strongroom__ErasureState *state =
         sr_system_record_current(store, SR_SYSTEM_ERASURE);
@@ -159,8 +166,10 @@ int sr_control_add_from_keys(struct sr_store *store, struct sr_err *err)
     SR_AUTO(sr_buf_wipe) struct sr_buf list = {0};
     SR_TRY(count > 0 ? read_rows(store, &list, err) : SR_OK);
     SR_AUTO(comparison_close)
-    struct comparison comparison = {
-        .store = store, .state = state, .rows = sr_control_index_of(sr_buf_bytes(&list))};
+    struct comparison comparison = {.store = store,
+                                    .state = state,
+                                    .keys = keys,
+                                    .rows = sr_control_index_of(sr_buf_bytes(&list))};
     sr_arena_init(&comparison.arena, SR_UNPACK_BYTES_MAX);
     for (uint32_t number = 0; number < count; number++) {
         SR_TRY(compare_subject(&comparison, number, err));

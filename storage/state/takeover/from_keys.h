@@ -16,6 +16,7 @@
 #define SR_STORAGE_STATE_TAKEOVER_FROM_KEYS_H
 
 #include "storage/mvcc/store.h"
+#include "storage/state/takeover/install.h"
 
 /* Adds the missing rows, and flushes @store. The store must have no threads, because this does the
  * work of both apply and the flush. All other rows must be installed and flushed first: rows are
@@ -24,6 +25,6 @@
  *
  * Blocks. Returns the store's errors, or SR_CORRUPT or SR_FORMAT if one of its rows is invalid.
  * Only some rows may then be added, so discard the store. */
-int sr_control_add_from_keys(struct sr_store *store, struct sr_err *err);
+int sr_control_add_from_keys(struct sr_store *store, struct sr_keys_point keys, struct sr_err *err);
 
 #endif

@@ -36,6 +36,7 @@
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/state/control/stamp.h"
 #include "storage/state/erasure/erasure_command.h"
+#include "storage/state/erasure/known_erasures.h"
 #include "storage/state/erasure/register.h"
 #include "storage/state/subject/erasure_state.h"
 #include "storage/state/takeover/install_internal.h"
@@ -190,8 +191,9 @@ static bool has_pattern(const struct sr_control_install *install, const char *pa
 
 /* Starts the new cluster's own key epoch, unless it has one, and adds @pattern, which may be NULL.
  * A pattern that overlaps one of the store's, or exceeds their limit, is left out without an error,
- * and add_pattern reports that. */
-static int configure(struct sr_control_install *install, char *pattern, struct sr_err *err)
+ * and add_pattern reports that. @merged is a list of known erasures, and may be empty. */
+static int configure(struct sr_control_install *install, char *pattern, struct sr_bytes merged,
+                     struct sr_err *err)
 {
     SR_AUTO(request_close) struct request request = {0};
     request_open(&request, install, (struct sr_bytes){0});
@@ -199,6 +201,7 @@ static int configure(struct sr_control_install *install, char *pattern, struct s
     patterns.patterns = &pattern;
     patterns.n_patterns = pattern != NULL;
     patterns.random = request.message.random;
+    patterns.known_erasures = sr_binary_from(merged);
     /* The lineage names the folder of the subject keys at the backup targets, and is used only if
      * the store has no erasure state yet. It is public, so it must not share bytes with the secret
      * above. Nothing depends on its lowest bit being set. */
@@ -241,7 +244,7 @@ static int add_pattern(struct sr_control_install *install, const struct sr_contr
     if (has_pattern(install, pattern)) {
         return SR_OK;
     }
-    SR_TRY(configure(install, pattern, err));
+    SR_TRY(configure(install, pattern, (struct sr_bytes){0}, err));
     return has_pattern(install, pattern) ? SR_OK : report_conflict(install, row, pattern, err);
 }
 
@@ -304,29 +307,14 @@ static int keep_held(struct sr_control_install *install, struct sr_bytes subject
                                  sr_buf_bytes(&description.keys), err);
 }
 
-/* Whether the cluster that has written @row cannot have had the key of the subject of @erasure. It
- * has then signed the certificate itself, or has taken over since that was signed. An erasure is
- * complete only when all targets and standbys have it, so such a cluster has not diverged. */
-static bool follows_certificate(const struct sr_control_install *install,
-                                const struct sr_control_row *row,
-                                const struct sr_control_row *erasure)
-{
-    uint8_t id[SR_CONTROL_ID_BYTES] = {SR_CONTROL_KIND(CERTIFICATE)};
-    memcpy(id + 1, erasure->id + 1, SR_SUBJECT_ID_BYTES);
-    const struct sr_control_row *certificate = sr_control_index_find(&install->merged, id);
-    return certificate != NULL && (row->stamp.cluster_id == certificate->stamp.cluster_id ||
-                                   (row->stamp.generation > certificate->stamp.generation &&
-                                    row->stamp.start_ms > certificate->time_ms));
-}
-
 /* A person can return after an erasure and then get a hold, which is no reason to revive the erased
  * records. A hold records the key epoch of its subject's last erasure, so a higher one than this
  * store has shows that order. The epoch is missing in a hold on a prefix, or if the erased subject
  * had been removed from the table. The stamps then show the order, but only if one cluster has made
  * both rows, because another cluster may not have known of the erasure.
  *
- * A hold on a prefix covers everyone who was ever erased below it. So it also follows an erasure
- * that was certified before, or any stale disk would bring all those people back. */
+ * A hold on a prefix covers everyone who was ever erased below it. So it also follows the erasures
+ * that its cluster had taken over, or any stale disk would bring all those people back. */
 static bool follows_erasure(const struct sr_control_install *install,
                             const Strongroom__V1__LegalHold *hold,
                             const struct sr_control_row *erasure)
@@ -336,7 +324,8 @@ static bool follows_erasure(const struct sr_control_install *install,
     sr_control_id(SR_CONTROL_KIND(ERASURE), sr_bytes_from(hold->subject), id);
     bool is_same_subject = memcmp(id, erasure->id, sizeof(id)) == 0;
     return (is_same_subject && hold->erased_epoch > info_of(install, erasure).erased) ||
-           (!is_same_subject && row != NULL && follows_certificate(install, row, erasure)) ||
+           sr_known_erasures_include(sr_bytes_from(hold->known_erasures), erasure->stamp.cluster_id,
+                                     erasure->stamp.index) ||
            (row != NULL && row->stamp.cluster_id == erasure->stamp.cluster_id &&
             row->stamp.index > erasure->stamp.index);
 }
@@ -344,13 +333,16 @@ static bool follows_erasure(const struct sr_control_install *install,
 /* Whether @hold, which covers the subject of @erasure, prevents it.
  *
  * A hold that follows the erasure can have replaced the store's own, which covers the records here.
- * That one still counts, unless the erasing cluster had placed it, and so must have released it. */
+ * That one still counts, unless the erasing cluster had placed it, and so must have released it, or
+ * unless the later hold records a release that would have superseded it. */
 static bool prevents(const struct sr_control_install *install,
                      const Strongroom__V1__LegalHold *hold, const struct sr_control_row *erasure)
 {
     const struct sr_control_row *own = find_hold(&install->own, hold);
     return !follows_erasure(install, hold, erasure) ||
-           (own != NULL && own->stamp.cluster_id != erasure->stamp.cluster_id);
+           (own != NULL && own->stamp.cluster_id != erasure->stamp.cluster_id &&
+            sr_control_stamp_compare(sr_control_stamp_unpack(sr_bytes_from(hold->release_stamp)),
+                                     own->stamp) <= 0);
 }
 
 /* Whether any hold prevents the @erasure of @subject. A cluster with an overlapping pattern can
@@ -578,6 +570,43 @@ static int needs_destruction(const struct sr_control_install *install,
     return SR_OK;
 }
 
+/* Whether the subject @keys of a restore have an erasure that has no row (from_keys.h). */
+static bool has_erasure_without_row(const struct sr_control_install *install,
+                                    struct sr_keys_point keys)
+{
+    struct sr_subjects *table = install->store->subjects;
+    uint32_t count = keys.index > 0 ? sr_subjects_point(table).rows : 0;
+    for (uint32_t number = 0; number < count; number++) {
+        uint8_t id[SR_CONTROL_ID_BYTES] = {SR_CONTROL_KIND(ERASURE)};
+        sr_subjects_row_id(table, number, id + 1);
+        if (sr_subjects_row_info(table, number).erased != 0 &&
+            sr_control_index_find(&install->merged, id) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Records that the store now has the erasures in @rows, and those in its subject @keys. That is not
+ * so if it has omitted a change. A row without a time lacks its real stamp. */
+static int note_known(struct sr_control_install *install, struct sr_control_rows rows,
+                      struct sr_keys_point keys, struct sr_err *err)
+{
+    struct sr_known_erasures known = {0};
+    if (install->omitted == 0 && keys.index > 0) {
+        sr_known_erasures_add(&known, keys.cluster_id, keys.index);
+    }
+    for (size_t i = 0; install->omitted == 0 && i < rows.count; i++) {
+        const struct sr_control_row *row = &rows.list[i];
+        if (row->time_ms != 0 && sr_control_is_final_erasure(row)) {
+            sr_known_erasures_add(&known, row->stamp.cluster_id, row->stamp.index);
+        }
+    }
+    return known.size > 0 && sr_apply_feature_level(install->store) >= SR_LEVEL_FINAL_ERASURES
+               ? configure(install, NULL, (struct sr_bytes){known.bytes, known.size}, err)
+               : SR_OK;
+}
+
 static int install_erasures(struct sr_control_install *install, struct sr_keys_point keys,
                             struct sr_err *err)
 {
@@ -614,7 +643,7 @@ static int install_erasures(struct sr_control_install *install, struct sr_keys_p
                                      &is_omitted[i], err));
         }
     }
-    return SR_OK;
+    return note_known(install, rows, keys, err);
 }
 
 int sr_control_withdraw_held_erasures(struct sr_control_install *install, struct sr_err *err)
@@ -720,13 +749,14 @@ int sr_control_install_subjects(struct sr_control_install *install, struct sr_ke
         SR_TRY(all.list[i].value.size > 0 ? add_pattern(install, &all.list[i], err) : SR_OK);
     }
     /* Without patterns, this state has no subjects. */
-    if (all.count == 0 || install->store->system_records[SR_SYSTEM_ERASURE] == NULL) {
+    if (install->store->system_records[SR_SYSTEM_ERASURE] == NULL ||
+        (all.count == 0 && !has_erasure_without_row(install, keys))) {
         return SR_OK;
     }
     /* Even if no pattern was added, the erasure state must become this cluster's before the changes
      * below. That starts its own key epoch, and lists the previous cluster as a holder of the
      * keys. */
-    SR_TRY(configure(install, NULL, err));
+    SR_TRY(configure(install, NULL, (struct sr_bytes){0}, err));
     /* Cancellations get the budget first. Without one, a person would be erased by mistake. */
     SR_TRY(install_hidden_rows(install, keys, true, err));
     SR_TRY(install_erasures(install, keys, err));

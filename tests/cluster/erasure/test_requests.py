@@ -216,6 +216,7 @@ def test_a_held_subject_does_not_stop_a_list(office):
 def office_with_clock(tmp_path):
     made = Office(tmp_path)
     give_clocks(made)
+    prepare_fast_forward(made)
     with made:
         yield made.set_up({"storage.retention": [{"keys": PATTERN, "period": "2d"}]})
 
@@ -225,15 +226,23 @@ def test_a_clock_that_has_jumped_does_not_end_a_retention(office_with_clock):
     set_clock(node, 4 * DAY_S)
     wait_for(lambda: metric(node, "clock_jumped") == 1, "the node to notice the jump")
     assert office.request(1).returncode == EXIT_PENDING
+    assert office.record(1)["request"]["time"] < time.strftime("%FT%TZ", time.gmtime(time.time() + DAY_S))
 
 
 def test_a_date_that_one_person_has_set_does_not_remove_the_approval(office_with_clock):
     office = office_with_clock
     day = time.strftime("%Y-%m-%d", time.gmtime(time.time() + 3 * DAY_S))
-    assert not office.run("root", f"retention set person/1/ --until {day} --reason routine")[0].get("pending_id")
+    for number in 1, 3:
+        assert not office.run("root", f"retention set person/{number}/ --until {day} --reason r")[0].get("pending_id")
     restart_later(office, days=6)
     office.run("app", "put person/1/today text")
-    assert (office.request(1).returncode, office.request(2).returncode) == (EXIT_PENDING, 0)
+    assert [office.request(number).returncode for number in (1, 2, 3)] == [EXIT_PENDING, 0, 0]
+
+    office.run("app", "put person/1/today readmitted")
+    assert "SUBJECT_CHANGED" in office.error("officer", "pending confirm person/1/ --reason r --yes --json")
+    office.apply_policy(RETAINED)
+    with fast_forward(office):
+        office.wait_state(3, "awaiting_approval")
 
 
 @pytest.mark.parametrize("settings", [RETAINED, {"approval.unapproved_erasures_per_day": 0}])
@@ -246,28 +255,61 @@ def test_an_approver_must_look_again_if_the_retention_has_grown(office, settings
     office.run("officer", "erase approve person/1/ --reason r --yes")
 
 
-def test_a_voter_does_not_approve_a_person_who_is_retained_again(office):
+@pytest.mark.parametrize("change", ["retention set person/1/ --until 2099-01-01 --reason r", "put person/1/new x"])
+def test_a_voter_does_not_approve_a_person_who_was_admitted_again(office, change):
     def code():
         return office.run("root", "pending list")[0]["confirmation_code"]
 
     office.set_up({"approval.unapproved_erasures_per_day": 0})
     office.request(1)
     reviewed = code()
-    office.run("app", "retention set person/1/ --until 2099-01-01 --reason readmitted")
+    office.run("app", change)
     configure(office.nodes[0], {"cluster.confirmed_actions": [reviewed]})
     office.nodes[0].process.send_signal(signal.SIGHUP)
-    wait_for(lambda: "NOT EXPIRED" in office.strongroom("pending", "list", client="root").stdout, "the new review")
-    assert code() != reviewed and office.record(1)["state"] == "awaiting_approval"
+    wait_for(lambda: code() != reviewed, "the new review")
+    assert office.record(1)["state"] == "awaiting_approval"
+
+
+def test_no_approver_passes_with_a_review_from_before_a_longer_retention(office):
+    def confirm(number, client, revision):
+        request = {"subject": b"person/%d/" % number, "reason": "r", "unchanged_since": revision}
+        return office.outcome(None, "strongroom/erasure/confirm", client=client, **request)
+
+    office.set_up({"approval.unapproved_erasures_per_day": 0})
+    office.run("app", "retention set person/2/ --until 2098-01-01 --reason routine")
+    office.request(1)
+    [listed] = office.call(None, "strongroom/review/list-pending", client="officer")["actions"]
+    office.apply_policy(RETAINED)
+    for client in "deputy", "officer":
+        assert "SUBJECT_CHANGED" in confirm(1, client, listed["revision"])
+    office.request(2)
+    office.run("app", "retention set person/2/ --until 2099-01-01 --reason readmitted")
+    assert "SUBJECT_CHANGED" in confirm(2, "officer", 0)
 
 
 def test_a_retention_that_is_added_after_the_approval_suspends_the_request(office):
     office.set_up({"erasure.grace_period": "7d"})
     assert office.request(1).returncode == 0
+    [listed] = office.call(None, "strongroom/review/list-pending", client="officer")["actions"]
     office.apply_policy(RETAINED)
-    with fast_forward(office):
-        office.wait_state(1, "awaiting_approval")
+    stale = {"subject": b"person/1/", "reason": "checked", "unchanged_since": listed["revision"]}
+    assert "SUBJECT_CHANGED" in office.outcome(None, "strongroom/erasure/confirm", client="officer", **stale)
+    office.wait_state(1, "awaiting_approval")
     assert office.readable() == [1, 2, 3, 4, 5]
     assert "retention: UNKNOWN" in office.strongroom("pending", "list", client="root").stdout
+
+
+def test_an_earlier_retain_until_date_does_not_hide_the_period_from_the_approver(office):
+    day = time.strftime("%Y-%m-%d", time.gmtime(time.time() + 3 * DAY_S))
+    office.set_up({"erasure.grace_period": "7d", "storage.retention": [{"keys": PATTERN, "period": "1d"}]})
+    for person in 1, 2:
+        office.run("root", f"retention set person/{person}/ --until {day} --reason court")
+    assert office.request(1).returncode == EXIT_PENDING
+    office.run("officer", "erase approve person/1/ --reason checked --yes")
+    office.apply_policy(RETAINED)
+    office.wait_state(1, "awaiting_approval")
+    assert office.request(2).returncode == EXIT_PENDING
+    assert all(office.record(person)["retained_until_ms"] > (time.time() + 2900 * DAY_S) * 1000 for person in (1, 2))
 
 
 def test_an_approval_does_not_cover_a_requester_who_is_revoked_later(office):
@@ -490,32 +532,6 @@ def test_more_complete_erasures_than_the_state_lists_stay_complete_after_a_resto
     wait_for(lambda: status(new.nodes[0]).state.completed == 300, "the inherited state")
     assert certificate_of(new, 299)["state"] == "complete"
     assert sorted(one["subject_id"] for one in cli_json(new, "erase", "closed")) == subject_ids
-
-
-def test_a_later_hold_on_a_prefix_does_not_revive_an_erased_person(site):
-    site.run()
-    cluster, node = site.cluster, site.first
-    run(cluster, "put person/1/notes stays", "put person/2/notes goes")
-    back_up_changes(cluster)
-    assert node.stop() == 0
-    snapshot = shutil.copytree(node.data_dir, site.path / "snapshot")
-    cluster.start()
-    run(cluster, "erase person/2/ --reason request --yes")
-    back_up_changes(cluster)
-    node.kill()
-    second = site.restored()
-    run(second, "hold place person/ --prefix --case inquiry --reason order")
-    back_up_changes(second)
-    second.nodes[0].kill()
-
-    node.data_dir = snapshot
-    backdate(snapshot)
-    new = site.spare()
-    rejected = recover(new, new.nodes[0], [node], "--takeover-key", site.key)
-    assert accept_losses(rejected, LATER_BACKUPS, SERVED_SINCE, JUST_STOPPED).returncode == 0
-    new.start()
-    assert is_rejected(new, 2) and len(cli_json(new, "hold", "list")) == 1
-    assert new.strongroom("get", "person/", "--prefix", "--keys-only").stdout.split() == ["person/1/notes"]
 
 
 def test_a_certificate_states_that_a_takeover_has_lost_its_decisions(site):

@@ -74,6 +74,8 @@ static void the_seeds_of_past_faults_pass(void **state)
     run_passing(921827, true, &result);
     /* A restore compacted the only version of a subject before it had derived the key. */
     run_passing(1100275, true, &result);
+    /* A takeover suspended a request that another cluster made again afterward. */
+    run_passing(1200468, true, &result);
 }
 
 static void a_seed_determines_its_run(void **state)

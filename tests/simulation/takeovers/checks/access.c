@@ -4,6 +4,8 @@
  * highest version that it was bound to get, or of a still higher one, which it may have read by
  * chance.
  */
+#include "storage/mvcc/control/control_table.h"
+#include "storage/state/control/values.h"
 #include "storage/state/takeover/install.h"
 #include "tests/simulation/takeovers/history.h"
 
@@ -122,6 +124,27 @@ static void check_held(const struct cluster *cluster, const struct snapshot *fir
     }
 }
 
+/* Whether the takeover of @cluster has itself stamped the request of the held person in @fact as
+ * over. It does so even if another source has done that too, and then outranks that source. */
+static bool has_suspended(const struct cluster *cluster, struct sr_store *store, unsigned fact)
+{
+    if (fact < FACT_HIDDEN || fact >= FACT_DATED ||
+        (cluster->run->held_people >> history_person_of(fact) & 1) == 0) {
+        return false;
+    }
+    SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
+    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    struct sr_err err = {0};
+    uint8_t id[SR_CONTROL_ID_BYTES];
+    sr_control_id(SR_CONTROL_KIND(HIDDEN), sr_bytes_of(HISTORY_NAME(fact)), id);
+    sr_check(sr_view_open(store, &view, &err) == SR_OK &&
+             sr_control_read_without_dates(view, &packed, &err) == SR_OK);
+    SR_AUTO(sr_control_index_close)
+    struct sr_control_index rows = sr_control_index_of(sr_buf_bytes(&packed));
+    const struct sr_control_row *row = sr_control_index_find(&rows, id);
+    return row != NULL && row->stamp.cluster_id == cluster->generation.cluster_id;
+}
+
 void check_access(const struct cluster *cluster, struct sr_store *store, struct snapshot *first)
 {
     for (unsigned fact = 0; fact < FACTS; fact++) {
@@ -132,6 +155,8 @@ void check_access(const struct cluster *cluster, struct sr_store *store, struct 
             if (!wanted->is_unrecorded && !is_excused(cluster, fact, value)) {
                 report(cluster, wanted, "readable");
             }
+            first->facts[fact] = history_add_version(cluster, fact, value, first->index);
+        } else if (has_suspended(cluster, store, fact)) {
             first->facts[fact] = history_add_version(cluster, fact, value, first->index);
         } else if (cluster->run->kind == TAKEOVER_RESTORE && is_in_keys(fact) &&
                    value != wanted->value) {

@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests how a recovery from an old disk combines the erasures, holds, and requests of later clusters (decision 0399)."""
+
+import contextlib
+import shutil
+
+import pytest
+
+from harness.backup.access import back_up_changes, run
+from harness.backup.recover import backdate, recover
+from harness.backup.site import Site, unreachable
+from harness.backup.takeover import accept_losses
+from harness.command import cli_json
+from harness.erasure.cluster import PATTERN, record_wipes
+
+HOLD = "hold place person/ --prefix --case inquiry --reason order"
+ERASE = "erase person/2/ --reason request --yes"
+PEOPLE = "put person/1/notes stays", "put person/2/notes goes"
+
+
+@pytest.fixture
+def site(tmp_path):
+    with contextlib.closing(Site(tmp_path, claim_timeout="1s")) as made:
+        made.first.subjects = [PATTERN]
+        yield made
+
+
+def copy_disk(site):
+    back_up_changes(site.cluster)
+    assert site.first.stop() == 0
+    copy = shutil.copytree(site.first.data_dir, site.path / "disk")
+    site.cluster.start()
+    return copy
+
+
+def lose(cluster):
+    back_up_changes(cluster)
+    cluster.nodes[0].kill()
+
+
+def recover_from(site, disk):
+    site.first.data_dir = disk
+    backdate(disk)
+    new = site.spare()
+    done = accept_losses(recover(new, new.nodes[0], [site.first], "--takeover-key", site.key), "")
+    assert done.returncode == 0, done.stderr
+    new.start()
+    return new
+
+
+def keys(cluster):
+    return cluster.strongroom("get", "person/", "--prefix", "--keys-only").stdout.split()
+
+
+@pytest.mark.parametrize("erasure_is_merged", [False, True])
+def test_a_later_hold_on_a_prefix_does_not_revive_an_erased_person(site, erasure_is_merged):
+    site.run()
+    run(site.cluster, *PEOPLE)
+    disk = copy_disk(site)
+    run(site.cluster, ERASE)
+    lose(site.cluster)
+    second = recover_from(site, shutil.copytree(disk, site.path / "copy")) if erasure_is_merged else site.restored()
+    run(second, HOLD)
+    lose(second)
+    new = recover_from(site, disk)
+    assert keys(new) == ["person/1/notes"] and len(cli_json(new, "hold", "list")) == 1
+
+
+def test_the_renewal_of_a_hold_on_a_prefix_does_not_revive_an_erased_person(site):
+    site.run()
+    run(site.cluster, *PEOPLE)
+    disk = copy_disk(site)
+    run(site.cluster, ERASE, HOLD)
+    lose(site.cluster)
+    second = site.restored()
+    run(second, HOLD + "-renewed")
+    lose(second)
+    assert keys(recover_from(site, disk)) == ["person/1/notes"]
+
+
+def test_a_hold_on_a_prefix_does_not_revive_a_person_whose_erasure_was_only_in_the_keys(site):
+    site.run()
+    run(site.cluster, *PEOPLE)
+    disk = copy_disk(site)
+    back_up_changes(site.cluster)
+    earlier = site.copy_target("earlier")
+    run(site.cluster, ERASE)
+    site.first.kill()
+    for path in list(site.target.rglob("*")):
+        name = path.relative_to(site.target)
+        if path.is_file() and "subjects" not in name.parts and not (earlier / name).exists():
+            path.unlink()
+    second = site.restored()
+    assert keys(second) == ["person/1/notes"]
+    run(second, HOLD)
+    lose(second)
+    assert keys(recover_from(site, disk)) == ["person/1/notes"]
+
+
+def test_a_released_hold_revives_no_one_when_its_case_is_opened_again(site):
+    site.run()
+    run(site.cluster, *PEOPLE, HOLD)
+    disk = copy_disk(site)
+    lose(site.cluster)
+    second = site.restored()
+    record_wipes(second)
+    run(second, "hold release person/ --case inquiry --reason over", ERASE, HOLD)
+    lose(second)
+    assert keys(recover_from(site, disk)) == ["person/1/notes"]
+
+
+def diverge(site, change):
+    """The first cluster makes `change`, which the returned second one has missed. Also returns an earlier disk."""
+    site.add_target("second")
+    site.run()
+    run(site.cluster, *PEOPLE)
+    disk = copy_disk(site)
+    back_up_changes(site.cluster)
+    stale = site.copy_target("stale")
+    change(site.cluster)
+    lose(site.cluster)
+    shutil.rmtree(site.target)
+    stale.rename(site.target)
+    second = site.spare()
+    with unreachable(site.path / "second"):
+        assert accept_losses(site.restore_on(second), "").returncode == 0
+    second.start()
+    back_up_changes(second)
+    return second, disk
+
+
+def test_a_hold_on_a_prefix_keeps_a_person_whose_erasure_its_cluster_has_missed(site):
+    second, disk = diverge(site, lambda first: run(first, ERASE))
+    run(second, HOLD)
+    lose(second)
+    new = recover_from(site, disk)
+    assert keys(new) == ["person/1/notes", "person/2/notes"]
+    assert cli_json(new, "erase", "status", "person/2/")[0]["record"]["state"] == "suspended"
+
+
+def test_the_canceled_requests_of_both_clusters_stay_and_name_no_erased_person(site):
+    def request_and_cancel(cluster, reference, *numbers):
+        cluster.apply_policy({"erasure.grace_period": "7d"})
+        for number in numbers:
+            run(cluster, f"erase person/{number}/ --reason r --reference {reference} --yes --wait 0")
+            run(cluster, f"pending cancel person/{number}/ --reason mistake --wait 0")
+
+    def change(first):
+        run(first, ERASE)
+        request_and_cancel(first, "first", 1)
+
+    second, _ = diverge(site, change)
+    request_and_cancel(second, "second", 1, 2)
+    lose(second)
+    closed = cli_json(recover_from(site, site.first.data_dir), "erase", "closed")
+    assert sorted((one["state"], one["reference"], one.get("subject", "")) for one in closed) == [
+        ("canceled", "first", ""),
+        ("canceled", "second", ""),
+        ("canceled", "second", "person/1/"),
+        ("complete", "", ""),
+    ]
