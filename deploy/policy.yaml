@@ -157,7 +157,7 @@ auth:
   #     token_type: at+jwt # the required header `typ`; by default, JWT, at+jwt, JOSE, or none
   #     max_token_lifetime: 1d # a token that was issued for longer is rejected; 1s to 30d
   #     refresh_interval: 30s # how often the leader fetches the keys, 1s to 1h
-  #     outage_extension: 1h # how long tokens outlast their expiry while those fetches fail, 0 to 1d
+  #     outage_extension: 0 # how long tokens outlast their expiry while those fetches fail, 0 to 1d
   #     required_claims: # up to 8 conditions for every token, also an end user's
   #       - claim: amr # a name, or a JSON Pointer such as /realm_access/roles
   #         value: mfa # what the claim must be or contain

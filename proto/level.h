@@ -34,6 +34,8 @@
 #define SR_LEVEL_FINAL_ERASURES 2
 /* It also lets pending actions expire, limits them by kind, and added the section `approval`. */
 #define SR_LEVEL_APPROVALS 2
+/* Command.response_is_audited. */
+#define SR_LEVEL_AUDITED_RESPONSES 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

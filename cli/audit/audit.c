@@ -11,6 +11,7 @@
 
 #include "base/rfc3339.h"
 #include "cli/audit/coverage.h"
+#include "cli/audit/subjects.h"
 #include "cli/backup/source.h"
 #include "cli/core/command.h"
 #include "cli/rpc/report_source.h"
@@ -516,6 +517,9 @@ static int run_audit(struct command_context *ctx)
         return command_usage(
             ctx, "here, --user selects entries; specify the user of --password-file with --login");
     }
+    if (strcmp(name, "subjects") == 0) {
+        return audit_subjects(ctx);
+    }
     return run_action(ctx, strcmp(name, "search") == 0   ? audit_search
                            : strcmp(name, "export") == 0 ? audit_export
                            : strcmp(name, "verify") == 0 ? audit_verify
@@ -547,6 +551,15 @@ static const struct command_option search_options[] = {
            .key = "--key"),
     {0}};
 
+static const struct command_option subjects_options[] = {
+    OPTION("--user NAME", "the reads of this user or certificate", .key = "--actor"),
+    OPTION("--on-behalf-of NAME", "the reads for this end user", .key = "--end-user"),
+    OPTION("--since TIME",
+           "from this time on: 2026-01-31T12:00:00Z, a UTC date, or an age such as 7d"),
+    OPTION("--until TIME", "up to this time"),
+    OPTION("--login NAME", "log in as this user (--user in other commands)", .key = "--user"),
+    {0}};
+
 static const struct command_option trust_options[] = {
     OPTION("--signed-by FINGERPRINT",
            "require the current or a previous key that signs the cluster's backups"),
@@ -570,6 +583,11 @@ const struct command audit_commands[] = {
             "    strongroom audit search --prefix person/4711/ --reads --since 7d",
             search_options, audit_scan_options, trust_options, audit_moved_options, bucket_options,
             REMOTE_OPTIONS),
+    COMMAND("audit subjects", "", run_audit, "list whose records a user has read",
+            "Prints each subject that a user, or an end user, has read, with the number of reads "
+            "and the times of the first and the last. Exits with 5 if the list may be incomplete.\n"
+            "    strongroom audit subjects --user portal --since 30d",
+            subjects_options, REMOTE_OPTIONS),
     COMMAND("audit export", "FILE", run_audit, "write all entries to a file",
             "Writes all entries and their signed checkpoint to FILE, which contains unencrypted "
             "key names.",

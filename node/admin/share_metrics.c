@@ -69,8 +69,8 @@ static void put_subjects_read(struct sr_store *store, struct sr_buf *page)
                          SR_FAMILY_GAUGE);
     for (size_t i = 0; limit > 0 && i < shares->count; i++) {
         struct sr_share *share = shares->list[i];
-        double ratio = (double)sr_read_volume_estimate(&share->subjects_read, sr_clock_boot_ms()) /
-                       (double)limit;
+        double ratio =
+            (double)sr_read_volume_count(&share->subjects_read, sr_clock_boot_ms()) / (double)limit;
         if (ratio >= RATIO_MIN) {
             SR_AUTO(sr_buf_close) struct sr_buf labels = {0};
             sr_labels_add(&labels, "identity", share->name);

@@ -5,7 +5,7 @@ strongroom_library(sr_api
         core/prefetch.c core/propose.c core/read.c core/request_id.c core/response.c
         core/query.c core/slow_log.c core/timing.c
         core/pacing.c core/share_checks.c core/streams.c core/subject_reads.c core/subrequest.c core/worker.c
-        audit/audit.c audit/denials.c audit/service.c
+        audit/audit.c audit/denials.c audit/event.c audit/response.c audit/service.c
         auth/access.c auth/auth.c auth/console.c auth/login.c auth/password_rules.c
         auth/identities.c auth/passwords.c auth/sessions.c auth/token_cache.c auth/tokens.c
         backup/backup.c

@@ -6,6 +6,7 @@
 #include "node/api/api.h"
 #include "node/api/audit/audit.h"
 #include "node/api/auth/auth.h"
+#include "node/api/auth/tokens.h"
 #include "node/api/backup/backup.h"
 #include "node/api/blob/blob.h"
 #include "node/api/cluster/cluster.h"
@@ -65,6 +66,8 @@ static bool prepare(struct sr_api *api, struct api_pending *pending, Strongroom_
         return false;
     }
     command->user = caller;
+    command->has_expired_token = api_has_expired_token(call);
+    command->response_is_audited = call->audited_response != NULL;
     pending->is_anonymous = !api_auth_is_enabled(api);
     return true;
 }

@@ -129,7 +129,8 @@ void report_record_access(struct report *report)
 void report_logins(struct report *report)
 {
     if (report_check_audit_coverage(report)) {
-        report_prove(report, "The verified audit log was searched for rejected passwords.");
+        report_prove(report,
+                     "The verified audit log was searched for sign-ins, and for all denials.");
         report_note(report, "A failed TLS handshake has no audit entry.");
     }
     report_summarize_entries(report, REPORT_TOPIC_LOGINS, "failed login");
@@ -140,6 +141,11 @@ void report_logins(struct report *report)
         report_note(report,
                     "A failed login at an identity provider is only in that provider's log.");
     }
+    if (report->found[REPORT_TOPIC_SIGN_INS].count > 0) {
+        report_summarize_entries(report, REPORT_TOPIC_SIGN_INS, "console sign-in");
+        report_add_audit_entries(report, REPORT_TOPIC_SIGN_INS);
+    }
+    report_add_audit_entries(report, REPORT_TOPIC_DENIALS);
     if (report_check_gap(report, SR_AUDIT_GAP_COUNTED, REPORT_NOT_MET)) {
         report_add_audit_entries(report, REPORT_TOPIC_DROPPED);
     } else if (report->found[REPORT_TOPIC_DROPPED].count > 0) {

@@ -14,7 +14,7 @@
 
 #define READ_ATTEMPTS         5
 
-#define TOPICS_WITHOUT_FILTER 5 /* see needs_no_filter */
+#define TOPICS_WITHOUT_FILTER 7 /* see needs_no_filter */
 #define OTHER_FILTERS         3 /* for the history, a record's watchers, and misdated entries */
 _Static_assert(REPORT_TOPIC_COUNT - TOPICS_WITHOUT_FILTER + OTHER_FILTERS <= SR_AUDIT_FILTERS_MAX,
                "one request has all filters");
@@ -56,8 +56,12 @@ static const struct {
     [REPORT_TOPIC_AUDIT_POLICY] = {.title = "Changes of the audit policy",
                                    .query = {.operation = "audit.replace"}},
     [REPORT_TOPIC_LOGINS] = {.title = "Failed logins",
-                             .query = {.operation = "auth.login", .only_denied = true},
+                             .query = {.operation = "auth.login,auth.sign_in", .only_denied = true},
                              .needs_no_filter = true},
+    [REPORT_TOPIC_SIGN_INS] = {.title = "Sign-ins to the console",
+                               .query = {.operation = "auth.sign_in"}},
+    [REPORT_TOPIC_DENIALS] = {.title = "All denied or failed calls",
+                              .query = {.only_denied = true}},
     [REPORT_TOPIC_DROPPED] = {.title = "Denials that were only counted",
                               .query = {.operation = "audit.left_out"}},
     [REPORT_TOPIC_NODE_KEYS] = {.title = "Key rotations, including denied requests",
@@ -85,7 +89,8 @@ static const struct {
         {.title = "Erasures and purges before the retention expired, including requests",
          .query = {.operation = "erasure,policy.purge,pending"},
          .detail = "retained_until",
-         .is_effective = report_entry_removes_records},
+         .is_effective = report_entry_removes_records,
+         .needs_no_filter = true},
     [REPORT_TOPIC_UNKNOWN_RETENTION] =
         {.title = "Erasures and purges with an unknown expiry of the retention, including requests",
          .query = {.operation = "erasure,policy.purge,pending"},
@@ -108,7 +113,8 @@ static const struct {
     [REPORT_TOPIC_TOKENS] =
         {.title = "Rejected identity tokens",
          .query = {.only_denied = true},
-         .outcomes = "TOKEN_REJECTED,TOKEN_EXPIRED,END_USER_REJECTED,ISSUER_KEY_UNAVAILABLE"},
+         .outcomes = "TOKEN_REJECTED,TOKEN_EXPIRED,END_USER_REJECTED,ISSUER_KEY_UNAVAILABLE",
+         .needs_no_filter = true},
     [REPORT_TOPIC_ISSUER_KEYS] = {.title = "Keys and outages of issuers",
                                   .query = {.operation = "policy.set_issuer_keys"},
                                   .is_effective = begins_outage,

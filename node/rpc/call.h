@@ -55,6 +55,9 @@ struct sr_call_operations {
     bool (*reserve)(struct sr_call *call, size_t size);
     void (*resume)(struct sr_call *call);
     bool (*has_space)(struct sr_call *call);
+    /* Only in a table that the service has put in front of the transport's: the call is canceled.
+     */
+    void (*cancel)(struct sr_call *call);
 };
 
 /* What the service notes about the identity tokens of one connection. */
@@ -96,10 +99,11 @@ struct sr_call {
     /* If is_anonymous, the service sets this after a valid password or token. Until then, the
      * connection counts as a pending handshake (node/net/handshakes.h). */
     bool *has_logged_in;
-    bool is_anonymous; /* the client presented no certificate, and actor is "" */
-    bool is_secret;    /* set by the service: the request contains a password and is wiped */
-    void *state;       /* owned by the service; initially NULL */
-    void *stream;      /* likewise, for streaming calls */
+    bool is_anonymous;  /* the client presented no certificate, and actor is "" */
+    bool is_secret;     /* set by the service: the request contains a password and is wiped */
+    bool is_subrequest; /* the service itself has made it, on behalf of a client */
+    void *state;        /* owned by the service; initially NULL */
+    void *stream;       /* likewise, for streaming calls */
 
     /* Set by the service once it has examined an identity token. sr_call_release frees them. */
     struct api_call_tokens *tokens;
@@ -114,6 +118,7 @@ struct sr_call {
     bool is_recorded;
     void (*on_fail)(void *arg, const struct sr_call *call, const struct sr_failure *failure);
     void *on_fail_arg;
+    struct api_audited_response *audited_response; /* node/api/audit/response.h; or NULL */
     /* Set by the service, or NULL. Called before each attempt to send a response message. */
     void (*on_response)(const struct sr_call *call, struct sr_bytes message);
 

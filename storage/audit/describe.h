@@ -44,4 +44,7 @@ const char *sr_audit_outcome(enum sr_api_error error);
 void sr_audit_detail_text(struct sr_audit_description *description, const char *name,
                           const char *text);
 
+/* The name of the detail that marks a call whose token an outage of its issuer has extended. */
+#define SR_AUDIT_EXPIRED_TOKEN "expired_token"
+
 #endif

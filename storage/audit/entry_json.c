@@ -9,6 +9,8 @@
 
 #include "base/json/object.h"
 #include "base/rfc3339.h"
+#include "storage/audit/detail.h"
+#include "storage/audit/scope.h"
 
 const char *const sr_audit_field_names[SR_AUDIT_KEYS] = {
     "operation", "user",   "certificate",  "serial",  "address",
@@ -71,12 +73,43 @@ json_t *sr_audit_entry_json(const struct sr_audit_entry *entry)
     return entry_json(entry, keys);
 }
 
+/* Appends @detail without the requested ranges and patterns, which can name other people. */
+static void append_own_details(struct sr_bytes detail, struct sr_buf *out)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
+    struct sr_bytes name;
+    while (sr_audit_detail_next(&detail, &name, &value)) {
+        if (!sr_bytes_equal(name, sr_bytes_of(SR_AUDIT_REQUESTED)) &&
+            !sr_bytes_equal(name, sr_bytes_of("pattern"))) {
+            sr_buf_append(out, name.data, (size_t)(detail.data - name.data));
+        }
+    }
+    out->size -= out->size > 0 && out->data[out->size - 1] == ' ';
+}
+
+/* Returns the line of @entry, which takes over @keys. The call of a merely @is_possible access may
+ * have been about another person, and so may its purpose. */
+static json_t *access_line(struct sr_audit_entry entry, json_t *keys, bool is_possible)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf detail = {0};
+    append_own_details(entry.fields[SR_AUDIT_DETAIL], &detail);
+    entry.fields[SR_AUDIT_DETAIL] = sr_buf_bytes(&detail);
+    if (is_possible) {
+        entry.fields[SR_AUDIT_PURPOSE] = entry.fields[SR_AUDIT_CORRELATION_ID] = sr_bytes_of("");
+    }
+    json_t *line = json_pack("{ss}", "type", "access");
+    json_object_update_new(line, entry_json(&entry, keys));
+    sr_json_set_bool(line, "possible", is_possible);
+    return line;
+}
+
 json_t *sr_audit_access_json(const struct sr_audit_entry *entry, struct sr_bytes subject)
 {
     struct sr_bytes encoded = entry->fields[SR_AUDIT_KEYS];
     struct sr_reader reader = sr_reader_of(encoded.data, encoded.size);
     struct sr_audit_key key;
     bool has_outer_range[UINT8_MAX + 1] = {0}; /* for each use */
+    bool is_possible = true;
     json_t *keys = json_array();
     for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
         bool is_inside = key.begin.size >= subject.size &&
@@ -89,13 +122,13 @@ json_t *sr_audit_access_json(const struct sr_audit_entry *entry, struct sr_bytes
             continue;
         }
         has_outer_range[(uint8_t)key.use] |= !is_inside;
+        /* A hold or a grant on a wider prefix does apply to this subject. */
+        is_possible &= key.use != SR_AUDIT_ABOUT && !sr_audit_key_is_within(&key, subject);
         json_t *one = key_json(key.use, is_inside ? key.begin : subject);
         if (key.end.size > 0) {
             sr_json_set_bool(one, "range", true);
         }
         json_array_append_new(keys, one);
     }
-    json_t *line = json_pack("{ss}", "type", "access");
-    json_object_update_new(line, entry_json(entry, keys));
-    return line;
+    return access_line(*entry, keys, is_possible);
 }

@@ -16,7 +16,7 @@
 
 /* Operations that are named after neither a method nor a command. */
 static const char events[] =
-    "repeated,import,restore,restore.delete,restore.merge,audit.replace,auth.policy,"
+    "repeated,import,restore,restore.delete,restore.merge,audit.replace,auth.policy,auth.sign_in,"
     "audit.left_out,keys.destroy,keys.failed,node.attach,node.certificates,node.detach,"
     "node.promotion_denied,node.unseal,node.unseal_failed,pending.expire,pending.finish,"
     "pending.request,pending.approve,pending.timeout,erasure.repeat";

@@ -241,7 +241,7 @@ static const struct sr_config_key issuer_keys[] = {
     SHORT_TEXT("token_type", token_type),
     DURATION("max_token_lifetime", max_token_lifetime_ms, SECOND, 30 * DAY, DAY, HIGHER),
     DURATION("refresh_interval", refresh_interval_ms, SECOND, HOUR, 30 * SECOND),
-    DURATION("outage_extension", outage_extension_ms, 0, DAY, HOUR, HIGHER),
+    DURATION("outage_extension", outage_extension_ms, 0, DAY, 0, HIGHER),
     LIST("required_claims", required_claims, OF_STRUCT(sr_claim_test, claim_test_keys), 0, 8, LOWER),
     LIST("rules", rules, OF_STRUCT(sr_issuer_rule, issuer_rule_keys), 0, SR_ISSUER_RULES_MAX, HIGHER),
     LIST("people", people, OF_STRUCT(sr_issuer_person, person_keys), 0, SR_ADMINISTRATORS_MAX),

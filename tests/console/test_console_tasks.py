@@ -243,6 +243,26 @@ def test_the_access_review_shows_readers_emergencies_and_mass_reads(office):
     )
 
 
+def test_the_people_whom_an_end_user_has_read_are_listed(office):
+    with office.cluster.nodes[0].channel(client="app") as channel:
+        kv = etcdrpc.KVStub(channel)
+        for name in "abc":
+            kv.Put(etcdrpc.PutRequest(key=f"person/listed-{name}/bed".encode(), value=b"1"))
+        request = etcdrpc.RangeRequest(key=b"person/listed-", range_end=b"person0", limit=2)
+        kv.Range(request, metadata=[("on-behalf-of", "thief")])
+    inspector = office.sign_in("inspector")
+    inspector.press("People read")
+    inspector.submit("List the people", {"On behalf of": "thief"})
+    assert [row[:2] for row in inspector.rows("People who were read")] == [
+        ["person/listed-a/", "1"],
+        ["person/listed-b/", "1"],
+    ]
+    assert (
+        inspector.download("Download the list", "people-read.txt").read_text() == "person/listed-a/\nperson/listed-b/\n"
+    )
+    assert "inspector" in str(Report(office.cluster, client="root")["Sign-ins to the console"])
+
+
 def test_the_report_has_the_results_of_the_command_for_any_period(office):
     office.admit("hal")
     inspector = office.sign_in("inspector")

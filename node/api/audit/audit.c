@@ -1,119 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Decides which calls need an audit event, and proposes it. Consensus batches events like writes.
+ * Decides which calls need an audit event, and whether that precedes the call or its response.
  */
 #include "node/api/audit/audit.h"
 
 #include <string.h>
 
 #include "base/clock.h"
+#include "node/api/audit/response.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/shares.h"
-#include "proto/command.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "proto/subject_export.pb-c.h"
 #include "proto/validate.h"
 #include "storage/audit/key_list.h"
+#include "storage/state/cluster/cluster.h"
 
 /* How long one entry covers the calls of a client that reads on in the audit log. */
 #define READ_NS (UINT64_C(3600) * 1000000000)
-
-const Strongroom__V1__AuditState *api_audit_state(struct sr_api *api)
-{
-    struct api_audit *audit = api_audit(api);
-    if (audit->state == NULL || audit->state->epoch != sr_store_audit_epoch(api->env->store)) {
-        sr_shared_unref(audit->state);
-        audit->state = sr_store_audit(api->env->store);
-    }
-    return audit->state;
-}
-
-bool api_audit_is_on(struct sr_api *api)
-{
-    return api_audit_state(api)->policy->enabled;
-}
-
-/* ---- Audit events ---- */
-
-static bool reads_all_keys(const ProtobufCMessage *message)
-{
-    return message->descriptor == &etcdserverpb__snapshot_request__descriptor ||
-           message->descriptor == &etcdserverpb__hash_kvrequest__descriptor ||
-           message->descriptor == &etcdserverpb__hash_request__descriptor;
-}
-
-/* Any key can be attached to a lease. */
-static bool lists_lease_keys(const ProtobufCMessage *message)
-{
-    return message->descriptor == &etcdserverpb__lease_time_to_live_request__descriptor &&
-           ((const Etcdserverpb__LeaseTimeToLiveRequest *)message)->keys;
-}
-
-const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
-                               const ProtobufCMessage *message)
-{
-    struct sr_audit_description *description = &api_audit(api)->description;
-    Strongroom__Caller caller;
-    sr_audit_description_clear(description);
-    sr_buf_append_text(&description->operation, sr_method_find(call->path)->audit_name);
-    if (message != NULL && message->descriptor == &etcdserverpb__authenticate_request__descriptor) {
-        /* An unknown user name may be a password typed into the wrong field. */
-        const Strongroom__User *user = sr_access_user(
-            api_access(api), ((const Etcdserverpb__AuthenticateRequest *)message)->name);
-        return user != NULL ? user->name : "";
-    }
-    if (message != NULL && (reads_all_keys(message) || lists_lease_keys(message))) {
-        sr_audit_keys_add_prefix(&description->keys, SR_AUDIT_READ, (struct sr_bytes){0});
-    }
-    if (message != NULL) {
-        sr_audit_describe(description, message);
-    }
-    (void)api_identify(api, call, &caller);
-    return caller.user[0] != 0 ? caller.user : api_token_identity(call);
-}
-
-void api_audit_fill_client(const struct sr_call *call, Strongroom__Command *command)
-{
-    command->client = (ProtobufCBinaryData){call->client.size, sr_unconst(call->client.data)};
-}
-
-enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
-                                    const char *user, const char *outcome,
-                                    struct api_pending *pending)
-{
-    struct sr_audit_description *description = &api_audit(api)->description;
-    Strongroom__V1__AuditEvent event = STRONGROOM__V1__AUDIT_EVENT__INIT;
-    sr_audit_detail(description, "node", "%016llx", (unsigned long long)api->env->member_id);
-    sr_buf_append_u8(&description->operation, 0);
-    event.operation = (char *)description->operation.data;
-    event.user = sr_unconst(user);
-    event.outcome = sr_unconst(outcome);
-    event.detail = (ProtobufCBinaryData){description->detail.size, description->detail.data};
-    event.keys = (ProtobufCBinaryData){description->keys.size, description->keys.data};
-    Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(EVENT, event, &event);
-    Strongroom__Command command = SR_COMMAND(AUDIT, audit, &change);
-    command.actor = sr_unconst(call->actor);
-    command.attribution = sr_binary_from(call->attribution);
-    api_audit_fill_client(call, &command);
-    return api_propose_internal(api, &command, pending);
-}
-
-enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, const char *user,
-                                  const struct api_pending_ops *ops)
-{
-    struct api_pending *pending = api_pending_add(api, call, ops);
-    if (pending == NULL) {
-        return SR_API_TOO_MANY_REQUESTS;
-    }
-
-    enum sr_api_error error = api_audit_propose(api, call, user, "admitted", pending);
-    if (error != SR_API_NONE) {
-        api_pending_drop(api, pending);
-    }
-    return error;
-}
-
-/* ---- Audited calls ---- */
 
 static bool touches(const Strongroom__V1__AuditPolicy *policy, struct sr_bytes keys)
 {
@@ -166,7 +71,7 @@ static bool reads_keys(const struct sr_api *api, const ProtobufCMessage *message
         return is_evaluated_locally(api, (const Etcdserverpb__TxnRequest *)message);
     }
     if (message->descriptor == &etcdserverpb__lease_time_to_live_request__descriptor) {
-        return lists_lease_keys(message);
+        return api_lists_lease_keys(message);
     }
     return true;
 }
@@ -195,7 +100,7 @@ static bool is_audited_read(struct sr_api *api, const ProtobufCMessage *message,
 static bool observes_audited_keys(struct sr_api *api, const ProtobufCMessage *message,
                                   enum sr_method_audit audit)
 {
-    if (reads_all_keys(message) || is_audited_read(api, message, audit)) {
+    if (api_reads_all_keys(message) || is_audited_read(api, message, audit)) {
         return true;
     }
     struct sr_buf *keys = &api_audit(api)->description.keys;
@@ -263,11 +168,84 @@ static void on_recorded(struct sr_api *api, struct api_pending *pending, struct 
     api_retry_caught_up(api, pending, result);
 }
 
+/* Whether @keys reads a range that spans subjects, and in which some reads are audited. */
+static bool has_spanning_read(struct sr_api *api, const struct sr_buf *keys)
+{
+    struct sr_reader reader = sr_reader_of(keys->data, keys->size);
+    struct sr_audit_key key;
+    for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
+        if (key.use == SR_AUDIT_READ &&
+            sr_audit_key_spans_subjects(api_audit_patterns(api), &key) &&
+            touches(api_audit_state(api)->policy,
+                    (struct sr_bytes){keys->data + at, reader.offset - at})) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Audits the response of @message, if that is a write which also reads across subjects. Apply
+ * records the write, but only this node has its response. */
+static void audit_response_of_write(struct sr_api *api, struct sr_call *call,
+                                    const ProtobufCMessage *message)
+{
+    struct sr_buf *keys = &api_audit(api)->description.keys;
+    if (message->descriptor != &etcdserverpb__txn_request__descriptor &&
+        message->descriptor != &etcdserverpb__delete_range_request__descriptor) {
+        return;
+    }
+    sr_buf_clear(keys);
+    (void)sr_audit_keys_of(keys, message);
+    if (has_spanning_read(api, keys) &&
+        sr_store_feature_level(api->env->store) >= SR_LEVEL_AUDITED_RESPONSES) {
+        const char *user = api_audit_describe(api, call, message);
+        (void)api_audit_omit_spanning_reads(api);
+        api_audit_response(api, call, user, API_RESPONSE_OF_WRITE);
+    }
+}
+
+static bool is_unconditional(const struct sr_call *call, enum sr_method_audit audit)
+{
+    return audit == SR_AUDITED_ALWAYS || audit == SR_AUDITED_ASYNC || api_is_sign_in(call);
+}
+
+/* Arranges the entry of @call. Returns whether its handler may run now. */
+static bool record(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
+                   enum sr_method_audit audit)
+{
+    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_recorded};
+    bool is_read = !is_unconditional(call, audit);
+    const char *user = api_audit_describe(api, call, message);
+    if (audit == SR_AUDITED_ASYNC) {
+        call->is_recorded = api_audit_propose(api, call, user, "admitted", NULL) == SR_API_NONE;
+        return true;
+    }
+    /* Without authentication, any identity may be an administrator. */
+    if ((is_read || api_auth_is_enabled(api)) && api_exceeds(call->identity, SR_RESOURCE_AUDIT)) {
+        api_fail_share(call, SR_API_SHARE_EXCEEDED, SR_RESOURCE_AUDIT);
+        return false;
+    }
+    /* The reserve of a full disk is for the administrative calls that free space. */
+    if (!(is_read ? api_accepts_puts(api) : api_audit_has_space(api, call))) {
+        sr_call_fail_api(call, SR_API_NO_SPACE);
+        return false;
+    }
+    /* The export of a subject names its prefix, whether or not that is one. */
+    if (is_read && message->descriptor != &strongroom__v1__subject_export_request__descriptor &&
+        api_audit_omit_spanning_reads(api)) {
+        api_audit_response(api, call, user, API_RESPONSE_OF_READ);
+        return true;
+    }
+    enum sr_api_error error = api_audit_await(api, call, user, &ops);
+    if (error != SR_API_NONE) {
+        sr_call_fail_api(call, error);
+    }
+    return false;
+}
+
 bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
                       enum sr_method_audit audit)
 {
-    static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_recorded};
-    bool is_unconditional = audit == SR_AUDITED_ALWAYS || audit == SR_AUDITED_ASYNC;
     bool is_on = api_audit_is_on(api);
     /* Auditing has not started, or this node has not applied that yet since it restarted. */
     if (!is_on && api->policy.version == 0 && api->env->policy->audit.read_prefixes_count > 0 &&
@@ -275,29 +253,12 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
         sr_call_fail_api(call, SR_API_AUDIT_NOT_STARTED);
         return false;
     }
-    if (call->is_recorded || !is_on ||
-        (!is_unconditional && !is_audited_read(api, message, audit)) ||
-        continues_read(api, call, message)) {
+    if (call->is_recorded || call->audited_response != NULL || !is_on) {
         return true;
     }
-    const char *user = api_audit_describe(api, call, message);
-    if (audit == SR_AUDITED_ASYNC) {
-        call->is_recorded = api_audit_propose(api, call, user, "admitted", NULL) == SR_API_NONE;
+    if (!is_unconditional(call, audit) && !is_audited_read(api, message, audit)) {
+        audit_response_of_write(api, call, message);
         return true;
     }
-    /* Without authentication, any identity may be an administrator. */
-    if ((!is_unconditional || api_auth_is_enabled(api)) &&
-        api_exceeds(call->identity, SR_RESOURCE_AUDIT)) {
-        api_fail_share(call, SR_API_SHARE_EXCEEDED, SR_RESOURCE_AUDIT);
-        return false;
-    }
-    /* The reserve of a full disk is for the administrative calls that free space. */
-    enum sr_api_error error =
-        (is_unconditional ? api_audit_has_space(api, call) : api_accepts_puts(api))
-            ? api_audit_await(api, call, user, &ops)
-            : SR_API_NO_SPACE;
-    if (error != SR_API_NONE) {
-        sr_call_fail_api(call, error);
-    }
-    return false;
+    return continues_read(api, call, message) || record(api, call, message, audit);
 }

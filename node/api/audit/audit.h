@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "node/api/core/core.h"
 #include "storage/audit/describe.h"
+#include "storage/audit/scope.h"
 #include "storage/mvcc/interval.h"
 #include "storage/state/audit/audit.h"
 
@@ -34,6 +35,8 @@ struct api_audit {
         uint64_t until_ns;
     } readers[API_AUDIT_READERS]; /* a ring */
     size_t reader_count;
+    /* For response.c: each struct api_audited_response is in one of these. */
+    struct sr_list responses, stalled_responses;
 };
 
 extern const struct api_service api_audit_service;
@@ -43,19 +46,24 @@ static inline struct api_audit *api_audit(const struct sr_api *api)
     return api_state(api, &api_audit_service);
 }
 
-/* ---- audit.c ---- */
+static inline struct sr_audit_patterns api_audit_patterns(const struct sr_api *api)
+{
+    const struct sr_policy *policy = api_policy(api);
+    return (struct sr_audit_patterns){policy->erasure.subjects, policy->erasure.subjects_count};
+}
+
+/* ---- event.c ---- */
 
 /* Returns the audit state, which is valid until the next call of any function here. */
 const Strongroom__V1__AuditState *api_audit_state(struct sr_api *api);
 bool api_audit_is_on(struct sr_api *api);
 
-/* Whether reads of any key in @interval are audited. */
-bool api_audit_covers(struct sr_api *api, const struct sr_interval *interval);
-
-/* The audit hook. Proposes an entry for @call if the class @audit requires one before the handler
- * runs. */
-bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
-                      enum sr_method_audit audit);
+/* Whether @message is the request for a snapshot or a hash. */
+bool api_reads_all_keys(const ProtobufCMessage *message);
+/* Whether it requests the keys of a lease, which can be any. */
+bool api_lists_lease_keys(const ProtobufCMessage *message);
+/* Whether @call is the one with which the console begins a session. */
+bool api_is_sign_in(const struct sr_call *call);
 
 /* Starts an event for @call. @message may be NULL. Returns the user name. */
 const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
@@ -63,10 +71,6 @@ const char *api_audit_describe(struct sr_api *api, const struct sr_call *call,
 
 /* Adds the certificate and the address of @call to @command, which borrows them. */
 void api_audit_fill_client(const struct sr_call *call, Strongroom__Command *command);
-
-/* Notes that @call, which was admitted, has read the audit log after entry @after, up to @last. */
-void api_audit_note_read(struct sr_api *api, const struct sr_call *call, uint64_t after,
-                         uint64_t last);
 
 /* Proposes that event. Its result goes to @pending, unless NULL. */
 enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *call,
@@ -76,6 +80,20 @@ enum sr_api_error api_audit_propose(struct sr_api *api, const struct sr_call *ca
 /* Proposes that event, and suspends @call. After an error, the call is unchanged. */
 enum sr_api_error api_audit_await(struct sr_api *api, struct sr_call *call, const char *user,
                                   const struct api_pending_ops *ops);
+
+/* ---- audit.c ---- */
+
+/* Whether reads of any key in @interval are audited. */
+bool api_audit_covers(struct sr_api *api, const struct sr_interval *interval);
+
+/* The audit hook. Proposes an entry for @call if the class @audit requires one before the handler
+ * runs. */
+bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCMessage *message,
+                      enum sr_method_audit audit);
+
+/* Notes that @call, which was admitted, has read the audit log after entry @after, up to @last. */
+void api_audit_note_read(struct sr_api *api, const struct sr_call *call, uint64_t after,
+                         uint64_t last);
 
 /* ---- denials.c ---- */
 

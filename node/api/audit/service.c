@@ -3,7 +3,7 @@
  * strongroom.v1.Audit. A node selects blocks with its index; the client verifies and searches them.
  */
 #include "base/clock.h"
-#include "node/api/audit/audit.h"
+#include "node/api/audit/response.h"
 #include "node/api/auth/auth.h"
 #include "node/backup/scheduler.h"
 #include "storage/mvcc/audit/audit_index.h"
@@ -108,18 +108,28 @@ static void handle_audit_read(struct sr_api *api, struct sr_call *call, Protobuf
 static void *open_audit(struct sr_api *api)
 {
     (void)api;
-    return sr_zalloc(sizeof(struct api_audit));
+    struct api_audit *audit = sr_zalloc(sizeof(*audit));
+    sr_list_init(&audit->responses);
+    sr_list_init(&audit->stalled_responses);
+    return audit;
 }
 
 static void close_audit(void *state)
 {
     struct api_audit *audit = state;
+    api_audited_responses_close(audit);
     sr_shared_unref(audit->state);
     sr_audit_description_close(&audit->description);
     for (size_t i = 0; i < API_AUDIT_READERS; i++) {
         sr_buf_close(&audit->readers[i].name);
     }
     sr_free(audit);
+}
+
+static void tick_audit(struct sr_api *api, uint64_t now_ns)
+{
+    api_audit_tick(api, now_ns);
+    api_audited_responses_poll(api);
 }
 
 static void drain_audit(struct sr_api *api)
@@ -138,5 +148,6 @@ static const struct api_method methods[] = {
 const struct api_service api_audit_service = {.methods = methods,
                                               .open = open_audit,
                                               .close = close_audit,
-                                              .tick = api_audit_tick,
+                                              .tick = tick_audit,
+                                              .wake = api_audited_responses_poll,
                                               .drain = drain_audit};

@@ -40,6 +40,7 @@ struct api_tokens {
 struct api_call_tokens {
     struct api_token *of[2];   /* by enum sr_token_use; references, or NULL */
     struct sr_buf attribution; /* with the verified end user; empty until there is one */
+    bool has_expired;          /* one was accepted after its expiry */
 };
 
 static struct api_tokens *tokens_of(struct sr_api *api)
@@ -143,9 +144,11 @@ static enum sr_api_error examine(struct sr_api *api, const struct sr_call *call,
         (void)sr_err_set(reason, SR_REJECTED, "%s is revoked", token->verified.identity);
         return SR_API_IDENTITY_REVOKED;
     }
-    switch (sr_identity_token_check_time(&tokens->cache.issuers, &token->verified,
-                                         sr_clock_wall_ms(), reason)) {
+    uint64_t now_ms = sr_clock_wall_ms();
+    switch (
+        sr_identity_token_check_time(&tokens->cache.issuers, &token->verified, now_ms, reason)) {
     case SR_OK:
+        call->tokens->has_expired |= now_ms >= token->verified.expires_ms;
         return SR_API_NONE;
     case SR_REJECTED:
         return SR_API_TOKEN_EXPIRED;
@@ -193,6 +196,11 @@ const char *api_token_identity(const struct sr_call *call)
 uint64_t api_token_expiry_ms(const struct sr_call *call)
 {
     return proved(call, SR_TOKEN_OF_CALLER)->expires_ms;
+}
+
+bool api_has_expired_token(const struct sr_call *call)
+{
+    return call->tokens != NULL && call->tokens->has_expired;
 }
 
 const char *api_end_user_identity(const struct sr_call *call)

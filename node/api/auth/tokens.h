@@ -36,6 +36,8 @@ enum sr_api_error api_identify_end_user(struct sr_api *api, const struct sr_call
  * expiry since 1970, or 0. The text is valid as long as the call. */
 const char *api_token_identity(const struct sr_call *call);
 uint64_t api_token_expiry_ms(const struct sr_call *call);
+/* Whether a token of @call was accepted after its expiry, during an outage of its issuer. */
+bool api_has_expired_token(const struct sr_call *call);
 /* The same text for its end user. */
 const char *api_end_user_identity(const struct sr_call *call);
 

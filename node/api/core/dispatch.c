@@ -112,8 +112,8 @@ static void run_pipeline(struct sr_api *api, struct sr_call *call, unsigned trie
      * this, as authentication does for a client without credentials. */
     call->on_fail = hooks->rejected;
     call->on_fail_arg = api;
-    /* The audit log has only the requested ranges. So the subjects (people) in each response are
-     * counted, to raise an alert if one identity reads too many. */
+    /* The subjects (people) in each response are counted, to raise an alert if one identity reads
+     * too many. */
     call->on_response = method->returns_records ? api_count_subjects_in : NULL;
     /* Authentication comes first, so that an unauthenticated client neither reaches the parser nor
      * learns the node's state. Only methods with LOGIN or CHECKS_TOKEN let such a client pass. */
@@ -218,6 +218,9 @@ void api_call_cancel(struct sr_api *api, struct sr_call *call)
     }
     if (call->state != NULL) {
         api_pending_drop(api, call->state);
+    }
+    if (call->operations->cancel != NULL) {
+        call->operations->cancel(call);
     }
 }
 

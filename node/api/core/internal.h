@@ -84,9 +84,6 @@ void api_streams_poll(struct sr_api *api);
  * another node. */
 enum sr_api_error api_stream_leader_error(void *arg, const struct sr_call *call, uint64_t now_ns);
 
-/* Whether the API itself has made @call, as a step of a client's call (subrequest.h). Such writes
- * are exempt from the limit on queued writes, so that locks keep working under load. */
-bool api_is_subrequest(const struct sr_call *call);
 /* Runs the next step for each subrequest that is ready. A step cannot run when the response
  * arrives, because it may free the call while its handler is still on the stack. */
 void api_subrequests_poll(struct sr_api *api);

@@ -45,7 +45,7 @@ static bool is_plain_write(const struct sr_call *call, const Strongroom__Command
     return (command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT ||
             command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN ||
             command->operation_case == STRONGROOM__COMMAND__OPERATION_DELETE_RANGE) &&
-           !api_is_subrequest(call);
+           !call->is_subrequest;
 }
 
 /* Whether the queue of writes is both long and slow. A long queue alone is a harmless burst, and a

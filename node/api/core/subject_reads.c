@@ -2,7 +2,7 @@
  *
  * Counts how many subjects each identity reads, so that a mass read fires an alert (decision 0220).
  * A subject is a person whose records share a key prefix, which a pattern of the policy defines.
- * Nothing is rejected, because a wrong limit must not withhold a record. The counter is a bitmap,
+ * Nothing is rejected, because a wrong limit must not withhold a record. The counter is a set,
  * so a subject counts once, even if sending its response takes several attempts.
  *
  * One request can name a million subjects, or none, as a lookup in an index does. So the subjects
@@ -33,7 +33,7 @@ void api_count_subject_of(const struct sr_call *call, struct sr_bytes key)
                                          sr_subject_size(policy->erasure.subjects[i], key)};
         if (subject.size > 0) {
             /* The share is the identity's account on the whole node, so reads on different loops
-             * add up. The store supplies the key of the bitmap's hash, so that a reader cannot
+             * add up. The store supplies the key of the set's hash, so that a reader cannot
              * choose subjects that count as one. */
             sr_share_count_subject(api->env->store, call->identity->share, subject,
                                    policy->audit.max_subjects_per_hour);

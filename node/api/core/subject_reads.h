@@ -3,9 +3,8 @@
  * Counts the subjects that each identity reads, for audit.max_subjects_per_hour (decision 0220). A
  * subject is a person whose records share a key prefix, and an identity is a user or a certificate.
  *
- * The audit log has only the requested ranges, so it does not show that a client has read everyone.
- * The counts are local, because replicating them would add a commit to every read. They only cause
- * an alert, because a wrong limit must not withhold a record.
+ * The counts are local, because they also cover reads that are not audited, and so have no commit.
+ * They only cause an alert, because a wrong limit must not withhold a record.
  *
  * The functions run on a client loop. A call must have its identity (api_assign_identity), through
  * which they find the counter and the policy.
@@ -19,7 +18,7 @@
  * that does not contain the key, such as a chunk of a blob. */
 void api_count_subject_of(const struct sr_call *call, struct sr_bytes key);
 /* The sr_call.on_response of a method with returns_records: counts the subject of each record in
- * the packed @response. The counter is a bitmap of subjects, so a response that takes several
+ * the packed @response. The counter is a set of subjects, so a response that takes several
  * attempts to send counts once. */
 void api_count_subjects_in(const struct sr_call *call, struct sr_bytes response);
 

@@ -259,13 +259,6 @@ static const struct sr_call_operations operations = {.reply = on_reply,
                                                      .resume = on_resume,
                                                      .has_space = has_space};
 
-/* Subrequests are exempt from the rejection of plain writes under overload, so that locks keep
- * working. */
-bool api_is_subrequest(const struct sr_call *call)
-{
-    return call->operations == &operations;
-}
-
 void api_subrequest_send(struct api_subrequest *subrequest, enum sr_method_id method,
                          const ProtobufCMessage *request, api_subrequest_step *step)
 {
@@ -284,6 +277,7 @@ void api_subrequest_send(struct api_subrequest *subrequest, enum sr_method_id me
      * and a subrequest that undoes an effect must still run after it. */
     subrequest->call = (struct sr_call){
         .operations = &operations,
+        .is_subrequest = true,
         .path = sr_method(method)->path,
         .message = {subrequest->request.data, subrequest->request.size},
         .actor = subrequest->actor,

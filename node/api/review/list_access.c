@@ -49,7 +49,7 @@ static void list_volumes(const struct sr_store *store, struct volumes *volumes)
     const struct sr_shares *shares = sr_store_shares(store);
     for (size_t i = 0; i < shares->count; i++) {
         struct sr_share *share = shares->list[i];
-        uint64_t subjects = sr_read_volume_estimate(&share->subjects_read, sr_clock_boot_ms());
+        uint64_t subjects = sr_read_volume_count(&share->subjects_read, sr_clock_boot_ms());
         if (subjects > 0) {
             insert_volume(volumes, share->name, subjects);
         }

@@ -16,7 +16,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "node/api/audit/audit.h"
+#include "node/api/audit/response.h"
 #include "node/api/auth/auth.h"
 #include "node/api/watch/watch_internal.h"
 #include "proto/budgets.h"
@@ -128,6 +128,9 @@ static enum watch_permission record_watcher(struct sr_api *api, struct sr_call *
     }
     static const struct api_pending_ops ops = {.source = API_FROM_CLUSTER, .resume = on_recorded};
     const char *user = describe_watcher(api, call, interval, start_revision);
+    if (api_audit_omit_spanning_reads(api)) {
+        api_audit_response(api, call, user, API_RESPONSE_OF_WATCH);
+    }
     enum sr_api_error error =
         api_accepts_puts(api) ? api_audit_await(api, call, user, &ops) : SR_API_NO_SPACE;
     *ret_reason = sr_api_error_text(error);

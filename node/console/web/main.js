@@ -19,6 +19,7 @@ import { certificatePage, earlierCertificatePage } from "./pages/certificate.js"
 import { erasuresPage } from "./pages/erasures.js";
 import { findPage } from "./pages/find.js";
 import { holdsPage } from "./pages/holds.js";
+import { peopleReadPage } from "./pages/people_read.js";
 import { personPage } from "./pages/person.js";
 import { recordsPage } from "./pages/records.js";
 import { reportPage } from "./pages/report.js";
@@ -34,6 +35,7 @@ setRoutes({
   certificate: { title: "Erasure", render: certificatePage, parent: "erasures" },
   earlierCertificate: { title: "Erasure", render: earlierCertificatePage, parent: "erasures" },
   accessReview: { title: "Access review", render: accessReviewPage },
+  peopleRead: { title: "People read", render: peopleReadPage },
   report: { title: "Compliance report", render: reportPage },
 });
 

@@ -1,23 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Estimates how many different subjects (people with records) one client identity has read in an
- * hour, for the alert on mass reads. Several client threads can serve one identity, hence the
- * mutex.
+ * Keeps the set of subjects that an identity has read in the current hour.
  *
- * A set of the subjects' names would grow with a million people, and would hold names after their
- * erasure. So each subject sets one bit of a fixed bitmap, and the share of bits that are still
- * clear gives their number. That is linear counting (Whang, Vander-Zanden, and Taylor, 1990).
+ * It has keyed hashes of 64 bits instead of names, which it would otherwise keep after an erasure.
+ * Even in a full set, two subjects have the same hash with a probability below 10^-8.
  */
 #include "storage/mvcc/shares/read_volume.h"
 
-#include <math.h>
-#include <string.h>
+#include <stdbool.h>
 
 #include "base/alloc.h"
 
-/* With 8 KiB for each identity, the standard error is below 1 % up to 300,000 subjects. */
-#define BITS    65536
-#define HOUR_MS (UINT64_C(3600) * 1000)
+#define CAPACITY_MIN 64
+#define HOUR_MS      (UINT64_C(3600) * 1000)
 
 void sr_read_volume_init(struct sr_read_volume *volume)
 {
@@ -28,64 +23,82 @@ void sr_read_volume_init(struct sr_read_volume *volume)
 void sr_read_volume_close(struct sr_read_volume *volume)
 {
     pthread_mutex_destroy(&volume->mutex);
-    sr_free(volume->bitmap);
+    sr_free(volume->hashes);
 }
 
-/* Subjects can share a bit, so the number of set bits would be too low. After n subjects, the
- * expected fraction of clear bits is exp(-n / BITS), which this solves for n. */
-static uint64_t estimate_of(uint32_t bits_set)
+/* Returns the slot that has @hash, or else the free one for it. */
+static uint64_t *slot_of(const struct sr_read_volume *volume, uint64_t hash)
 {
-    double clear = bits_set < BITS ? BITS - bits_set : 1; /* a full bitmap has no finite estimate */
-    return (uint64_t)llround(BITS * log(BITS / clear));
-}
-
-/* A bitmap cannot forget single reads, so hours are consecutive windows, each begun by a read. A
- * burst that spans two windows is split between them, so the estimate can be as low as half of it.
- * An identity that reads no subject never gets a bitmap. */
-static void start_hour(struct sr_read_volume *volume, uint64_t now_ms)
-{
-    if (volume->bitmap == NULL) {
-        volume->bitmap = sr_zalloc(BITS / 8);
+    size_t at = hash & (volume->capacity - 1);
+    while (volume->hashes[at] != 0 && volume->hashes[at] != hash) {
+        at = (at + 1) & (volume->capacity - 1);
     }
-    memset(volume->bitmap, 0, BITS / 8);
-    volume->previous_started_ms = volume->started_ms;
-    volume->previous_bits_set = volume->bits_set;
-    volume->started_ms = now_ms;
-    volume->bits_set = 0;
+    return &volume->hashes[at];
 }
 
-uint64_t sr_read_volume_add(struct sr_read_volume *volume, uint64_t subject_hash, uint64_t now_ms)
+static void grow(struct sr_read_volume *volume)
 {
-    size_t bit = subject_hash % BITS;
-    uint8_t mask = (uint8_t)(1u << bit % 8);
-    uint32_t bits_set = 0;
+    SR_AUTO_PTR(sr_free) uint64_t *old = volume->hashes;
+    size_t old_capacity = volume->capacity;
+    volume->capacity = old_capacity > 0 ? 2 * old_capacity : CAPACITY_MIN;
+    volume->hashes = sr_calloc(volume->capacity, sizeof(*volume->hashes));
+    for (size_t i = 0; i < old_capacity; i++) {
+        if (old[i] != 0) {
+            *slot_of(volume, old[i]) = old[i];
+        }
+    }
+}
+
+/* Frees the set of an hour that is over. Callers read the clock before they get the mutex, so
+ * @now_ms can precede started_ms. A subtraction would wrap around then. */
+static void end_hour_if_over(struct sr_read_volume *volume, uint64_t now_ms)
+{
+    if (volume->count > 0 && now_ms >= volume->started_ms + HOUR_MS) {
+        volume->previous_started_ms = volume->started_ms;
+        volume->previous_count = volume->count;
+        volume->count = 0;
+        volume->capacity = 0;
+        sr_free(volume->hashes);
+        volume->hashes = NULL;
+    }
+}
+
+/* Returns whether @hash, which is not 0, is new. At least half of the slots stay free. */
+static bool insert(struct sr_read_volume *volume, uint64_t hash)
+{
+    if ((size_t)2 * volume->count >= volume->capacity) {
+        grow(volume);
+    }
+    uint64_t *slot = slot_of(volume, hash);
+    bool is_new = *slot == 0;
+    *slot = hash;
+    return is_new;
+}
+
+uint64_t sr_read_volume_add(struct sr_read_volume *volume, uint64_t subject_hash,
+                            uint64_t count_max, uint64_t now_ms)
+{
+    uint64_t count = 0;
     pthread_mutex_lock(&volume->mutex);
-    /* Callers read the clock before they get the mutex, so @now_ms can precede started_ms. A
-     * subtraction would wrap around then, and start a new hour. */
-    if (volume->bitmap == NULL || now_ms >= volume->started_ms + HOUR_MS) {
-        start_hour(volume, now_ms);
+    end_hour_if_over(volume, now_ms);
+    if (volume->count == 0) {
+        volume->started_ms = now_ms;
     }
-    if ((volume->bitmap[bit / 8] & mask) == 0) {
-        volume->bitmap[bit / 8] |= mask;
-        bits_set = ++volume->bits_set;
+    if (volume->count < count_max && volume->count < SR_READ_VOLUME_MAX &&
+        insert(volume, subject_hash != 0 ? subject_hash : 1)) {
+        count = ++volume->count;
     }
     pthread_mutex_unlock(&volume->mutex);
-    /* 0 means that the estimate has not grown. Repeated reads thus skip the logarithm and the
-     * caller's warning. */
-    return bits_set > 0 ? estimate_of(bits_set) : 0;
+    return count;
 }
 
-/* An hour stays visible for another hour after its end. Otherwise no scrape of the metrics would
- * see the reads of its last seconds. The current hour needs the same test, because only a read
- * replaces it, and the alert on an idle identity would never end.
- */
-uint64_t sr_read_volume_estimate(struct sr_read_volume *volume, uint64_t now_ms)
+uint64_t sr_read_volume_count(struct sr_read_volume *volume, uint64_t now_ms)
 {
     pthread_mutex_lock(&volume->mutex);
-    uint32_t current = now_ms < volume->started_ms + 2 * HOUR_MS ? volume->bits_set : 0;
+    end_hour_if_over(volume, now_ms);
+    uint32_t current = volume->count;
     uint32_t previous =
-        now_ms < volume->previous_started_ms + 2 * HOUR_MS ? volume->previous_bits_set : 0;
+        now_ms < volume->previous_started_ms + 2 * HOUR_MS ? volume->previous_count : 0;
     pthread_mutex_unlock(&volume->mutex);
-    /* The hours are not added, because both may have the same subjects. */
-    return estimate_of(current > previous ? current : previous);
+    return current > previous ? current : previous;
 }

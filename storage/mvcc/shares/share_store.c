@@ -179,12 +179,15 @@ int sr_shares_load(struct sr_store *store, MDB_txn *txn, struct sr_err *err)
     return SR_OK;
 }
 
+/* The count stops at this multiple of the limit, which bounds its memory. */
+#define COUNTED_LIMITS 100
+
 void sr_share_count_subject(const struct sr_store *store, struct sr_share *share,
                             struct sr_bytes subject, uint64_t max_per_hour)
 {
     /* The hash is keyed, so that a reader cannot choose subjects that count as one. */
     uint64_t count = sr_read_volume_add(&share->subjects_read, sr_siphash(store->hash_key, subject),
-                                        sr_clock_boot_ms());
+                                        max_per_hour * COUNTED_LIMITS, sr_clock_boot_ms());
     unsigned suppressed = 0;
     /* This only warns. If reads were rejected, a wrong limit could withhold a record from a
      * clinician (decision 0220). */

@@ -23,10 +23,12 @@
 #include "proto/message.h"
 #include "storage/audit/index.h"
 #include "storage/audit/key_list.h"
+#include "storage/audit/scope.h"
 #include "storage/erasure/subject_table.h"
 #include "storage/mvcc/audit/audit_table.h"
 #include "storage/mvcc/state_hash.h"
 #include "storage/state/core/context.h"
+#include "storage/state/policy/policy_state.h"
 
 /* Limits the keys in the entry of a command that was rejected before it ran. Such a command has
  * accessed none of them, and its caller should not be able to fill the audit log with long
@@ -229,11 +231,35 @@ static bool is_rejected_early(enum sr_api_error error)
            error == SR_API_ADMINISTRATOR_REVOKED || error == SR_API_KEY_NOT_BOUND;
 }
 
-static void fill_from_command(struct sr_audit_description *description,
-                              const Strongroom__Command *command, enum sr_api_error error,
-                              struct sr_bytes *fields)
+/* Removes the reads that span subjects from @keys. The entry of the response has their result. */
+static void omit_spanning_reads(const struct sr_policy *policy, struct sr_buf *keys)
 {
+    struct sr_audit_patterns patterns = {0};
+    if (policy != NULL) {
+        patterns =
+            (struct sr_audit_patterns){policy->erasure.subjects, policy->erasure.subjects_count};
+    }
+    SR_AUTO(sr_buf_wipe) struct sr_buf all = SR_TAKE(*keys);
+    struct sr_reader reader = sr_reader_of(all.data, all.size);
+    struct sr_audit_key key;
+    while (sr_audit_keys_next(&reader, &key)) {
+        if (key.use != SR_AUDIT_READ || !sr_audit_key_spans_subjects(patterns, &key)) {
+            sr_audit_keys_add(keys, key.use, key.begin, key.end);
+        }
+    }
+}
+
+static void fill_from_command(struct sr_store *store, const Strongroom__Command *command,
+                              enum sr_api_error error, struct sr_bytes *fields)
+{
+    struct sr_audit_description *description = &store->apply_context->audit->description;
     describe_command(description, command, error);
+    if (command->response_is_audited && error == SR_API_NONE) {
+        omit_spanning_reads(sr_policy_current(store), &description->keys);
+    }
+    if (command->has_expired_token) {
+        sr_audit_detail(description, SR_AUDIT_EXPIRED_TOKEN, "1");
+    }
     if (is_rejected_early(error) &&
         sr_audit_keys_truncate(&description->keys, REJECTED_KEYS_BYTES_MAX)) {
         sr_audit_detail(description, "more_keys", "1");
@@ -423,7 +449,7 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
         command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
         fill_from_event(command->audit->event, entry.fields);
     } else {
-        fill_from_command(&audit->description, command, error, entry.fields);
+        fill_from_command(store, command, error, entry.fields);
     }
     return sr_audit_add_entry(store, &entry, err);
 }

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Counts the matching entries of the audit log by time and caller, for Review.CountAudit.
+ * Counts the matching entries of the audit log by time and caller, or their reads by subject, for
+ * Review.CountAudit.
  *
  * It also finds the gaps of the log, so that a count of 0 is not mistaken for proof. Those follow
  * from the changes of the policy in their order. So this search runs oldest first, and always
- * continues to the newest entry. The rows of the page are its counts, sorted by time and user.
+ * continues to the newest entry. The rows of the page are its counts, sorted for a binary search.
  */
 #include "base/duration.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
-#include "proto/subject.h"
 #include "storage/audit/coverage.h"
-#include "storage/mvcc/history/retention.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/review/audit_query.h"
 #include "storage/state/subject/erasure.h"
@@ -19,7 +18,8 @@
 struct count {
     struct sr_review_page *page;
     struct sr_view *view;
-    const Strongroom__ErasureState *erasure; /* for its patterns */
+    struct sr_audit_patterns patterns;
+    bool is_by_subject;
     uint64_t interval_ms;
     /* The rest is the position. */
     uint64_t after;      /* the entries up to this one have been searched */
@@ -51,7 +51,17 @@ static bool is_full(const struct sr_review_page *page)
 
 /* ---- An entry ---- */
 
-/* Returns the row with the time and the user of @wanted, and adds it if it is new. */
+static int compare_rows(const Strongroom__V1__AuditCount *a, const Strongroom__V1__AuditCount *b)
+{
+    int order = (a->start_ms > b->start_ms) - (a->start_ms < b->start_ms);
+    order = order != 0 ? order : strcmp(a->user, b->user);
+    order =
+        order != 0 ? order : sr_bytes_compare(sr_bytes_from(a->subject), sr_bytes_from(b->subject));
+    return order != 0 ? order
+                      : sr_bytes_compare(sr_bytes_from(a->range_end), sr_bytes_from(b->range_end));
+}
+
+/* Returns the row with the time, the user, and the subject of @wanted, and adds it if it is new. */
 static Strongroom__V1__AuditCount *row_of(struct sr_review_page *page,
                                           const Strongroom__V1__AuditCount *wanted)
 {
@@ -61,8 +71,7 @@ static Strongroom__V1__AuditCount *row_of(struct sr_review_page *page,
     for (size_t high = size; low < high;) {
         size_t middle = (low + high) / 2;
         Strongroom__V1__AuditCount *row = rows[middle];
-        int order = (row->start_ms > wanted->start_ms) - (row->start_ms < wanted->start_ms);
-        order = order != 0 ? order : strcmp(row->user, wanted->user);
+        int order = compare_rows(row, wanted);
         if (order == 0) {
             return row;
         }
@@ -73,24 +82,9 @@ static Strongroom__V1__AuditCount *row_of(struct sr_review_page *page,
     rows = (void *)page->rows.data;
     memmove(rows + low + 1, rows + low, (size - low) * sizeof(void *));
     rows[low] = sr_message_copy(&wanted->base);
-    page->row_bytes += sizeof(*wanted) + strlen(wanted->user);
+    page->row_bytes +=
+        sizeof(*wanted) + strlen(wanted->user) + wanted->subject.len + wanted->range_end.len;
     return rows[low];
-}
-
-/* Whether a subject's key can begin with what both bounds of @range have in common. */
-static bool may_cover_subjects(const struct count *count, const struct sr_audit_key *range)
-{
-    struct sr_bytes common = {range->begin.data, 0};
-    while (common.size < range->begin.size && common.size < range->end.size &&
-           range->end.data[0] != 0 && common.data[common.size] == range->end.data[common.size]) {
-        common.size++;
-    }
-    for (size_t i = 0; i < count->erasure->n_patterns; i++) {
-        if (sr_key_patterns_overlap(sr_bytes_of(count->erasure->patterns[i]->text), common)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static bool is_wide_read(const struct count *count, struct sr_bytes keys)
@@ -103,10 +97,10 @@ static bool is_wide_read(const struct count *count, struct sr_bytes keys)
         if (key.use != SR_AUDIT_READ && key.use != SR_AUDIT_COMPARE) {
             continue;
         }
-        struct sr_bytes subject = sr_view_subject(count->view, key.begin);
+        struct sr_bytes subject = sr_audit_subject_of(count->patterns, key.begin);
         first = first.size > 0 ? first : subject;
-        is_wide = subject.size > 0 ? !sr_review_key_is_within(&key, first)
-                                   : key.end.size > 0 && may_cover_subjects(count, &key);
+        is_wide = sr_audit_key_spans_subjects(count->patterns, &key) ||
+                  (subject.size > 0 && !sr_bytes_equal(subject, first));
     }
     return is_wide;
 }
@@ -134,6 +128,46 @@ static void add_match(struct count *count, const struct sr_audit_entry *entry)
     row->writes += sr_audit_query_matches(&writes, entry);
 }
 
+/* Counts that @entry has read @key, if that concerns a subject. */
+static void add_read(struct count *count, const struct sr_audit_entry *entry,
+                     const struct sr_audit_key *key)
+{
+    Strongroom__V1__AuditCount wanted = STRONGROOM__V1__AUDIT_COUNT__INIT;
+    bool spans = sr_audit_key_spans_subjects(count->patterns, key);
+    wanted.subject =
+        sr_binary_from(spans ? key->begin : sr_audit_subject_of(count->patterns, key->begin));
+    wanted.range_end = sr_binary_from(spans ? key->end : (struct sr_bytes){0});
+    if (!spans && wanted.subject.len == 0) {
+        return;
+    }
+    Strongroom__V1__AuditCount *row = row_of(count->page, &wanted);
+    if (row->last_entry == entry->number) { /* it has several keys of this subject */
+        return;
+    }
+    bool is_possible = spans || entry->time_ms < count->coverage.query->since_ms;
+    row->reads += !is_possible;
+    row->possible_reads += is_possible;
+    row->first_ms =
+        row->first_ms != 0 && row->first_ms < entry->time_ms ? row->first_ms : entry->time_ms;
+    row->last_ms = row->last_ms > entry->time_ms ? row->last_ms : entry->time_ms;
+    row->last_entry = entry->number;
+}
+
+static void add_reads(struct count *count, const struct sr_audit_entry *entry)
+{
+    struct sr_bytes keys = entry->fields[SR_AUDIT_KEYS];
+    struct sr_reader reader = sr_reader_of(keys.data, keys.size);
+    const char *prefix = count->coverage.query->key;
+    struct sr_audit_key key;
+    for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
+        struct sr_bytes one = {keys.data + at, reader.offset - at};
+        if ((key.use == SR_AUDIT_READ || key.use == SR_AUDIT_COMPARE) &&
+            (prefix == NULL || sr_audit_keys_match(one, sr_bytes_of(prefix), true))) {
+            add_read(count, entry, &key);
+        }
+    }
+}
+
 static void add_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct count *count = arg;
@@ -150,8 +184,13 @@ static void add_entry(void *arg, const struct sr_audit_entry *entry)
                                   count->highest_ms);
     }
     count->highest_ms = entry->time_ms > count->highest_ms ? entry->time_ms : count->highest_ms;
-    if (sr_audit_query_matches(coverage->query, entry)) {
+    if (!sr_audit_query_matches(coverage->query, entry)) {
+        return;
+    }
+    if (!count->is_by_subject) {
         add_match(count, entry);
+    } else if (!sr_audit_entry_is_denial(entry)) {
+        add_reads(count, entry);
     }
 }
 
@@ -185,7 +224,10 @@ static void append_gaps(struct count *count)
     char texts[SR_AUDIT_GAP_COUNT][SR_AUDIT_GAP_CHARS];
     char *gaps[SR_AUDIT_GAP_COUNT];
     Strongroom__V1__CountAuditResponse part = STRONGROOM__V1__COUNT_AUDIT_RESPONSE__INIT;
-    for (enum sr_audit_gap gap = 0; gap < SR_AUDIT_GAP_UNAUTHENTICATED; gap++) {
+    /* The later kinds of gaps are about denials, which have read nothing. */
+    enum sr_audit_gap end =
+        count->is_by_subject ? SR_AUDIT_GAP_COUNTED : SR_AUDIT_GAP_UNAUTHENTICATED;
+    for (enum sr_audit_gap gap = 0; gap < end; gap++) {
         if (sr_audit_coverage_text(&count->coverage, gap, texts[gap]) != NULL) {
             gaps[part.n_gaps++] = texts[gap];
         }
@@ -201,10 +243,16 @@ int sr_review_count_audit(const Strongroom__V1__CountAuditRequest *request, stru
     SR_AUTO(sr_review_query_close) struct sr_review_query query = {0};
     SR_TRY(sr_review_query_open(request->query, &query, err));
     sr_buf_append_u8(&query.scope, request->hourly != 0);
+    sr_buf_append_u8(&query.scope, request->by_subject != 0);
     SR_SHARED const Strongroom__ErasureState *erasure = sr_store_erasure(page->store);
+    char *patterns[SR_SUBJECT_PATTERNS_MAX];
+    for (size_t i = 0; i < erasure->n_patterns; i++) {
+        patterns[i] = erasure->patterns[i]->text;
+    }
     struct count count = {.page = page,
                           .view = view,
-                          .erasure = erasure,
+                          .patterns = {patterns, erasure->n_patterns},
+                          .is_by_subject = request->by_subject,
                           .interval_ms = request->hourly ? SR_DAY_MS / 24 : SR_DAY_MS,
                           .coverage = {.query = &query.conditions}};
     struct sr_review_position position = {code_position, &count, sr_buf_bytes(&query.scope)};

@@ -6,7 +6,6 @@
  */
 #include "storage/state/review/audit_query.h"
 
-#include "proto/access_change.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
@@ -101,19 +100,4 @@ int sr_review_search_forward(struct sr_review_page *page, struct sr_view *view,
     SR_AUTO(sr_buf_wipe) struct sr_buf blocks = {0};
     SR_TRY(sr_audit_search_step(view, filters, after, &blocks, err));
     return sr_review_each(page, sr_buf_bytes(&blocks), each, arg, err);
-}
-
-bool sr_review_key_is_within(const struct sr_audit_key *key, struct sr_bytes prefix)
-{
-    if (key->begin.size < prefix.size ||
-        !sr_bytes_equal((struct sr_bytes){key->begin.data, prefix.size}, prefix)) {
-        return false;
-    }
-    if (key->end.size == 0 || prefix.size == 0) {
-        return true;
-    }
-    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
-    sr_append_prefix_end(prefix, &end);
-    bool is_unbounded = key->end.size == 1 && key->end.data[0] == 0;
-    return !is_unbounded && sr_bytes_compare(key->end, sr_buf_bytes(&end)) <= 0;
 }

@@ -9,6 +9,7 @@
 #include "storage/audit/index.h"
 #include "storage/audit/key_list.h"
 #include "storage/audit/query.h"
+#include "storage/audit/scope.h"
 #include "storage/state/review/page.h"
 
 /* These read a batch. They reject with AUDIT_QUERY_INVALID or PAGE_TOKEN. */
@@ -44,7 +45,5 @@ int sr_review_each(struct sr_review_page *page, struct sr_bytes blocks, sr_audit
 int sr_review_search_forward(struct sr_review_page *page, struct sr_view *view,
                              struct sr_audit_filters filters, uint64_t after, sr_audit_each *each,
                              void *arg, struct sr_err *err);
-/* Whether all keys that @key covers begin with @prefix. */
-bool sr_review_key_is_within(const struct sr_audit_key *key, struct sr_bytes prefix);
 
 #endif

@@ -47,7 +47,7 @@ static void append_key(const struct sr_audit_key *key, struct sr_bytes subject, 
     /* The start of a wider range can name another person. */
     item.key = sr_binary_from(sr_bytes_compare(key->begin, subject) < 0 ? subject : key->begin);
     item.is_range = key->end.size > 0;
-    item.exceeds_subject = !sr_review_key_is_within(key, subject);
+    item.exceeds_subject = !sr_audit_key_is_within(key, subject);
     Strongroom__V1__AuditEntry part = STRONGROOM__V1__AUDIT_ENTRY__INIT;
     part.keys = (Strongroom__V1__AuditKey *[]){&item};
     part.n_keys = 1;

@@ -157,7 +157,7 @@ static bool uses_subject(const struct sr_audit_entry *entry, enum sr_audit_use u
     struct sr_reader reader = sr_reader_of(keys.data, keys.size);
     struct sr_audit_key key;
     while (sr_audit_keys_next(&reader, &key)) {
-        if (key.use == use && sr_review_key_is_within(&key, subject)) {
+        if (key.use == use && sr_audit_key_is_within(&key, subject)) {
             return true;
         }
     }

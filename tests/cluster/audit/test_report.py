@@ -123,7 +123,9 @@ def test_the_reported_audit_log_heads_verify(deployment, report):
 
 def test_record_accesses_and_failed_logins_are_listed(deployment, report):
     accesses = [row for row in report["Calls"] if row["keys"][0].get("key") == RECORD]
-    assert [(row["operation"], row["user"]) for row in accesses] == [("put", "app"), ("range", "ann")]
+    # The last one is a list across people that has returned the record.
+    expected = [("put", "app"), ("range", "ann"), ("range", "app")]
+    assert [(row["operation"], row["user"]) for row in accesses] == expected
     assert accesses[0]["revision"] == deployment.written
     assert [(row["user"], row["certificate"]) for row in report["Failed logins"]] == [("ann", "app")]
     since = datetime.datetime.fromtimestamp(deployment.middle, datetime.UTC).isoformat(timespec="milliseconds")

@@ -144,14 +144,20 @@ def test_the_token_of_a_node_goes_only_to_the_configured_urls(tmp_path):
 
 
 def test_an_outage_extends_the_tokens_that_were_valid_at_its_start(tmp_path):
-    with TokenCluster(tmp_path, settings={"refresh_interval": "1s"}) as cluster:
+    with TokenCluster(tmp_path, settings={"refresh_interval": "1s", "outage_extension": "1h"}) as cluster:
         cluster.issuer.status = 503
         since = int(wait_for(lambda: cluster.issuer_keys().get("outage_since_ms"), "the outage")) / 1000
         earlier, signed_in = (cluster.issuer.token(iat=since - 60, exp=since + offset) for offset in (-0.1, 0.1))
         wait_for(lambda: time.time() > since + 1.2, "both to expire")
         cluster.describe(signed_in)
         assert cluster.outcome(earlier).startswith("TOKEN_EXPIRED")
-        assert not cluster.request_issuers({**cluster.entry, "outage_extension": "1s"})
+        for token in cluster.issuer.token(), signed_in:
+            cluster.call(token, "kv/put", key=b"person/1/a")
+            cluster.call(token, "kv/range", key=b"person/1/a")
+        entries = cluster.run("root", "audit search --key person/1/a --operation put,range")
+        assert ["expired_token=1" in entry["detail"] for entry in entries] == [False, False, True, True]
+        default = {name: value for name, value in cluster.entry.items() if name != "outage_extension"}
+        assert not cluster.request_issuers(default)
         assert cluster.outcome(signed_in).startswith("TOKEN_EXPIRED")
         cluster.set_issuers(cluster.entry)
         cluster.describe(signed_in)

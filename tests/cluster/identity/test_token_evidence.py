@@ -108,7 +108,7 @@ def test_the_rules_of_issuers_are_among_the_readers_and_privileges(site):
         "Policy/OpenEmergencyAccess",
     }
     assert [(row["name"], row["max_token_lifetime"], row["outage_extension"]) for row in report["Issuers"]] == [
-        ("corp", "1 day", "1 hour")
+        ("corp", "1 day", "0 s")
     ]
     report.expect("issuers", "not verifiable", "Only the provider of corp")
 

@@ -67,9 +67,7 @@ def test_callers_must_be_allowed_to_read_the_audit_log(site):
         site.describe(officer)  # the client port still requires a certificate
 
     def denials():
-        return [
-            entry["outcome"] for entry in search(site, "--denied", "--operation", "auth.describe_caller", client="root")
-        ]
+        return [entry["outcome"] for entry in search(site, "--denied", "--operation", "auth.sign_in", client="root")]
 
     wait_for(lambda: denials() == ["CONSOLE_DENIED"] * 2, "entries for only the callers with credentials")
 

@@ -110,15 +110,18 @@ def test_the_page_of_a_person_does_not_scan_the_log(busy):
 def test_an_entry_has_only_valid_text_and_the_keys_of_the_subject(busy):
     [node] = busy.nodes
     puts = [{"request_put": {"key": b"person/%d/%d" % (person, i)}} for person in (5, 6) for i in range(21)]
-    send(node, m.TxnRequest(success=[*puts, {"request_range": {"key": b"person/4/x", "range_end": b"person/7"}}]))
+    spanning = {"key": b"person/4/x", "range_end": b"person/7"}
+    send(node, m.TxnRequest(compare=[spanning], success=puts, failure=puts))
     review(
         node, "SearchAudit", query={"subject": b"person/5/", "purpose": "x" + "é" * 600}
     )  # the log truncates it inside a character
-    *_, own, txn, _ = entries([node], query={"subject": b"person/5/"})
+    found = entries([node], query={"subject": b"person/5/"})  # the newest first
+    [txn] = [entry for entry in found if entry.operation == "txn" and entry.more_keys]
+    own = found[found.index(txn) - 1]
     assert (own.operation, own.keys[0].use, own.keys[0].exceeds_subject) == ("review.search_audit", "about", False)
     assert {detail.name: detail.value for detail in own.details}["purpose"].endswith("é\\xc3")
     assert txn.more_keys and len(txn.keys) == 21 and all(key.key.startswith(b"person/5/") for key in txn.keys)
-    assert [(key.use, key.is_range) for key in txn.keys if key.exceeds_subject] == [("read", True)]
+    assert [(key.use, key.is_range) for key in txn.keys if key.exceeds_subject] == [("compare", True)]
 
 
 def test_one_entry_can_be_read_with_all_of_its_keys(busy):

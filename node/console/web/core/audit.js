@@ -9,10 +9,11 @@ import { loaded, paged } from "./loading.js";
 
 const PAGE_ENTRIES = 25;
 
-/** Returns the last page of Review.CountAudit, with the counts of all pages. The second argument is that of a load. */
-export async function countAudit(query, { signal, progress }) {
+/** Returns the last page of Review.CountAudit, with the counts of all pages. The second argument is that of a load, and
+ * the third has further fields of the request. */
+export async function countAudit(query, { signal, progress }, options = {}) {
   const counts = [];
-  for await (const page of pages("review/count-audit", { query }, { signal })) {
+  for await (const page of pages("review/count-audit", { query, ...options }, { signal })) {
     counts.push(page.counts ?? []);
     if (!page.next_page_token) return { ...page, counts: counts.flat() };
     progress(`Searching the audit log: ${page.percent ?? 0}%`);

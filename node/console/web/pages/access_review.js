@@ -162,7 +162,7 @@ async function peopleRead(access) {
       "p",
       `An alert fires if one account reads more than ${count(limit, "person", "people")} in an hour on one server. ` +
         "Opening a person's page counts too. " +
-        `These estimates cover the last one to two hours, and only these servers: ${[...nodes.keys()].sort().join(", ")}.`,
+        `These counts cover the last one to two hours, and only these servers: ${[...nodes.keys()].sort().join(", ")}.`,
     ),
     table(
       "People read or looked up in an hour",

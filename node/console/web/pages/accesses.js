@@ -18,7 +18,7 @@ const KINDS = {
   "Also holds and reviews": {},
 };
 
-/** The log has the range that was requested, and not the records that were returned. */
+/** A deletion, a denied call, and a read of release 0.9.0 have only the range that was requested. */
 function describeKey(subject, key) {
   if (key.exceeds_subject) return "a wider range, which may have included these records";
   const relative = name(decode(btoa(atob(key.key ?? "").slice(atob(subject).length))));

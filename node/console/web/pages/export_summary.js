@@ -45,6 +45,7 @@ function actionOf(access) {
     .map((detail) => detail.split("=")[0]);
   return (
     (["ok", "admitted"].includes(access.outcome) ? "" : "Denied or failed: ") +
+    (access.possible ? "Possibly only other people's records: " : "") +
     (operationLabel(access.operation) || [...uses].join(", ")) +
     (omitsContents(access.operation, details) ? ", without the contents" : "")
   );
