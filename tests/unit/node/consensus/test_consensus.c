@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -21,6 +20,7 @@
 #include "tests/unit/clock.h"
 #include "tests/unit/cmocka.h"
 #include "tests/unit/environment.h"
+#include "tests/unit/loopback.h"
 
 #define CLUSTER UINT64_C(0xc1)
 #define NODES   3
@@ -259,14 +259,13 @@ static size_t wait_leader(size_t not_this)
 static int set_up(void **state)
 {
     (void)state;
-    uint8_t net[2];
+    char network[TEST_NETWORK_CHARS];
     test_directory_create(root);
-    assert_int_equal(getrandom(net, sizeof(net), 0), sizeof(net));
+    test_loopback_claim(network);
     test_pki_make(root);
     test_clock_run();
     for (size_t i = 0; i < NODES; i++) {
-        snprintf(addresses[i], sizeof(addresses[i]), "127.%d.%d.%zu:7390", net[0] % 200 + 20,
-                 net[1], i + 1);
+        snprintf(addresses[i], sizeof(addresses[i]), "%s.%zu:7390", network, i + 1);
         make_node(i);
     }
     return 0;

@@ -6,11 +6,11 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 
 #include "base/alloc.h"
 #include "node/net/address.h"
 #include "tests/unit/clock.h"
+#include "tests/unit/loopback.h"
 #include "tests/unit/node/net/stream_pair.h"
 
 int cluster_make_pki(void **state)
@@ -21,15 +21,14 @@ int cluster_make_pki(void **state)
 void cluster_init(struct cluster *cluster)
 {
     static const char *const names[MEMBERS] = {"node-1", "node-2", "node-3"};
-    uint8_t net[2];
+    char network[TEST_NETWORK_CHARS];
     memset(cluster, 0, sizeof(*cluster));
     test_clock_run();
     assert_int_equal(uv_loop_init(&cluster->loop), 0);
-    assert_int_equal(getrandom(net, sizeof(net), 0), sizeof(net));
+    test_loopback_claim(network);
     for (size_t i = 0; i < MEMBERS; i++) {
-        /* A private loopback network, so that concurrent tests do not collide. */
-        snprintf(cluster->addresses[i], sizeof(cluster->addresses[i]), "127.%d.%d.%zu:7380",
-                 net[0] % 200 + 20, net[1], i + 1);
+        snprintf(cluster->addresses[i], sizeof(cluster->addresses[i]), "%s.%zu:7380", network,
+                 i + 1);
         cluster->members[i] = (struct sr_peer_member){
             .id = ID_OF(i), .name = names[i], .address = cluster->addresses[i]};
     }
