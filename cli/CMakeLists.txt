@@ -5,6 +5,7 @@ add_executable(strongroom
     access/merge_subjects.c access/row_text.c
     access/witness.c
     audit/audit.c audit/audit_follow.c audit/audit_inputs.c audit/audit_search.c
+    audit/cursor.c audit/feed_lines.c audit/position.c
     audit/report.c audit/report_print.c audit/report_signature.c audit/subjects.c
     auth/auth.c auth/role.c auth/user.c
     backup/backup.c backup/discard_losses.c backup/print.c backup/rehearsal.c backup/restore_print.c backup/restore_test.c

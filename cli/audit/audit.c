@@ -11,6 +11,8 @@
 
 #include "base/rfc3339.h"
 #include "cli/audit/coverage.h"
+#include "cli/audit/cursor.h"
+#include "cli/audit/feed_lines.h"
 #include "cli/audit/subjects.h"
 #include "cli/backup/source.h"
 #include "cli/core/command.h"
@@ -214,27 +216,45 @@ static int audit_show_status(struct audit *audit)
     return EXIT_DONE;
 }
 
-static int follow_node(struct audit *audit, const struct audit_follow *options)
+/* Follows the log of the cluster that responds now. SR_AGAIN: another may have taken over. */
+static int follow_cluster(struct audit *audit, struct audit_follow *feed)
 {
     SR_TRY(audit_log_add_node(&audit->log, audit->remote, &audit->err));
     SR_TRY(check_signers(audit));
     struct sr_audit_coverage coverage = {.query = &audit->query};
     sr_audit_coverage_add_policy(&coverage, audit->log.copies[0]->checkpoint.message->policy);
     (void)audit_coverage_warn(&coverage, false);
-    if (options->cursor_path == NULL && options->after.number == 0) {
+    if (feed->cursor_path == NULL && feed->position.link.number == 0) {
         cover_moved(audit, "search");
     }
-    return audit_follow(audit->remote, &audit->log.copies[0]->checkpoint, options, &audit->err);
+    return audit_follow(audit->remote, &audit->log.copies[0]->checkpoint, feed, &audit->err);
 }
 
-static int search_after(struct audit *audit, const struct audit_follow *options)
+static int run_feed(struct audit *audit, struct audit_follow *feed)
+{
+    /* --after outranks the cursor even if it is earlier. Only the consumer knows what it has. */
+    if (feed->cursor_path != NULL && !option_is_set(audit->ctx, "--after")) {
+        int status = audit_cursor_load(feed->cursor_path, &feed->position, &audit->err);
+        SR_TRY(status == SR_NOT_FOUND ? SR_OK : status);
+    }
+    audit_cursor_prepare_output(feed->cursor_path != NULL && feed->waits);
+    int status = follow_cluster(audit, feed);
+    while (status == SR_AGAIN) {
+        audit_log_close(&audit->log);
+        audit->log = (struct audit_log){0};
+        status = follow_cluster(audit, feed);
+    }
+    return status;
+}
+
+static int search_after(struct audit *audit, struct audit_follow *feed)
 {
     if (audit->file_count > 0 || option_is_set(audit->ctx, "--from") ||
         audit->log.anchors.size > 0) {
         return command_usage(audit, "--follow, --cursor, and --after read a node: they cannot be "
                                     "combined with a FILE, --from, --manifests, or --anchor");
     }
-    int status = follow_node(audit, options);
+    int status = run_feed(audit, feed);
     if (status == SR_LIMIT || status == SR_NETWORK) {
         return output_failure(
             audit->command, EXIT_FAILED,
@@ -250,7 +270,7 @@ static void print_match(void *arg, const struct sr_audit_entry *entry)
     struct audit *audit = arg;
     audit->matches++;
     audit->earlier_watchers += entry->time_ms < audit->query.since_ms;
-    audit_entry_print(entry, NULL);
+    audit_entry_print(entry);
 }
 
 static void warn_of_gap(void *arg, const char *text)
@@ -302,18 +322,21 @@ static int search_log(struct audit *audit, struct sr_audit_coverage *coverage)
 
 static int audit_search(struct audit *audit)
 {
-    struct audit_follow options = {.query = &audit->query,
-                                   .cursor_path = option_text(audit->ctx, "--cursor", NULL),
-                                   .waits = option_is_set(audit->ctx, "--follow")};
-    const char *after = option_text(audit->ctx, "--after", "0");
-    int64_t number = 0;
-    options.has_hash = !text_to_number(after, 0, INT64_MAX, &number);
-    options.after.number = (uint64_t)number;
-    if (options.has_hash && !sr_audit_link_parse(after, &options.after)) {
+    struct audit_follow feed = {.query = &audit->query,
+                                .cursor_path = option_text(audit->ctx, "--cursor", NULL),
+                                .line_bytes_max =
+                                    (size_t)option_number(audit->ctx, "--max-line-bytes", 0),
+                                .waits = option_is_set(audit->ctx, "--follow")};
+    if (!audit_position_parse(option_text(audit->ctx, "--after", "0"), &feed.position)) {
         return command_usage(audit, "--after: must be the number or the position of an entry");
     }
-    if (options.waits || options.cursor_path != NULL || options.after.number > 0) {
-        return search_after(audit, &options);
+    bool is_feed = feed.waits || feed.cursor_path != NULL || feed.position.link.number > 0;
+    if (feed.line_bytes_max != 0 && !(is_feed && output_is_json())) {
+        return command_usage(
+            audit, "--max-line-bytes requires -o json, and --follow, --cursor, or --after");
+    }
+    if (is_feed) {
+        return search_after(audit, &feed);
     }
     struct sr_audit_coverage coverage = {.query = &audit->query};
     audit->log.skips_gaps = true;
@@ -541,9 +564,11 @@ static const struct command_option search_options[] = {
     OPTION("--on-behalf-of NAME", "only entries for this end user", .key = "--end-user"),
     OPTION("--purpose TEXT", "only entries with this purpose", .key = "--with-purpose"),
     OPTION("--correlation-id ID", "only entries with this correlation ID or W3C trace ID"),
-    OPTION("--after ENTRY",
-           "only entries after this number, or this `position`, which detects a restore"),
+    OPTION("--after ENTRY", "only entries after this number, or after this `position`, which "
+                            "stays valid through a takeover; it outranks --cursor"),
     OPTION("--cursor FILE", "continue after the position in FILE, and store the new one there"),
+    OPTION("--max-line-bytes N", "split a longer entry into several lines of JSON",
+           .min = AUDIT_LINE_BYTES_MIN, .max = INT32_MAX),
     OPTION("--follow", "keep printing new entries"),
     OPTION("--denied", "only requests that were denied or failed"),
     OPTION("--login NAME", "log in as this user (--user in other commands)", .key = "--user"),

@@ -7,6 +7,7 @@
 
 #include <jansson.h>
 
+#include "cli/audit/position.h"
 #include "cli/core/command.h"
 #include "cli/rpc/remote.h"
 #include "node/report/audit_log.h"
@@ -28,23 +29,24 @@ int audit_log_add_manifests(struct audit_log *log, char *path, struct sr_err *er
 
 /* Fills @query from the options. Returns EXIT_DONE, or prints an error and returns EXIT_USAGE. */
 int audit_query_parse(const struct command_context *ctx, struct sr_audit_query *query);
-/* Prints @entry as one line in the selected output format. JSON includes @position, unless it is
- * NULL. */
-void audit_entry_print(const struct sr_audit_entry *entry, const char *position);
+/* Prints @entry as one line in the selected output format. */
+void audit_entry_print(const struct sr_audit_entry *entry);
 
 /* ---- audit_follow.c ---- */
 
 struct audit_follow {
     const struct sr_audit_query *query;
-    struct sr_audit_link after; /* continue after this position, unless the cursor is later */
-    bool has_hash;              /* of @after */
-    const char *cursor_path; /* continue after the position in this file, and update it; or NULL */
-    bool waits;              /* for new entries, until SIGINT or SIGTERM */
+    struct audit_position position; /* of the last entry that was read; zeros: none yet */
+    const char *cursor_path;        /* store the position in this file; or NULL */
+    size_t line_bytes_max;          /* as for audit_feed_print */
+    bool waits;                     /* for new entries, until SIGINT or SIGTERM */
 };
 
-/* Prints the matching entries that @remote has after a position. @checkpoint is a current one.
- * SR_LIMIT: the nodes no longer have the next entry. SR_CORRUPT: their log does not continue it. */
+/* Prints the matching entries that @remote has after the position of @feed, and advances that.
+ * @checkpoint is a current one. SR_AGAIN: a takeover may have happened, so call again with a new
+ * checkpoint. SR_LIMIT: the nodes no longer have the next entry. SR_CORRUPT: their log does not
+ * continue the position, and no takeover explains that. */
 int audit_follow(struct sr_remote *remote, const struct sr_audit_checkpoint *checkpoint,
-                 const struct audit_follow *options, struct sr_err *err);
+                 struct audit_follow *feed, struct sr_err *err);
 
 #endif

@@ -129,7 +129,7 @@ static void print_key(struct sr_bytes key)
     print_text(text, memchr(text.data, ' ', text.size) != NULL || text.data[0] == '"');
 }
 
-void audit_entry_print(const struct sr_audit_entry *entry, const char *position)
+void audit_entry_print(const struct sr_audit_entry *entry)
 {
     progress_clear();
     char time[SR_RFC3339_CHARS];
@@ -138,11 +138,7 @@ void audit_entry_print(const struct sr_audit_entry *entry, const char *position)
         sr_reader_of(entry->fields[SR_AUDIT_KEYS].data, entry->fields[SR_AUDIT_KEYS].size);
     struct sr_audit_key key;
     if (output_is_json()) {
-        json_t *object = sr_audit_entry_json(entry);
-        if (position != NULL) {
-            json_object_set_new(object, "position", json_string(position));
-        }
-        output_object(object);
+        output_object(sr_audit_entry_json(entry));
         return;
     }
     printf("%" PRIu64 " %s revision=%" PRIu64, entry->number, sr_rfc3339_text(entry->time_ms, time),

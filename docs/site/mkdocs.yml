@@ -68,6 +68,7 @@ nav:
           - Users and roles: docs/operations/users.md
           - Encryption keys: docs/operations/keys.md
           - Audit log: docs/operations/audit.md
+          - Feeding a SIEM: docs/operations/siem.md
           - Access requests: docs/operations/access-request.md
           - Erasure: docs/operations/erasure.md
           - Retention and legal holds: docs/operations/retention.md

@@ -12,6 +12,7 @@
 
 #include "base/json/object.h"
 #include "base/rfc3339.h"
+#include "storage/audit/takeover.h"
 
 /* ---- Details ---- */
 
@@ -129,8 +130,7 @@ static void add_change(struct sr_audit_coverage *coverage, const struct sr_audit
     struct sr_bytes operation = entry->fields[SR_AUDIT_OPERATION];
     if (sr_audit_operations_match("audit.replace", operation)) {
         end_policy(coverage, entry);
-    } else if (sr_bytes_equal(operation, sr_bytes_of("restore")) ||
-               sr_bytes_equal(operation, sr_bytes_of("cluster.promotion"))) {
+    } else if (sr_audit_operation_is_takeover(operation)) {
         sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_RESTORED, coverage->last_ms,
                                   entry->time_ms);
     }

@@ -59,6 +59,12 @@ static json_t *key_json(enum sr_audit_use use, struct sr_bytes key)
     return sr_json_set_bytes(json_pack("{ss}", "use", sr_audit_use_name(use)), "key", key);
 }
 
+json_t *sr_audit_key_json(const struct sr_audit_key *key)
+{
+    json_t *object = key_json(key->use, key->begin);
+    return key->end.size > 0 ? sr_json_set_bytes(object, "range_end", key->end) : object;
+}
+
 json_t *sr_audit_entry_json(const struct sr_audit_entry *entry)
 {
     struct sr_bytes encoded = entry->fields[SR_AUDIT_KEYS];
@@ -66,9 +72,7 @@ json_t *sr_audit_entry_json(const struct sr_audit_entry *entry)
     struct sr_audit_key key;
     json_t *keys = json_array();
     while (sr_audit_keys_next(&reader, &key)) {
-        json_t *one = key_json(key.use, key.begin);
-        json_array_append_new(keys, key.end.size > 0 ? sr_json_set_bytes(one, "range_end", key.end)
-                                                     : one);
+        json_array_append_new(keys, sr_audit_key_json(&key));
     }
     return entry_json(entry, keys);
 }

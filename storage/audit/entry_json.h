@@ -19,6 +19,8 @@ struct sr_bytes sr_audit_field_text(const struct sr_audit_entry *entry, unsigned
 
 /* Returns a new object, as `audit search -o json` prints it. */
 json_t *sr_audit_entry_json(const struct sr_audit_entry *entry);
+/* Returns a new object for one item of its array `keys`. */
+json_t *sr_audit_key_json(const struct sr_audit_key *key);
 /* Returns a new object for the export of @subject, a prefix that is not empty. That is given to the
  * person, so it names no key outside @subject, even as the bound of a range. */
 json_t *sr_audit_access_json(const struct sr_audit_entry *entry, struct sr_bytes subject);

@@ -15,6 +15,7 @@
 #include "base/siphash.h"
 #include "proto/message.h"
 #include "storage/audit/key_list.h"
+#include "storage/audit/takeover.h"
 
 #define POSTING_BYTES  6
 #define PATHS_MAX      6  /* of one key; deeper keys share their terms */
@@ -115,7 +116,7 @@ static void post_field(struct sr_audit_indexer *indexer, unsigned field, struct 
             post(indexer, term_of(KIND_OPERATION, value.data, ends[i - 1]), indexer->block);
         }
         shows_coverage = is(value, "audit.replace") || is(value, "audit.left_out") ||
-                         is(value, "restore") || is(value, "cluster.promotion");
+                         sr_audit_operation_is_takeover(value);
     }
     if (shows_coverage) {
         post(indexer, TERM_COVERAGE, indexer->block);

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 
 #include "storage/audit/detail.h"
+#include "storage/audit/takeover.h"
 #include "storage/state/review/audit_query.h"
 
 static void decision_clear(struct sr_evidence_decision *decision)
@@ -141,7 +142,7 @@ static uint64_t number_of(const struct sr_audit_entry *entry, const char *name)
 
 static bool is_takeover(const struct sr_audit_entry *entry)
 {
-    return is(entry, "restore") || is(entry, "cluster.promotion");
+    return sr_audit_operation_is_takeover(entry->fields[SR_AUDIT_OPERATION]);
 }
 
 static bool borders_gap(const struct sr_audit_entry *entry)

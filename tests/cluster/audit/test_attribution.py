@@ -249,4 +249,4 @@ def test_the_role_audit_follows_the_log_exactly_once(cluster, tmp_path):
 
     cursor.write_text(f"{seen[-1]['entry']}:{'0' * 64}")
     assert "does not match" in failure(cluster, "audit", "search", "--cursor", str(cursor), client="siem")
-    assert "restored" in failure(cluster, "audit", "search", "--after", "1000000", client="siem")
+    assert "takeover" in failure(cluster, "audit", "search", "--after", "1000000", client="siem")
