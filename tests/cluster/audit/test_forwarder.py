@@ -73,18 +73,18 @@ class Service:
 
 
 def forwarder(directory, files, pki, port):
-    """Returns syslog-ng with the shipped configuration, in which only places and the pause between attempts are replaced."""
+    """Returns syslog-ng with the original configuration, in which only places and the pause between attempts are replaced."""
     root = debian.unpack("syslog-ng-core", "syslog-ng-mod-http")
     configuration = (SETUP / "syslog-ng.conf").read_text()
-    for shipped, ours in {
+    for original, ours in {
         "siem.example": f"127.0.0.1:{port}",
         "time-reopen(10)": "time-reopen(1)",
         "/etc/strongroom-audit/siem-ca.crt": pki.path("ca.crt"),
         "/etc/strongroom-audit": str(pki.dir),
         "/var/log/strongroom-audit": str(files),
     }.items():
-        assert shipped in configuration
-        configuration = configuration.replace(shipped, ours)
+        assert original in configuration
+        configuration = configuration.replace(original, ours)
     pki.client("forwarder")
     directory.mkdir()
     (directory / "conf").write_text(f"@version: current\n{configuration}")
