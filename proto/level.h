@@ -36,6 +36,8 @@
 #define SR_LEVEL_APPROVALS 2
 /* Command.response_is_audited. */
 #define SR_LEVEL_AUDITED_RESPONSES 2
+/* The section `attestations` of the policy. */
+#define SR_LEVEL_ATTESTATIONS 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

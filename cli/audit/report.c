@@ -153,7 +153,8 @@ const struct command report_commands[] = {
         "Generates a compliance report from the running cluster, with the command that reproduces "
         "each table, and signs it with the client certificate. For administrators, and for users "
         "with the role audit. The report contains user names and key names, but no values. Exits "
-        "with 4 if a result is not met, and otherwise with 1 if one is not verifiable.\n"
+        "with 4 if a control is not met, and otherwise with 1 if one is not verifiable. Events "
+        "change no result.\n"
         "    strongroom audit report --prefix person/4711/ -o html > report.html",
         OPTIONS(
             OPTION("--since TIME",
@@ -163,7 +164,7 @@ const struct command report_commands[] = {
             OPTION("--record KEY", "list all access to this record"),
             OPTION("--prefix PREFIX", "list all access to the records with this prefix"),
             OPTION("--key-service NAME", "the service from which the master key command gets "
-                                         "its keys; quoted in the report"),
+                                         "its keys; quoted, but no attestation"),
             OPTION("--unsigned", "do not sign the report"),
             OPTION("--output text|json|html", "output format (default: text); -o for short"),
             OPTION("--html", "the same as --output html")),

@@ -43,6 +43,12 @@ static void print_summary(FILE *out, const json_t *section)
     if (others > 0) {
         fprintf(out, "    Further findings: %zu.\n", others);
     }
+    const json_t *findings = json_object_get(section, "findings");
+    for (size_t i = 0; i < json_array_size(findings); i++) {
+        if (report_is_event(json_array_get(findings, i))) {
+            fprintf(out, "    Event: %s\n", report_field(json_array_get(findings, i), "text"));
+        }
+    }
 }
 
 static void print_section(FILE *out, const json_t *section)

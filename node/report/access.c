@@ -110,9 +110,8 @@ static void list_pending(struct report *report)
     report_conclude(report, "%s, requested by %s.",
                     report_count(report, state->n_pending, "pending action"),
                     report_names(report, requesters));
-    report_not_met(report, "Confirm or cancel each; see `strongroom pending list`.",
-                   "Pending actions wait for a second person. Below feature level 2, they take "
-                   "effect without one when they are due.");
+    report_event(report, "Pending actions wait for a second person. Below feature level 2, they "
+                         "take effect without one when they are due.");
 }
 
 /* Apply marks a grant as widening only if its keys are protected at that time. */
@@ -235,11 +234,10 @@ void report_emergencies(struct report *report)
     for (size_t i = 0; i < report->policy_state->n_emergencies; i++) {
         const Strongroom__V1__EmergencyAccess *emergency = report->policy_state->emergencies[i];
         if (emergency->is_open) {
-            report_not_met(report,
-                           "Check its reason, and end it with `strongroom emergency close`.",
-                           "%s can read %.*s without a grant until %s.", emergency->administrator,
-                           (int)emergency->subject.len, (const char *)emergency->subject.data,
-                           report_date(report, emergency->until_ms));
+            report_event(report, "%s can read %.*s without a grant until %s.",
+                         emergency->administrator, (int)emergency->subject.len,
+                         (const char *)emergency->subject.data,
+                         report_date(report, emergency->until_ms));
         }
     }
 }

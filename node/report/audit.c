@@ -146,12 +146,11 @@ void report_logins(struct report *report)
         report_add_audit_entries(report, REPORT_TOPIC_SIGN_INS);
     }
     report_add_audit_entries(report, REPORT_TOPIC_DENIALS);
-    if (report_check_gap(report, SR_AUDIT_GAP_COUNTED, REPORT_NOT_MET)) {
+    if (report_check_gap(report, SR_AUDIT_GAP_COUNTED, REPORT_EVENT)) {
         report_add_audit_entries(report, REPORT_TOPIC_DROPPED);
     } else if (report->found[REPORT_TOPIC_DROPPED].count > 0) {
         /* They are no gap in a report on a record, but they can be guessed passwords. */
-        report_not_met(report, "Find the client that causes so many denials, and stop it.",
-                       "Some denials of unidentified clients were only counted.");
+        report_event(report, "Some denials of unidentified clients were only counted.");
         report_add_audit_entries(report, REPORT_TOPIC_DROPPED);
     }
 }

@@ -20,8 +20,9 @@ static const struct {
     {"issuers", "Which identity providers are trusted?", report_issuers},
     {"logins", "Who failed to log in?", report_logins},
     {"log", "Is the audit log intact?", report_audit_log},
-    {"retention", "What is kept for how long, and was anything removed early?", report_retention},
-    {"erasure", "Who was erased, and is that complete?", report_erasure},
+    {"retention", "What is kept for how long, and did two people decide each early removal?",
+     report_retention},
+    {"erasure", "Who was erased, and is each erasure complete in time?", report_erasure},
     {"encryption", "Is a stolen disk or backup unreadable?", report_encryption},
     {"keys", "When were keys rotated?", report_key_rotation},
     {"tls", "How are connections encrypted, and until when?", report_tls},
@@ -96,12 +97,13 @@ static enum report_result build_sections(struct report *report, json_t *document
         counts[report_end_section(report)]++;
     }
     json_object_set_new(document, "results",
-                        json_sprintf("%u proved, %u not met, %u not verifiable",
-                                     counts[REPORT_PROVED], counts[REPORT_NOT_MET],
-                                     counts[REPORT_NOT_VERIFIABLE]));
+                        json_sprintf("%u proved, %u attested, %u not met, %u not verifiable",
+                                     counts[REPORT_PROVED], counts[REPORT_ATTESTED],
+                                     counts[REPORT_NOT_MET], counts[REPORT_NOT_VERIFIABLE]));
     json_object_set_new(document, "sections", sections);
     return counts[REPORT_NOT_MET] > 0          ? REPORT_NOT_MET
            : counts[REPORT_NOT_VERIFIABLE] > 0 ? REPORT_NOT_VERIFIABLE
+           : counts[REPORT_ATTESTED] > 0       ? REPORT_ATTESTED
                                                : REPORT_PROVED;
 }
 

@@ -3,7 +3,7 @@
  * Builds the report sections on encryption and on key rotation.
  *
  * Encryption is always on, so a stolen disk is readable exactly if it also has the master key. Only
- * the node can compare their disks. An operator's statement is quoted, but proves nothing.
+ * the node can compare their disks. For a key from elsewhere, the best result is an attestation.
  */
 #include <string.h>
 
@@ -14,9 +14,8 @@
 #define REMEDY_MOVE_KEY                                                                            \
     "Move the master key to a key service or another disk, and rotate it "                         \
     "(docs/operations/keys.md)."
-#define REMEDY_SHOW_KEY                                                                            \
-    "File evidence of where the key is stored, such as the key service's policy, with this "       \
-    "report."
+#define REMEDY_ATTEST_KEY                                                                          \
+    "Check where the key is stored, and set attestations.master_keys in the policy."
 
 const Strongroom__V1__KeyListResponse *report_list_keys(struct report *report, size_t index,
                                                         bool locates)
@@ -43,24 +42,18 @@ static enum report_result check_master_key(struct report *report, const char *me
                        key->location);
         return REPORT_NOT_MET;
     }
+    const char *origin = "comes from a command, whose source this report cannot determine.";
+    const char *service = "";
     if (strcmp(key->source, "encryption.master_key.command") != 0) {
-        report_not_verifiable(report, REMEDY_SHOW_KEY,
-                              "The master key of %s is provided by its machine, from storage that "
-                              "the node cannot identify.",
-                              member);
+        origin = "is provided by its machine, from storage that the node cannot identify.";
     } else if (report->key_service != NULL) {
-        report_not_verifiable(
-            report, REMEDY_SHOW_KEY,
-            "The master key of %s comes from a command. The operator states that it uses the "
-            "following service, which this report has not verified: %s",
-            member, report->key_service);
-    } else {
-        report_not_verifiable(
-            report, REMEDY_SHOW_KEY,
-            "The master key of %s comes from a command, whose source this report cannot determine.",
-            member);
+        origin = "comes from a command. The operator states that it uses the following service, "
+                 "which this report has not verified: ";
+        service = report->key_service;
     }
-    return REPORT_NOT_VERIFIABLE;
+    return report_outside_control(report, SR_ATTESTED_MASTER_KEYS, REPORT_NOT_VERIFIABLE,
+                                  REMEDY_ATTEST_KEY, "The master key of %s %s%s", member, origin,
+                                  service);
 }
 
 /* Lists the keys that decrypt a member's disk and backups. Returns the result of its master key. */
@@ -116,6 +109,8 @@ void report_encryption(struct report *report)
         [REPORT_NOT_MET] = {"No", "the master key is stored with the data"},
         [REPORT_NOT_VERIFIABLE] = {"Unknown",
                                    "the data is encrypted, but the master key was not located"},
+        [REPORT_ATTESTED] = {"Yes, as attested,",
+                             "the data is encrypted, and the master key is elsewhere"},
         [REPORT_PROVED] = {"Yes", "the data is encrypted, and the master key is on another disk"}};
     json_t *members[REPORT_RESULT_COUNT];
     for (size_t i = 0; i < REPORT_RESULT_COUNT; i++) {

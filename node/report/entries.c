@@ -49,6 +49,7 @@ static const struct {
     bool (*is_effective)(const struct sr_audit_entry *entry);
     /* Another topic selects these entries too. A search has only SR_AUDIT_FILTERS_MAX. */
     bool needs_no_filter;
+    bool needs_two_people; /* fills report_entries.unapproved */
 } topics[REPORT_TOPIC_COUNT] = {
     [REPORT_TOPIC_RECORD] = {.title = "Calls", .is_effective = uses_records},
     [REPORT_TOPIC_POLICY] = {.title = "Changes of the policy, and pending actions",
@@ -90,13 +91,15 @@ static const struct {
          .query = {.operation = "erasure,policy.purge,pending"},
          .detail = "retained_until",
          .is_effective = report_entry_removes_records,
-         .needs_no_filter = true},
+         .needs_no_filter = true,
+         .needs_two_people = true},
     [REPORT_TOPIC_UNKNOWN_RETENTION] =
         {.title = "Erasures and purges with an unknown expiry of the retention, including requests",
          .query = {.operation = "erasure,policy.purge,pending"},
          .detail = "retention_unknown",
          .is_effective = report_entry_removes_records,
-         .needs_no_filter = true},
+         .needs_no_filter = true,
+         .needs_two_people = true},
     [REPORT_TOPIC_SHORTENINGS] = {.title =
                                       "Retain-until dates that shortened a retention, or may have",
                                   .query = {.operation = "retention.set,pending"},
@@ -150,6 +153,22 @@ static void add_row(struct report_entries *found, const struct sr_audit_entry *e
     }
 }
 
+/* Whether a second person has decided the removal that @entry carries out. Apply writes the detail
+ * `approver` only for one who is not the requester. */
+static bool shows_two_people(const struct report *report, const struct sr_audit_entry *entry)
+{
+    json_t *names = json_object();
+    report_add_earlier_actors(report, entry, names);
+    report_entry_add_actors(entry, names);
+    size_t people = 0;
+    for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at)) {
+        people += strncmp(json_object_iter_key(at), REPORT_CONFIGURATION_OF,
+                          strlen(REPORT_CONFIGURATION_OF)) != 0;
+    }
+    json_decref(names);
+    return people >= 2 || report_entry_has(entry, "approver");
+}
+
 static void add_entry(struct report *report, enum report_topic topic,
                       const struct sr_audit_entry *entry)
 {
@@ -165,6 +184,9 @@ static void add_entry(struct report *report, enum report_topic topic,
         found->last_ms = entry->time_ms;
         report_add_earlier_actors(report, entry, found->actors);
         report_entry_add_actors(entry, found->actors);
+        if (topics[topic].needs_two_people && !shows_two_people(report, entry)) {
+            report_add_name(found->unapproved, report_entry_subject(entry));
+        }
         report_add_name(found->subjects, report_entry_subject(entry));
     }
 }
@@ -195,7 +217,8 @@ static int read_log(struct report *report)
         json_decref(report->found[i].rows);
         report->found[i] = (struct report_entries){.rows = json_array(),
                                                    .actors = report_new_names(report),
-                                                   .subjects = report_new_names(report)};
+                                                   .subjects = report_new_names(report),
+                                                   .unapproved = report_new_names(report)};
         struct sr_audit_query query = query_of(report, i);
         if (is_searched(&query) && !topics[i].needs_no_filter) {
             audit_log_select(&report->log, &query);
@@ -245,8 +268,6 @@ static const char *remedy_of(enum sr_audit_gap gap)
         return "Search the entries at a backup target with `strongroom audit search --from`.";
     case SR_AUDIT_GAP_READS:
         return "Add these keys to audit.read_prefixes in the policy.";
-    case SR_AUDIT_GAP_COUNTED:
-        return "Find the client that causes so many denials, and stop or revoke it.";
     default:
         return "Account for that time with other records, and report on the rest with --since.";
     }
@@ -258,7 +279,7 @@ bool report_check_gap(struct report *report, enum sr_audit_gap gap, enum report_
     if (sr_audit_coverage_text(&report->coverage, gap, text) == NULL) {
         return false;
     }
-    report_add_finding(report, result, result == REPORT_NOTE ? NULL : remedy_of(gap), "%s", text);
+    report_add_finding(report, result, result < REPORT_PROVED ? NULL : remedy_of(gap), "%s", text);
     return true;
 }
 

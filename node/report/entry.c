@@ -61,7 +61,7 @@ void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names)
     }
     sr_buf_clear(&name);
     if (report_entry_has(entry, "confirmed_by")) {
-        sr_buf_append_text(&name, "the configuration of ");
+        sr_buf_append_text(&name, REPORT_CONFIGURATION_OF);
     }
     sr_buf_append(&name, user.data, user.size);
     if (certificate.size > 0 && !sr_bytes_equal(user, certificate)) {

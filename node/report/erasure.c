@@ -26,8 +26,8 @@ static void list_hidden(struct report *report, const Strongroom__V1__ErasureStat
                        report_json_text(hidden->requester), "requested",
                        report_json_time(hidden->time_ms), "due", report_json_time(hidden->due_ms));
     }
-    report_not_met(
-        report, "Confirm or cancel them; see `strongroom pending list`.",
+    report_event(
+        report,
         "Erasures in their grace period: %" PRIu64 ". These subjects are hidden, but their keys "
         "still exist.%s",
         status->state->hidden_count, status->more_hidden ? " Only the first are listed here." : "");
@@ -183,8 +183,8 @@ static void list_ineffective_requests(struct report *report)
         report_conclude(report, "Canceled requests: %s.", report_names(report, history->canceled));
     }
     if (json_object_size(history->empty_erasures) > 0) {
-        report_not_verifiable(
-            report, "Compare each ID with its request, and erase the right subject if they differ.",
+        report_event(
+            report,
             "These subjects had no current record when they were erased, so they may be mistyped: "
             "%s.",
             report_names(report, history->empty_erasures));
@@ -214,25 +214,32 @@ static void summarize_erasures(struct report *report, const Strongroom__ErasureS
     }
 }
 
+/* With object lock, each erasure is incomplete for days. So only a missed deadline is a fault.
+ * @in_time is the number of incomplete erasures that the register shows to be within theirs. */
 static void check_incomplete(struct report *report,
-                             const Strongroom__V1__ErasureStatusResponse *status)
+                             const Strongroom__V1__ErasureStatusResponse *status, uint64_t in_time)
 {
     const Strongroom__ErasureState *state = status->state;
     if (state->completed >= state->erasures) {
         return;
     }
-    report_not_met(report, "See what `strongroom erase status` waits for.",
-                   "Erasures that are not complete: %" PRIu64
-                   ". The command lists the members and targets that may still have their keys.",
-                   state->erasures - state->completed);
+    uint64_t count = state->erasures - state->completed;
+    bool is_fault = count > in_time;
+    enum report_result result = is_fault ? REPORT_NOT_MET : REPORT_EVENT;
+    const char *remedy = is_fault ? "See what `strongroom erase status` waits for." : NULL;
+    if (!is_fault) {
+        report_prove(report, "The register shows that each incomplete erasure is within its "
+                             "deadline. The others are confirmed by every member and target.");
+    }
+    report_add_finding(report, result, remedy,
+                       "Erasures that are not complete: %" PRIu64
+                       ". Some members or targets may still have their keys.",
+                       count);
     for (size_t i = 0; i < status->n_holders; i++) {
         const Strongroom__V1__KeyHolder *holder = status->holders[i];
         if (holder->is_target && holder->destroyed < state->erasures && *holder->error != 0) {
-            report_not_met(report,
-                           "Wait until any locks and soft-deleted copies have expired. "
-                           "For other errors, see "
-                           "docs/operations/erasure.md.",
-                           "An erasure waits for the target %s: %s", holder->name, holder->error);
+            report_add_finding(report, result, remedy, "An erasure waits for the target %s: %s",
+                               holder->name, holder->error);
         }
     }
 }
@@ -275,14 +282,13 @@ void report_erasure(struct report *report)
                    "with_a_key", (json_int_t)status->subjects, "erasures",
                    (json_int_t)state->erasures, "complete", (json_int_t)state->completed);
     summarize_erasures(report, state);
-    check_incomplete(report, status);
+    check_incomplete(report, status, report_open_requests(report, status));
     for (size_t i = 0; i < status->n_former_holders; i++) {
         const Strongroom__KeyCopy *copy = status->former_holders[i];
         report_not_met(report, "Wipe it, and record that (docs/operations/erasure.md).",
                        "The former key holder %016" PRIx64 " (%s%s%s) is not recorded as wiped.",
                        copy->id, erase_copy_kind(copy), copy->name[0] != 0 ? " " : "", copy->name);
     }
-    report_undecided_requests(report, status);
     list_hidden(report, status);
     list_readable(report, status);
     if (state->erasures > 0) {

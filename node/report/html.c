@@ -48,7 +48,8 @@ static const char page_head[] =
     ".below{padding:0 .5em .3em 2em}#summary tbody th{width:27%;font-weight:normal}\n"
     "b{font-size:.85em;padding:0 .4em;border:1px solid;border-radius:.3em;white-space:nowrap}\n"
     "h2 b{font-size:.7em}b{print-color-adjust:exact}\n"
-    "[data-result=proved]{color:#17672e}[data-result=note]{color:#555}\n"
+    "[data-result=proved]{color:#17672e}[data-result=note],[data-result=event]{color:#555}\n"
+    "[data-result=attested]{color:#17672e;border-style:dashed}\n"
     "[data-result='not met']{color:#fff;background:#a8260f;border-color:#a8260f}\n"
     "[data-result='not verifiable']{color:#5c4000;background:#ffe9a8;border-style:dashed}\n"
     "@page{size:A4;margin:14mm 15mm 16mm;\n"
@@ -233,6 +234,17 @@ static void print_table(struct sr_buf *out, const json_t *table)
 
 /* ---- The page ---- */
 
+static void print_events(struct sr_buf *out, const json_t *findings)
+{
+    for (size_t i = 0; i < json_array_size(findings); i++) {
+        const json_t *finding = json_array_get(findings, i);
+        if (report_is_event(finding)) {
+            print_result(out, "<p>", finding);
+            print_field(out, "", finding, "text");
+        }
+    }
+}
+
 static void print_summary(struct sr_buf *out, const json_t *document)
 {
     const json_t *sections = json_object_get(document, "sections");
@@ -256,6 +268,7 @@ static void print_summary(struct sr_buf *out, const json_t *document)
         if (others > 0) {
             print_markup(out, " <i>Further findings: %zu.</i>", others);
         }
+        print_events(out, json_object_get(section, "findings"));
     }
     sr_buf_append_text(out, "\n</table>\n<p class=legend>" REPORT_LEGEND);
     sr_buf_append_text(

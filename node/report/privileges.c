@@ -147,8 +147,8 @@ static void check_two_person_rule(struct report *report)
         return;
     }
     report_conclude(report,
-                    "An action that weakens protection needs a second administrator or root on a "
-                    "voter, or waits %s.",
+                    "An action that weakens protection needs a second administrator, or root on a "
+                    "voter, within %s.",
                     report_period(report, policy->erasure.grace_period_ms));
 }
 
@@ -180,7 +180,7 @@ void report_privileges(struct report *report)
 /* ---- Identity providers ----
  *
  * The cluster can show whom it trusts and for how long, but not which people a provider gives a
- * claim to. So this section is never proved while an issuer has a rule. */
+ * claim to. So this section is at best attested while an issuer has a rule. */
 
 static json_t *list_required_claims(const struct sr_issuer *issuer)
 {
@@ -211,8 +211,9 @@ static void add_issuer(struct report *report, json_t *rows, const struct sr_issu
                                 "console port without a client certificate.");
     }
     if (issuer->rules_count > 0) {
-        report_not_verifiable(
-            report, "File the provider's list of the accounts with those claims with this report.",
+        (void)report_outside_control(
+            report, SR_ATTESTED_PROVIDER_ACCOUNTS, REPORT_NOT_VERIFIABLE,
+            "Review those accounts, and set attestations.provider_accounts in the policy.",
             "Only the provider of %s knows which accounts have the claims in its rules.",
             issuer->name);
     }

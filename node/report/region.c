@@ -154,8 +154,9 @@ static void check_copies(struct report *report, const struct copies *copies)
         report_prove(report, "A bucket outside the primary region has a backup. The regions are as "
                              "the operator has declared them.");
     } else {
-        report_not_verifiable(
-            report, REMEDY_ADD_REGION,
+        (void)report_outside_control(
+            report, SR_ATTESTED_BACKUP_REGION, REPORT_NOT_VERIFIABLE,
+            REMEDY_ADD_REGION " If a target is in another region, set attestations.backup_region.",
             "The cluster has no standbys, and no backup is known to be in another region.");
     }
 }

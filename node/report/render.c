@@ -120,6 +120,11 @@ const char *report_field(const json_t *object, const char *name)
     return json_string_value(json_object_get(object, name));
 }
 
+bool report_is_event(const json_t *finding)
+{
+    return strcmp(report_field(finding, "result"), "event") == 0;
+}
+
 const json_t *report_main_finding(const json_t *section, size_t *ret_others)
 {
     const json_t *first = NULL;

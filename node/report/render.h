@@ -16,8 +16,9 @@ void report_render_json(const json_t *document, struct sr_buf *out);
 /* ---- What HTML and text use. The results are borrowed from the arguments. ---- */
 
 #define REPORT_LEGEND                                                                              \
-    "Proved: the cluster has given evidence. Not met: it has given evidence to the contrary. Not " \
-    "verifiable: it has given neither. The period selects events; settings and health are those "  \
+    "Proved: the cluster has given evidence. Attested: it cannot, and its policy has a statement " \
+    "by two people. Not met: it has given evidence to the contrary. Not verifiable: it has given " \
+    "none. Events are not graded. The period selects events; settings and health are those "       \
     "at the time of the report."
 
 /* Returns the string @name of @object, or NULL. */
@@ -32,5 +33,7 @@ const json_t *report_main_finding(const json_t *section, size_t *ret_others);
 
 /* Returns the value to print in @column of @row, borrowed, or NULL for a blank cell. */
 json_t *report_cell(const json_t *row, const char *column);
+/* Whether @finding is an event. A summary shows all of those, because no result hints at them. */
+bool report_is_event(const json_t *finding);
 
 #endif

@@ -5,7 +5,12 @@
  *
  * A section has a conclusion, findings, and tables. Its result is "not verifiable" until it calls
  * report_prove, so a section that returns early cannot pass. A finding that is not met or not
- * verifiable overrides any proof, and needs a remedy. One thread builds a report, and blocks.
+ * verifiable overrides any proof, and needs a remedy.
+ *
+ * Only controls are graded. What people have done within the rules, such as an approved erasure, is
+ * an event: the report lists it, and it changes no result (decision 0404).
+ *
+ * One thread builds a report, and blocks.
  */
 #ifndef SR_NODE_REPORT_REPORT_H
 #define SR_NODE_REPORT_REPORT_H
@@ -47,10 +52,12 @@ enum report_topic {
     REPORT_TOPIC_COUNT
 };
 
-/* In order of severity. A note only limits what its section claims. */
+/* In order of severity. A section never has one of the first two. */
 enum report_result {
-    REPORT_NOTE,
+    REPORT_NOTE,  /* limits what its section claims */
+    REPORT_EVENT, /* something has happened that a reader should know */
     REPORT_PROVED,
+    REPORT_ATTESTED,
     REPORT_NOT_VERIFIABLE,
     REPORT_NOT_MET,
     REPORT_RESULT_COUNT
@@ -68,8 +75,9 @@ struct report_entries {
     /* The rest is about the entries that took effect; for failed logins, about all. */
     uint64_t effective_count;
     uint64_t last_ms;
-    json_t *actors;   /* a set of names */
-    json_t *subjects; /* likewise: the first key or prefix of each entry */
+    json_t *actors;     /* a set of names */
+    json_t *subjects;   /* likewise: the first key or prefix of each entry */
+    json_t *unapproved; /* of those, the ones whose entry shows fewer than two people */
 };
 
 /* The parts of the policy on which a section's claim about the past depends. */
@@ -168,10 +176,12 @@ enum report_result report_end_section(struct report *report);
 /* Appends sentences to the conclusion, which the summary shows. */
 void report_conclude(struct report *report, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Adds a finding of one or two sentences. @remedy is NULL exactly for a note or a proof. */
+/* Adds a finding of one or two sentences. Only one that is not met or not verifiable has a
+ * @remedy, and must. */
 void report_add_finding(struct report *report, enum report_result result, const char *remedy,
                         const char *format, ...) __attribute__((format(printf, 4, 5)));
 #define report_note(report, ...)  report_add_finding(report, REPORT_NOTE, NULL, __VA_ARGS__)
+#define report_event(report, ...) report_add_finding(report, REPORT_EVENT, NULL, __VA_ARGS__)
 #define report_prove(report, ...) report_add_finding(report, REPORT_PROVED, NULL, __VA_ARGS__)
 #define report_not_met(report, remedy, ...)                                                        \
     report_add_finding(report, REPORT_NOT_MET, remedy, __VA_ARGS__)
@@ -200,6 +210,15 @@ const void *report_call(struct report *report, enum sr_method_id method,
 const void *report_call_member(struct report *report, size_t index, enum sr_method_id method,
                                const ProtobufCMessage *request);
 
+/* ---- attestation.c ---- */
+
+/* Adds a finding on a @control that the cluster cannot inspect, and returns its result. That is
+ * REPORT_ATTESTED if the policy has a valid attestation, and else @otherwise, with @remedy. */
+enum report_result report_outside_control(struct report *report, enum sr_attested_control control,
+                                          enum report_result otherwise, const char *remedy,
+                                          const char *format, ...)
+    __attribute__((format(printf, 5, 6)));
+
 /* ---- phrases.c: the results belong to @report ---- */
 
 /* "1 erasure", "2 erasures". */
@@ -215,6 +234,9 @@ void report_add_name(json_t *names, struct sr_bytes name);
 const char *report_names(struct report *report, json_t *names);
 
 /* ---- entry.c ---- */
+
+/* Starts the name of an actor that is a voter's configuration, and no person. */
+#define REPORT_CONFIGURATION_OF "the configuration of "
 
 /* @operations is a list, as for sr_audit_operations_match. */
 bool report_entry_is(const struct sr_audit_entry *entry, const char *operations);
@@ -268,9 +290,10 @@ const Strongroom__V1__KeyListResponse *report_list_keys(struct report *report, s
 
 /* ---- requests.c ---- */
 
-/* Adds the requests for erasure in @status that await an approval or are suspended. */
-void report_undecided_requests(struct report *report,
-                               const Strongroom__V1__ErasureStatusResponse *status);
+/* Adds the requests for erasure in @status that are undecided or late. Returns how many erasures
+ * are incomplete, but still within their deadline. */
+uint64_t report_open_requests(struct report *report,
+                              const Strongroom__V1__ErasureStatusResponse *status);
 /* Adds the requests that were closed in the period, and extends history.canceled. Returns how many
  * of them are complete. */
 uint64_t report_closed_requests(struct report *report);

@@ -12,44 +12,65 @@
 
 #define STATE(NAME) STRONGROOM__ERASURE_RECORD__STATE__##NAME
 
-/* A suspended request is in order until its hold is released. */
-void report_undecided_requests(struct report *report,
-                               const Strongroom__V1__ErasureStatusResponse *status)
+static void add_undecided(json_t *rows, const Strongroom__ErasureRecord *record)
+{
+    report_add_row(rows, "{so ss so so so so}", "subject",
+                   report_json_bytes(record->subject.data, record->subject.len), "state",
+                   record->state == STATE(SUSPENDED) ? "suspended by a legal hold"
+                                                     : "awaits an approval",
+                   "reference", report_json_text(record->reference), "requester",
+                   report_json_text(record->request->author), "requested",
+                   report_json_time(record->request->time_ms), "deadline",
+                   report_json_time(record->deadline_ms));
+}
+
+uint64_t report_open_requests(struct report *report,
+                              const Strongroom__V1__ErasureStatusResponse *status)
 {
     json_t *rows =
         report_add_table(report, "Undecided requests for erasure", "strongroom pending list");
+    json_t *late = report_new_names(report);
     size_t awaiting = 0;
+    uint64_t in_time = 0;
     for (size_t i = 0; i < status->n_requests; i++) {
         const Strongroom__ErasureRecord *record = status->requests[i];
-        bool awaits = record->state == STRONGROOM__ERASURE_RECORD__STATE__AWAITING_APPROVAL;
-        if (record->request == NULL ||
-            (!awaits && record->state != STRONGROOM__ERASURE_RECORD__STATE__SUSPENDED)) {
+        bool awaits = record->state == STATE(AWAITING_APPROVAL);
+        if (record->request != NULL && (awaits || record->state == STATE(SUSPENDED))) {
+            add_undecided(rows, record);
+            awaiting += awaits;
+        }
+        /* A legal hold outranks the deadline. Without a deadline, an erasure is not known to be in
+         * time, and check_incomplete grades it. */
+        if (record->state == STATE(SUSPENDED) || record->deadline_ms == 0) {
             continue;
         }
-        awaiting += awaits;
-        report_add_row(rows, "{so ss so so so so}", "subject",
-                       report_json_bytes(record->subject.data, record->subject.len), "state",
-                       awaits ? "awaits an approval" : "suspended by a legal hold", "reference",
-                       report_json_text(record->reference), "requester",
-                       report_json_text(record->request->author), "requested",
-                       report_json_time(record->request->time_ms), "deadline",
-                       report_json_time(record->deadline_ms));
+        if (record->deadline_ms < report->now_ms) {
+            report_add_name(late, sr_bytes_from(record->subject));
+        } else {
+            in_time += record->state == STATE(DESTROYING);
+        }
     }
     if (awaiting > 0) {
-        report_not_met(report, "Approve or cancel them; see `strongroom pending list`.",
-                       "Requests for erasure that await an approval: %zu.", awaiting);
+        report_event(report, "Requests for erasure that await an approval: %zu.", awaiting);
+    }
+    if (json_object_size(late) > 0) {
+        report_not_met(report, "Decide or finish each; see `strongroom erase status`.",
+                       "Requests for erasure that are still open after their deadline: %s.",
+                       report_names(report, late));
     }
     if (status->next_requests_after.len > 0) {
         report_not_verifiable(report, "See `strongroom pending list`.",
                               "Only the first %zu open requests for erasure were examined.",
                               status->n_requests);
     }
+    return in_time;
 }
 
 struct closed_listing {
     struct report *report;
     json_t *rows; /* the newest, in the order of their closing */
     uint64_t complete, canceled, expired;
+    uint64_t late;            /* of the complete ones, those that a legal hold does not explain */
     json_t *expired_subjects; /* a set of names: those without a later request */
 };
 
@@ -109,6 +130,8 @@ static void add_closed(void *arg, const Strongroom__ErasureRecord *record)
         return;
     }
     listing->complete += record->state == STATE(COMPLETE);
+    listing->late += record->state == STATE(COMPLETE) && record->suspension == NULL &&
+                     record->deadline_ms != 0 && time_ms > record->deadline_ms;
     listing->canceled += record->state == STATE(CANCELED);
     listing->expired += record->state == STATE(EXPIRED);
     if (record->subject.len > 0) {
@@ -139,6 +162,11 @@ uint64_t report_closed_requests(struct report *report)
                         "Requests closed in the period: %" PRIu64 " complete, %" PRIu64
                         " canceled, and %" PRIu64 " expired.",
                         listing.complete, listing.canceled, listing.expired);
+    }
+    if (listing.late > 0) {
+        report_not_met(report, "File the reason for each delay with this report.",
+                       "Erasures that were completed after their deadline: %" PRIu64 ".",
+                       listing.late);
     }
     if (count > json_array_size(listing.rows)) {
         report_note(report, "Closed requests for erasure: these are the newest %zu of %" PRIu64 ".",

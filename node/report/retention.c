@@ -169,27 +169,54 @@ static void check_shortenings(struct report *report)
 {
     const struct report_entries *shortened = &report->found[REPORT_TOPIC_SHORTENINGS];
     if (shortened->effective_count > 0) {
-        report_not_verifiable(
-            report, "Compare their reasons with your retention schedule.",
+        report_event(
+            report,
             "Retention shortened, or possibly shortened, by a change of the retain-until date: %s.",
             report_names(report, shortened->subjects));
         report_add_audit_entries(report, REPORT_TOPIC_SHORTENINGS);
     }
 }
 
-/* Such a removal is not known to be early, but the section cannot prove that none was. */
+/* Such a removal is not known to be early, so one person's decision is not known to be a fault. */
 static void check_unknown_retention(struct report *report)
 {
     const struct report_entries *unknown = &report->found[REPORT_TOPIC_UNKNOWN_RETENTION];
-    if (unknown->effective_count > 0) {
+    if (unknown->effective_count == 0) {
+        return;
+    }
+    report_event(
+        report,
+        "Erased or purged while it was unknown whether the retention period had expired: %s.",
+        report_names(report, unknown->subjects));
+    if (json_object_size(unknown->unapproved) > 0) {
         report_not_verifiable(
             report,
             "Find the last write of each with `strongroom audit search --prefix`. If a takeover "
             "had lost its retain-until date, get that from your application.",
-            "Erased or purged while it was unknown whether the retention period had expired: %s.",
-            report_names(report, unknown->subjects));
-        report_add_audit_entries(report, REPORT_TOPIC_UNKNOWN_RETENTION);
+            "Possibly removed early, and without a second person: %s.",
+            report_names(report, unknown->unapproved));
     }
+    report_add_audit_entries(report, REPORT_TOPIC_UNKNOWN_RETENTION);
+}
+
+static void check_early_removals(struct report *report)
+{
+    const struct report_entries *early = &report->found[REPORT_TOPIC_EARLY_REMOVALS];
+    if (early->effective_count > 0) {
+        report_event(report, "Erased or purged before the retention period expired: %s.",
+                     report_names(report, early->subjects));
+    }
+    if (json_object_size(early->unapproved) > 0) {
+        report_not_met(report, "File the legal basis of each with this report.",
+                       "Removed early without a second person: %s.",
+                       report_names(report, early->unapproved));
+    } else if (report->result == REPORT_NOTE) {
+        report_prove(report,
+                     "The verified audit log has no erasure or purge before a retention period "
+                     "expired%s.",
+                     early->effective_count > 0 ? " that lacks a second person" : "");
+    }
+    report_add_audit_entries(report, REPORT_TOPIC_EARLY_REMOVALS);
 }
 
 void report_retention(struct report *report)
@@ -211,20 +238,10 @@ void report_retention(struct report *report)
     if (!report_check_audit_coverage(report)) {
         return;
     }
-    const struct report_entries *early = &report->found[REPORT_TOPIC_EARLY_REMOVALS];
     report_summarize_entries(report, REPORT_TOPIC_EARLY_REMOVALS, "early removal");
     check_changed_periods(report);
     check_shortenings(report);
     check_unknown_retention(report);
     list_unchecked_purges(report);
-    if (early->effective_count > 0) {
-        report_not_met(report, "File the legal basis of each with this report.",
-                       "Erased or purged before the retention period expired: %s.",
-                       report_names(report, early->subjects));
-    } else if (report->result == REPORT_NOTE) {
-        report_prove(
-            report,
-            "The verified audit log has no erasure or purge before a retention period expired.");
-    }
-    report_add_audit_entries(report, REPORT_TOPIC_EARLY_REMOVALS);
+    check_early_removals(report);
 }

@@ -11,8 +11,8 @@
 #include "base/text/escape.h"
 #include "node/report/report.h"
 
-static const char *const result_names[REPORT_RESULT_COUNT] = {"note", "proved", "not verifiable",
-                                                              "not met"};
+static const char *const result_names[REPORT_RESULT_COUNT] = {
+    "note", "event", "proved", "attested", "not verifiable", "not met"};
 
 #define SENTENCE_BYTES_MAX 4096
 #define REMEDY_REQUEST     "Run the report with the role audit, when `strongroom status` is healthy."
@@ -64,7 +64,7 @@ void report_conclude(struct report *report, const char *format, ...)
 void report_add_finding(struct report *report, enum report_result result, const char *remedy,
                         const char *format, ...)
 {
-    sr_check((remedy != NULL) == (result > REPORT_PROVED));
+    sr_check((remedy != NULL) == (result > REPORT_ATTESTED));
     char text[SENTENCE_BYTES_MAX];
     va_list arguments;
     va_start(arguments, format);
@@ -72,7 +72,7 @@ void report_add_finding(struct report *report, enum report_result result, const 
     va_end(arguments);
     report_add_row(json_object_get(report->section, "findings"), "{ss so ss*}", "result",
                    result_names[result], "text", escaped(text, strlen(text)), "remedy", remedy);
-    if (result > report->result) {
+    if (result != REPORT_EVENT && result > report->result) {
         report->result = result;
     }
 }

@@ -68,11 +68,11 @@ static void add_port(struct report *report, struct tls_tables *tables, const cha
         report_add_name(tables->versions, sr_bytes_of(port->versions[i]));
     }
     if (port->client_certificate_optional) {
-        report_not_met(
-            report, "Set auth.client_certificates to required in the policy.",
-            "%s accepts clients with a password and no certificate. Restrict which hosts "
-            "can reach its client port.",
-            member);
+        (void)report_outside_control(
+            report, SR_ATTESTED_CLIENT_NETWORK, REPORT_NOT_MET,
+            "Set auth.client_certificates to required in the policy. Or restrict which hosts can "
+            "reach the client port, and set attestations.client_network.",
+            "%s accepts clients with a password and no certificate.", member);
     }
     if (port->unreplicated > 0) {
         report_not_met(report, "See that member's log for the cause.",

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/duration.h"
+#include "base/rfc3339.h"
 #include "proto/identity.h"
 #include "proto/member.h"
 #include "proto/subject.h"
@@ -20,6 +21,14 @@ _Static_assert(SR_SUBJECT_PATTERN_BYTES_MAX == 127, "see the rule");
 static const char *time_of_day(const char *text)
 {
     return sr_config_time_of_day(text) >= 0 ? NULL : "must be HH:MM, from 00:00 to 23:59";
+}
+
+static const char *date(const char *text)
+{
+    uint64_t ms = 0;
+    return strlen(text) == strlen("YYYY-MM-DD") && sr_rfc3339_parse_bound(text, true, &ms)
+               ? NULL
+               : "must be a date, such as 2028-01-31";
 }
 
 static const char *pattern(const char *text)
@@ -269,6 +278,23 @@ static const struct sr_config_key approval_keys[] = {
     {0}};
 #undef OWNER
 
+#define OWNER struct sr_attestation
+static const struct sr_config_key attestation_keys[] = {
+    VALUE("statement", statement, TEXT, .min = 1, .max = KIB, REQUIRED),
+    LIST("by", by, SHORT_TEXTS, 2, 4, REQUIRED, .is_positional = true),
+    TEXT("until", until, .check = date, REQUIRED),
+    {0}};
+#undef OWNER
+
+#define OWNER struct sr_policy_attestations
+static const struct sr_config_key attestations_keys[] = {
+    OPTIONAL("master_keys", of[SR_ATTESTED_MASTER_KEYS], OF_STRUCT(sr_attestation, attestation_keys)),
+    OPTIONAL("provider_accounts", of[SR_ATTESTED_PROVIDER_ACCOUNTS], OF_STRUCT(sr_attestation, attestation_keys)),
+    OPTIONAL("client_network", of[SR_ATTESTED_CLIENT_NETWORK], OF_STRUCT(sr_attestation, attestation_keys)),
+    OPTIONAL("backup_region", of[SR_ATTESTED_BACKUP_REGION], OF_STRUCT(sr_attestation, attestation_keys)),
+    {0}};
+#undef OWNER
+
 #define OWNER struct sr_policy
 static const struct sr_config_key policy_keys[] = {
     LIST("cluster.administrators", cluster.administrators, OF(NULL), 1, SR_ADMINISTRATORS_MAX),
@@ -320,6 +346,7 @@ static const struct sr_config_key policy_keys[] = {
     DURATION("erasure.grace_period", erasure.grace_period_ms, 0, 365 * DAY, 7 * DAY),
     DURATION("erasure.deadline", erasure.deadline_ms, SECOND, 730 * DAY, 0), /* see policy.c */
     OPTIONAL("approval", approval, OF_STRUCT(sr_policy_approval, approval_keys)),
+    OPTIONAL("attestations", attestations, OF_STRUCT(sr_policy_attestations, attestations_keys)),
 
     OPTIONAL("backup", backup, OF_STRUCT(sr_config_backup, backup_keys)),
 

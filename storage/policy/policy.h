@@ -120,6 +120,27 @@ struct sr_policy_approval {
     unsigned unapproved_erasures_per_day; /* of subjects that no retention covers */
 };
 
+/* The controls outside the cluster that people can attest for the compliance report. */
+enum sr_attested_control {
+    SR_ATTESTED_MASTER_KEYS,
+    SR_ATTESTED_PROVIDER_ACCOUNTS,
+    SR_ATTESTED_CLIENT_NETWORK,
+    SR_ATTESTED_BACKUP_REGION,
+    SR_ATTESTED_COUNT
+};
+
+struct sr_attestation {
+    char *statement;
+    char **by; /* the names of at least two different people */
+    unsigned by_count;
+    char *until; /* its last day in UTC, as "2026-11-23" */
+};
+
+/* The section is optional, because 0.9.0 rejects it. */
+struct sr_policy_attestations {
+    struct sr_attestation *of[SR_ATTESTED_COUNT]; /* NULL: not attested */
+};
+
 struct sr_policy {
     struct {
         char **administrators; /* identities that may change the cluster; empty: all */
@@ -173,8 +194,9 @@ struct sr_policy {
         uint64_t grace_period_ms; /* of all pending actions */
         uint64_t deadline_ms;     /* from a request to its completion; 0: the default */
     } erasure;
-    struct sr_policy_approval *approval; /* NULL: the defaults */
-    struct sr_config_backup *backup;     /* NULL: nothing is backed up */
+    struct sr_policy_approval *approval;         /* NULL: the defaults */
+    struct sr_policy_attestations *attestations; /* NULL: none */
+    struct sr_config_backup *backup;             /* NULL: nothing is backed up */
 
     /* The declarations, which no stored policy has. */
     struct sr_declared_access *access; /* NULL: none */

@@ -123,7 +123,7 @@ def test_each_erasure_completes_when_its_own_copies_expire(site):
     certificate = site.cluster.strongroom("erase", "certificate", "person/1/", check=False)
     assert certificate.returncode == 5 and WAITS in " ".join(certificate.stdout.split())
     assert "soft-deleted containers" in certificate.stdout
-    Report(site.cluster).expect("erasure", "not met", f"waits for the target far: {WAITS}")
+    Report(site.cluster).expect_event("erasure", f"waits for the target far: {WAITS}")
 
     site.server.advance(days=4)
     site.erase(2, "erasure 1 waits only until")

@@ -241,7 +241,7 @@ def test_a_flood_of_denials_is_counted_and_hides_no_other_entry(audited):
         assert done.returncode == INCOMPLETE and "only counted" in done.stderr
     audited.strongroom("audit", "search", "--denied", "--until", before)
     report = Report(audited)
-    report.expect("logins", "not met", "Some denials were only counted")
+    report.expect_event("logins", "Some denials were only counted")
     assert report["Denials that were only counted"] == search(audited, "--operation", "audit.left_out")
 
 

@@ -109,7 +109,7 @@ def test_a_grant_is_reported_as_pending_and_then_as_widened(site):
     site.do("root", "role grant-permission rota read rota/ --prefix")
     site.do("root", "role grant-permission rota read person/3/notes", check=False)
     report = Report(site, "--since", since)
-    report.expect("grants", "not met", "Pending actions")
+    report.expect_event("grants", "Pending actions")
     assert "person/3/notes" in report["Pending actions"][0]["will"] and "requested by root" in report.conclusion(
         "grants"
     )
@@ -141,7 +141,7 @@ def test_a_grant_from_the_policy_file_is_reported(site, tmp_path):
 
 def test_each_emergency_access_is_reported(site):
     site.do("officer", "emergency open person/3/ --reason 'incident 88'")
-    Report(site).expect("emergency", "not met", "officer can read person/3/ without a grant until")
+    Report(site).expect_event("emergency", "officer can read person/3/ without a grant until")
     period = ("--since", now(), "--until", now())
     assert "still open in it: person/3/ by officer." in Report(site, *period).conclusion("emergency")
     site.do("officer", "emergency close person/3/")
@@ -164,7 +164,8 @@ def test_removals_before_the_end_of_the_retention_are_reported(site):
     site.confirm_all()
     report = Report(site, "--since", since)
     assert "by root and officer, on" in report.conclusion("erasure")
-    report.expect("retention", "not met", "before the retention period expired: person/1/notes and person/2/.")
+    report.expect_event("retention", "before the retention period expired: person/1/notes and person/2/.")
+    report.expect("retention", "proved", "that lacks a second person")
     assert "2 early removals in the period, by root and officer, the last" in report.conclusion("retention")
 
 
@@ -177,7 +178,7 @@ def test_an_erasure_that_a_hold_has_suspended_is_not_forgotten(site):
     report.expect_no("erasure", "await an approval")
     [release] = site.do("root", "hold release person/3/ --case inquest --reason closed --json").stdout.splitlines()
     site.do("officer", f"pending confirm {json.loads(release)['pending_id']}")
-    Report(site, "--since", now()).expect("erasure", "not met", "await an approval: 1.")
+    Report(site, "--since", now()).expect_event("erasure", "await an approval: 1.")
     site.do("root", "pending cancel person/3/ --reason withdrawn")
     report = Report(site)
     assert "Canceled requests: person/3/." in report.conclusion("erasure")

@@ -345,7 +345,7 @@ def test_zone_failures_have_the_reported_effect(deployment, report):
     now.expect("tls", "not verifiable", f"Member {third.name} did not respond")
     now.expect_no("zones", f'"{third.zone}"')
     now.expect("log", "not verifiable", f"Not verified: {third.name}")
-    now.expect("erasure", "not met", "Erasures that are not complete: 1.")
+    now.expect_event("erasure", "Erasures that are not complete: 1.")
 
     start_with_another_log(third)
     forked = Report(cluster, nodes=[first])
@@ -436,17 +436,24 @@ def test_removals_that_the_current_retention_does_not_explain_are_not_proved(one
     assert "retention" not in Report(one_node, "--since", audited.now()).not_proved()
 
 
+def test_an_early_removal_by_one_person_is_not_met(one_node):
+    start_with_retention(one_node, "8y", "person/*/")
+    one_node.put("person/1/a", "x")
+    erasing.erase(one_node, "person/1/")
+    Report(one_node).expect("retention", "not met", "without a second person: person/1/.")
+
+
 def test_patterns_that_are_not_checked_for_overdue_records_are_named(one_node):
     start_with_retention(one_node, "8y", "person/1/", "person/1/scans/", "person/*/letters/", "notes/")
     Report(one_node).expect("retention", "not verifiable", "other records: person/*/letters/ and notes/.")
 
 
-def test_the_erasure_of_a_subject_without_records_is_not_proved(one_node):
+def test_the_erasure_of_a_subject_without_records_is_listed(one_node):
     start_with_retention(one_node, "8y", "person/*/")
     one_node.put("person/4711/a", "x")
     for subject in "person/4711/", "person/4171/":
         erasing.erase(one_node, subject)
-    Report(one_node).expect("erasure", "not verifiable", "may be mistyped: person/4171/.")
+    Report(one_node).expect_event("erasure", "may be mistyped: person/4171/.")
 
 
 def test_grants_are_not_proved_for_a_period_in_which_protection_was_removed(one_node):

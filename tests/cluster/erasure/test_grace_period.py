@@ -89,7 +89,7 @@ def test_a_subject_is_hidden_until_the_erasure_is_canceled(deployment, node, tmp
     exported = (tmp_path / "etcd.db").read_bytes()
     assert b"person/2/notes" in exported and b"person/1/" not in exported
     assert "hidden person/1/: 1 records" in cluster.strongroom("erase", "status").stdout
-    assert Report(cluster).results("erasure", "grace period: 1.") == ["not met"]
+    assert Report(cluster).results("erasure", "grace period: 1.") == ["event"]
 
     assert not cancel_erasure(cluster, SUBJECT)["hidden"]
     assert records(node) == records(node, revision=before) == ALL_RECORDS

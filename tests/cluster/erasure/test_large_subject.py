@@ -140,6 +140,4 @@ def test_an_unknown_last_write_is_not_reported_as_an_early_erasure(one_node):
     assert json.loads(done.stdout)["retention_unknown"]
     detail = audited.search(one_node, "--operation", "erasure.confirm")[-1]["detail"]
     assert "retention_unknown=1" in detail and "retained_until" not in detail
-    Report(one_node).expect(
-        "retention", "not verifiable", f"unknown whether the retention period had expired: {SUBJECT}"
-    )
+    Report(one_node).expect_event("retention", f"unknown whether the retention period had expired: {SUBJECT}")

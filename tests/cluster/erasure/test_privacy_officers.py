@@ -351,8 +351,8 @@ def test_an_application_extends_a_retention_and_an_officer_confirms_a_shortening
     assert "until 2151-03-14" in office.text("bea", "pending confirm person/a-1/ --reason checked --yes")
 
     report = Report(office.cluster, client="ann")
-    report.expect("retention", "not met", "before the retention period expired: person/a-1/")
-    assert report.results("retention", "retain-until date: person/a-1/") == ["not verifiable"]
+    report.expect_event("retention", "before the retention period expired: person/a-1/")
+    assert report.results("retention", "retain-until date: person/a-1/") == ["event"]
     assert "effect=extends" in office.details("retention.set")
     log = json.dumps(audited.search(office.cluster, client="ann"))
     assert "retention.get" in log and not any(date in log for date in ("2151-03-14", "2152-01-01", "2001-02-03"))

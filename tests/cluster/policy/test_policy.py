@@ -230,7 +230,7 @@ def test_one_stolen_certificate_weakens_nothing_and_fires_an_alert(protected, tm
     assert "cluster.administrators" in error_of(cluster, "pending", "confirm", result["pending_id"], client="app")
     firing(node, tmp_path, ["policy"])
     report = Report(cluster, client="root")
-    report.expect("grants", "not met", "Pending actions take effect")
+    report.expect_event("grants", "Pending actions wait")
     report.expect("privileges", "not met", "The holder of the CA key can act as these administrators")
 
     run(cluster, "erase", "person/1/", "--reason", "theft", "--yes")

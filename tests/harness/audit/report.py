@@ -7,7 +7,7 @@ import struct
 from harness.cluster import wait_for
 from harness.process import preload
 
-RESULTS = ("note", "proved", "not verifiable", "not met")  # from best to worst
+RESULTS = ("note", "event", "proved", "attested", "not verifiable", "not met")  # from best to worst
 
 
 class Report:
@@ -19,7 +19,8 @@ class Report:
         self.sections = {section["id"]: section for section in self.report["sections"]}
         self.tables = {table["title"]: table for section in self.sections.values() for table in section["tables"]}
         for section in self.sections.values():  # a section's result is that of its worst finding
-            assert section["result"] == max((one["result"] for one in section["findings"]), key=RESULTS.index) != "note"
+            assert section["result"] == max((one["result"] for one in section["findings"]), key=RESULTS.index)
+            assert section["result"] not in ("note", "event")
             assert all(("remedy" in one) == one["result"].startswith("not ") for one in section["findings"])
             assert section["conclusion"] and (section["conclusion"] != "Unknown." or section["result"] != "proved")
 
@@ -45,6 +46,9 @@ class Report:
         """Asserts that both the section and a finding that contains text have this result."""
         section = self.sections[section_id]
         assert section["result"] == result and result in self.results(section_id, text), section["findings"]
+
+    def expect_event(self, section_id, text):
+        assert "event" in self.results(section_id, text), self.sections[section_id]["findings"]
 
     def expect_no(self, section_id, text):
         assert not self.results(section_id, text), self.sections[section_id]["findings"]

@@ -8,7 +8,14 @@ import { form, periodFields, periodOf, submitButton } from "../core/forms.js";
 import { load } from "../core/loading.js";
 
 const TIMEOUT_MS = 600000;
-const TONES = { proved: "good", "not met": "bad", "not verifiable": "warn", note: "plain" };
+const TONES = {
+  proved: "good",
+  attested: "good",
+  event: "plain",
+  "not met": "bad",
+  "not verifiable": "warn",
+  note: "plain",
+};
 
 const labelOf = (key) => key[0].toUpperCase() + key.slice(1).replaceAll("_", " ");
 const isBlank = (value) => value == null || value.length === 0;
@@ -66,7 +73,8 @@ async function buildReport(period, { signal, progress }) {
       ]),
       el(
         "p.soft",
-        "Proved: the cluster has given evidence. Not met: it has given evidence to the contrary. Not verifiable: it has given neither. " +
+        "Proved: the cluster has given evidence. Attested: it cannot, and its policy has a statement by two people. " +
+          "Not met: it has given evidence to the contrary. Not verifiable: it has given none. Events are not graded. " +
           "The period selects events; settings and health are the current ones. This report is not signed. Your operations team can make a signed one.",
       ),
       button(

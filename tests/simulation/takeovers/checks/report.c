@@ -67,7 +67,7 @@ static json_t *build_tables(struct sr_view *view)
     status.n_requests = open.count;
     report_reset_history(&report);
     json_t *section = report_begin_section(&report, "erasure", "");
-    report_undecided_requests(&report, &status);
+    (void)report_open_requests(&report, &status);
     (void)report_closed_requests(&report);
     json_t *tables = json_incref(json_object_get(section, "tables"));
     json_decref(section);
