@@ -143,6 +143,32 @@ static int find_fork(struct follower *follower, struct fork_search *search, stru
     return SR_OK;
 }
 
+/* The numbers of the position's cluster mean nothing in its successor from the takeover on, so the
+ * gap can start before the position. */
+static int fail_moved_takeover(const struct follower *follower, struct sr_err *err)
+{
+    return sr_err_set(err, SR_LIMIT,
+                      "cluster %016" PRIx64 " has taken over, so the entries from its takeover on "
+                      "are new, even those before the position; entries up to %" PRIu64
+                      " have expired or were moved",
+                      follower->end.cluster_id, follower->checkpoint->prune_record.base.number);
+}
+
+/* Fails for a position whose next entry the nodes no longer have. */
+static int fail_moved(struct follower *follower, struct sr_err *err)
+{
+    const struct audit_position *position = &follower->feed->position;
+    if (position->cluster_id != 0) {
+        SR_TRY(find_fork(follower, &(struct fork_search){.cluster_id = position->cluster_id}, err));
+        if (follower->end.cluster_id != position->cluster_id) {
+            return fail_moved_takeover(follower, err);
+        }
+    }
+    return sr_err_set(err, SR_LIMIT,
+                      "entries %" PRIu64 " to %" PRIu64 " have expired or were moved",
+                      position->link.number + 1, follower->checkpoint->prune_record.base.number);
+}
+
 /* Moves a position that the log does not continue back to an entry that both logs have. SR_AGAIN:
  * that needs a new checkpoint. */
 static int return_to_fork(struct follower *follower, struct sr_err *err)
@@ -159,6 +185,10 @@ static int return_to_fork(struct follower *follower, struct sr_err *err)
     SR_TRY(find_fork(follower, &search, err));
     /* The checkpoint cannot supply this ID, because it keeps its own through a promotion. */
     uint64_t cluster_id = follower->end.cluster_id;
+    if (cluster_id != position->cluster_id && search.entry == 0 &&
+        sr_audit_checkpoint_omits_moved(checkpoint)) {
+        return fail_moved_takeover(follower, err);
+    }
     /* A takeover after the position has inherited its entry, and so cannot explain the mismatch. */
     if (cluster_id == position->cluster_id || search.current_id == 0 ||
         search.entry > position->link.number) {
@@ -241,9 +271,7 @@ static int start(struct follower *follower, struct sr_err *err)
         position->has_hash = true;
     }
     if (position->link.number < base->number) {
-        return sr_err_set(err, SR_LIMIT,
-                          "entries %" PRIu64 " to %" PRIu64 " have expired or were moved",
-                          position->link.number + 1, base->number);
+        return fail_moved(follower, err);
     }
     if (position->link.number > checkpoint->head.number ||
         (position->has_hash && position->link.number == checkpoint->head.number &&

@@ -55,9 +55,9 @@ void audit_cursor_prepare_output(bool is_feed)
         return; /* the first write reports it */
     }
     /* A crash or a full disk can leave half a line. The entry is printed again, but no consumer
-     * could parse it behind that half. */
+     * could parse it behind that half. The mark lets a forwarder drop the half without parsing. */
     if (S_ISREG(output.st_mode) && has_unfinished_line(output.st_size)) {
-        putchar('\n');
+        puts(" (incomplete)");
     }
     if (is_feed && (S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode))) {
         output_warning(

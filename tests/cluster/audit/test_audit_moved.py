@@ -253,6 +253,9 @@ def test_a_follower_skips_moved_entries_only_on_request(moved, tmp_path):
     cursor.write_text(f"1:{'0' * 64}")
     assert "continue with --after" in audit(cluster, "search", "--cursor", cursor, code=1).stderr
     assert search(cluster, "--cursor", cursor, "--after", str(base))[0]["entry"] == base + 1
+    for number in 1, base + 1:  # in another cluster, whose takeover may be among the moved entries
+        position = f"{number}:{'0' * 64}:{'1' * 16}"
+        assert "has taken over" in audit(cluster, "search", "--after", position, code=1).stderr
     with Command(cluster).start("audit", "search", "--follow") as follower:
         follower.stdout.read(1)
         follower.terminate()

@@ -3,6 +3,7 @@
 
 import http.server
 import json
+import os
 import pathlib
 import re
 import shlex
@@ -20,6 +21,7 @@ from harness.erasure.cluster import call
 from harness.external import debian
 
 SETUP = pathlib.Path(__file__).resolve().parents[3] / "deploy/siem"
+OTHER_ACCOUNT = 65534
 FORWARDER_FILES = {"cfgfile": "conf", "persist-file": "positions", "pidfile": "pid", "control": "control"}
 
 
@@ -89,7 +91,8 @@ def forwarder(directory, files, pki, port):
     directory.mkdir()
     (directory / "conf").write_text(f"@version: current\n{configuration}")
     modules = next(root.rglob("libhttp.so")).parent
-    words = [root / "usr/sbin/syslog-ng", "--foreground", "--stderr", "--no-caps", f"--module-path={modules}"]
+    words = [root / "usr/sbin/syslog-ng", "--foreground", "--stderr", f"--module-path={modules}"]
+    words += ["--no-caps"] if os.geteuid() != 0 else []
     words += [f"--{option}={directory / name}" for option, name in FORWARDER_FILES.items()]
     libraries = {str(path.parent) for path in root.rglob("lib*.so.*")}
     return Service(words, directory / "log", {"LD_LIBRARY_PATH": ":".join(libraries)})
@@ -128,6 +131,15 @@ class Pipeline:
         cursor, last = self.files / "cursor", search(self.cluster, "--after", "1")[-1]["entry"]
         wait_for(lambda: cursor.exists() and int(cursor.read_text().split(":")[0]) >= last, "the feed")
 
+    def set_owner_and_modes(self):
+        """Leaves the files as the unit does. Only root can give them to another account."""
+        settings = dict(re.findall(r"^(\w+)=(.*)", (SETUP / "strongroom-audit-feed.service").read_text(), re.MULTILINE))
+        self.files.chmod(int(settings["LogsDirectoryMode"], 8))
+        for path in self.files.glob("*.jsonl"):
+            path.chmod(0o666 & ~int(settings["UMask"], 8))
+        for path in [self.files, *self.files.glob("*.jsonl")] if os.geteuid() == 0 else []:
+            os.chown(path, OTHER_ACCOUNT, OTHER_ACCOUNT)
+
     def wait_delivered(self):
         """Waits until the SIEM has each entry so far with all of its keys. Every line there must be valid JSON."""
         expected = {entry["entry"]: entry["keys"] for entry in search(self.cluster)}
@@ -157,6 +169,12 @@ def pipeline(one_node, tmp_path):
 
 
 def test_no_restart_loses_an_entry(pipeline):
+    pipeline.feed.start()
+    pipeline.write()
+    pipeline.feed.stop()
+    pipeline.set_owner_and_modes()
+    with max(pipeline.files.glob("*.jsonl")).open("a") as file:
+        file.write('{"entry":99,"keys":[{"use":"put"}')  # as a full disk leaves it
     for service in pipeline.services:
         service.start()
     pipeline.write()
