@@ -256,6 +256,20 @@ bool sr_control_is_final_erasure(const struct sr_control_row *row)
            value->erasure->is_final;
 }
 
+struct sr_control_stamp sr_control_erasure_origin(const struct sr_control_row *row)
+{
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    Strongroom__ControlValue *value = NULL;
+    if (row->value.size == 0 ||
+        sr_control_value_unpack(row, &arena, &value, &(struct sr_err){0}) != SR_OK ||
+        value->erasure->keys_cluster_id == 0) {
+        return row->stamp;
+    }
+    return (struct sr_control_stamp){.cluster_id = value->erasure->keys_cluster_id,
+                                     .index = value->erasure->keys_index};
+}
+
 /* ---- The policy ---- */
 
 /* @ret borrows from the merged list @rows. */

@@ -63,6 +63,9 @@ int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *a
                             Strongroom__ControlValue **ret, struct sr_err *err);
 /* Whether @row, which may be NULL, is a valid erasure with ControlErasure.is_final. */
 bool sr_control_is_final_erasure(const struct sr_control_row *row);
+/* Returns a stamp whose cluster had made the erasure of @row by its index. That is the row's own,
+ * unless the row was derived from subject keys. Only those two fields are meaningful. */
+struct sr_control_stamp sr_control_erasure_origin(const struct sr_control_row *row);
 
 /* Returns the stamp of the policy in the merged list @rows; zero if it has none. A takeover
  * compares these stamps to detect a later policy, which may name targets that it has not read

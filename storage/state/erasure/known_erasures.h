@@ -12,8 +12,9 @@
 
 #include "base/buf.h"
 
-#define SR_KNOWN_ERASURE_BYTES      16
-#define SR_KNOWN_ERASURES_BYTES_MAX ((size_t)16 * SR_KNOWN_ERASURE_BYTES)
+#define SR_KNOWN_ERASURE_BYTES 16
+/* Each takeover adds about one cluster, so this lasts for ten years of monthly ones. */
+#define SR_KNOWN_ERASURES_BYTES_MAX ((size_t)128 * SR_KNOWN_ERASURE_BYTES)
 
 struct sr_known_erasures {
     uint8_t bytes[SR_KNOWN_ERASURES_BYTES_MAX];

@@ -99,17 +99,21 @@ int sr_register_is_newly_retained(struct sr_view *view, const struct sr_policy *
     const struct sr_hidden_subject *hidden =
         info.is_hidden ? sr_subjects_row_hidden(table, info.row) : NULL;
     struct sr_period_end end = {0};
-    if (hidden != NULL && hidden->deleted == 0) { /* otherwise it can no longer be stopped */
+    bool can_be_stopped = hidden != NULL && hidden->deleted == 0;
+    if (can_be_stopped) {
         end = sr_period_end_of(sr_subject_period(policy, subject), hidden->last_write_ms,
                                hidden->time_ms);
     }
     sr_hidden_subject_unref(hidden);
-    *ret = end.time_ms > now_ms && end.time_ms > record->retained_until_ms;
-    if (*ret) { /* a review shows a retain-until date instead of a period that ends before it */
-        struct sr_retain_until own;
-        SR_TRY(sr_retain_until_get(view, subject, &own, err));
-        *ret = end.time_ms > own.date_ms;
-    }
+    struct sr_retain_until own = {0};
+    SR_TRY(can_be_stopped ? sr_retain_until_get(view, subject, &own, err) : SR_OK);
+    /* A review shows a retain-until date instead of a period that ends before it. */
+    bool has_longer_period = end.time_ms > now_ms && end.time_ms > record->retained_until_ms &&
+                             end.time_ms > own.date_ms;
+    /* No command gives a hidden subject a date, but a takeover can merge one. */
+    bool has_new_date =
+        own.date_ms > now_ms && record->own_date != STRONGROOM__RETAIN_UNTIL__DATE_AHEAD;
+    *ret = has_longer_period || has_new_date;
     return SR_OK;
 }
 

@@ -62,8 +62,9 @@ bool sr_register_has_expired(const Strongroom__ErasureState *state,
                              const Strongroom__ErasureRecord *record, uint64_t wall_ms);
 /* The reason for the suspension of a request that the next function finds. */
 #define SR_REASON_RETAINED "a retention was added or extended after its approval"
-/* Sets @ret to whether a period of @policy retains the hidden subject of @record at @now_ms, and
- * for longer than its last review has shown. Any thread. Fails only if the store fails. */
+/* Sets @ret to whether its date or a period of @policy retains the hidden subject of @record at
+ * @now_ms, and for longer than its last review has shown. Any thread. Fails only if the store
+ * fails. */
 int sr_register_is_newly_retained(struct sr_view *view, const struct sr_policy *policy,
                                   const Strongroom__ErasureRecord *record, uint64_t now_ms,
                                   bool *ret, struct sr_err *err);

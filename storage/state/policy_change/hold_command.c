@@ -229,9 +229,11 @@ static int place(struct sr_policy_step *step, const Strongroom__V1__HoldRequest 
     if (earlier != NULL) {
         hold->known_erasures = earlier->known_erasures;
         hold->release_stamp = earlier->release_stamp;
-    } else if (hold->is_prefix && sr_apply_feature_level(step->store) >= SR_LEVEL_FINAL_ERASURES) {
+    } else if (sr_apply_feature_level(step->store) >= SR_LEVEL_FINAL_ERASURES) {
         SR_TRY(find_release(step, hold, &release));
-        list_earlier_erasures(step->store, &known);
+        if (hold->is_prefix) { /* a hold on one subject has erased_epoch instead */
+            list_earlier_erasures(step->store, &known);
+        }
         hold->known_erasures = (ProtobufCBinaryData){known.size, known.bytes};
         hold->release_stamp = sr_binary_from(sr_buf_bytes(&release));
     }

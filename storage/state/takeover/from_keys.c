@@ -104,11 +104,11 @@ static int add_erasure(struct comparison *comparison, const struct sr_control_ro
         /* The erasure has followed its request, so its stamp must be above that too. */
         after = sr_control_stamp_compare(request->stamp, after) > 0 ? request->stamp : after;
     }
-    /* A later hold on a prefix must be able to show that its cluster had this erasure
-     * (known_erasures.h). Generation 0 still ranks below every real stamp. */
-    if (row.is_final && after.generation == 0 && comparison->keys.index > 0) {
-        after = (struct sr_control_stamp){.cluster_id = comparison->keys.cluster_id,
-                                          .index = comparison->keys.index - 1};
+    /* The stamp only ranks the row. Whether the cluster of a hold had this erasure follows from the
+     * point of the keys (known_erasures.h). */
+    if (row.is_final && comparison->keys.index > 0) {
+        row.keys_cluster_id = comparison->keys.cluster_id;
+        row.keys_index = comparison->keys.index;
     }
     replace_row(comparison, old, after, &value);
     return SR_OK;

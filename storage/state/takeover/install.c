@@ -638,7 +638,7 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
                       err));
     /* These cancellations are the new cluster's own, so store_rows must not overwrite their
      * rows. */
-    SR_TRY(sr_control_withdraw_held_erasures(install, err));
+    SR_TRY(sr_control_settle_held_erasures(install, err));
     SR_TRY(sr_control_show_held_subjects(install, err));
     SR_TRY(drop_shortenings(install, err));
     SR_TRY(sr_policy_state_keep_gaps(store, err));

@@ -196,9 +196,10 @@ int sr_control_find_dated(struct sr_control_install *install, struct sr_buf *out
 int sr_control_install_subjects(struct sr_control_install *install, struct sr_keys_point keys,
                                 struct sr_err *err);
 /* Replaces the row of each final erasure that a hold has prevented by a tombstone. The person lives
- * on in this cluster, and a later takeover must not destroy the key once the hold is released. Call
+ * on in this cluster, and a later takeover must not destroy the key once the hold is released.
+ * Conversely, undoes such a tombstone of another cluster if this store has destroyed the key. Call
  * it after the rows are stored. */
-int sr_control_withdraw_held_erasures(struct sr_control_install *install, struct sr_err *err);
+int sr_control_settle_held_erasures(struct sr_control_install *install, struct sr_err *err);
 /* Cancels the pending erasures of the subjects that a hold names, as placing the hold does.
  * Otherwise its release would destroy the records. A subject that only a hold on a prefix covers
  * stays hidden. */

@@ -323,11 +323,12 @@ static bool follows_erasure(const struct sr_control_install *install,
     uint8_t id[SR_CONTROL_ID_BYTES];
     sr_control_id(SR_CONTROL_KIND(ERASURE), sr_bytes_from(hold->subject), id);
     bool is_same_subject = memcmp(id, erasure->id, sizeof(id)) == 0;
+    struct sr_control_stamp origin = sr_control_erasure_origin(erasure);
     return (is_same_subject && hold->erased_epoch > info_of(install, erasure).erased) ||
-           sr_known_erasures_include(sr_bytes_from(hold->known_erasures), erasure->stamp.cluster_id,
-                                     erasure->stamp.index) ||
-           (row != NULL && row->stamp.cluster_id == erasure->stamp.cluster_id &&
-            row->stamp.index > erasure->stamp.index);
+           sr_known_erasures_include(sr_bytes_from(hold->known_erasures), origin.cluster_id,
+                                     origin.index) ||
+           (row != NULL && row->stamp.cluster_id == origin.cluster_id &&
+            row->stamp.index > origin.index);
 }
 
 /* Whether @hold, which covers the subject of @erasure, prevents it.
@@ -340,7 +341,7 @@ static bool prevents(const struct sr_control_install *install,
 {
     const struct sr_control_row *own = find_hold(&install->own, hold);
     return !follows_erasure(install, hold, erasure) ||
-           (own != NULL && own->stamp.cluster_id != erasure->stamp.cluster_id &&
+           (own != NULL && own->stamp.cluster_id != sr_control_erasure_origin(erasure).cluster_id &&
             sr_control_stamp_compare(sr_control_stamp_unpack(sr_bytes_from(hold->release_stamp)),
                                      own->stamp) <= 0);
 }
@@ -588,7 +589,7 @@ static bool has_erasure_without_row(const struct sr_control_install *install,
 }
 
 /* Records that the store now has the erasures in @rows, and those in its subject @keys. That is not
- * so if it has omitted a change. A row without a time lacks its real stamp. */
+ * so if it has omitted a change. */
 static int note_known(struct sr_control_install *install, struct sr_control_rows rows,
                       struct sr_keys_point keys, struct sr_err *err)
 {
@@ -598,8 +599,9 @@ static int note_known(struct sr_control_install *install, struct sr_control_rows
     }
     for (size_t i = 0; install->omitted == 0 && i < rows.count; i++) {
         const struct sr_control_row *row = &rows.list[i];
-        if (row->time_ms != 0 && sr_control_is_final_erasure(row)) {
-            sr_known_erasures_add(&known, row->stamp.cluster_id, row->stamp.index);
+        if (sr_control_is_final_erasure(row)) {
+            struct sr_control_stamp origin = sr_control_erasure_origin(row);
+            sr_known_erasures_add(&known, origin.cluster_id, origin.index);
         }
     }
     return known.size > 0 && sr_apply_feature_level(install->store) >= SR_LEVEL_FINAL_ERASURES
@@ -646,13 +648,34 @@ static int install_erasures(struct sr_control_install *install, struct sr_keys_p
     return note_known(install, rows, keys, err);
 }
 
-int sr_control_withdraw_held_erasures(struct sr_control_install *install, struct sr_err *err)
+/* The tombstone @row shows that a hold has kept its subject in another cluster. If this store has
+ * destroyed the key, the records cannot come back. The erasure then gets its row again, or the ID
+ * could be used for a new person. */
+static int reinstate_if_destroyed(struct sr_control_install *install,
+                                  const struct sr_control_row *row, struct sr_err *err)
+{
+    const struct sr_control_row *own = sr_control_index_find(&install->own, row->id);
+    if (!sr_control_is_final_erasure(own) || info_of(install, row).has_key) {
+        return SR_OK;
+    }
+    Strongroom__ControlValue *value = NULL;
+    sr_arena_reset(&install->arena);
+    SR_TRY(sr_control_value_unpack(own, &install->arena, &value, err));
+    sr_control_stamp_erasure(install->store, row->id + 1, value->erasure->pattern);
+    return sr_control_install_flush_if_full(install, err);
+}
+
+int sr_control_settle_held_erasures(struct sr_control_install *install, struct sr_err *err)
 {
     struct sr_control_rows rows =
         sr_control_rows_of(&install->newer, SR_CONTROL_KIND(ERASURE), SR_CONTROL_KIND(ERASURE));
-    for (size_t i = 0; install->is_erasure_held != NULL && i < rows.count; i++) {
-        if (install->is_erasure_held[i] && sr_control_is_final_erasure(&rows.list[i])) {
-            sr_control_stamp_removal(install->store, rows.list[i].id);
+    for (size_t i = 0; i < rows.count; i++) {
+        const struct sr_control_row *row = &rows.list[i];
+        bool is_held = install->is_erasure_held != NULL && install->is_erasure_held[i];
+        if (row->value.size == 0) {
+            SR_TRY(reinstate_if_destroyed(install, row, err));
+        } else if (is_held && sr_control_is_final_erasure(row)) {
+            sr_control_stamp_removal(install->store, row->id);
             SR_TRY(sr_control_install_flush_if_full(install, err));
         }
     }

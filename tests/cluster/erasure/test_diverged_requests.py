@@ -10,6 +10,7 @@ from harness.backup.access import back_up_changes, run
 from harness.backup.recover import backdate, recover
 from harness.backup.site import Site, unreachable
 from harness.backup.takeover import accept_losses
+from harness.cluster import wait_for
 from harness.command import cli_json
 from harness.erasure.cluster import PATTERN, record_wipes
 
@@ -78,7 +79,16 @@ def test_the_renewal_of_a_hold_on_a_prefix_does_not_revive_an_erased_person(site
     assert keys(recover_from(site, disk)) == ["person/1/notes"]
 
 
-def test_a_hold_on_a_prefix_does_not_revive_a_person_whose_erasure_was_only_in_the_keys(site):
+def lose_backups_since(site, earlier):
+    """Leaves the target as if only the subject keys had arrived since its copy `earlier` was made."""
+    for path in list(site.target.rglob("*")):
+        name = path.relative_to(site.target)
+        if path.is_file() and "subjects" not in name.parts and not (earlier / name).exists():
+            path.unlink()
+
+
+@pytest.mark.parametrize("erasure_is_merged", [False, True])
+def test_a_hold_on_a_prefix_does_not_revive_a_person_whose_erasure_was_only_in_the_keys(site, erasure_is_merged):
     site.run()
     run(site.cluster, *PEOPLE)
     disk = copy_disk(site)
@@ -86,25 +96,27 @@ def test_a_hold_on_a_prefix_does_not_revive_a_person_whose_erasure_was_only_in_t
     earlier = site.copy_target("earlier")
     run(site.cluster, ERASE)
     site.first.kill()
-    for path in list(site.target.rglob("*")):
-        name = path.relative_to(site.target)
-        if path.is_file() and "subjects" not in name.parts and not (earlier / name).exists():
-            path.unlink()
-    second = site.restored()
-    assert keys(second) == ["person/1/notes"]
-    run(second, HOLD)
-    lose(second)
+    lose_backups_since(site, earlier)
+    holder = site.restored()
+    if erasure_is_merged:
+        lose(holder)
+        holder = recover_from(site, shutil.copytree(disk, site.path / "copy"))
+    assert keys(holder) == ["person/1/notes"]
+    run(holder, HOLD)
+    lose(holder)
     assert keys(recover_from(site, disk)) == ["person/1/notes"]
 
 
-def test_a_released_hold_revives_no_one_when_its_case_is_opened_again(site):
+@pytest.mark.parametrize("held, options", [("person/", "--prefix"), ("person/2/", "--allow-empty")])
+def test_a_released_hold_revives_no_one_when_its_case_is_opened_again(site, held, options):
+    hold = f"hold place {held} {options} --case inquiry --reason order"
     site.run()
-    run(site.cluster, *PEOPLE, HOLD)
+    run(site.cluster, *PEOPLE, hold)
     disk = copy_disk(site)
     lose(site.cluster)
     second = site.restored()
     record_wipes(second)
-    run(second, "hold release person/ --case inquiry --reason over", ERASE, HOLD)
+    run(second, f"hold release {held} --case inquiry --reason over", ERASE, hold)
     lose(second)
     assert keys(recover_from(site, disk)) == ["person/1/notes"]
 
@@ -136,6 +148,18 @@ def test_a_hold_on_a_prefix_keeps_a_person_whose_erasure_its_cluster_has_missed(
     new = recover_from(site, disk)
     assert keys(new) == ["person/1/notes", "person/2/notes"]
     assert cli_json(new, "erase", "status", "person/2/")[0]["record"]["state"] == "suspended"
+
+
+def test_a_date_of_a_diverged_cluster_returns_a_hidden_person_for_a_decision(site):
+    def hide(first):
+        first.apply_policy({"erasure.grace_period": "7d"})
+        run(first, ERASE + " --wait 0")
+
+    second, disk = diverge(site, hide)
+    run(second, "retention set person/2/ --until 2099-01-01 --reason child")
+    lose(second)
+    new = recover_from(site, disk)
+    wait_for(lambda: "person/2/notes" in keys(new), "the suspension of the request")
 
 
 def test_the_canceled_requests_of_both_clusters_stay_and_name_no_erased_person(site):

@@ -76,6 +76,8 @@ static void the_seeds_of_past_faults_pass(void **state)
     run_passing(1100275, true, &result);
     /* A takeover suspended a request that another cluster made again afterward. */
     run_passing(1200468, true, &result);
+    /* A hold of another cluster freed the ID of a person whom this one had erased. */
+    run_passing(1301158, true, &result);
 }
 
 static void a_seed_determines_its_run(void **state)
