@@ -1,17 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Grades the controls that lie outside the cluster, such as a key service (decision 0404). The
- * cluster has no evidence about them, so two people can attest them in the policy.
+ * cluster has no evidence about them, so two people can attest them in the policy. The policy does
+ * not show how it came about, so the attesters are those whom the audit log names for the last
+ * change of the attestation.
  *
  * An attestation replaces only the absence of evidence. No caller offers one for a fault that the
  * cluster has observed, such as a master key on the disk of its data.
  */
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/rfc3339.h"
 #include "node/report/report.h"
+#include "storage/audit/detail.h"
+#include "storage/audit/takeover.h"
 
 /* A statement that need never be renewed would outlive the people who made it. */
 #define ATTESTATION_DAYS_MAX 400
@@ -23,11 +28,44 @@ static const char *const control_names[SR_ATTESTED_COUNT] = {
     [SR_ATTESTED_CLIENT_NETWORK] = "client_network",
     [SR_ATTESTED_BACKUP_REGION] = "backup_region"};
 
-/* Returns why @attestation does not count, or NULL. */
-static const char *find_defect(const struct report *report,
-                               const struct sr_attestation *attestation)
+/* Whether the detail of @entry has a difference within the attestation of @control. */
+static bool changes(const struct sr_audit_entry *entry, enum sr_attested_control control)
 {
-    const struct sr_policy *policy = &report->policy;
+    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
+    struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
+    struct sr_bytes name;
+    char path[64];
+    size_t size = (size_t)snprintf(path, sizeof(path), "attestations.%s.", control_names[control]);
+    while (sr_audit_detail_next(&rest, &name, &value)) {
+        if (sr_bytes_equal(name, sr_bytes_of("weakens")) && value.size > size &&
+            memcmp(value.data, path, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void report_follow_attestations(struct report *report, const struct sr_audit_entry *entry)
+{
+    /* A takeover can bring a policy whose entries are lost, and it runs on other machines. */
+    bool is_takeover = sr_audit_takeover_of(entry, &(struct sr_audit_takeover){0});
+    bool sets_policy =
+        report_entry_is(entry, REPORT_POLICY_OPERATIONS) && !sr_audit_entry_is_denial(entry);
+    for (enum sr_attested_control control = 0; control < SR_ATTESTED_COUNT; control++) {
+        json_t *names = report->history.attesters[control];
+        if (is_takeover) {
+            json_object_clear(names);
+        } else if (sets_policy && changes(entry, control)) {
+            json_object_clear(names);
+            report_entry_add_actors(entry, names);
+        }
+    }
+}
+
+/* Returns why @attestation, which @attesters have made, does not count, or NULL. */
+static const char *find_defect(const struct report *report,
+                               const struct sr_attestation *attestation, json_t *attesters)
+{
     uint64_t until_ms = 0;
     sr_check(sr_rfc3339_parse_bound(attestation->until, true, &until_ms)); /* the policy is valid */
     if (until_ms < report->now_ms) {
@@ -36,8 +74,9 @@ static const char *find_defect(const struct report *report,
     if (until_ms > report->now_ms + ATTESTATION_DAYS_MAX * REPORT_DAY_MS) {
         return "its date is more than 400 days ahead";
     }
-    if (policy->erasure.grace_period_ms == 0 || policy->cluster.administrators_count < 2) {
-        return "one person can change this policy";
+    if (report->log_err.status != SR_OK || report_count_people(attesters) < 2) {
+        return "the audit log does not show that two people have made it in this cluster, so "
+               "renew it";
     }
     return NULL;
 }
@@ -48,7 +87,8 @@ enum report_result report_outside_control(struct report *report, enum sr_atteste
 {
     const struct sr_policy_attestations *all = report->policy.attestations;
     const struct sr_attestation *attestation = all != NULL ? all->of[control] : NULL;
-    const char *defect = attestation != NULL ? find_defect(report, attestation) : NULL;
+    json_t *attesters = report->history.attesters[control];
+    const char *defect = attestation != NULL ? find_defect(report, attestation, attesters) : NULL;
     char text[TEXT_BYTES_MAX];
     va_list arguments;
     va_start(arguments, format);
@@ -63,12 +103,7 @@ enum report_result report_outside_control(struct report *report, enum sr_atteste
                            text, control_names[control], defect);
         return otherwise;
     }
-    json_t *names = report_new_names(report);
-    for (unsigned i = 0; i < attestation->by_count; i++) {
-        report_add_name(names, sr_bytes_of(attestation->by[i]));
-    }
-    report_add_finding(report, REPORT_ATTESTED, NULL,
-                       "%s According to the policy, %s attest until %s: %s", text,
-                       report_names(report, names), attestation->until, attestation->statement);
+    report_add_finding(report, REPORT_ATTESTED, NULL, "%s Attested by %s, until %s: %s", text,
+                       report_names(report, attesters), attestation->until, attestation->statement);
     return REPORT_ATTESTED;
 }

@@ -14,7 +14,7 @@
 
 #define READ_ATTEMPTS         5
 
-#define TOPICS_WITHOUT_FILTER 7 /* see needs_no_filter */
+#define TOPICS_WITHOUT_FILTER 8 /* see needs_no_filter */
 #define OTHER_FILTERS         3 /* for the history, a record's watchers, and misdated entries */
 _Static_assert(REPORT_TOPIC_COUNT - TOPICS_WITHOUT_FILTER + OTHER_FILTERS <= SR_AUDIT_FILTERS_MAX,
                "one request has all filters");
@@ -27,10 +27,11 @@ static bool uses_records(const struct sr_audit_entry *entry)
     return sr_audit_query_matches(&any_use, entry);
 }
 
-/* A long policy continues in further entries, of which only the first names its action. */
+/* A long policy continues in further entries, of which only the first names its action. The
+ * approval of an erasure has no action, and is always one entry. */
 static bool names_action(const struct sr_audit_entry *entry)
 {
-    return report_entry_has(entry, "action");
+    return report_entry_has(entry, "action") || report_entry_is(entry, "erasure.approve");
 }
 
 static bool begins_outage(const struct sr_audit_entry *entry)
@@ -72,6 +73,9 @@ static const struct {
     [REPORT_TOPIC_ERASURES] = {.title = "Erasures",
                                .query = {.operation = "erasure"},
                                .is_effective = report_entry_removes_records},
+    [REPORT_TOPIC_WIPES] = {.title = "Stated wipes of former key holders",
+                            .query = {.operation = "erasure.wiped"},
+                            .needs_no_filter = true},
     [REPORT_TOPIC_ACCESS] =
         {.title = "Changes of access, and copies of all records",
          .query = {.operation =
@@ -103,7 +107,8 @@ static const struct {
     [REPORT_TOPIC_SHORTENINGS] = {.title =
                                       "Retain-until dates that shortened a retention, or may have",
                                   .query = {.operation = "retention.set,pending"},
-                                  .detail = "shortened"},
+                                  .detail = "shortened",
+                                  .needs_two_people = true},
     [REPORT_TOPIC_VOTER_CONFIRMATIONS] = {.title = "Confirmations by a voter's configuration",
                                           .query = {.operation = "pending.confirm,erasure.approve"},
                                           .detail = "confirmed_by",
@@ -160,11 +165,7 @@ static bool shows_two_people(const struct report *report, const struct sr_audit_
     json_t *names = json_object();
     report_add_earlier_actors(report, entry, names);
     report_entry_add_actors(entry, names);
-    size_t people = 0;
-    for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at)) {
-        people += strncmp(json_object_iter_key(at), REPORT_CONFIGURATION_OF,
-                          strlen(REPORT_CONFIGURATION_OF)) != 0;
-    }
+    size_t people = report_count_people(names);
     json_decref(names);
     return people >= 2 || report_entry_has(entry, "approver");
 }
@@ -204,6 +205,7 @@ static void classify_entry(void *arg, const struct sr_audit_entry *entry)
         }
     }
     report_follow_entry(report, entry);
+    report_follow_attestations(report, entry);
 }
 
 /* Discards the results of an earlier attempt. SR_AGAIN: a move or a prune has overtaken it. */

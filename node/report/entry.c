@@ -3,10 +3,15 @@
  * Interprets one audit entry for the compliance report: what it did, to which subject, and who
  * acted.
  */
+#include <string.h>
+
 #include "node/report/report.h"
 #include "proto/author.h"
 #include "storage/audit/detail.h"
 #include "storage/audit/key_list.h"
+
+/* Starts the name of an actor that is a voter's configuration, and no person. */
+#define CONFIGURATION_OF "the configuration of "
 
 bool report_entry_is(const struct sr_audit_entry *entry, const char *operations)
 {
@@ -61,7 +66,7 @@ void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names)
     }
     sr_buf_clear(&name);
     if (report_entry_has(entry, "confirmed_by")) {
-        sr_buf_append_text(&name, REPORT_CONFIGURATION_OF);
+        sr_buf_append_text(&name, CONFIGURATION_OF);
     }
     sr_buf_append(&name, user.data, user.size);
     if (certificate.size > 0 && !sr_bytes_equal(user, certificate)) {
@@ -74,6 +79,15 @@ void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names)
         sr_buf_append_text(&name, is_client ? "an unidentified client" : "the cluster");
     }
     report_add_name(names, sr_buf_bytes(&name));
+}
+
+size_t report_count_people(json_t *names)
+{
+    size_t count = 0;
+    for (void *at = json_object_iter(names); at != NULL; at = json_object_iter_next(names, at)) {
+        count += strncmp(json_object_iter_key(at), CONFIGURATION_OF, strlen(CONFIGURATION_OF)) != 0;
+    }
+    return count;
 }
 
 struct sr_bytes report_entry_subject(const struct sr_audit_entry *entry)

@@ -191,6 +191,18 @@ static void list_ineffective_requests(struct report *report)
     }
 }
 
+static void list_wipes(struct report *report)
+{
+    const struct report_entries *wipes = &report->found[REPORT_TOPIC_WIPES];
+    if (report->log_err.status == SR_OK && wipes->effective_count > 0) {
+        report_event(report,
+                     "%s of former key holders, stated by %s. The cluster cannot verify a wipe.",
+                     report_count(report, wipes->effective_count, "wipe"),
+                     report_names(report, wipes->actors));
+        report_add_audit_entries(report, REPORT_TOPIC_WIPES);
+    }
+}
+
 static void summarize_erasures(struct report *report, const Strongroom__ErasureState *state)
 {
     const struct report_entries *found = &report->found[REPORT_TOPIC_ERASURES];
@@ -210,7 +222,8 @@ static void summarize_erasures(struct report *report, const Strongroom__ErasureS
                     state->erasures);
     if (state->completed == state->erasures) {
         report_prove(report, "Every member and target has confirmed that it no longer has the keys "
-                             "of the erased subjects.");
+                             "of the erased subjects. For storage that is no longer in use, there "
+                             "is only an administrator's statement that it was wiped.");
     }
 }
 
@@ -229,7 +242,7 @@ static void check_incomplete(struct report *report,
     const char *remedy = is_fault ? "See what `strongroom erase status` waits for." : NULL;
     if (!is_fault) {
         report_prove(report, "The register shows that each incomplete erasure is within its "
-                             "deadline. The others are confirmed by every member and target.");
+                             "deadline.");
     }
     report_add_finding(report, result, remedy,
                        "Erasures that are not complete: %" PRIu64
@@ -270,6 +283,10 @@ void report_erasure(struct report *report)
         return;
     }
     check_deletion_warnings(report);
+    if (report->policy_err.status == SR_OK) {
+        report_note(report, "A request must be complete within %s.",
+                    report_period(report, sr_policy_erasure_deadline_ms(&report->policy)));
+    }
     const Strongroom__ErasureState *state = status->state;
     if (state == NULL || state->n_patterns == 0) {
         report_conclude(report, "No person can be erased from the backups.");
@@ -297,5 +314,6 @@ void report_erasure(struct report *report)
     list_holds(report);
     (void)report_check_audit_coverage(report);
     list_ineffective_requests(report);
+    list_wipes(report);
     report_add_audit_entries(report, REPORT_TOPIC_ERASURES);
 }

@@ -36,6 +36,9 @@ void report_reset_history(struct report *report)
         .empty_erasures = report_new_names(report),
         .unmarked_purges = report_new_names(report),
     };
+    for (size_t i = 0; i < SR_ATTESTED_COUNT; i++) {
+        report->history.attesters[i] = report_new_names(report);
+    }
     for (size_t i = 0; i < REPORT_SETTING_COUNT; i++) {
         report->history.changes[i].actors = report_new_names(report);
         report->history.changes[i].weakenings = report_new_names(report);
@@ -95,6 +98,23 @@ static void add_difference(struct report *report, const struct sr_audit_entry *e
     }
 }
 
+/* The first change since the start of the period shows the value at that start. */
+static void follow_grace_period(struct report *report, const struct sr_audit_entry *entry,
+                                const char *difference)
+{
+    static const char path[] = "erasure.grace_period: ";
+    struct report_history *history = &report->history;
+    if (strncmp(difference, path, strlen(path)) != 0) {
+        return;
+    }
+    const char *values = difference + strlen(path);
+    bool was_zero = strncmp(values, "0 ", 2) == 0;
+    bool is_zero = strstr(values, "-> 0") != NULL;
+    history->lacked_grace_period |= (was_zero && !history->has_changed_grace_period) ||
+                                    (is_zero && is_in_period(report, entry));
+    history->has_changed_grace_period = true;
+}
+
 static void follow_policy(struct report *report, const struct sr_audit_entry *entry)
 {
     struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
@@ -105,6 +125,7 @@ static void follow_policy(struct report *report, const struct sr_audit_entry *en
         if (weakens || sr_bytes_equal(name, sr_bytes_of("changes"))) {
             sr_buf_append_u8(&value, 0);
             add_difference(report, entry, (const char *)value.data, weakens);
+            follow_grace_period(report, entry, (const char *)value.data);
         }
     }
 }
@@ -279,7 +300,7 @@ void report_follow_entry(struct report *report, const struct sr_audit_entry *ent
     }
     if (is_in_period(report, entry) && report_entry_removes_records(entry)) {
         add_removal(history, entry);
-    } else if (report_entry_is(entry, "policy.apply,pending.confirm,pending.expire")) {
+    } else if (report_entry_is(entry, REPORT_POLICY_OPERATIONS)) {
         follow_policy(report, entry);
     } else if (report_entry_is(entry, "policy.open_emergency")) {
         count_emergency(history, entry->fields[SR_AUDIT_ACTOR], report_entry_subject(entry), 1);

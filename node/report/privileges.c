@@ -146,6 +146,12 @@ static void check_two_person_rule(struct report *report)
                        "policy, or destroy a key at once.");
         return;
     }
+    if (report->history.lacked_grace_period) {
+        report_not_met(report,
+                       "Review the changes of that time, and report on the rest with --since.",
+                       "The grace period was 0 within the period, so one administrator could act "
+                       "alone.");
+    }
     report_conclude(report,
                     "An action that weakens protection needs a second administrator, or root on a "
                     "voter, within %s.",

@@ -39,6 +39,7 @@ enum report_topic {
     REPORT_TOPIC_NODE_KEYS,
     REPORT_TOPIC_BACKUP_SECRET,
     REPORT_TOPIC_ERASURES,
+    REPORT_TOPIC_WIPES,
     REPORT_TOPIC_ACCESS,
     REPORT_TOPIC_WIDENINGS,
     REPORT_TOPIC_EMERGENCIES,
@@ -102,20 +103,24 @@ struct report_history {
     struct report_changes changes[REPORT_SETTING_COUNT];
     /* Its keys are the subjects whose last request for erasure a hold has canceled, at any time. */
     json_t *canceled_by_holds;
+    /* For each attestation, a set of names: who has changed it last in this cluster. */
+    json_t *attesters[SR_ATTESTED_COUNT];
 
     /* Sets of names, about the period. */
     json_t *earlier_emergencies; /* open at its start; see report_name_emergency */
     json_t *canceled;            /* subjects whose erasure was canceled */
     json_t *empty_erasures;      /* erased subjects that are not known to have had a record */
     json_t *unmarked_purges;     /* purged keys without retained_until */
+    bool lacked_grace_period;    /* at some time in the period, which has since been changed */
 
     /* Used only while the log is read. */
     json_t *requesters;       /* a set of names for each hidden subject */
     json_t *confirmers;       /* a set of names for the ID of each decided purge */
     json_t *open_emergencies; /* a count for each name */
     struct sr_audit_cancellation cancellation;
-    bool is_incomplete; /* report.unfinished_max was exceeded */
-    bool has_removal;   /* within the period */
+    bool is_incomplete;            /* report.unfinished_max was exceeded */
+    bool has_removal;              /* within the period */
+    bool has_changed_grace_period; /* since the start of the period */
 };
 
 /* The caller sets the first group of fields and log.scans_all, and zeros the rest. */
@@ -212,6 +217,8 @@ const void *report_call_member(struct report *report, size_t index, enum sr_meth
 
 /* ---- attestation.c ---- */
 
+/* Updates history.attesters with the next entry of the log. */
+void report_follow_attestations(struct report *report, const struct sr_audit_entry *entry);
 /* Adds a finding on a @control that the cluster cannot inspect, and returns its result. That is
  * REPORT_ATTESTED if the policy has a valid attestation, and else @otherwise, with @remedy. */
 enum report_result report_outside_control(struct report *report, enum sr_attested_control control,
@@ -235,9 +242,6 @@ const char *report_names(struct report *report, json_t *names);
 
 /* ---- entry.c ---- */
 
-/* Starts the name of an actor that is a voter's configuration, and no person. */
-#define REPORT_CONFIGURATION_OF "the configuration of "
-
 /* @operations is a list, as for sr_audit_operations_match. */
 bool report_entry_is(const struct sr_audit_entry *entry, const char *operations);
 /* Whether the detail of @entry has the field @name. */
@@ -246,12 +250,16 @@ bool report_entry_has(const struct sr_audit_entry *entry, const char *name);
 bool report_entry_removes_records(const struct sr_audit_entry *entry);
 /* Adds the requester of a pending action, and the caller as proto/author.h names it. */
 void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names);
+/* Returns how many of the @names that report_entry_add_actors has added are people. */
+size_t report_count_people(json_t *names);
 /* Returns the first key or prefix of @entry, borrowed. It is empty if there is none. */
 struct sr_bytes report_entry_subject(const struct sr_audit_entry *entry);
 
 /* ---- history.c ---- */
 
 #define REPORT_HISTORY_OPERATIONS "policy,pending,erasure"
+/* Of those, the ones with which a change of the policy takes effect. */
+#define REPORT_POLICY_OPERATIONS "policy.apply,pending.confirm,pending.expire"
 
 void report_reset_history(struct report *report);
 /* Updates report->history with the next entry of the log. */

@@ -12,6 +12,30 @@
 
 #define STATE(NAME) STRONGROOM__ERASURE_RECORD__STATE__##NAME
 
+enum timeliness {
+    IN_TIME,
+    DELAYED, /* past its deadline, but within the same time from its approval after a suspension */
+    LATE
+};
+
+/* Grades @record, which was still open at @time_ms. The register does not have the length of a
+ * suspension. So a delay after one is neither graded nor hidden, unless the approval was long ago.
+ */
+static enum timeliness timeliness_of(const Strongroom__ErasureRecord *record, uint64_t time_ms)
+{
+    if (record->deadline_ms == 0 || time_ms <= record->deadline_ms) {
+        return IN_TIME;
+    }
+    if (record->suspension == NULL || record->request == NULL ||
+        record->suspension->time_ms > record->deadline_ms ||
+        record->state == STATE(AWAITING_APPROVAL)) {
+        return LATE;
+    }
+    uint64_t allowed_ms = record->deadline_ms - record->request->time_ms;
+    return record->approval != NULL && time_ms > record->approval->time_ms + allowed_ms ? LATE
+                                                                                        : DELAYED;
+}
+
 static void add_undecided(json_t *rows, const Strongroom__ErasureRecord *record)
 {
     report_add_row(rows, "{so ss so so so so}", "subject",
@@ -30,6 +54,7 @@ uint64_t report_open_requests(struct report *report,
     json_t *rows =
         report_add_table(report, "Undecided requests for erasure", "strongroom pending list");
     json_t *late = report_new_names(report);
+    json_t *delayed = report_new_names(report);
     size_t awaiting = 0;
     uint64_t in_time = 0;
     for (size_t i = 0; i < status->n_requests; i++) {
@@ -39,16 +64,20 @@ uint64_t report_open_requests(struct report *report,
             add_undecided(rows, record);
             awaiting += awaits;
         }
-        /* A legal hold outranks the deadline. Without a deadline, an erasure is not known to be in
-         * time, and check_incomplete grades it. */
-        if (record->state == STATE(SUSPENDED) || record->deadline_ms == 0) {
-            continue;
-        }
-        if (record->deadline_ms < report->now_ms) {
+        /* A legal hold outranks the deadline. */
+        enum timeliness timeliness = timeliness_of(record, report->now_ms);
+        if (timeliness == LATE && record->state != STATE(SUSPENDED)) {
             report_add_name(late, sr_bytes_from(record->subject));
-        } else {
-            in_time += record->state == STATE(DESTROYING);
+        } else if (timeliness != IN_TIME) {
+            report_add_name(delayed, sr_bytes_from(record->subject));
         }
+        /* Without a deadline, an erasure is not known to be in time. check_incomplete grades it. */
+        in_time +=
+            record->state == STATE(DESTROYING) && record->deadline_ms != 0 && timeliness != LATE;
+    }
+    if (json_object_size(delayed) > 0) {
+        report_event(report, "Open after their deadline, and suspended now or earlier: %s.",
+                     report_names(report, delayed));
     }
     if (awaiting > 0) {
         report_event(report, "Requests for erasure that await an approval: %zu.", awaiting);
@@ -70,7 +99,7 @@ struct closed_listing {
     struct report *report;
     json_t *rows; /* the newest, in the order of their closing */
     uint64_t complete, canceled, expired;
-    uint64_t late;            /* of the complete ones, those that a legal hold does not explain */
+    uint64_t late, delayed; /* the requests that were open past their deadline within the period */
     json_t *expired_subjects; /* a set of names: those without a later request */
 };
 
@@ -126,18 +155,25 @@ static void add_closed(void *arg, const Strongroom__ErasureRecord *record)
     struct closed_listing *listing = arg;
     const struct sr_audit_query *period = &listing->report->query;
     uint64_t time_ms = record->end->time_ms;
-    if (time_ms < period->since_ms || (period->until_ms != 0 && time_ms > period->until_ms)) {
+    uint64_t until_ms = period->until_ms != 0 ? period->until_ms : UINT64_MAX;
+    /* A request that was closed after the period can have been overdue within it. */
+    if (time_ms >= period->since_ms && record->deadline_ms < until_ms) {
+        enum timeliness timeliness = timeliness_of(record, time_ms);
+        listing->late += timeliness == LATE;
+        listing->delayed += timeliness == DELAYED;
+    }
+    /* The person still waits for a decision, also in all later periods. */
+    if (record->state == STATE(EXPIRED) && record->subject.len > 0 && time_ms <= until_ms) {
+        report_add_name(listing->expired_subjects, sr_bytes_from(record->subject));
+    }
+    if (time_ms < period->since_ms || time_ms > until_ms) {
         return;
     }
     listing->complete += record->state == STATE(COMPLETE);
-    listing->late += record->state == STATE(COMPLETE) && record->suspension == NULL &&
-                     record->deadline_ms != 0 && time_ms > record->deadline_ms;
     listing->canceled += record->state == STATE(CANCELED);
     listing->expired += record->state == STATE(EXPIRED);
-    if (record->subject.len > 0) {
-        report_add_name(record->state == STATE(EXPIRED) ? listing->expired_subjects
-                                                        : listing->report->history.canceled,
-                        sr_bytes_from(record->subject));
+    if (record->state == STATE(CANCELED) && record->subject.len > 0) {
+        report_add_name(listing->report->history.canceled, sr_bytes_from(record->subject));
     }
     insert_row(listing->rows, row_of(record));
 }
@@ -165,8 +201,13 @@ uint64_t report_closed_requests(struct report *report)
     }
     if (listing.late > 0) {
         report_not_met(report, "File the reason for each delay with this report.",
-                       "Erasures that were completed after their deadline: %" PRIu64 ".",
+                       "Requests for erasure that were closed after their deadline: %" PRIu64 ".",
                        listing.late);
+    }
+    if (listing.delayed > 0) {
+        report_event(report,
+                     "Requests that were suspended, and closed after their deadline: %" PRIu64 ".",
+                     listing.delayed);
     }
     if (count > json_array_size(listing.rows)) {
         report_note(report, "Closed requests for erasure: these are the newest %zu of %" PRIu64 ".",

@@ -175,6 +175,11 @@ static void check_shortenings(struct report *report)
             report_names(report, shortened->subjects));
         report_add_audit_entries(report, REPORT_TOPIC_SHORTENINGS);
     }
+    if (json_object_size(shortened->unapproved) > 0) {
+        report_not_verifiable(report, "Compare their reasons with your retention schedule.",
+                              "No second person has decided these shorter dates: %s.",
+                              report_names(report, shortened->unapproved));
+    }
 }
 
 /* Such a removal is not known to be early, so one person's decision is not known to be a fault. */

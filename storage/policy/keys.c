@@ -281,7 +281,6 @@ static const struct sr_config_key approval_keys[] = {
 #define OWNER struct sr_attestation
 static const struct sr_config_key attestation_keys[] = {
     VALUE("statement", statement, TEXT, .min = 1, .max = KIB, REQUIRED),
-    LIST("by", by, SHORT_TEXTS, 2, 4, REQUIRED, .is_positional = true),
     TEXT("until", until, .check = date, REQUIRED),
     {0}};
 #undef OWNER

@@ -124,21 +124,6 @@ static int check_erasure_deadline(const struct sr_config_source *source,
                             sr_duration_text(sr_policy_erasure_deadline_ms(policy), text));
 }
 
-static int check_attestations(const struct sr_config_source *source, const struct sr_policy *policy,
-                              struct sr_err *err)
-{
-    for (unsigned i = 0; policy->attestations != NULL && i < SR_ATTESTED_COUNT; i++) {
-        const struct sr_attestation *attestation = policy->attestations->of[i];
-        for (unsigned k = 1; attestation != NULL && k < attestation->by_count; k++) {
-            if (sr_policy_lists(attestation->by, k, attestation->by[k])) {
-                return sr_config_reject(source, err, "attestations",
-                                        "`by` must name different people");
-            }
-        }
-    }
-    return SR_OK;
-}
-
 static int validate(const struct sr_config_source *source, const struct sr_policy *policy,
                     struct sr_err *err)
 {
@@ -160,7 +145,6 @@ static int validate(const struct sr_config_source *source, const struct sr_polic
     }
     SR_TRY(check_erasure_deadline(source, policy, err));
     SR_TRY(check_public_keys(source, policy, err));
-    SR_TRY(check_attestations(source, policy, err));
     SR_TRY(sr_issuers_validate(source, policy, err));
     SR_TRY(sr_declarations_validate(source, policy, err));
     return check_size(source, policy, err);

@@ -131,8 +131,6 @@ enum sr_attested_control {
 
 struct sr_attestation {
     char *statement;
-    char **by; /* the names of at least two different people */
-    unsigned by_count;
     char *until; /* its last day in UTC, as "2026-11-23" */
 };
 

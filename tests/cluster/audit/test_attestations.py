@@ -12,8 +12,10 @@ import tempfile
 import pytest
 import yaml
 
-from harness.audit.report import Report, days_later
+from harness.audit.cluster import configure, now
+from harness.audit.report import Report, days_later, wait_report
 from harness.cluster import wait_for
+from harness.erasure.cluster import start_with_subjects
 from harness.identity.issuer import Issuer
 from harness.initialized import Initialized
 
@@ -54,9 +56,9 @@ class Production(Initialized):
         self.strongroom("pending", "confirm", str(action["id"]), "--reason", "checked", "--yes", client="officer")
 
 
-def attestation(days=365, by=("Dana", "Noor")):
+def attestation(days=365):
     until = datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(days)
-    return {"statement": "We have checked it.", "by": by, "until": str(until)}
+    return {"statement": "We have checked it.", "until": str(until)}
 
 
 @pytest.fixture(scope="module")
@@ -82,7 +84,6 @@ def site(tmp_path_factory):
 
 
 def test_two_administrators_attest_what_the_cluster_cannot_inspect(site, tmp_path):
-    assert "different people" in site.request_policy(attestations={"master_keys": attestation(by=["Dana"] * 2)}).stderr
     site.request_policy(attestations=dict.fromkeys(CONTROLS, attestation()))
     report = Report(site)
     assert report.not_proved() == UNATTESTED
@@ -94,7 +95,7 @@ def test_two_administrators_attest_what_the_cluster_cannot_inspect(site, tmp_pat
     assert site.strongroom("get", "person/2/notes", check=False).returncode == 1  # a denial
     report = Report(site)
     assert (report.code, report.not_proved()) == (0, dict.fromkeys(UNATTESTED, "attested"))
-    report.expect("encryption", "attested", "Dana and Noor attest until")
+    report.expect("encryption", "attested", "Attested by root and officer, until")
     for form in "text", "html":
         summary = re.split("== \\[|<main>", site.strongroom("audit", "report", "-o", form).stdout)[0]
         assert "before the retention period expired: person/1/." in summary
@@ -103,6 +104,7 @@ def test_two_administrators_attest_what_the_cluster_cannot_inspect(site, tmp_pat
     for name, (section, result) in CONTROLS.items():
         later.expect(section, result, f"attestations.{name} does not count: it has expired")
     site.request_policy(attestations={"master_keys": attestation(days=1000)})
+    Report(site).expect("encryption", "attested", "by root and officer")  # a mere request changes nothing
     site.confirm()
     Report(site).expect("encryption", "not verifiable", "more than 400 days ahead")
 
@@ -115,8 +117,25 @@ def test_a_request_for_erasure_is_graded_only_after_its_deadline(site, tmp_path)
     site.strongroom("pending", "cancel", "person/3/", "--reason", "withdrawn")
 
 
+def test_a_missed_deadline_stays_in_the_report_of_its_period(one_node):
+    configure(one_node.nodes)
+    start_with_subjects(one_node)
+    one_node.put("person/1/notes", "text")
+    one_node.apply_policy({"erasure.grace_period": "1s", "erasure.deadline": "1s"})
+    one_node.strongroom("hold", "place", "person/1/", "--case", "inquest", "--reason", "order")
+    one_node.strongroom("erase", "person/1/", "--reason", "request 19", "--yes", check=False)
+    wait_report(one_node, "erasure", "Open after their deadline").expect_event("erasure", "earlier: person/1/.")
+    until = now()
+    one_node.strongroom("pending", "cancel", "person/1/", "--reason", "withdrawn")
+    report = Report(one_node, "--until", until)
+    report.expect_event("erasure", "closed after their deadline: 1.")
+    report.expect("privileges", "not met", "The grace period was 0")
+    Report(one_node, "--since", now()).expect_no("erasure", "after their deadline")
+
+
 def test_an_attestation_outweighs_no_evidence_and_needs_two_administrators(one_node):
     [node] = one_node.nodes
+    configure([node])
     one_node.start()
     one_node.apply_policy({"attestations": dict.fromkeys(CONTROLS, attestation())})
     Report(one_node).expect("encryption", "not met", "part of its data disk")
@@ -125,5 +144,5 @@ def test_an_attestation_outweighs_no_evidence_and_needs_two_administrators(one_n
     node.write_config()
     one_node.start()
     report = Report(one_node)
-    report.expect("encryption", "not verifiable", "one person can change this policy")
+    report.expect("encryption", "not verifiable", "does not show that two people")
     assert "attested" not in report.not_proved().values()
