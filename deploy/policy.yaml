@@ -237,19 +237,27 @@ erasure:
 #   # How many subjects that no retention covers can be hidden without an approver on one day in UTC, 0 to 100000000.
 #   unapproved_erasures_per_day: 100
 
-# What people attest for the compliance report, about controls that the cluster cannot inspect. See docs/compliance.md. An attestation counts
-# only if one administrator has applied it and another has confirmed it. This section needs feature level 2.
+# What people attest for the compliance report, about controls that the cluster cannot inspect. See docs/compliance.md. An
+# attestation counts only if one administrator has applied it and another has confirmed it. This section needs feature level 2.
 # attestations:
 #   # The master keys are not stored with the data.
 #   master_keys:
+#     # What the two people have checked. The report prints it.
 #     statement: The keys are in the Vault cluster in London, and only the nodes may use them.
-#     until: 2028-01-31 # its last day; it counts only within 400 days of that
+#     # The last day of the attestation. It counts only within 400 days of that.
+#     until: 2028-01-31
 #   # Only the right people have the claims that the rules of the issuers name.
-#   provider_accounts: {statement: The groups are reviewed each quarter., until: 2028-01-31}
+#   provider_accounts:
+#     statement: The groups are reviewed each quarter. # as for master_keys
+#     until: 2028-01-31 # as for master_keys
 #   # Only trusted hosts can reach the client ports, which accept clients without a certificate.
-#   client_network: {statement: A firewall admits only the application subnet., until: 2028-01-31}
+#   client_network:
+#     statement: A firewall admits only the application subnet. # as for master_keys
+#     until: 2028-01-31 # as for master_keys
 #   # A backup target is outside the region of the voters.
-#   backup_region: {statement: The file server is in Dublin., until: 2028-01-31}
+#   backup_region:
+#     statement: The file server is in Dublin. # as for master_keys
+#     until: 2028-01-31 # as for master_keys
 
 # Encrypted and signed full backups, and incremental backups between them, are uploaded to the targets.
 # Without this section nothing is backed up. One node makes each
