@@ -110,9 +110,11 @@ int sr_register_is_newly_retained(struct sr_view *view, const struct sr_policy *
     /* A review shows a retain-until date instead of a period that ends before it. */
     bool has_longer_period = end.time_ms > now_ms && end.time_ms > record->retained_until_ms &&
                              end.time_ms > own.date_ms;
-    /* No command gives a hidden subject a date, but a takeover can merge one. */
-    bool has_new_date =
-        own.date_ms > now_ms && record->own_date != STRONGROOM__RETAIN_UNTIL__DATE_AHEAD;
+    /* No command gives a hidden subject a date, but a takeover can merge one. A review that has
+     * shown a longer period, or that the date is lost, covers it. Otherwise no approval would last.
+     */
+    bool has_new_date = own.date_ms > now_ms && own.date_ms > record->retained_until_ms &&
+                        record->own_date != STRONGROOM__RETAIN_UNTIL__DATE_AHEAD;
     *ret = has_longer_period || has_new_date;
     return SR_OK;
 }
