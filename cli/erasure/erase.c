@@ -146,6 +146,18 @@ static const Strongroom__V1__ErasureQueryResponse *query(struct erase *erase, co
                                         &request.base, NULL, &erase->err);
 }
 
+/* A cluster that has diverged before a complete erasure can have stored the key again. */
+static void warn_of_remainders(const Strongroom__V1__ErasureStatusResponse *status)
+{
+    for (size_t i = 0; i < status->n_holders; i++) {
+        if (status->holders[i]->delay == SR_ERASURE_DELAY(REMAINDER)) {
+            output_warning("the target %s has the subject keys of a superseded cluster, which may "
+                           "not have carried out this erasure: see `strongroom takeover status`",
+                           status->holders[i]->name);
+        }
+    }
+}
+
 static int print_subject_status(struct command_context *ctx, const char *subject)
 {
     struct erase erase = {.remote = command_remote(ctx)};
@@ -172,6 +184,9 @@ static int print_subject_status(struct command_context *ctx, const char *subject
         }
         /* The state covers only the key, which does not protect the values in these backups. */
         json_object_set_new(result, "readable_backups", erase_print_readable(erase.status));
+    }
+    if (!is_destroying && erase.status != NULL) {
+        warn_of_remainders(erase.status);
     }
     if (is_destroying && erase.status != NULL) {
         uint64_t number = sr_erasure_number_of(erase.status->state, sr_bytes_of(subject));

@@ -203,8 +203,29 @@ static void list_wipes(struct report *report)
     }
 }
 
-static void summarize_erasures(struct report *report, const Strongroom__ErasureState *state)
+/* A cluster that has diverged before an erasure still has the key, and may have stored it after the
+ * erasure was complete. Returns whether a target has such subject keys. */
+static bool check_remainders(struct report *report,
+                             const Strongroom__V1__ErasureStatusResponse *status)
 {
+    bool has_any = false;
+    for (size_t i = 0; i < status->n_holders; i++) {
+        if (status->holders[i]->delay == STRONGROOM__V1__ERASURE_DELAY__ERASURE_DELAY_REMAINDER) {
+            has_any = true;
+            report_not_verifiable(report,
+                                  "Discard the remainder; see `strongroom takeover status`.",
+                                  "The target %s has the subject keys of a superseded cluster, "
+                                  "which may not have carried out every erasure.",
+                                  status->holders[i]->name);
+        }
+    }
+    return has_any;
+}
+
+static void summarize_erasures(struct report *report,
+                               const Strongroom__V1__ErasureStatusResponse *status)
+{
+    const Strongroom__ErasureState *state = status->state;
     const struct report_entries *found = &report->found[REPORT_TOPIC_ERASURES];
     /* The entries of an erasure can have moved or expired, unlike its request. */
     if (report_closed_requests(report) == 0 || found->effective_count > 0) {
@@ -220,7 +241,7 @@ static void summarize_erasures(struct report *report, const Strongroom__ErasureS
     }
     report_conclude(report, "Complete: %" PRIu64 " of the %" PRIu64 " so far.", state->completed,
                     state->erasures);
-    if (state->completed == state->erasures) {
+    if (state->completed == state->erasures && !check_remainders(report, status)) {
         report_prove(report, "Every member and target has confirmed that it no longer has the keys "
                              "of the erased subjects. For storage that is no longer in use, there "
                              "is only an administrator's statement that it was wiped.");
@@ -298,7 +319,7 @@ void report_erasure(struct report *report)
     report_add_row(report_add_table(report, "Subjects", "strongroom erase status"), "{sI sI sI}",
                    "with_a_key", (json_int_t)status->subjects, "erasures",
                    (json_int_t)state->erasures, "complete", (json_int_t)state->completed);
-    summarize_erasures(report, state);
+    summarize_erasures(report, status);
     check_incomplete(report, status, report_open_requests(report, status));
     for (size_t i = 0; i < status->n_former_holders; i++) {
         const Strongroom__KeyCopy *copy = status->former_holders[i];

@@ -640,6 +640,7 @@ int sr_control_install_finish(struct sr_control_install *install, struct sr_stor
      * rows. */
     SR_TRY(sr_control_settle_held_erasures(install, err));
     SR_TRY(sr_control_show_held_subjects(install, err));
+    SR_TRY(sr_control_keep_own_erasures(install, err));
     SR_TRY(drop_shortenings(install, err));
     SR_TRY(sr_policy_state_keep_gaps(store, err));
     *ret = count_rows(install);

@@ -217,4 +217,14 @@ int sr_legacy_select_missed_erasures(struct sr_control_install *install, struct 
 bool sr_legacy_has_returned(const struct sr_control_install *install,
                             const struct sr_control_row *erasure, struct sr_keys_point keys);
 
+/* ---- install_register.c ---- */
+
+/* Whether this store had erased the subject @id for good before the takeover, and has no key of it.
+ */
+bool sr_control_was_destroyed(const struct sr_control_install *install,
+                              const uint8_t id[SR_SUBJECT_ID_BYTES]);
+/* Undoes the newer rows that request or cancel the erasure of such a subject. Call it after all
+ * rows are stored. Fails only if the store fails, or an own row is invalid. */
+int sr_control_keep_own_erasures(struct sr_control_install *install, struct sr_err *err);
+
 #endif

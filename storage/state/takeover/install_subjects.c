@@ -289,8 +289,12 @@ static int suspend_request(struct sr_control_install *install, struct sr_bytes s
     request.record.retention_unknown |= !request.exists;
     request.record.has_more_records |= !request.exists;
     request.record.revision = store->apply.revision;
+    /* A later time would make a request that was suspended before its deadline appear late. */
+    bool is_suspended = request.record.suspension != NULL && request.record.approval == NULL;
     sr_register_suspend(store, &request,
-                        sr_erasure_step_of(install->origin->time_ms, "", SR_REASON_HELD));
+                        is_suspended
+                            ? *request.record.suspension
+                            : sr_erasure_step_of(install->origin->time_ms, "", SR_REASON_HELD));
     return SR_OK;
 }
 
@@ -654,10 +658,10 @@ static int install_erasures(struct sr_control_install *install, struct sr_keys_p
 static int reinstate_if_destroyed(struct sr_control_install *install,
                                   const struct sr_control_row *row, struct sr_err *err)
 {
-    const struct sr_control_row *own = sr_control_index_find(&install->own, row->id);
-    if (!sr_control_is_final_erasure(own) || info_of(install, row).has_key) {
+    if (!sr_control_was_destroyed(install, row->id + 1)) {
         return SR_OK;
     }
+    const struct sr_control_row *own = sr_control_index_find(&install->own, row->id);
     Strongroom__ControlValue *value = NULL;
     sr_arena_reset(&install->arena);
     SR_TRY(sr_control_value_unpack(own, &install->arena, &value, err));
@@ -716,6 +720,9 @@ static int install_hidden(struct sr_control_install *install, const struct sr_co
     Strongroom__ControlValue *value = NULL;
     if (row->value.size == 0) {
         return info.is_hidden ? show_within_budget(install, info.row, err) : SR_OK;
+    }
+    if (sr_control_was_destroyed(install, row->id + 1)) { /* see install_register.c */
+        return SR_OK;
     }
     sr_arena_reset(&install->arena);
     SR_TRY(sr_control_value_unpack(row, &install->arena, &value, err));

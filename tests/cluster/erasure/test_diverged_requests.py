@@ -6,6 +6,7 @@ import shutil
 
 import pytest
 
+from harness.audit.report import Report
 from harness.backup.access import back_up_changes, run
 from harness.backup.recover import backdate, recover
 from harness.backup.site import Site, unreachable
@@ -183,3 +184,48 @@ def test_the_canceled_requests_of_both_clusters_stay_and_name_no_erased_person(s
         ("canceled", "second", "person/1/"),
         ("complete", "", ""),
     ]
+
+
+REQUESTS = {
+    "hidden": [ERASE + " --wait 0"],
+    "canceled": [ERASE + " --wait 0", "pending cancel person/2/ --reason mistake --wait 0"],
+    "undecided": ["retention set person/2/ --until 2099-01-01 --reason child", ERASE + " --wait 0"],
+    "suspended": [ERASE + " --wait 0", HOLD],
+}
+
+
+def certificate(cluster):
+    lines = cluster.strongroom("erase", "certificate", "person/2/").stdout.splitlines()
+    return [line for line in lines if not line.startswith("as of")]
+
+
+@pytest.mark.parametrize("state", REQUESTS)
+def test_the_request_of_a_diverged_cluster_does_not_replace_a_certificate(site, state):
+    issued = []
+
+    def erase(first):
+        run(first, ERASE)
+        issued.append(certificate(first))
+
+    second, _ = diverge(site, erase)
+    second.apply_policy({"erasure.grace_period": "7d"})
+    for command in REQUESTS[state]:
+        done = second.strongroom(*command.split(), check=False)
+        assert done.returncode in (0, 9), done.stderr  # 9: it awaits an approval
+    lose(second)
+    new = recover_from(site, site.first.data_dir)
+    assert cli_json(new, "pending", "list") == []
+    assert "the erasure is complete" in new.strongroom("erase", "status", "person/2/").stdout
+    assert [certificate(new)] == issued
+    assert [one["state"] for one in cli_json(new, "erase", "closed")].count("complete") == 1
+
+
+def test_the_keys_of_a_cluster_that_has_missed_an_erasure_are_reported(site):
+    second, _ = diverge(site, lambda first: run(first, ERASE))
+    lose(second)
+    new = recover_from(site, site.first.data_dir)
+    warning = "has the subject keys of a superseded cluster"
+    wait_for(lambda: warning in new.strongroom("erase", "status", "person/2/").stderr, "the survey")
+    findings = Report(new).sections["erasure"]["findings"]
+    assert {one["result"] for one in findings if warning in one["text"]} == {"not verifiable"}
+    assert not any("no longer has the keys" in one["text"] for one in findings)
