@@ -45,15 +45,30 @@ static bool changes(const struct sr_audit_entry *entry, enum sr_attested_control
     return false;
 }
 
+static bool was_disabled(const struct sr_audit_entry *entry)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
+    struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
+    struct sr_bytes name;
+    while (sr_audit_detail_next(&rest, &name, &value)) {
+        if (sr_bytes_equal(name, sr_bytes_of("was_enabled"))) {
+            return sr_bytes_equal(sr_buf_bytes(&value), sr_bytes_of("0"));
+        }
+    }
+    return false;
+}
+
 void report_follow_attestations(struct report *report, const struct sr_audit_entry *entry)
 {
     /* A takeover can bring a policy whose entries are lost, and it runs on other machines. */
     bool is_takeover = sr_audit_takeover_of(entry, &(struct sr_audit_takeover){0});
+    /* Nor does the log have the changes of a time in which it was disabled. */
+    bool ends_gap = report_entry_is(entry, "audit.replace") && was_disabled(entry);
     bool sets_policy =
         report_entry_is(entry, REPORT_POLICY_OPERATIONS) && !sr_audit_entry_is_denial(entry);
     for (enum sr_attested_control control = 0; control < SR_ATTESTED_COUNT; control++) {
         json_t *names = report->history.attesters[control];
-        if (is_takeover) {
+        if (is_takeover || ends_gap) {
             json_object_clear(names);
         } else if (sets_policy && changes(entry, control)) {
             json_object_clear(names);

@@ -64,9 +64,11 @@ uint64_t report_open_requests(struct report *report,
             add_undecided(rows, record);
             awaiting += awaits;
         }
-        /* A legal hold outranks the deadline. */
+        /* A legal hold outranks the deadline, but does not excuse the time before it was placed. */
         enum timeliness timeliness = timeliness_of(record, report->now_ms);
-        if (timeliness == LATE && record->state != STATE(SUSPENDED)) {
+        bool is_held_throughout = record->state == STATE(SUSPENDED) && record->suspension != NULL &&
+                                  record->suspension->time_ms < report->query.since_ms;
+        if (timeliness == LATE && !is_held_throughout) {
             report_add_name(late, sr_bytes_from(record->subject));
         } else if (timeliness != IN_TIME) {
             report_add_name(delayed, sr_bytes_from(record->subject));

@@ -8,6 +8,7 @@ import pathlib
 import re
 import shlex
 import tempfile
+import time
 
 import pytest
 import yaml
@@ -131,6 +132,37 @@ def test_a_missed_deadline_stays_in_the_report_of_its_period(one_node):
     report.expect_event("erasure", "closed after their deadline: 1.")
     report.expect("privileges", "not met", "The grace period was 0")
     Report(one_node, "--since", now()).expect_no("erasure", "after their deadline")
+
+
+def test_a_hold_does_not_excuse_a_deadline_that_was_missed_before_it(one_node):
+    configure(one_node.nodes)
+    start_with_subjects(one_node)
+    one_node.put("person/1/notes", "text")
+    one_node.apply_policy({"erasure.grace_period": "4s", "erasure.deadline": "4s"})
+    one_node.strongroom("erase", "person/1/", "--reason", "request 20", "--yes", "--wait", "0")
+    one_node.nodes[0].stop()
+    time.sleep(4)  # an outage counts for the deadline, but not for the grace period
+    one_node.start()
+    until = now()
+    one_node.strongroom("hold", "place", "person/1/", "--case", "inquest", "--reason", "order")
+    Report(one_node, "--until", until).expect("erasure", "not met", "after their deadline: person/1/.")
+
+
+def test_a_change_while_the_audit_log_is_disabled_is_not_attested(one_node):
+    [node] = one_node.nodes
+    one_node.pki.client("root")
+    node.grace_period_ms, node.administrators = None, ["root", "app"]
+    node.master_key = {"command": f"cat {node.master_key_path}"}
+    configure([node])
+    one_node.start()
+    one_node.apply_policy({"attestations": {"master_keys": attestation()}})
+    Report(one_node).expect("encryption", "attested", "Attested by")
+    one_node.apply_policy({"erasure.grace_period": "0s"})
+    audit = yaml.safe_load(one_node.strongroom("policy", "show").stdout)["audit"]
+    one_node.apply_policy({"audit": {"enabled": False}})
+    one_node.apply_policy({"attestations": {"master_keys": attestation(days=390)}})
+    one_node.apply_policy({"audit": audit})
+    Report(one_node).expect("encryption", "not verifiable", "does not show that two people")
 
 
 def test_an_attestation_outweighs_no_evidence_and_needs_two_administrators(one_node):

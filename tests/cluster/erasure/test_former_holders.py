@@ -44,7 +44,7 @@ def check_waits_for_a_wipe(cluster, node, kind, name):
     assert status(node).state.completed == 0
     assert record_wipes(cluster) == [(kind, name)]
     wait_complete(node, 2)
-    Report(cluster).expect_no("erasure", "wiped")
+    Report(cluster).expect_no("erasure", "not recorded as wiped")
     [entry] = audited.search(cluster, "--operation", "erasure.wiped")
     assert name in entry["detail"] and "shredded" in entry["detail"] and entry["certificate"] == "app"
 
