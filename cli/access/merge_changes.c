@@ -348,7 +348,7 @@ static void merge_revocation(const struct difference *difference)
     if (difference->other != NULL) {
         uint64_t id = difference->other->revocation;
         sr_buf_append(&difference->changes->revocations, &id, sizeof(id));
-        merge_add_without_call(difference, MERGE_REVOKE, "add");
+        merge_add_without_call(difference, MERGE_RECORD, "add");
     }
 }
 
@@ -430,10 +430,11 @@ static void merge_pending(const struct difference *difference)
 
 static void translate(const struct difference *difference)
 {
-    /* The rest of the register is the other cluster's evidence, and changes no access. */
     if (sr_control_is_register_kind(difference->row->id[0])) {
         if (difference->named->kind_case == SR_CONTROL_KIND(OPEN_REQUEST)) {
             merge_open_request(difference);
+        } else {
+            merge_closed_request(difference);
         }
         return;
     }
@@ -566,6 +567,12 @@ void merge_changes_close(struct merge_changes *changes)
     sr_policy_close(&changes->own_policy);
     sr_hold_set_unref(changes->released);
     sr_buf_close(&changes->list);
+    Strongroom__V1__ErasedSubject **erased = (void *)changes->unknown_erased.data;
+    for (size_t i = 0; i < changes->unknown_erased.size / sizeof(void *); i++) {
+        sr_message_free(erased[i]);
+    }
+    sr_buf_close(&changes->unknown_erased);
+    sr_buf_close(&changes->resolved_ids);
     sr_buf_close(&changes->erased_ids);
     sr_buf_close(&changes->dated_ids);
     sr_buf_close(&changes->revocations);

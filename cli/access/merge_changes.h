@@ -28,7 +28,8 @@ enum merge_phase {
     /* Users, roles, revoked identities, and retain-until dates. */
     MERGE_RESTRICT,
     MERGE_CONFIGURE, /* the policy and authentication, which can end the caller's own permissions */
-    MERGE_REVOKE,    /* has no call of its own: the record of the merge carries the revocations */
+    /* Has no call of its own: the record of the merge carries revocations and erased IDs. */
+    MERGE_RECORD,
     MERGE_ERASE, /* releases and erasures, which the server may reject until the merge is recorded
                   */
     /* Has no call, but needs consent: the own row stays, although the other one may be later. */
@@ -54,9 +55,12 @@ struct merge_changes {
      * resolve them, and passes each result to merge_changes_add_erasure. */
     struct sr_buf erased_ids;
     struct sr_buf dated_ids; /* likewise, for merge_changes_add_date */
-    /* The uint64_t IDs of the certificate revocations in MERGE_REVOKE. The server cannot verify
+    /* The uint64_t IDs of the certificate revocations in MERGE_RECORD. The server cannot verify
      * them, so they wait with the pending action that records the merge. */
     struct sr_buf revocations;
+    /* The erasures in MERGE_RECORD, as Strongroom__V1__ErasedSubject pointers, which it owns. */
+    struct sr_buf unknown_erased;
+    struct sr_buf resolved_ids; /* those of erased_ids that merge_changes_add_erasure has seen */
     /* Erasures and requests for them whose subject pattern the running cluster's policy lacks. It
      * cannot find those subjects, so the merge is not finished unless this is 0. */
     size_t without_pattern;
@@ -76,6 +80,9 @@ int merge_changes_list(struct merge_changes *changes, struct sr_bytes own, struc
                        const char *caller, struct sr_err *err);
 /* Adds the erasure of @subject, whose ID is in erased_ids. Its row has only that ID. */
 void merge_changes_add_erasure(struct merge_changes *changes, struct sr_bytes subject);
+/* Adds the erasures in erased_ids that the cluster could not resolve, because it has no records of
+ * their subjects. */
+void merge_changes_add_unresolved(struct merge_changes *changes);
 /* Adds the change of the retain-until date of @subject, whose ID is in dated_ids, or its conflict.
  */
 void merge_changes_add_date(struct merge_changes *changes, struct sr_bytes subject);

@@ -58,6 +58,9 @@ void merge_hidden(const struct difference *difference);
 /* Requests an erasure that still awaits its approval in the other cluster. One that has hidden or
  * erased its subject there is merged by those rows instead. */
 void merge_open_request(const struct difference *difference);
+/* Lists a certificate or a dropped request that only the other cluster has. It is not carried over,
+ * because an attacker could have forged that evidence. */
+void merge_closed_request(const struct difference *difference);
 /* Notes the ID of a subject that the other cluster has erased. Its row has no name, so the caller
  * must resolve it. The own row of a merged erasure is a `hidden` one. Without the comparison of
  * stamps, a repeated merge would request an erasure again that an administrator has canceled

@@ -7,12 +7,46 @@
  * of erasures and dates do not name their subjects. Their IDs are therefore collected first, and
  * the changes are added when the running cluster has resolved them.
  */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hex.h"
 #include "cli/access/merge_internal.h"
 #include "cli/access/row_text.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/limits.h"
+#include "proto/shared.h"
+#include "storage/erasure/certificate.h"
+#include "storage/erasure/subject_table.h"
+
+#define ERASED_REASON "a superseded cluster has already erased this subject"
 
 /* ---- Erasures ---- */
+
+/* Returns the other cluster's value of @kind for the subject of difference->row, or NULL. */
+static const Strongroom__ControlValue *other_value(const struct difference *difference,
+                                                   Strongroom__ControlValue__KindCase kind)
+{
+    return merge_value_of(difference,
+                          merge_find_sibling(&difference->changes->other, kind, difference->row));
+}
+
+/* Adds the request for the erasure of @subject. It keeps the reference of the other cluster's
+ * request, by which the person's case is found. */
+static void add_request(const struct difference *difference, ProtobufCBinaryData subject,
+                        const char *reason)
+{
+    const Strongroom__ControlValue *open = other_value(difference, SR_CONTROL_KIND(OPEN_REQUEST));
+    const Strongroom__ControlValue *closed = other_value(difference, SR_CONTROL_KIND(CERTIFICATE));
+    SR_SHARED const Strongroom__ErasureRecord *certified =
+        closed != NULL ? sr_erasure_certificate_record(closed->certificate) : NULL;
+    const Strongroom__ErasureRecord *record = open != NULL ? open->open_request : certified;
+    Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
+    request.subject = subject;
+    request.reason = sr_unconst(reason[0] != 0 ? reason : MERGE_REASON);
+    request.reference = record != NULL ? record->reference : request.reference;
+    merge_add_call(difference, MERGE_ERASE, "request", SR_METHOD_ERASURE_ERASE, &request.base);
+}
 
 void merge_hidden(const struct difference *difference)
 {
@@ -20,9 +54,7 @@ void merge_hidden(const struct difference *difference)
     request.subject = difference->named->hidden->request->subject;
     request.reason = sr_unconst(MERGE_REASON);
     if (difference->own == NULL) {
-        char *reason = difference->named->hidden->request->reason;
-        request.reason = reason[0] != 0 ? reason : request.reason;
-        merge_add_call(difference, MERGE_ERASE, "request", SR_METHOD_ERASURE_ERASE, &request.base);
+        add_request(difference, request.subject, difference->named->hidden->request->reason);
     } else if (difference->other == NULL &&
                merge_find_sibling(&difference->changes->newer, SR_CONTROL_KIND(ERASURE),
                                   difference->row) == NULL) {
@@ -42,11 +74,23 @@ void merge_open_request(const struct difference *difference)
         return;
     }
     const Strongroom__ErasureRecord *record = difference->other->open_request;
-    Strongroom__V1__EraseRequest request = STRONGROOM__V1__ERASE_REQUEST__INIT;
-    request.subject = record->subject;
-    request.reason = record->request->reason;
-    request.reference = record->reference;
-    merge_add_call(difference, MERGE_ERASE, "request", SR_METHOD_ERASURE_ERASE, &request.base);
+    add_request(difference, record->subject, record->request->reason);
+}
+
+void merge_closed_request(const struct difference *difference)
+{
+    const Strongroom__ControlValue *value = difference->other;
+    if (difference->own != NULL) {
+        return;
+    }
+    /* The row under the subject's own ID is only a second copy of its last dropped request. */
+    bool is_dropped =
+        value->kind_case == SR_CONTROL_KIND(DROPPED_REQUEST) &&
+        !sr_bytes_equal(sr_bytes_from(value->dropped_request->subject_id),
+                        (struct sr_bytes){difference->row->id + 1, SR_SUBJECT_ID_BYTES});
+    if (is_dropped || value->kind_case == SR_CONTROL_KIND(CERTIFICATE)) {
+        merge_add_without_call(difference, MERGE_LIST_ONLY, "new");
+    }
 }
 
 void merge_note_erasure(struct merge_changes *changes, const struct sr_control_row *row)
@@ -99,6 +143,8 @@ bool merge_changes_follows_release(const struct merge_changes *changes,
  * too. */
 void merge_changes_add_erasure(struct merge_changes *changes, struct sr_bytes subject)
 {
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
     Strongroom__HiddenSubject request = STRONGROOM__HIDDEN_SUBJECT__INIT;
     Strongroom__ControlHidden hidden = STRONGROOM__CONTROL_HIDDEN__INIT;
     Strongroom__ControlValue value = SR_CONTROL_VALUE(HIDDEN, hidden, &hidden);
@@ -106,14 +152,67 @@ void merge_changes_add_erasure(struct merge_changes *changes, struct sr_bytes su
     hidden.request = &request;
     struct difference difference = {
         .changes = changes,
+        .arena = &arena,
         .row = merge_find_named(&changes->newer, SR_CONTROL_KIND(ERASURE), subject),
         .other = &value,
         .named = &value};
     size_t before = changes->list.size;
     if (difference.row != NULL) {
-        merge_hidden(&difference);
+        sr_buf_append(&changes->resolved_ids, difference.row->id + 1, SR_SUBJECT_ID_BYTES);
+        add_request(&difference, request.subject, ERASED_REASON);
     }
     merge_terminate_texts(changes, before);
+}
+
+/* Adds the final erasure @row of a subject that has no records in the running cluster. */
+static void add_unresolved(struct merge_changes *changes, const struct sr_control_row *row)
+{
+    SR_AUTO(sr_arena_close) struct sr_arena arena;
+    sr_arena_init(&arena, SR_UNPACK_BYTES_MAX);
+    struct difference difference = {.changes = changes, .arena = &arena, .row = row};
+    const Strongroom__ControlValue *open = other_value(&difference, SR_CONTROL_KIND(OPEN_REQUEST));
+    /* The other cluster has not completed the erasure, so this one must. */
+    if (open != NULL) {
+        merge_changes_add_erasure(changes, sr_bytes_from(open->open_request->subject));
+        return;
+    }
+    difference.named = difference.other = merge_value_of(&difference, row);
+    Strongroom__V1__ErasedSubject erased = STRONGROOM__V1__ERASED_SUBJECT__INIT;
+    erased.subject_id = sr_binary_from((struct sr_bytes){row->id + 1, SR_SUBJECT_ID_BYTES});
+    erased.pattern = difference.other->erasure->pattern;
+    void *copy = sr_message_copy(&erased.base);
+    sr_buf_append(&changes->unknown_erased, &copy, sizeof(copy));
+    size_t before = changes->list.size;
+    char id[2 * SR_SUBJECT_ID_BYTES + 1];
+    sr_buf_append_text(&merge_add_without_call(&difference, MERGE_RECORD, "record")->text,
+                       sr_hex(row->id + 1, SR_SUBJECT_ID_BYTES, id));
+    merge_terminate_texts(changes, before);
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(a, b, SR_SUBJECT_ID_BYTES);
+}
+
+void merge_changes_add_unresolved(struct merge_changes *changes)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf resolved = SR_TAKE(changes->resolved_ids);
+    size_t count = resolved.size / SR_SUBJECT_ID_BYTES;
+    if (count > 0) {
+        qsort(resolved.data, count, SR_SUBJECT_ID_BYTES, compare_ids);
+    }
+    for (size_t at = 0; at < changes->erased_ids.size; at += SR_SUBJECT_ID_BYTES) {
+        uint8_t id[SR_CONTROL_ID_BYTES] = {SR_CONTROL_KIND(ERASURE)};
+        memcpy(id + 1, changes->erased_ids.data + at, SR_SUBJECT_ID_BYTES);
+        const struct sr_control_row *row = sr_control_index_find(&changes->newer, id);
+        bool is_resolved = count > 0 && bsearch(id + 1, resolved.data, count, SR_SUBJECT_ID_BYTES,
+                                                compare_ids) != NULL;
+        /* After an erasure below feature level 2, the person may have returned. */
+        if (!is_resolved && sr_control_is_final_erasure(row) &&
+            !merge_has_value(sr_control_index_find(&changes->own, id))) {
+            add_unresolved(changes, row);
+        }
+    }
 }
 
 /* ---- Retain-until dates ---- */

@@ -14,6 +14,8 @@
 #include "proto/erasure.pb-c.h"
 #include "proto/message.h"
 #include "proto/pending_action.h"
+#include "proto/shared.h"
+#include "storage/erasure/certificate.h"
 
 void row_text_append(struct sr_buf *text, const char *label, struct sr_bytes name)
 {
@@ -80,6 +82,27 @@ static void describe_action(const Strongroom__V1__PendingAction *action, struct 
     }
 }
 
+/* A closed request does not name its subject. @record is NULL if it is malformed. */
+static void describe_closed(const char *noun, const Strongroom__ErasureRecord *record,
+                            struct sr_buf *text)
+{
+    sr_buf_append_text(text, noun);
+    if (record != NULL && record->reference[0] != 0) {
+        row_text_append(text, " with the reference ", sr_bytes_of(record->reference));
+    }
+    if (record != NULL && record->end != NULL && record->deadline_ms != 0 &&
+        record->end->time_ms > record->deadline_ms) {
+        sr_buf_append_text(text, ", closed after its deadline");
+    }
+}
+
+static void describe_certificate(const Strongroom__ErasureCertificate *certificate,
+                                 struct sr_buf *text)
+{
+    SR_SHARED const Strongroom__ErasureRecord *record = sr_erasure_certificate_record(certificate);
+    describe_closed("certificate of an erasure", record, text);
+}
+
 void row_text_describe(const Strongroom__ControlValue *value, struct sr_buf *text)
 {
     switch (value->kind_case) {
@@ -129,6 +152,15 @@ void row_text_describe(const Strongroom__ControlValue *value, struct sr_buf *tex
         break;
     case SR_CONTROL_KIND(OPEN_REQUEST):
         row_text_append(text, "erasure of ", sr_bytes_from(value->open_request->subject));
+        break;
+    case SR_CONTROL_KIND(ERASURE): /* the caller appends the ID, which only the row has */
+        sr_buf_append_text(text, "erasure of the unknown subject with the ID ");
+        break;
+    case SR_CONTROL_KIND(CERTIFICATE):
+        describe_certificate(value->certificate, text);
+        break;
+    case SR_CONTROL_KIND(DROPPED_REQUEST):
+        describe_closed("canceled or expired request for erasure", value->dropped_request, text);
         break;
     case SR_CONTROL_KIND(RETAIN_UNTIL):
         sr_buf_append_text(text, "retain-until date");

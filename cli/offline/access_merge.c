@@ -336,6 +336,7 @@ static int list_changes(struct merge *merge)
             err.text);
     }
     resolve_all(merge, &merge->changes.erased_ids, merge_changes_add_erasure);
+    merge_changes_add_unresolved(&merge->changes);
     resolve_all(merge, &merge->changes.dated_ids, merge_changes_add_date);
     return EXIT_DONE;
 }
@@ -550,6 +551,15 @@ static void record_merge(struct merge *merge, struct remainder *remainder)
                        SR_REVOKED_PER_COMMAND_MAX, action.n_revocations);
         action.n_revocations = SR_REVOKED_PER_COMMAND_MAX;
         action.n_manifest_sha256 = 0; /* the remainder stays unread until then */
+    }
+    action.erased = (void *)merge->changes.unknown_erased.data;
+    action.n_erased = merge->changes.unknown_erased.size / sizeof(void *);
+    if (action.n_erased > SR_ERASED_PER_MERGE_MAX) {
+        output_warning("one merge carries over %d of the %zu erasures of unknown subjects: repeat "
+                       "the command when this one is finished",
+                       SR_ERASED_PER_MERGE_MAX, action.n_erased);
+        action.n_erased = SR_ERASED_PER_MERGE_MAX;
+        action.n_manifest_sha256 = 0;
     }
     request.merge = &action;
     const Strongroom__V1__PolicyChangeResponse *response =

@@ -17,6 +17,7 @@
 #include "proto/backup_service.pb-c.h"
 #include "proto/command.h"
 #include "proto/generation.h"
+#include "proto/level.h"
 #include "storage/mvcc/control/control_table.h"
 #include "storage/state/backup/remainder.h"
 #include "storage/state/backup/used_targets.h"
@@ -189,6 +190,9 @@ static void handle_record_merge(struct sr_api *api, struct sr_call *call, Protob
         ((Strongroom__V1__BackupRecordMergeRequest *)message)->merge;
     if (merge == NULL || !sr_merge_action_is_valid(merge)) {
         sr_call_fail_api(call, SR_API_BACKUP_INVALID);
+    } else if (merge->n_erased > 0 &&
+               sr_store_feature_level(api->env->store) < SR_LEVEL_FINAL_ERASURES) {
+        api_reject_after_catch_up(api, call, SR_API_UPGRADE_INCOMPLETE);
     } else {
         api_policy_propose(api, call, SR_POLICY_CHANGE(MERGE, merge, merge));
     }

@@ -561,6 +561,12 @@ static void add_merge(struct api_effects *effects, const Strongroom__V1__Pending
                       "backups. The cluster cannot check that none is missing here; an "
                       "administrator can, with `strongroom access merge`.");
     }
+    if (merge->n_erased > 0) {
+        NOTE(effects,
+             "Reject writes to the subjects that the other cluster has erased, and that this one "
+             "has never had: %zu.",
+             merge->n_erased);
+    }
     if (merge->n_revocations > 0) {
         Strongroom__V1__PendingEffect *effect =
             WARN(effects, "Revoke the certificates with these revocation IDs. A false one can lock "

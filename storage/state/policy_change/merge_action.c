@@ -4,10 +4,11 @@
  * changes of access, such as legal holds, that this cluster lacks. No erasure or purge is carried
  * out while they are unread. An operator carries the changes over, and then requests this action,
  * which names the backups by the digests of their manifests, and lists their revoked certificates.
+ * It also lists the erased subjects that this cluster has never had, because no request can name
+ * those, and their IDs must not be used again.
  *
- * The members can verify neither claim. A false one could have a held person erased, or lock the
- * other administrators out. So the action waits for a second administrator
- * (decision 0211).
+ * The members can verify none of these claims. A false one could have a held person erased, or lock
+ * the other administrators out. So the action waits for a second administrator (decision 0211).
  */
 #include "storage/state/policy_change/merge_action.h"
 
@@ -16,21 +17,29 @@
 
 #include "proto/rejection.h"
 #include "storage/state/backup/remainder.h"
+#include "storage/state/control/lookup.h"
+#include "storage/state/control/stamp.h"
 #include "storage/state/pending/validate.h"
 #include "storage/state/policy_change/revocations.h"
 #include "storage/state/policy_change/step_internal.h"
+#include "storage/state/subject/erasure_state.h"
 
-/* Whether both have the same digests and revocations, in the same order. A retry then keeps the
- * pending action, while any other request restarts the grace period. The cluster and the target
- * need no comparison, because the earlier action was found by them. A mere difference in the order
- * is safe, since it only lengthens the wait. */
+/* Whether both have the same digests, revocations, and subjects, in the same order. A retry then
+ * keeps the pending action, while any other request restarts the grace period. The cluster and the
+ * target need no comparison, because the earlier action was found by them. A mere difference in the
+ * order is safe, since it only lengthens the wait. */
 static bool is_same_merge(const Strongroom__V1__PendingAction *one,
                           const Strongroom__V1__PendingAction *other)
 {
     const Strongroom__V1__PendingMerge *a = one->merge;
     const Strongroom__V1__PendingMerge *b = other->merge;
-    bool is_equal =
-        a->n_manifest_sha256 == b->n_manifest_sha256 && a->n_revocations == b->n_revocations;
+    bool is_equal = a->n_manifest_sha256 == b->n_manifest_sha256 &&
+                    a->n_revocations == b->n_revocations && a->n_erased == b->n_erased;
+    for (size_t i = 0; is_equal && i < a->n_erased; i++) {
+        is_equal = sr_bytes_equal(sr_bytes_from(a->erased[i]->subject_id),
+                                  sr_bytes_from(b->erased[i]->subject_id)) &&
+                   strcmp(a->erased[i]->pattern, b->erased[i]->pattern) == 0;
+    }
     for (size_t i = 0; is_equal && i < a->n_manifest_sha256; i++) {
         is_equal = sr_bytes_equal(sr_bytes_from(a->manifest_sha256[i]),
                                   sr_bytes_from(b->manifest_sha256[i]));
@@ -81,6 +90,22 @@ static bool changes_anything(struct sr_store *store, const Strongroom__V1__Polic
     return has_effect;
 }
 
+/* Sets @ret to whether this cluster knows nothing of the subject @erased. One that has a key here
+ * may have records, which only an approved request can erase. */
+static int is_unknown(struct sr_store *store, const Strongroom__V1__ErasedSubject *erased,
+                      bool *ret, struct sr_err *err)
+{
+    struct sr_subject_info info = sr_subjects_info(store->subjects, erased->subject_id.data);
+    SR_SHARED const Strongroom__ErasureState *state =
+        sr_system_record_current(store, SR_SYSTEM_ERASURE);
+    bool is_erased = false;
+    SR_TRY(sr_control_has_erasure(store->writer, erased->subject_id.data, &is_erased, err));
+    /* A takeover would add any other pattern to the cluster. */
+    *ret = !is_erased && !info.has_key && !info.is_hidden &&
+           sr_erasure_has_pattern(state, erased->pattern);
+    return SR_OK;
+}
+
 void sr_merge_action_describe(const struct sr_policy_step *step,
                               const Strongroom__V1__PendingAction *action)
 {
@@ -88,6 +113,9 @@ void sr_merge_action_describe(const struct sr_policy_step *step,
     sr_audit_detail(description, "merge", "%016" PRIx64, action->merge->cluster_id);
     sr_audit_detail_text(description, "target", action->merge->target);
     sr_audit_detail(description, "revocations", "%zu", action->merge->n_revocations);
+    if (action->merge->n_erased > 0) { /* a member of 0.9.0 must write the same entry */
+        sr_audit_detail(description, "erased_subjects", "%zu", action->merge->n_erased);
+    }
 }
 
 int sr_merge_action_inherit(struct sr_store *store, const Strongroom__V1__PendingMerge *merge,
@@ -113,6 +141,14 @@ int sr_merge_action_carry_out(struct sr_policy_step *step, Strongroom__V1__Pendi
     (void)sr_revocations_add(&step->next, merge->revocations, merge->n_revocations);
     /* The list is newly allocated. The step frees it after the next state is installed. */
     step->revoked = step->next.revoked;
+    for (size_t i = 0; i < merge->n_erased; i++) {
+        bool is_new = false;
+        SR_TRY(is_unknown(step->store, merge->erased[i], &is_new, step->err));
+        if (is_new) {
+            sr_control_stamp_erasure(step->store, merge->erased[i]->subject_id.data,
+                                     merge->erased[i]->pattern);
+        }
+    }
     return sr_merge_action_inherit(step->store, merge, step->err);
 }
 
@@ -125,7 +161,11 @@ int sr_merge_action_request(struct sr_policy_step *step, Strongroom__V1__Pending
     }
     Strongroom__V1__PendingAction wanted = SR_ACTION(MERGE, merge, merge);
     sr_merge_action_describe(step, &wanted);
-    if (!changes_anything(step->store, &step->next, merge)) {
+    bool has_effect = changes_anything(step->store, &step->next, merge);
+    for (size_t i = 0; !has_effect && i < merge->n_erased; i++) {
+        SR_TRY(is_unknown(step->store, merge->erased[i], &has_effect, step->err));
+    }
+    if (!has_effect) {
         return SR_OK;
     }
     return sr_step_request_action(step, wanted, is_same_merge, sr_merge_action_carry_out);

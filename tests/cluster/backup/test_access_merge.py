@@ -664,3 +664,46 @@ def test_a_signer_that_a_takeover_key_has_signed_is_verified(site):
         [],
     ) and "FORGED" not in done.stderr
     assert merge(site, new).returncode == 0
+
+
+def erase_with_reference(cluster, number):
+    cluster.strongroom(
+        *f"erase person/{number}/ --reason r --reference case-{number} --yes --wait 0".split(), check=False
+    )
+    run(cluster, f"pending confirm person/{number}/ --reason checked --yes", client="root")
+    run(cluster, f"erase certificate person/{number}/")
+
+
+def test_the_id_of_an_erased_person_whom_the_cluster_never_had_stays_unusable(site):
+    def change(old):
+        run(old, "put person/8/notes secret", "put person/9/notes secret")
+        erase_with_reference(old, 8)
+        erase_with_reference(old, 9)
+
+    new = miss(site, change)
+    listed = merge(site, new)
+    assert ["record erasure of the unknown subject" in text for text in texts(listed)] == [True, True]
+    accept(site, new, listed)
+    run(new, "put person/8/notes redelivered")  # before the second administrator has confirmed
+    confirm_all(new, "merge")
+    assert "erased" in new.strongroom("put", "person/9/notes", "redelivered", check=False).stderr
+    assert texts(merge(site, new)) == ["request erasure of person/8/"]
+
+
+def test_a_merged_erasure_keeps_its_reference_and_its_evidence_is_listed(site):
+    run(site.cluster, "retention set person/3/ --until 2099-01-01 --reason child")
+
+    def change(old):
+        erase_with_reference(old, 3)
+        run(old, "erase person/4/ --reason request --reference case-4 --yes --wait 0")
+        run(old, "pending cancel person/4/ --reason mistake")
+
+    new = miss(site, change)
+    assert texts(accept(site, new, merge(site, new)), "not_merged") == [
+        "new canceled or expired request for erasure with the reference case-4",
+        "new certificate of an erasure with the reference case-3",
+    ]
+    # An attacker may have controlled the old cluster, so a retained person still needs an approver here.
+    record = cli_json(new, "erase", "status", "person/3/")[0]["record"]
+    assert (record["state"], record["reference"]) == ("awaiting_approval", "case-3")
+    assert "has already erased" in str(record)
