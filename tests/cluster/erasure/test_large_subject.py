@@ -97,7 +97,7 @@ def test_a_confirmation_erases_more_than_one_command_can_delete(one_node):
     steps = audited.search(one_node, "--operation", "erasure.confirm,erasure.destroy")
     counts = [int(step["detail"].split("records=")[1].split()[0]) for step in steps]
     assert len(counts) > 2 and sum(counts) == len(keys)
-    assert Report(one_node).conclusion("erasure").startswith("1 erasure ")
+    assert ". 1 erasure in the period" in Report(one_node).conclusion("erasure")
     assert records(node) == {b"person/2/a": b"kept"}
 
 
@@ -126,7 +126,9 @@ def test_a_large_subject_that_is_due_is_erased_after_its_period(one_node):
 
 
 def test_an_unknown_last_write_is_not_reported_as_an_early_erasure(one_node):
-    """Without a period, a request does not search for the last write. That has the same result as two million records."""
+    """Without a period, a request does not search for the last write. That has the same result as two million records.
+    From feature level 2 on, the new period would suspend the request, and its next review would find the last write."""
+    one_node.nodes[0].max_feature_level = 1
     node = start(one_node, [b"person/1/plan"], b"misfiled")
     put(node, b"person/1/plan", b"corrected")
     erase(one_node, SUBJECT)
