@@ -399,6 +399,17 @@ static int store_certificate(struct sr_store *store, const struct sr_erasure_req
     return SR_OK;
 }
 
+void sr_register_archive_certificate(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                                     Strongroom__ErasureCertificate *certificate)
+{
+    SR_SHARED const Strongroom__ErasureRecord *certified =
+        sr_erasure_certificate_record(certificate);
+    if (certified != NULL) {
+        archive(store, id, certified->end->time_ms,
+                SR_CONTROL_VALUE(CERTIFICATE, certificate, certificate));
+    }
+}
+
 /* Prepares the earlier rows of the subject @id for its certificate. A diverged cluster can have
  * certified an erasure while this one still had the key. That certificate may have been handed out,
  * and so is kept. But it must not stand for this erasure, which has another date and other key
@@ -410,11 +421,8 @@ static int supersede_closed(struct sr_view *writer, const uint8_t id[SR_SUBJECT_
     SR_SHARED Strongroom__ErasureRecord *dropped = NULL;
     SR_TRY(sr_register_certificate(writer, id, &earlier, err));
     SR_TRY(sr_register_last_dropped(writer, id, &dropped, err));
-    SR_SHARED const Strongroom__ErasureRecord *certified =
-        earlier != NULL ? sr_erasure_certificate_record(earlier) : NULL;
-    if (certified != NULL) {
-        archive(sr_view_store(writer), id, certified->end->time_ms,
-                SR_CONTROL_VALUE(CERTIFICATE, certificate, earlier));
+    if (earlier != NULL) {
+        sr_register_archive_certificate(sr_view_store(writer), id, earlier);
     }
     if (dropped != NULL && dropped->subject.len > 0) {
         Strongroom__ErasureRecord nameless = without_subject(dropped);

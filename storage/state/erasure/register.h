@@ -107,6 +107,10 @@ void sr_register_drop(struct sr_store *store, uint64_t cluster_id,
                       Strongroom__ErasureStep step);
 /* Creates the key that signs certificates from the SR_KEY_BYTES of @random, unless it exists. */
 int sr_register_ensure_key(struct sr_view *writer, const uint8_t *random, struct sr_err *err);
+/* Keeps the @certificate of the subject @id among the closed requests, because another replaces it.
+ */
+void sr_register_archive_certificate(struct sr_store *store, const uint8_t id[SR_SUBJECT_ID_BYTES],
+                                     Strongroom__ErasureCertificate *certificate);
 /* Replaces the open request of the subject @id by its certificate, if the erasure is complete in
  * @state, as of @wall_ms. Does nothing otherwise, or without a key. */
 int sr_register_certify(struct sr_view *writer, const Strongroom__ErasureState *state,

@@ -223,8 +223,9 @@ bool sr_legacy_has_returned(const struct sr_control_install *install,
  */
 bool sr_control_was_destroyed(const struct sr_control_install *install,
                               const uint8_t id[SR_SUBJECT_ID_BYTES]);
-/* Undoes the newer rows that request or cancel the erasure of such a subject. Call it after all
- * rows are stored. Fails only if the store fails, or an own row is invalid. */
+/* Undoes the newer rows that request or cancel the erasure of such a subject, and keeps each own
+ * certificate that a newer one has replaced. Call it after all rows are stored. Fails only if the
+ * store fails, or an own row is invalid. */
 int sr_control_keep_own_erasures(struct sr_control_install *install, struct sr_err *err);
 
 #endif

@@ -65,11 +65,30 @@ static int keep_own_request(struct sr_control_install *install,
     return SR_OK;
 }
 
+/* Keeps the own certificate that the newer @row has replaced, because it may have been handed out.
+ */
+static int keep_own_certificate(struct sr_control_install *install,
+                                const struct sr_control_row *row, struct sr_err *err)
+{
+    const struct sr_control_row *own =
+        find_row(&install->own, SR_CONTROL_KIND(CERTIFICATE), row->id + 1);
+    if (own == NULL || sr_bytes_equal(own->value, row->value)) {
+        return SR_OK;
+    }
+    Strongroom__ControlValue *value = NULL;
+    sr_arena_reset(&install->arena);
+    SR_TRY(sr_control_value_unpack(own, &install->arena, &value, err));
+    sr_register_archive_certificate(install->store, row->id + 1, value->certificate);
+    return sr_control_install_flush_if_full(install, err);
+}
+
 int sr_control_keep_own_erasures(struct sr_control_install *install, struct sr_err *err)
 {
     for (size_t i = 0; i < install->newer.count; i++) {
         const struct sr_control_row *row = &install->newer.rows[i];
         const uint8_t *id = row->id + 1;
+        SR_TRY(row->id[0] == SR_CONTROL_KIND(CERTIFICATE) ? keep_own_certificate(install, row, err)
+                                                          : SR_OK);
         bool hides = row->id[0] == SR_CONTROL_KIND(HIDDEN) && row->value.size > 0;
         if ((!hides && row->id[0] != SR_CONTROL_KIND(OPEN_REQUEST)) ||
             !sr_control_was_destroyed(install, id)) {

@@ -162,6 +162,32 @@ static int show(struct sr_control_install *install, uint32_t row, struct sr_err 
     return status;
 }
 
+/* Opens a request for the subject @prefix, whose erasure @row has been repeated, unless the
+ * register has it. A diverged cluster's cancellation can have replaced the real request, and
+ * without one, the erasure would never get a certificate. */
+static int ensure_request(struct sr_control_install *install, const struct sr_control_row *row,
+                          struct sr_bytes prefix, struct sr_err *err)
+{
+    struct sr_store *store = install->store;
+    SR_AUTO(sr_erasure_request_close) struct sr_erasure_request request = {0};
+    SR_SHARED Strongroom__ErasureCertificate *certificate = NULL;
+    if (!sr_control_is_final_erasure(row) ||
+        sr_apply_feature_level(store) < SR_LEVEL_FINAL_ERASURES) {
+        return SR_OK;
+    }
+    SR_TRY(sr_register_load(sr_writer_view(store), row->id + 1, &request, err));
+    SR_TRY(sr_register_certificate(sr_writer_view(store), row->id + 1, &certificate, err));
+    if (!request.exists && certificate == NULL) {
+        sr_register_begin(store, &request, prefix,
+                          sr_erasure_step_of(install->origin->time_ms,
+                                             SR_REQUESTER_USER_PREFIX "unknown", REASON));
+        request.record.erased_ms = install->origin->time_ms;
+        request.record.expires_ms = 0;
+        sr_register_store(store, &request);
+    }
+    return SR_OK;
+}
+
 /* @prefix is empty if the store has no record of the subject. Only its key is destroyed then, so
  * there is no deletion to audit. */
 static int erase(struct sr_control_install *install, const struct sr_control_row *row,
@@ -173,6 +199,7 @@ static int erase(struct sr_control_install *install, const struct sr_control_row
     int status = sr_erasure_repeat(&request.change, row->id + 1, &request.message,
                                    install->origin->time_ms, err);
     if (status == SR_OK && prefix.size > 0) {
+        SR_TRY(ensure_request(install, row, prefix, err));
         sr_audit_keys_add_prefix(&keys, SR_AUDIT_DELETE, prefix);
         SR_TRY(sr_audit_record_deletion(install->store, install->origin, "erased",
                                         sr_buf_bytes(&keys), err));

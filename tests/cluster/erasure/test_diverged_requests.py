@@ -2,6 +2,7 @@
 """Tests how a recovery from an old disk combines the erasures, holds, and requests of later clusters (decision 0399)."""
 
 import contextlib
+import re
 import shutil
 
 import pytest
@@ -17,6 +18,7 @@ from harness.erasure.cluster import PATTERN, record_wipes
 
 HOLD = "hold place person/ --prefix --case inquiry --reason order"
 ERASE = "erase person/2/ --reason request --yes"
+LOST = object()  # the result of a change for `diverge` that has killed its cluster itself
 PEOPLE = "put person/1/notes stays", "put person/2/notes goes"
 
 
@@ -130,8 +132,8 @@ def diverge(site, change):
     disk = copy_disk(site)
     back_up_changes(site.cluster)
     stale = site.copy_target("stale")
-    change(site.cluster)
-    lose(site.cluster)
+    if change(site.cluster) is not LOST:
+        lose(site.cluster)
     shutil.rmtree(site.target)
     stale.rename(site.target)
     second = site.spare()
@@ -229,3 +231,51 @@ def test_the_keys_of_a_cluster_that_has_missed_an_erasure_are_reported(site):
     findings = Report(new).sections["erasure"]["findings"]
     assert {one["result"] for one in findings if warning in one["text"]} == {"not verifiable"}
     assert not any("no longer has the keys" in one["text"] for one in findings)
+
+
+def finish_takeover(cluster):
+    """Discards the remainders and records the wipes, until the erasure of person 2 has its certificate."""
+
+    def attempt():
+        finish = "takeover", "finish", "--reason", "shredded"
+        if digest := re.search(r"--accept ([0-9a-f]+)", cluster.strongroom(*finish, check=False).stderr):
+            cluster.strongroom(*finish, "--accept", digest[1], check=False)
+        return any(one["state"] == "complete" for one in cli_json(cluster, "erase", "closed"))
+
+    wait_for(attempt, "the certificate")
+
+
+def test_a_diverged_cancellation_does_not_leave_an_erasure_without_a_certificate(site):
+    def erase_incompletely(first):
+        with unreachable(site.target):
+            first.strongroom(*ERASE.split(), "--wait", "0", check=False)
+            back_up_changes(first, slice(1, 2))
+            first.nodes[0].kill()
+        return LOST
+
+    second, disk = diverge(site, erase_incompletely)
+    second.apply_policy({"erasure.grace_period": "7d"})
+    run(second, *REQUESTS["canceled"])
+    second.apply_policy({"erasure.grace_period": "0s"})
+    lose(second)
+    new = recover_from(site, disk)
+    finish_takeover(new)
+    assert keys(new) == ["person/1/notes"] and "erasure    complete" in certificate(new)
+
+
+def test_the_certificates_of_both_clusters_stay(site):
+    second, _ = diverge(site, lambda first: run(first, ERASE + " --reference first"))
+    wait_for(lambda: "access merge" in second.strongroom("takeover", "status", check=False).stdout, "the survey")
+    discard = "backup", "discard", site.first.stored_cluster_id()
+    digest = re.search(r"--accept ([0-9a-f]+)", second.strongroom(*discard, check=False).stderr)
+    second.strongroom(*discard, "--accept", digest[1])
+    erase = *ERASE.split(), "--reference", "second", "--wait", "0"
+    results = []
+    wait_for(
+        lambda: results.append(second.strongroom(*erase, check=False).stderr) or len(keys(second)) == 1,
+        lambda: f"the survey of both targets: {results[-1]}",
+    )
+    finish_takeover(second)
+    lose(second)
+    closed = cli_json(recover_from(site, site.first.data_dir), "erase", "closed")
+    assert sorted(one["reference"] for one in closed) == ["first", "second"]
