@@ -309,9 +309,8 @@
 #define SR_REVOKED_ISSUER_SHIFT 48
 /* Revocation IDs in one command. */
 #define SR_REVOKED_PER_COMMAND_MAX 1024
-/* The IDs of erased subjects in the pending action that finishes a merge. They take at most 38 KiB.
- */
-#define SR_ERASED_PER_MERGE_MAX 256
+/* The IDs of erased subjects in the pending action that finishes a merge. */
+#define SR_RETIRED_PER_MERGE_MAX 512
 /* Names in cluster.administrators. */
 #define SR_ADMINISTRATORS_MAX 64
 /* Entries of cluster.public_keys. */

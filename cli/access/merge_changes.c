@@ -567,11 +567,7 @@ void merge_changes_close(struct merge_changes *changes)
     sr_policy_close(&changes->own_policy);
     sr_hold_set_unref(changes->released);
     sr_buf_close(&changes->list);
-    Strongroom__V1__ErasedSubject **erased = (void *)changes->unknown_erased.data;
-    for (size_t i = 0; i < changes->unknown_erased.size / sizeof(void *); i++) {
-        sr_message_free(erased[i]);
-    }
-    sr_buf_close(&changes->unknown_erased);
+    sr_buf_close(&changes->retired_ids);
     sr_buf_close(&changes->resolved_ids);
     sr_buf_close(&changes->erased_ids);
     sr_buf_close(&changes->dated_ids);

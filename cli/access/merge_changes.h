@@ -58,8 +58,8 @@ struct merge_changes {
     /* The uint64_t IDs of the certificate revocations in MERGE_RECORD. The server cannot verify
      * them, so they wait with the pending action that records the merge. */
     struct sr_buf revocations;
-    /* The erasures in MERGE_RECORD, as Strongroom__V1__ErasedSubject pointers, which it owns. */
-    struct sr_buf unknown_erased;
+    /* The subject IDs of the erasures in MERGE_RECORD, which wait with the revocations. */
+    struct sr_buf retired_ids;
     struct sr_buf resolved_ids; /* those of erased_ids that merge_changes_add_erasure has seen */
     /* Erasures and requests for them whose subject pattern the running cluster's policy lacks. It
      * cannot find those subjects, so the merge is not finished unless this is 0. */

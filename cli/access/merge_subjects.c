@@ -177,11 +177,7 @@ static void add_unresolved(struct merge_changes *changes, const struct sr_contro
         return;
     }
     difference.named = difference.other = merge_value_of(&difference, row);
-    Strongroom__V1__ErasedSubject erased = STRONGROOM__V1__ERASED_SUBJECT__INIT;
-    erased.subject_id = sr_binary_from((struct sr_bytes){row->id + 1, SR_SUBJECT_ID_BYTES});
-    erased.pattern = difference.other->erasure->pattern;
-    void *copy = sr_message_copy(&erased.base);
-    sr_buf_append(&changes->unknown_erased, &copy, sizeof(copy));
+    sr_buf_append(&changes->retired_ids, row->id + 1, SR_SUBJECT_ID_BYTES);
     size_t before = changes->list.size;
     char id[2 * SR_SUBJECT_ID_BYTES + 1];
     sr_buf_append_text(&merge_add_without_call(&difference, MERGE_RECORD, "record")->text,
@@ -209,7 +205,8 @@ void merge_changes_add_unresolved(struct merge_changes *changes)
                                                 compare_ids) != NULL;
         /* After an erasure below feature level 2, the person may have returned. */
         if (!is_resolved && sr_control_is_final_erasure(row) &&
-            !merge_has_value(sr_control_index_find(&changes->own, id))) {
+            !merge_has_value(sr_control_index_find(&changes->own, id)) &&
+            !merge_has_value(merge_find_sibling(&changes->own, SR_CONTROL_KIND(RETIRED_ID), row))) {
             add_unresolved(changes, row);
         }
     }

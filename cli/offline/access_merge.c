@@ -524,6 +524,26 @@ static int make_changes(struct merge *merge, enum merge_phase first, enum merge_
     return code;
 }
 
+/* Makes @action borrow as many of the packed @ids as fit in @list. */
+static void set_retired_ids(Strongroom__V1__PendingMerge *action, struct sr_bytes ids,
+                            ProtobufCBinaryData list[SR_RETIRED_PER_MERGE_MAX])
+{
+    size_t count = ids.size / SUBJECT_ID_BYTES;
+    if (count > SR_RETIRED_PER_MERGE_MAX) {
+        output_warning("one merge carries over %d of the %zu erasures of unknown subjects: repeat "
+                       "the command when this one is finished",
+                       SR_RETIRED_PER_MERGE_MAX, count);
+        count = SR_RETIRED_PER_MERGE_MAX;
+        action->n_manifest_sha256 = 0; /* the remainder stays unread until then */
+    }
+    for (size_t i = 0; i < count; i++) {
+        list[i] =
+            sr_binary_from((struct sr_bytes){ids.data + i * SUBJECT_ID_BYTES, SUBJECT_ID_BYTES});
+    }
+    action->retired_ids = list;
+    action->n_retired_ids = count;
+}
+
 /* Requests that erasures continue, and that the revocations take effect. The digests are of the
  * backups that were read, so one that was stored since stays unread. The members can verify neither
  * claim, so the request waits for a second administrator (decision 0211). */
@@ -552,15 +572,8 @@ static void record_merge(struct merge *merge, struct remainder *remainder)
         action.n_revocations = SR_REVOKED_PER_COMMAND_MAX;
         action.n_manifest_sha256 = 0; /* the remainder stays unread until then */
     }
-    action.erased = (void *)merge->changes.unknown_erased.data;
-    action.n_erased = merge->changes.unknown_erased.size / sizeof(void *);
-    if (action.n_erased > SR_ERASED_PER_MERGE_MAX) {
-        output_warning("one merge carries over %d of the %zu erasures of unknown subjects: repeat "
-                       "the command when this one is finished",
-                       SR_ERASED_PER_MERGE_MAX, action.n_erased);
-        action.n_erased = SR_ERASED_PER_MERGE_MAX;
-        action.n_manifest_sha256 = 0;
-    }
+    ProtobufCBinaryData retired[SR_RETIRED_PER_MERGE_MAX];
+    set_retired_ids(&action, sr_buf_bytes(&merge->changes.retired_ids), retired);
     request.merge = &action;
     const Strongroom__V1__PolicyChangeResponse *response =
         command_call(merge->ctx, SR_METHOD_BACKUP_RECORD_MERGE, REMOTE_IDEMPOTENT, &request.base);

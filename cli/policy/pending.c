@@ -130,10 +130,11 @@ static void print_merge(json_t *object, const Strongroom__V1__PendingMerge *merg
         output_result(NULL, "+ certificate revocation %016" PRIx64 "\n", merge->revocations[i]);
     }
     json_object_set_new(object, "revocations", revocations);
-    if (merge->n_erased > 0) {
-        output_result(NULL, "+ erased subjects whose IDs become unusable: %zu\n", merge->n_erased);
+    if (merge->n_retired_ids > 0) {
+        output_result(NULL, "+ erased subjects whose IDs become unusable: %zu\n",
+                      merge->n_retired_ids);
     }
-    sr_json_set_number(object, "erased_subjects", merge->n_erased);
+    sr_json_set_number(object, "retired_ids", merge->n_retired_ids);
 }
 
 static bool print_policy(struct sr_remote *remote, json_t *object,

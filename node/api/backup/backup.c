@@ -190,7 +190,7 @@ static void handle_record_merge(struct sr_api *api, struct sr_call *call, Protob
         ((Strongroom__V1__BackupRecordMergeRequest *)message)->merge;
     if (merge == NULL || !sr_merge_action_is_valid(merge)) {
         sr_call_fail_api(call, SR_API_BACKUP_INVALID);
-    } else if (merge->n_erased > 0 &&
+    } else if (merge->n_retired_ids > 0 &&
                sr_store_feature_level(api->env->store) < SR_LEVEL_FINAL_ERASURES) {
         api_reject_after_catch_up(api, call, SR_API_UPGRADE_INCOMPLETE);
     } else {

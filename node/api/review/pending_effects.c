@@ -561,11 +561,11 @@ static void add_merge(struct api_effects *effects, const Strongroom__V1__Pending
                       "backups. The cluster cannot check that none is missing here; an "
                       "administrator can, with `strongroom access merge`.");
     }
-    if (merge->n_erased > 0) {
+    if (merge->n_retired_ids > 0) {
         NOTE(effects,
              "Reject writes to the subjects that the other cluster has erased, and that this one "
              "has never had: %zu.",
-             merge->n_erased);
+             merge->n_retired_ids);
     }
     if (merge->n_revocations > 0) {
         Strongroom__V1__PendingEffect *effect =

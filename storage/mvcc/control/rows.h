@@ -34,7 +34,7 @@
 #define SR_CONTROL_OPEN_REQUEST_KIND    17
 #define SR_CONTROL_CERTIFICATE_KIND     18
 #define SR_CONTROL_DROPPED_REQUEST_KIND 19
-#define SR_CONTROL_LAST_REGISTER_KIND   20
+#define SR_CONTROL_LAST_REGISTER_KIND   21
 
 /* Whether rows of @kind belong to the register of erasures (storage/state/erasure/register.h). */
 static inline bool sr_control_is_register_kind(uint8_t kind)

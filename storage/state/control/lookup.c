@@ -12,7 +12,7 @@ _Static_assert(SR_CONTROL_ERASURE_KIND == SR_CONTROL_KIND(ERASURE), "the kind of
 _Static_assert(SR_CONTROL_OPEN_REQUEST_KIND == SR_CONTROL_KIND(OPEN_REQUEST) &&
                    SR_CONTROL_CERTIFICATE_KIND == SR_CONTROL_KIND(CERTIFICATE) &&
                    SR_CONTROL_DROPPED_REQUEST_KIND == SR_CONTROL_KIND(DROPPED_REQUEST) &&
-                   SR_CONTROL_LAST_REGISTER_KIND == SR_CONTROL_KIND(CERTIFICATE_SEED),
+                   SR_CONTROL_LAST_REGISTER_KIND == SR_CONTROL_KIND(RETIRED_ID),
                "the kinds of the register");
 
 int sr_control_look_up(struct sr_view *view, Strongroom__ControlValue__KindCase kind,

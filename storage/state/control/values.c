@@ -215,7 +215,7 @@ static bool is_nameless(Strongroom__ControlValue__KindCase kind)
 {
     return kind == SR_CONTROL_KIND(ERASURE) || kind == SR_CONTROL_KIND(RETAIN_UNTIL) ||
            kind == SR_CONTROL_KIND(CERTIFICATE) || kind == SR_CONTROL_KIND(DROPPED_REQUEST) ||
-           kind == SR_CONTROL_KIND(CERTIFICATE_SEED);
+           kind == SR_CONTROL_KIND(CERTIFICATE_SEED) || kind == SR_CONTROL_KIND(RETIRED_ID);
 }
 
 int sr_control_value_unpack(const struct sr_control_row *row, struct sr_arena *arena,

@@ -11,7 +11,6 @@
 
 #include "proto/access_change.h"
 #include "proto/limits.h"
-#include "proto/subject.h"
 #include "storage/encryption/curves.h"
 #include "storage/erasure/subject_table.h"
 #include "storage/mvcc/timeline.h"
@@ -37,12 +36,9 @@ bool sr_merge_action_is_valid(const Strongroom__V1__PendingMerge *merge)
                     strlen(merge->target) <= SR_BACKUP_NAME_BYTES_MAX &&
                     merge->n_manifest_sha256 <= SR_NEWEST_BACKUPS_MAX &&
                     merge->n_revocations <= SR_REVOKED_PER_COMMAND_MAX &&
-                    merge->n_erased <= SR_ERASED_PER_MERGE_MAX;
-    for (size_t i = 0; is_valid && i < merge->n_erased; i++) {
-        const Strongroom__V1__ErasedSubject *erased = merge->erased[i];
-        is_valid = erased->base.n_unknown_fields == 0 &&
-                   erased->subject_id.len == SR_SUBJECT_ID_BYTES &&
-                   sr_subject_pattern_is_valid(erased->pattern);
+                    merge->n_retired_ids <= SR_RETIRED_PER_MERGE_MAX;
+    for (size_t i = 0; is_valid && i < merge->n_retired_ids; i++) {
+        is_valid = merge->retired_ids[i].len == SR_SUBJECT_ID_BYTES;
     }
     for (size_t i = 0; is_valid && i < merge->n_manifest_sha256; i++) {
         /* A digest of another size could match no backup, and would be skipped without an error. */

@@ -22,7 +22,6 @@
 #include "storage/state/pending/validate.h"
 #include "storage/state/policy_change/revocations.h"
 #include "storage/state/policy_change/step_internal.h"
-#include "storage/state/subject/erasure_state.h"
 
 /* Whether both have the same digests, revocations, and subjects, in the same order. A retry then
  * keeps the pending action, while any other request restarts the grace period. The cluster and the
@@ -34,11 +33,10 @@ static bool is_same_merge(const Strongroom__V1__PendingAction *one,
     const Strongroom__V1__PendingMerge *a = one->merge;
     const Strongroom__V1__PendingMerge *b = other->merge;
     bool is_equal = a->n_manifest_sha256 == b->n_manifest_sha256 &&
-                    a->n_revocations == b->n_revocations && a->n_erased == b->n_erased;
-    for (size_t i = 0; is_equal && i < a->n_erased; i++) {
-        is_equal = sr_bytes_equal(sr_bytes_from(a->erased[i]->subject_id),
-                                  sr_bytes_from(b->erased[i]->subject_id)) &&
-                   strcmp(a->erased[i]->pattern, b->erased[i]->pattern) == 0;
+                    a->n_revocations == b->n_revocations && a->n_retired_ids == b->n_retired_ids;
+    for (size_t i = 0; is_equal && i < a->n_retired_ids; i++) {
+        is_equal =
+            sr_bytes_equal(sr_bytes_from(a->retired_ids[i]), sr_bytes_from(b->retired_ids[i]));
     }
     for (size_t i = 0; is_equal && i < a->n_manifest_sha256; i++) {
         is_equal = sr_bytes_equal(sr_bytes_from(a->manifest_sha256[i]),
@@ -90,19 +88,12 @@ static bool changes_anything(struct sr_store *store, const Strongroom__V1__Polic
     return has_effect;
 }
 
-/* Sets @ret to whether this cluster knows nothing of the subject @erased. One that has a key here
- * may have records, which only an approved request can erase. */
-static int is_unknown(struct sr_store *store, const Strongroom__V1__ErasedSubject *erased,
-                      bool *ret, struct sr_err *err)
+static int is_unretired(struct sr_store *store, ProtobufCBinaryData id, bool *ret,
+                        struct sr_err *err)
 {
-    struct sr_subject_info info = sr_subjects_info(store->subjects, erased->subject_id.data);
-    SR_SHARED const Strongroom__ErasureState *state =
-        sr_system_record_current(store, SR_SYSTEM_ERASURE);
-    bool is_erased = false;
-    SR_TRY(sr_control_has_erasure(store->writer, erased->subject_id.data, &is_erased, err));
-    /* A takeover would add any other pattern to the cluster. */
-    *ret = !is_erased && !info.has_key && !info.is_hidden &&
-           sr_erasure_has_pattern(state, erased->pattern);
+    SR_SHARED Strongroom__ControlValue *value = NULL;
+    SR_TRY(sr_control_look_up(store->writer, SR_CONTROL_KIND(RETIRED_ID), id.data, &value, err));
+    *ret = value == NULL;
     return SR_OK;
 }
 
@@ -113,8 +104,8 @@ void sr_merge_action_describe(const struct sr_policy_step *step,
     sr_audit_detail(description, "merge", "%016" PRIx64, action->merge->cluster_id);
     sr_audit_detail_text(description, "target", action->merge->target);
     sr_audit_detail(description, "revocations", "%zu", action->merge->n_revocations);
-    if (action->merge->n_erased > 0) { /* a member of 0.9.0 must write the same entry */
-        sr_audit_detail(description, "erased_subjects", "%zu", action->merge->n_erased);
+    if (action->merge->n_retired_ids > 0) { /* a member of 0.9.0 must write the same entry */
+        sr_audit_detail(description, "retired_ids", "%zu", action->merge->n_retired_ids);
     }
 }
 
@@ -141,13 +132,12 @@ int sr_merge_action_carry_out(struct sr_policy_step *step, Strongroom__V1__Pendi
     (void)sr_revocations_add(&step->next, merge->revocations, merge->n_revocations);
     /* The list is newly allocated. The step frees it after the next state is installed. */
     step->revoked = step->next.revoked;
-    for (size_t i = 0; i < merge->n_erased; i++) {
-        bool is_new = false;
-        SR_TRY(is_unknown(step->store, merge->erased[i], &is_new, step->err));
-        if (is_new) {
-            sr_control_stamp_erasure(step->store, merge->erased[i]->subject_id.data,
-                                     merge->erased[i]->pattern);
-        }
+    Strongroom__ControlValue retired = SR_CONTROL_VALUE(RETIRED_ID, retired_id, true);
+    /* The row of an erasure would make a later takeover destroy the subject without any approval.
+     */
+    for (size_t i = 0; i < merge->n_retired_ids; i++) {
+        sr_control_stamp_subject(step->store, SR_CONTROL_KIND(RETIRED_ID),
+                                 merge->retired_ids[i].data, &retired);
     }
     return sr_merge_action_inherit(step->store, merge, step->err);
 }
@@ -162,8 +152,8 @@ int sr_merge_action_request(struct sr_policy_step *step, Strongroom__V1__Pending
     Strongroom__V1__PendingAction wanted = SR_ACTION(MERGE, merge, merge);
     sr_merge_action_describe(step, &wanted);
     bool has_effect = changes_anything(step->store, &step->next, merge);
-    for (size_t i = 0; !has_effect && i < merge->n_erased; i++) {
-        SR_TRY(is_unknown(step->store, merge->erased[i], &has_effect, step->err));
+    for (size_t i = 0; !has_effect && i < merge->n_retired_ids; i++) {
+        SR_TRY(is_unretired(step->store, merge->retired_ids[i], &has_effect, step->err));
     }
     if (!has_effect) {
         return SR_OK;

@@ -162,8 +162,31 @@ bool sr_subjects_are_known(const struct sr_store *store, const Strongroom__Comma
     return command->subjects_known && command->key_epoch == store->apply.subjects.epoch;
 }
 
-/* Admits the first put of the subject @id, which has no key. */
-static enum sr_api_error admit_new_subject(struct admission *admission,
+/* Sets @ret to whether a merge has retired the @id of the subject @prefix. The members cannot
+ * verify that claim, so it has no effect on a subject with records that are older than its pattern.
+ */
+static int is_retired(struct sr_view *view, struct sr_bytes prefix,
+                      const uint8_t id[SR_SUBJECT_ID_BYTES], bool *ret, struct sr_err *err)
+{
+    SR_SHARED Strongroom__ControlValue *value = NULL;
+    SR_TRY(sr_control_look_up(view, SR_CONTROL_KIND(RETIRED_ID), id, &value, err));
+    *ret = false;
+    if (value == NULL) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
+    sr_buf_append(&end, prefix.data, prefix.size);
+    end.data[prefix.size - 1]++; /* a subject ends with a slash */
+    const struct sr_interval keys = {prefix, sr_buf_bytes(&end)};
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    SR_TRY(sr_scan_open(view, &keys, INT64_MAX, NULL, &scan, err));
+    int status = sr_scan_next(scan, &(struct sr_bytes){0}, &(struct sr_version){0}, err);
+    *ret = status == SR_NOT_FOUND;
+    return *ret ? SR_OK : status;
+}
+
+/* Admits the first put of the subject @prefix with the @id, which has no key. */
+static enum sr_api_error admit_new_subject(struct admission *admission, struct sr_bytes prefix,
                                            const uint8_t id[SR_SUBJECT_ID_BYTES])
 {
     struct sr_store *store = admission->store;
@@ -171,6 +194,9 @@ static enum sr_api_error admit_new_subject(struct admission *admission,
     /* The control row decides, because a sweep removes an erased subject from the table. */
     if (sr_apply_feature_level(store) >= SR_LEVEL_FINAL_ERASURES) {
         admission->status = sr_control_has_erasure(store->writer, id, &is_erased, admission->err);
+        if (admission->status == SR_OK && !is_erased) {
+            admission->status = is_retired(store->writer, prefix, id, &is_erased, admission->err);
+        }
     }
     if (is_erased || admission->status != SR_OK) {
         return SR_API_SUBJECT_ERASED;
@@ -220,7 +246,7 @@ static enum sr_api_error admit_value(void *arg, struct sr_bytes key, ProtobufCBi
     struct sr_subject subject = sr_subject_of(cipher, key, encrypted);
     enum sr_subject_state state = sr_subjects_find(store->subjects, &subject, NULL);
     if (state == SR_SUBJECT_NEW) {
-        return admit_new_subject(admission, subject.id);
+        return admit_new_subject(admission, (struct sr_bytes){key.data, size}, subject.id);
     }
     return state == SR_SUBJECT_KNOWN ? SR_API_NONE : SR_API_SUBJECT_KEY_CHANGED;
 }

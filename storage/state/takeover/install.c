@@ -550,7 +550,7 @@ static struct sr_control_rows newer_rows(const struct sr_control_install *instal
 
 static struct sr_control_rows register_rows(const struct sr_control_install *install)
 {
-    return newer_rows(install, SR_CONTROL_KIND(OPEN_REQUEST), SR_CONTROL_KIND(CERTIFICATE_SEED));
+    return newer_rows(install, SR_CONTROL_KIND(OPEN_REQUEST), SR_CONTROL_KIND(RETIRED_ID));
 }
 
 int sr_control_install_rules(struct sr_control_install *install, struct sr_store *store,

@@ -9,6 +9,7 @@ import shutil
 
 import pytest
 
+from harness import messages
 from harness.auth.pending import pending_effects
 from harness.backup.access import back_up_changes, erase, hidden, hide, holds, readable, run, users
 from harness.backup.purges import confirm, request_purge
@@ -688,6 +689,28 @@ def test_the_id_of_an_erased_person_whom_the_cluster_never_had_stays_unusable(si
     confirm_all(new, "merge")
     assert "erased" in new.strongroom("put", "person/9/notes", "redelivered", check=False).stderr
     assert texts(merge(site, new)) == ["request erasure of person/8/"]
+
+
+def test_a_false_claim_of_an_erased_id_neither_blocks_nor_destroys_records(site):
+    cluster = site.cluster
+    run(cluster, "put patient/7/notes older-than-its-pattern")
+    cluster.apply_policy({"erasure.subjects": [PATTERN, "patient/*/"]})
+    back_up_changes(cluster)
+    revision = cluster.revision()
+    ids = [hashlib.sha256(subject).digest()[:16] for subject in (b"patient/7/", b"person/1/", b"person/9/")]
+    request = messages.BackupRecordMergeRequest(merge={"cluster_id": 1, "retired_ids": ids})
+    with site.first.channel() as channel:
+        channel.unary_unary("/strongroom.v1.Backup/RecordMerge", type(request).SerializeToString)(request, timeout=30)
+    confirm_all(cluster, "merge")
+    run(cluster, "put patient/7/more a", "put person/1/more a")
+    back_up_changes(cluster)
+    site.first.kill()
+    new = site.spare()
+    done = site.restore_on(new, "--at", str(revision))
+    assert (accept_losses(done, "") if done.returncode else done).returncode == 0
+    new.start()
+    assert (new.get("patient/7/notes"), new.get("person/1/notes")) == ("older-than-its-pattern", "a")
+    assert "erased" in new.strongroom("put", "person/9/notes", "a", check=False).stderr
 
 
 def test_a_merged_erasure_keeps_its_reference_and_its_evidence_is_listed(site):
