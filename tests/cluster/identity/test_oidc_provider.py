@@ -72,7 +72,7 @@ def test_an_end_user_is_verified(provider, trusting):
 def test_a_token_outlasts_its_expiry_only_during_an_outage(tmp_path):
     with (
         OidcProvider(tmp_path / "provider") as provider,
-        TokenCluster(tmp_path, settings=provider.settings(refresh_interval="1s")) as cluster,
+        TokenCluster(tmp_path, settings=provider.settings(refresh_interval="1s", outage_extension="1h")) as cluster,
     ):
         # The token must expire after the leader has noticed the outage, however long that takes. So the keys fail first.
         provider.configure(publishing=False, lifetime=2)
