@@ -78,6 +78,8 @@ static void the_seeds_of_past_faults_pass(void **state)
     run_passing(1200468, true, &result);
     /* A hold of another cluster freed the ID of a person whom this one had erased. */
     run_passing(1301158, true, &result);
+    /* A request that a takeover had suspended was canceled before the next takeover. */
+    run_passing(1502308, true, &result);
 }
 
 static void a_seed_determines_its_run(void **state)

@@ -17,6 +17,8 @@ struct evidence {
     Strongroom__ErasureRecord__State state; /* of the open request; UNKNOWN: there is none */
     bool has_certificate;
     uint8_t digest[SR_SHA256_BYTES]; /* of the certificate's record */
+    /* Its last canceled request is one that a diverged cluster had carried out. */
+    bool is_erasure_withdrawn;
 };
 
 static struct evidence read_evidence(struct sr_view *view, const Strongroom__ErasureState *state,
@@ -30,6 +32,10 @@ static struct evidence read_evidence(struct sr_view *view, const Strongroom__Era
     world_require(sr_register_load(view, id, &request, &err), &err, "read a request");
     world_require(sr_register_certificate(view, id, &certificate, &err), &err,
                   "read a certificate");
+    SR_SHARED Strongroom__ErasureRecord *dropped = NULL;
+    world_require(sr_register_last_dropped(view, id, &dropped, &err), &err,
+                  "read a closed request");
+    evidence.is_erasure_withdrawn = dropped != NULL && dropped->erased_ms != 0;
     if (request.exists) {
         evidence.state = sr_register_state(view, state, &request);
     }
@@ -158,7 +164,7 @@ static void check_inherited(const struct cluster *cluster, const struct snapshot
     }
     /* The version is the new cluster's own if a hold has prevented another cluster's erasure. */
     if (erasure->cluster == cluster && !erasure->value &&
-        history_life_at(cluster, person) != NO_LIFE &&
+        history_life_at(cluster, person) != NO_LIFE && !evidence->is_erasure_withdrawn &&
         evidence->state == SR_REQUEST_STATE(UNKNOWN)) {
         violate(cluster, person, "a takeover forgets the erasure of a held person");
     }
