@@ -124,7 +124,7 @@ def test_a_merge_repeats_holds_erasures_and_deletions_and_adds_no_user(site):
         "request erasure of person/2/",
         "request erasure of person/3/",
     ]
-    assert texts(rejected, "not_merged") == ["new user intruder"]
+    assert texts(rejected, "not_merged") == ["new canceled or expired request for erasure", "new user intruder"]
     wrong = merge(site, new, "--accept", "0" * 12)
     assert wrong.returncode == 1 and "not those that --accept names" in wrong.stderr
     assert (users(new), holds(new), hidden(new)) == (["leaver", "stayer"], [], [4])
