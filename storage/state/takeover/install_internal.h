@@ -180,7 +180,7 @@ int sr_control_install_purges(struct sr_control_install *install, struct sr_err 
  * witnessed, but hiding or showing its subject meanwhile would copy the value out of the scope. */
 int sr_control_delete_decided(struct sr_control_install *install, struct sr_err *err);
 
-/* ---- install_subjects.c ---- */
+/* ---- subject_scan.c ---- */
 
 /* Scans the records for the subjects that need an erasure, and appends them to @out, as in
  * ControlInstall.erased_subjects. As with purges, a row has only a hash, so that it does not name
@@ -191,6 +191,9 @@ int sr_control_find_erased(struct sr_control_install *install, struct sr_keys_po
  * ControlInstall.dated_subjects. */
 int sr_control_find_dated(struct sr_control_install *install, struct sr_buf *out,
                           struct sr_err *err);
+
+/* ---- install_subjects.c ---- */
+
 /* Repeats the newer erasures, requests, and cancellations, except those that the subject keys as of
  * @keys already have. The holds must be installed first, because they can prevent an erasure. */
 int sr_control_install_subjects(struct sr_control_install *install, struct sr_keys_point keys,
