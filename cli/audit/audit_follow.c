@@ -99,7 +99,7 @@ static int read_block(struct sr_reader *page, uint64_t after, struct sr_audit_bl
 struct fork_search {
     uint64_t cluster_id; /* of the position */
     uint64_t current_id; /* the cluster of the last takeover so far; 0: there was none */
-    uint64_t entry;      /* of the takeover that has ended the cluster of the position; 0: none */
+    uint64_t entry;      /* of the takeover that superseded the position's cluster; 0: none */
 };
 
 static void note_takeover(void *arg, const struct sr_audit_entry *entry)

@@ -4,7 +4,7 @@
  *
  * A random choice alone is not enough: among the thousands of choices of a run, two tests that run
  * at the same time now and then make the same one. So a test also claims its network, by binding an
- * abstract socket of that name. The kernel ends the claim when the process exits.
+ * abstract socket of that name. The kernel releases the claim when the process exits.
  */
 #ifndef SR_TESTS_UNIT_LOOPBACK_H
 #define SR_TESTS_UNIT_LOOPBACK_H

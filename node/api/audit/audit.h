@@ -62,7 +62,7 @@ bool api_audit_is_on(struct sr_api *api);
 bool api_reads_all_keys(const ProtobufCMessage *message);
 /* Whether it requests the keys of a lease, which can be any. */
 bool api_lists_lease_keys(const ProtobufCMessage *message);
-/* Whether @call is the one with which the console begins a session. */
+/* Whether @call is the one with which the console starts a session. */
 bool api_is_sign_in(const struct sr_call *call);
 
 /* Starts an event for @call. @message may be NULL. Returns the user name. */

@@ -9,8 +9,9 @@
  * busy watch needs one commit for many messages. Messages leave in their order, also those without
  * keys. A stream holds about as much here as its transport does, and then has no space.
  *
- * Each way in which a call ends passes through this file, which then restores the transport's
- * operations. An entry can be committed although the call is interrupted, but never the reverse.
+ * Every completion, failure, and cancellation of a call passes through this file, which then
+ * restores the transport's operations. An entry can be committed although the call is interrupted,
+ * but never the reverse.
  */
 #include "node/api/audit/response.h"
 
@@ -56,7 +57,7 @@ struct api_audited_response {
     size_t held_bytes;
     size_t reserved_bytes;   /* by the service, which shares the call's account with held_bytes */
     bool wants_space;        /* the service waits for a wakeup */
-    bool is_finished;        /* the service has replied, or has ended its stream */
+    bool is_finished;        /* the service has replied, or has closed its stream */
     enum sr_api_error error; /* with which the next poll fails the open stream */
 };
 
@@ -166,7 +167,7 @@ static bool add_keys(struct api_audited_response *response, struct sr_bytes mess
     return run.first_key.size > 0;
 }
 
-/* ---- Ending ---- */
+/* ---- Closing ---- */
 
 static void free_message(struct api_audited_response *response, struct held_message *message)
 {
@@ -213,7 +214,7 @@ static void stall(struct api_audited_response *response)
 }
 
 /* Handles an event that was not committed. An open stream may be sending at this moment, so it
- * fails only in the next poll. Mere overload does not end a watch, whose client might not resume
+ * fails only in the next poll. Mere overload does not cancel a watch, whose client might not resume
  * it. */
 static void fail(struct api_audited_response *response, enum sr_api_error error)
 {

@@ -38,7 +38,7 @@ void sr_read_volume_close(struct sr_read_volume *volume);
  * keyed, or a reader could choose subjects that count as one. */
 uint64_t sr_read_volume_add(struct sr_read_volume *volume, uint64_t subject_hash,
                             uint64_t count_max, uint64_t now_ms);
-/* Returns the highest count of an hour that is current, or has ended less than an hour ago. The
+/* Returns the highest count of the current hour, and of one that expired less than an hour ago. The
  * hours are not added, because both may have the same subjects. */
 uint64_t sr_read_volume_count(struct sr_read_volume *volume, uint64_t now_ms);
 

@@ -107,7 +107,7 @@ int sr_register_is_newly_retained(struct sr_view *view, const struct sr_policy *
     sr_hidden_subject_unref(hidden);
     struct sr_retain_until own = {0};
     SR_TRY(can_be_stopped ? sr_retain_until_get(view, subject, &own, err) : SR_OK);
-    /* A review shows a retain-until date instead of a period that ends before it. */
+    /* A review shows a retain-until date instead of a period that expires before it. */
     bool has_longer_period = end.time_ms > now_ms && end.time_ms > record->retained_until_ms &&
                              end.time_ms > own.date_ms;
     /* No command gives a hidden subject a date, but a takeover can merge one. A review that has

@@ -130,7 +130,7 @@ static bool is_undecided(const struct step *step)
                                        step->change.view, &step->builder->state, &step->request));
 }
 
-/* Whether the subject's retain-until date or its period has not ended. The request must have been
+/* Whether the subject's retain-until date or its period has not expired. The request must have been
  * reviewed in this step. */
 static bool is_retained(const struct step *step)
 {
@@ -347,7 +347,7 @@ static int request_erasure(struct step *step, struct sr_err *err)
 
 /* ---- Decisions ---- */
 
-/* Rejects a decision about the hidden subject if the policy has begun to retain it. The leader then
+/* Rejects a decision about the hidden subject if the policy now retains it. The leader then
  * suspends the request, which updates its review. */
 static int check_retention(struct step *step, struct sr_err *err)
 {

@@ -140,7 +140,7 @@ class Reader:
                 if response.events and response.events[-1].kv.mod_revision == last:
                     done.set()
                     return received
-        raise AssertionError("the watch has ended")
+        raise AssertionError("the watch was closed")
 
     WAYS = range, read_only_txn, writing_txn, delete, history, export, changes, lease, stream, watch
 
