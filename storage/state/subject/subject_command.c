@@ -17,6 +17,7 @@
 #include "storage/state/subject/subject_command.h"
 
 #include "base/alloc.h"
+#include "proto/access_change.h"
 #include "proto/level.h"
 #include "proto/rejection.h"
 #include "proto/subject.h"
@@ -175,8 +176,7 @@ static int is_retired(struct sr_view *view, struct sr_bytes prefix,
         return SR_OK;
     }
     SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
-    sr_buf_append(&end, prefix.data, prefix.size);
-    end.data[prefix.size - 1]++; /* a subject ends with a slash */
+    sr_append_prefix_end(prefix, &end);
     const struct sr_interval keys = {prefix, sr_buf_bytes(&end)};
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     SR_TRY(sr_scan_open(view, &keys, INT64_MAX, NULL, &scan, err));
