@@ -11,10 +11,16 @@
 #include "storage/state/usage.h"
 
 #include "base/clock.h"
+#include "proto/subject.h"
+#include "storage/audit/key_list.h"
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/mvcc/lease/leases.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/core/context.h"
+#include "storage/state/policy/policy_state.h"
+
+/* Older reads come from the replay of the log, and would all count as reads of this hour. */
+#define COUNTED_READ_AGE_MS (UINT64_C(10) * 60 * 1000)
 
 /* Returns the event if @command only adds an audit entry, as for a read. Otherwise NULL. */
 static const Strongroom__V1__AuditEvent *event_of(const Strongroom__Command *command)
@@ -101,6 +107,46 @@ struct sr_usage sr_usage_begin(struct sr_store *store, const Strongroom__Command
     return usage;
 }
 
+/* Counts the subject of @key, if the whole range is within one that exists. The entry of a get has
+ * its key even if it has found nothing. */
+static void count_subject(struct sr_store *store, struct sr_share *reader,
+                          const struct sr_audit_key *key)
+{
+    const struct sr_policy *policy = &store->apply_context->policy->policy;
+    for (unsigned i = 0; i < policy->erasure.subjects_count; i++) {
+        const struct sr_bytes subject = {key->begin.data,
+                                         sr_subject_size(policy->erasure.subjects[i], key->begin)};
+        if (subject.size > 0 && sr_audit_key_is_within(key, subject) &&
+            sr_subject_info_of(store->subjects, subject).row != SR_NO_ROW) {
+            sr_share_count_subject(store, reader, subject, policy->audit.max_subjects_per_hour);
+        }
+    }
+}
+
+/* Counts the subjects of an audited read that another node has served. Otherwise a reader could
+ * stay below the limit on each node by spreading its calls (decision 0220). */
+static void count_remote_read(struct sr_store *store, const Strongroom__Command *command,
+                              struct sr_share *reader)
+{
+    const Strongroom__V1__AuditEvent *event = event_of(command);
+    if ((event != NULL && strcmp(event->outcome, "admitted") != 0) ||
+        store->apply_context->policy->policy.audit.max_subjects_per_hour == 0) {
+        return;
+    }
+    /* A write can read too: in a transaction, or by returning the previous value. */
+    struct sr_bytes list = event != NULL
+                               ? sr_bytes_from(event->keys)
+                               : sr_buf_bytes(&store->apply_context->audit->description.keys);
+    struct sr_reader keys = sr_reader_of(list.data, list.size);
+    struct sr_audit_key key;
+    while (sr_audit_keys_next(&keys, &key)) {
+        if (key.use == SR_AUDIT_READ &&
+            command->wall_ms + COUNTED_READ_AGE_MS >= sr_clock_wall_ms()) {
+            count_subject(store, reader, &key);
+        }
+    }
+}
+
 void sr_usage_end(struct sr_store *store, const Strongroom__Command *command,
                   const struct sr_usage *usage, bool is_local)
 {
@@ -148,5 +194,6 @@ void sr_usage_end(struct sr_store *store, const Strongroom__Command *command,
      * receiving node does not count administration either. */
     if (!is_local && command->operation_case != STRONGROOM__COMMAND__OPERATION_AUTH) {
         usage->payer->calls++;
+        count_remote_read(store, command, usage->payer);
     }
 }

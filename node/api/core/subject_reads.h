@@ -3,8 +3,9 @@
  * Counts the subjects that each identity reads, for audit.max_subjects_per_hour (decision 0220). A
  * subject is a person whose records share a key prefix, and an identity is a user or a certificate.
  *
- * The counts are local, because they also cover reads that are not audited, and so have no commit.
- * They only cause an alert, because a wrong limit must not withhold a record.
+ * This counts the node's own responses, which includes reads that are not audited. Apply adds the
+ * audited reads of the other nodes (storage/state/usage.c). The counts only cause an alert, because
+ * a wrong limit must not withhold a record.
  *
  * The functions run on a client loop. A call must have its identity (api_assign_identity), through
  * which they find the counter and the policy.

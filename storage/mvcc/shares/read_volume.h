@@ -5,7 +5,7 @@
  *
  * A subject is a person with records in the store, and an identity is a user or a certificate's
  * name. The count drives an alert on an identity that reads unusually many people's records. It is
- * only in memory, and covers the reads on this node since its start. Hours are separate windows, so
+ * only in memory, and covers the reads since the start of this node. Hours are separate windows, so
  * a burst can be split between two.
  */
 #ifndef SR_STORAGE_MVCC_SHARES_READ_VOLUME_H

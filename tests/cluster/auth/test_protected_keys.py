@@ -411,3 +411,20 @@ def test_each_kind_of_read_counts_its_subjects(cluster):
                 read({"key": prefix, "range_end": prefix + b"~"})
             assert subjects_read() == pytest.approx(30 * (number + 1), abs=10), number
     assert "identity exceeds audit.max_subjects_per_hour" in node.log()
+
+
+def test_reads_that_are_spread_over_the_nodes_add_up(tmp_path):
+    with started(tmp_path, 3) as cluster:
+        cluster.apply_policy({"audit.max_subjects_per_hour": 10})
+        for number in range(3, 9):
+            cluster.run("app", f"put person/{number}/notes text")
+            cluster.run("app", f"get person/{number}/notes", nodes=[cluster.nodes[number % 3]])
+        cluster.error("app", "get person/absent/notes")
+        cluster.run("app", "list person/ --limit 2", nodes=cluster.nodes[:1])
+        with cluster.nodes[1].channel(client="app") as channel:
+            for request in m.PutRequest(key=b"person/9/a"), m.PutRequest(key=b"person/9/a", prev_kv=True):
+                channel.unary_unary("/etcdserverpb.KV/Put")(request.SerializeToString(), timeout=WAIT_TIMEOUT_S)
+        for node in cluster.nodes:
+            wait_for(
+                lambda node=node: 'subjects_read_ratio{identity="app"} 0.9\n' in page(node, "metrics"), "nine subjects"
+            )

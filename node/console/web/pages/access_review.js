@@ -143,7 +143,7 @@ function readsCard(patterns = []) {
   );
 }
 
-/** One read can return any number of people, and only the node that served it has counted those. */
+/** Each node counts from its own start, and only the one that has served a read counts it if it is not audited. */
 async function peopleRead(access) {
   const limit = Number(access.max_subjects_per_hour ?? 0);
   if (limit === 0)
@@ -160,8 +160,8 @@ async function peopleRead(access) {
   return [
     el(
       "p",
-      `An alert fires if one account reads more than ${count(limit, "person", "people")} in an hour on one server. ` +
-        "Opening a person's page counts too. " +
+      `An alert fires if one account reads more than ${count(limit, "person", "people")} in an hour. ` +
+        "Opening a person's page counts too. Each server also counts the audited reads of the others, so do not add the rows. " +
         `These counts cover the last one to two hours, and only these servers: ${[...nodes.keys()].sort().join(", ")}.`,
     ),
     table(
