@@ -100,10 +100,11 @@ audit:
   # Also record reads of keys with these prefixes, at most 64; "" matches all. Each such read costs a commit.
   # These keys are protected: even the role root needs a grant for them (docs/operations/users.md).
   read_prefixes: []
-  # An alert fires if one identity reads more different subjects than this from one node in an hour, up to 300000.
+  # An alert fires if one identity reads more different subjects than this in an hour, up to 300000.
   # No read is rejected. 0 disables the alert.
   max_subjects_per_hour: 1000
-  # How long entries are kept. The default is six years.
+  # How long entries are kept. The default is six years. An entry about a held or retained subject is kept
+  # beyond that, and so are all later ones.
   retention: 2192d
   # Above three quarters of this size, the oldest entries are moved to the backup targets. A size that
   # is set is also the largest share of one identity. No entry is deleted to meet the budget.

@@ -151,6 +151,8 @@ static bool allows_standby(const Strongroom__Command *command, uint64_t member)
                command->auth->change_case == STRONGROOM__AUTH_CHANGE__CHANGE_USES;
     case STRONGROOM__COMMAND__OPERATION_AUDIT: /* pruning takes the reports of two members */
         return command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT ||
+               command->audit->change_case ==
+                   STRONGROOM__V1__AUDIT_CHANGE__CHANGE_NOTE_MASTER_KEY ||
                (command->audit->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE &&
                 command->audit->prune->member_id == member);
     case STRONGROOM__COMMAND__OPERATION_ERASURE:

@@ -38,6 +38,10 @@
 #define SR_LEVEL_AUDITED_RESPONSES 2
 /* The section `attestations` of the policy. */
 #define SR_LEVEL_ATTESTATIONS 2
+/* AuditState.segment_keys and AuditPrune.holds_digest. */
+#define SR_LEVEL_MOVED_ENTRIES 2
+/* AuditState.master_keys. */
+#define SR_LEVEL_MASTER_KEY_AGES 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

@@ -53,7 +53,11 @@ static int audit_fail(const struct audit *audit)
     case SR_KEY:
         hint = "add --recovery-key for a key that was in use when these entries were moved";
         break;
+    case SR_EXISTS:
+        hint = "specify a new file in a writable directory";
+        break;
     case SR_AGAIN:
+    case SR_NETWORK:
         hint = "try again";
         break;
     case SR_REJECTED:
@@ -182,19 +186,19 @@ static int check_signers(struct audit *audit)
 
 /* ---- Moved entries ---- */
 
-/* Includes the entries at the --from targets, or warns that @action omits them. */
-static void cover_moved(struct audit *audit, const char *action)
+/* Warns if @action omits the moved entries. Returns whether it does. */
+static bool warn_of_moved(const struct audit *audit, const char *action)
 {
-    struct audit_log *log = &audit->log;
-    const struct sr_audit_copy *last = log->copies[log->count - 1];
-    audit_log_add_moved(log);
-    if (sr_audit_checkpoint_omits_moved(&last->checkpoint)) {
+    const struct sr_audit_copy *last = audit->log.copies[audit->log.count - 1];
+    bool omits_moved = sr_audit_checkpoint_omits_moved(&last->checkpoint);
+    if (omits_moved) {
         output_warning("entries %" PRIu64 " to %" PRIu64
                        " were moved to the backup targets and are NOT included: run "
-                       "`strongroom audit %s --from URL --recovery-key FILE` to include them",
+                       "`strongroom audit %s` to include them",
                        last->checkpoint.expiry.base.number + 1,
                        last->checkpoint.prune_record.base.number, action);
     }
+    return omits_moved;
 }
 
 /* ---- Actions ---- */
@@ -224,8 +228,12 @@ static int follow_cluster(struct audit *audit, struct audit_follow *feed)
     struct sr_audit_coverage coverage = {.query = &audit->query};
     sr_audit_coverage_add_policy(&coverage, audit->log.copies[0]->checkpoint.message->policy);
     (void)audit_coverage_warn(&coverage, false);
+    /* An operator who only watches the log would otherwise wait for years of entries to download.
+     */
     if (feed->cursor_path == NULL && feed->position.link.number == 0) {
-        cover_moved(audit, "search");
+        (void)warn_of_moved(audit, "search");
+    } else {
+        audit_log_add_moved(&audit->log, NULL);
     }
     return audit_follow(audit->remote, &audit->log.copies[0]->checkpoint, feed, &audit->err);
 }
@@ -314,7 +322,7 @@ static int search_log(struct audit *audit, struct sr_audit_coverage *coverage)
 {
     SR_TRY(audit->file_count > 0 ? audit_log_add_file(&audit->log, audit->files[0], &audit->err)
                                  : audit_log_add_node(&audit->log, audit->remote, &audit->err));
-    audit_log_add_moved(&audit->log);
+    audit_log_add_moved(&audit->log, NULL);
     audit_log_select(&audit->log, &audit->query);
     SR_TRY(check_signers(audit));
     return audit_log_search(&audit->log, &audit->query, coverage, print_match, audit, &audit->err);
@@ -361,30 +369,48 @@ static int write_export(struct audit_log *log, const char *path, int fd, FILE *f
     return SR_OK;
 }
 
-static int audit_export(struct audit *audit)
+/* Writes the new file @path, or removes it again after a failure. */
+static int export_to(struct audit *audit, const char *path, bool with_moved)
 {
     struct audit_log *log = &audit->log;
-    struct sr_err *err = &audit->err;
-    const char *path = audit->files[0];
-    if (audit_log_add_node(log, audit->remote, err) != SR_OK) {
-        return audit_fail(audit);
+    SR_TRY(audit_log_add_node(log, audit->remote, &audit->err));
+    if (with_moved) {
+        audit_log_add_moved(log, NULL);
     }
-    cover_moved(audit, "export FILE");
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     FILE *file = fd < 0 ? NULL : fdopen(fd, "wb");
     if (file == NULL) {
-        return output_failure(audit->command, EXIT_FAILED,
-                              "specify a new file in a writable directory", "create %s: %s", path,
-                              strerror(errno));
+        return sr_err_set(&audit->err, SR_EXISTS, "create %s: %s", path, strerror(errno));
     }
-    int status = write_export(log, path, fd, file, err);
+    int status = write_export(log, path, fd, file, &audit->err);
     (void)fclose(file);
     if (status != SR_OK) {
         (void)unlink(path);
+    }
+    return status;
+}
+
+static int audit_export(struct audit *audit)
+{
+    struct audit_log *log = &audit->log;
+    const char *path = audit->files[0];
+    int status = export_to(audit, path, true);
+    /* An export is one chain, and cannot have a gap. The members' own entries are still evidence.
+     */
+    if (status != SR_OK && log->unreadable.size > 0) {
+        output_warning("%s", audit->err.text);
+        audit_log_close(log);
+        *log = (struct audit_log){0};
+        status = export_to(audit, path, false);
+    }
+    if (status != SR_OK) {
         return audit_fail(audit);
     }
     output_result(print_copy(log->copies[0]), "written to %s\n", path);
-    return EXIT_DONE;
+    return warn_of_moved(audit, "export FILE --from URL --recovery-key FILE")
+               ? output_failure(audit->command, EXIT_UNKNOWN, "see the warnings",
+                                "the export is incomplete")
+               : EXIT_DONE;
 }
 
 /* Reports what is wrong outside the verified copies, and returns the exit code. */
@@ -461,7 +487,10 @@ static int verify_copies(struct audit *audit)
     struct audit_log *log = &audit->log;
     SR_TRY(add_copies(audit, log));
     SR_TRY(audit_log_compare_members(log, &audit->err));
-    cover_moved(audit, "verify");
+    /* The members check their moved entries all the time. To download them all for each
+     * verification would take hours. */
+    audit_log_add_targets(log);
+    (void)warn_of_moved(audit, "verify --from URL --recovery-key FILE");
     log->checks_indexes = true;
     SR_TRY(check_signers(audit));
     return audit_log_verify(log, NULL, NULL, &audit->err);

@@ -17,7 +17,7 @@
 #include "cli/audit/audit_log.h"
 #include "cli/audit/cursor.h"
 #include "cli/audit/feed_lines.h"
-#include "storage/audit/takeover.h"
+#include "storage/audit/event.h"
 
 #define POLL_MS 500
 
@@ -61,14 +61,18 @@ static void keep_endpoint(struct sr_remote *remote)
 }
 
 /* Sets @ret to the next blocks, which are valid until the next call. SR_NOT_FOUND: there is none
- * yet. SR_NETWORK: no node is available. SR_LIMIT: the nodes no longer have them. */
-static int read_page(struct follower *follower, const Strongroom__V1__AuditReadRequest *request,
+ * yet. SR_NETWORK: no node or target is available. SR_LIMIT: the nodes no longer have them. */
+static int read_page(struct follower *follower, Strongroom__V1__AuditReadRequest *request,
                      struct sr_reader *ret, struct sr_err *err)
 {
     enum sr_grpc_code code = SR_GRPC_OK;
-    sr_arena_reset(&follower->remote->arena);
-    const Strongroom__V1__AuditReadResponse *response = (const void *)sr_remote_call(
-        follower->remote, SR_METHOD_AUDIT_READ, REMOTE_READ, &request->base, &code, err);
+    const Strongroom__V1__AuditReadResponse *response = NULL;
+    request->with_moved = true; /* release 0.9.0 ignores it */
+    do {
+        sr_arena_reset(&follower->remote->arena);
+        response = (const void *)sr_remote_call(follower->remote, SR_METHOD_AUDIT_READ, REMOTE_READ,
+                                                &request->base, &code, err);
+    } while (response != NULL && response->in_progress);
     if (code == SR_GRPC_OUT_OF_RANGE) {
         return fail_diverged(follower, err);
     }
@@ -80,6 +84,11 @@ static int read_page(struct follower *follower, const Strongroom__V1__AuditReadR
                                                        : SR_REJECTED;
     }
     keep_endpoint(follower->remote);
+    if (response->gap != NULL) {
+        return sr_err_set(err, response->gap->is_outage ? SR_NETWORK : SR_LIMIT,
+                          "the moved entries %" PRIu64 " to %" PRIu64 " cannot be read: %s",
+                          request->after + 1, response->gap->last_entry, response->gap->cause);
+    }
     /* A successor that has the position's entry continues it without a new checkpoint. */
     follower->end.cluster_id = response->header != NULL ? response->header->cluster_id : 0;
     *ret = sr_reader_of(response->blocks.data, response->blocks.len);
@@ -105,8 +114,9 @@ struct fork_search {
 static void note_takeover(void *arg, const struct sr_audit_entry *entry)
 {
     struct fork_search *search = arg;
-    struct sr_audit_takeover takeover;
-    if (search->entry != 0 || !sr_audit_takeover_of(entry, &takeover)) {
+    SR_AUTO(sr_audit_event_close) struct sr_audit_event takeover;
+    sr_audit_event_decode(entry, &takeover);
+    if (search->entry != 0 || !sr_audit_event_is_takeover(&takeover)) {
         return;
     }
     /* The restore of a promoted cluster names the cluster before the promotion as its source. */
@@ -211,9 +221,11 @@ static void print_entry(void *arg, const struct sr_audit_entry *entry)
 {
     const struct follower *follower = arg;
     const struct audit_follow *feed = follower->feed;
+    SR_AUTO(sr_audit_event_close) struct sr_audit_event event;
+    sr_audit_event_decode(entry, &event);
     /* No filter hides a takeover, because the consumer must learn that numbers are used again. */
-    bool is_wanted = sr_audit_query_matches(feed->query, entry) ||
-                     sr_audit_takeover_of(entry, &(struct sr_audit_takeover){0});
+    bool is_wanted =
+        sr_audit_query_matches(feed->query, entry) || sr_audit_event_is_takeover(&event);
     if (entry->number <= feed->position.link.number || !is_wanted) {
         return;
     }

@@ -20,7 +20,7 @@
 
 const struct command_option audit_moved_options[] = {
     OPTION("--from URL",
-           "include the audit entries that were moved to this backup target; repeatable",
+           "read moved audit entries at this backup target, instead of through a node; repeatable",
            .max_count = SR_AUDIT_SOURCES_MAX),
     OPTION("--recovery-key FILE", "a private key that decrypts moved entries; repeatable",
            .max_count = SR_AUDIT_SOURCES_MAX),

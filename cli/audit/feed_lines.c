@@ -17,7 +17,7 @@
 #include "base/json/object.h"
 #include "cli/util/output.h"
 #include "storage/audit/entry_json.h"
-#include "storage/audit/takeover.h"
+#include "storage/audit/event.h"
 
 /* Returns the size of @value in the output. On a terminal, all but ASCII is escaped. */
 static size_t size_of(const json_t *value)
@@ -39,10 +39,11 @@ static void shorten(struct sr_bytes *bytes)
 /* Returns a new object for @entry as a single line. */
 static json_t *line_of(const struct sr_audit_entry *entry, const char *position)
 {
-    struct sr_audit_takeover takeover;
+    SR_AUTO(sr_audit_event_close) struct sr_audit_event takeover;
+    sr_audit_event_decode(entry, &takeover);
     json_t *line = sr_audit_entry_json(entry);
     sr_json_set_text(line, "position", position);
-    if (sr_audit_takeover_of(entry, &takeover)) {
+    if (sr_audit_event_is_takeover(&takeover)) {
         json_t *event = json_object();
         sr_json_set_id(event, "cluster", takeover.cluster_id);
         sr_json_set_number(event, "last_inherited_entry", entry->number - 1);

@@ -2,9 +2,8 @@
  *
  * Writes the export of one subject, which the server assembles (proto/subject_export.proto).
  *
- * A node cannot list the accesses whose audit entries were moved to the backup targets. With
- * --from, the command therefore requests the export without accesses, and adds them from its own
- * search.
+ * With --from or --full-scan, the command does not rely on the node's search of the audit log. It
+ * then requests the export without accesses, and adds them from its own search.
  */
 #include "cli/kv/export_subject.h"
 
@@ -117,7 +116,8 @@ static int search_accesses(struct subject_export *export, struct sr_err *err)
         return SR_OK;
     }
     SR_TRY(status);
-    audit_log_add_moved(log);
+    audit_log_add_moved(log, NULL);
+    log->skips_gaps = log->moved.target_count == 0; /* the summary then has them */
     audit_log_select(log, &query);
     SR_TRY(audit_log_search(log, &query, &coverage, write_access, export, err));
     sr_audit_coverage_summarize(&coverage, export->accesses, export->summary);

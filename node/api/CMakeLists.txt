@@ -5,7 +5,7 @@ strongroom_library(sr_api
         core/prefetch.c core/propose.c core/read.c core/request_id.c core/response.c
         core/query.c core/slow_log.c core/timing.c
         core/pacing.c core/share_checks.c core/streams.c core/subject_reads.c core/subrequest.c core/worker.c
-        audit/audit.c audit/denials.c audit/event.c audit/response.c audit/service.c
+        audit/audit.c audit/denials.c audit/event.c audit/moved.c audit/read.c audit/response.c audit/service.c
         auth/access.c auth/auth.c auth/console.c auth/login.c auth/password_rules.c
         auth/identities.c auth/passwords.c auth/sessions.c auth/token_cache.c auth/tokens.c
         backup/backup.c
@@ -30,4 +30,4 @@ strongroom_library(sr_api
         subject/subject.c
         watch/interval_tree.c watch/watch.c watch/watch_group.c watch/watch_history.c watch/watch_index.c
         watch/watch_live.c watch/watcher.c
-    LINK sr_archive sr_backup_policy sr_cluster sr_status sr_etcd sr_failover sr_report PkgConfig::libargon2 PkgConfig::libcrypt)
+    LINK sr_archive sr_backup_policy sr_cluster sr_status sr_etcd sr_failover sr_moved_entries sr_report PkgConfig::libargon2 PkgConfig::libcrypt)

@@ -14,7 +14,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/worker.h"
-#include "node/backup/audit_mover.h"
+#include "node/backup/audit/audit_mover.h"
 #include "node/backup/consolidation.h"
 #include "node/backup/job.h"
 #include "node/backup/locks.h"

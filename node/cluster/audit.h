@@ -8,9 +8,10 @@
 #include "node/config/config.h"
 #include "node/consensus/proposer.h"
 #include "storage/state/audit/audit.h"
+#include "storage/state/history/audit_expiry.h"
 
 /* Runs one round on member @self. May block until a proposal commits. */
-void sr_audit_policy_tick(const struct sr_config *config, uint64_t self, struct sr_store *store,
-                          struct sr_proposer *proposer);
+void sr_audit_policy_tick(struct sr_audit_expiry *expiry, const struct sr_config *config,
+                          uint64_t self, struct sr_store *store, struct sr_proposer *proposer);
 
 #endif

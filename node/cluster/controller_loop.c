@@ -48,6 +48,7 @@ struct sr_controller_loop {
     Strongroom__MemberInfo *pointers[SR_MEMBERS_MAX];
     struct sr_blob_task blobs;
     struct sr_erasure_task erasure;
+    struct sr_audit_expiry audit_expiry;
     struct sr_index_pacer index_pacer;
     struct sr_policy_task policy;
     struct sr_key_fetchers key_fetchers;
@@ -269,8 +270,8 @@ static void run_round(struct sr_controller_loop *loop)
     /* The end of a grace period may just have changed the policy, on which the rest depends. */
     follow_config(loop);
     sr_controller_tick(loop->controller);
-    sr_audit_policy_tick(loop->options.config, loop->options.self, loop->options.store,
-                         loop->options.proposer);
+    sr_audit_policy_tick(&loop->audit_expiry, loop->options.config, loop->options.self,
+                         loop->options.store, loop->options.proposer);
     trim_log(&loop->options);
     sr_audit_update_metrics(loop->options.store);
     /* The other members would delete what only a diverged state shows as unused. */
@@ -341,6 +342,7 @@ void sr_controller_loop_stop(struct sr_controller_loop *loop)
     sr_worker_close(&loop->worker);
     sr_key_fetchers_close(&loop->key_fetchers);
     sr_erasure_task_close(&loop->erasure);
+    sr_audit_expiry_close(&loop->audit_expiry);
     sr_controller_free(loop->controller);
     sr_free(loop);
 }

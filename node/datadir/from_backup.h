@@ -35,7 +35,8 @@ struct sr_restore {
     /* The latest users, legal holds, and erasures of all sources, as in struct sr_staged_options.
      * They are installed because access must not go back in time with the records. */
     struct sr_bytes control_rows;
-    const struct sr_destination *dest; /* of data_dir */
+    const struct sr_later_audit *later_audit; /* as in struct sr_stage */
+    const struct sr_destination *dest;        /* of data_dir */
     /* The new cluster takes the initial policy of its configuration instead of the restored one. */
     bool drops_policy;
     uint64_t rehearsal_ms; /* when the rehearsal started; 0: this is none */

@@ -18,6 +18,7 @@ struct sr_rotation {
     _Atomic uint64_t serving_since_ms;   /* since when the node serves; 0: not yet */
     pthread_mutex_t rotate_mutex;        /* held while a key changes, which may take long */
     _Atomic uint64_t rewrapped_until_ms; /* see master_key.c */
+    uint64_t age_report_due_ms;          /* likewise; monotonic, and only for the rotation thread */
     _Atomic uint64_t uses_offset;        /* see uses.c */
 
     pthread_mutex_t mutex; /* guards the next three */

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "node/encryption/internal.h"
+#include "storage/state/audit/audit.h"
 #include "storage/state/backup/backups.h"
 
 /* A key from further in the future was dated by a wrong clock, and is due. */
@@ -46,6 +47,12 @@ static void list_keyring(struct sr_rotation *rotation, struct sr_key_list *list)
     struct sr_master_key_source source = sr_config_master_key(config);
     struct sr_keyring_metadata info;
     sr_keyring_metadata(rotation->options.dir->keyring, &info);
+    /* A retired key that is put back is not new, although the keyring dates it by that rewrap. */
+    SR_SHARED const Strongroom__V1__AuditState *audit = sr_store_audit(rotation->options.store);
+    uint64_t first_ms = sr_audit_master_key_since_ms(audit, info.master_key.check);
+    if (first_ms != 0 && first_ms < info.master_key.since_ms) {
+        info.master_key.since_ms = first_ms;
+    }
     struct sr_key_info *key =
         add_key(list, SR_MASTER_KEY, sr_master_key_setting(&source), &info.master_key);
     key->due_ms = due_at(key->created_ms, config->policy.encryption.master_key_max_age_ms);

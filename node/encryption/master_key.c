@@ -9,8 +9,14 @@
 #include "base/file.h"
 #include "node/datadir/rewrap_request.h"
 #include "node/encryption/internal.h"
+#include "proto/command.h"
 #include "proto/file_names.h"
+#include "proto/level.h"
 #include "storage/state/audit/audit.h"
+#include "storage/state/cluster/cluster.h"
+
+/* Without a quorum, a report of the key's age blocks the thread until its timeout. */
+#define AGE_REPORT_PAUSE_MS 30000
 
 static int fetch_master_keys(struct sr_rotation *rotation, struct sr_master_keys **ret,
                              struct sr_err *err)
@@ -166,10 +172,34 @@ int sr_master_key_serve_request(struct sr_rotation *rotation, struct sr_err *err
     return status == SR_OK ? SR_OK : SR_REJECTED;
 }
 
+/* Reports since when this node has used its master key, unless the cluster knows the key.
+ * The key then keeps its age if any member uses it again. */
+static void report_age(struct sr_rotation *rotation)
+{
+    struct sr_store *store = rotation->options.store;
+    SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(store);
+    struct sr_keyring_metadata info;
+    sr_keyring_metadata(rotation->options.dir->keyring, &info);
+    if (!state->policy->enabled || sr_store_feature_level(store) < SR_LEVEL_MASTER_KEY_AGES ||
+        info.master_key.since_ms == 0 || sr_clock_monotonic_ms() < rotation->age_report_due_ms ||
+        sr_audit_master_key_since_ms(state, info.master_key.check) != 0) {
+        return;
+    }
+    Strongroom__V1__MasterKeyAge age = STRONGROOM__V1__MASTER_KEY_AGE__INIT;
+    age.fingerprint = info.master_key.check;
+    age.since_ms = info.master_key.since_ms;
+    Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(NOTE_MASTER_KEY, note_master_key, &age);
+    if (sr_proposer_propose(rotation->options.proposer, SR_COMMAND(AUDIT, audit, &change),
+                            rotation->config->name, SR_REQUEST_TIMEOUT_MS) == SR_API_TIMED_OUT) {
+        rotation->age_report_due_ms = sr_clock_monotonic_ms() + AGE_REPORT_PAUSE_MS;
+    }
+}
+
 /* An automatic rotation accepts a new master key only from a source that also has the current one.
  * Any other source may be a mistake. */
 int sr_master_key_maintain(struct sr_rotation *rotation, struct sr_err *err)
 {
+    report_age(rotation);
     if (!sr_rotation_is_due(rotation, SR_MASTER_KEY)) {
         return SR_OK;
     }

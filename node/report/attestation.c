@@ -15,11 +15,9 @@
 #include "base/check.h"
 #include "base/rfc3339.h"
 #include "node/report/report.h"
-#include "storage/audit/detail.h"
-#include "storage/audit/takeover.h"
 
 /* A statement that need never be renewed would outlive the people who made it. */
-#define ATTESTATION_DAYS_MAX 400
+#define ATTESTATION_DAYS_MAX REPORT_HISTORY_DAYS
 #define TEXT_BYTES_MAX       2048
 
 static const char *const control_names[SR_ATTESTED_COUNT] = {
@@ -28,51 +26,35 @@ static const char *const control_names[SR_ATTESTED_COUNT] = {
     [SR_ATTESTED_CLIENT_NETWORK] = "client_network",
     [SR_ATTESTED_BACKUP_REGION] = "backup_region"};
 
-/* Whether the detail of @entry has a difference within the attestation of @control. */
-static bool changes(const struct sr_audit_entry *entry, enum sr_attested_control control)
+/* Whether @event has a difference within the attestation of @control. */
+static bool changes(const struct sr_audit_event *event, enum sr_attested_control control)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
-    struct sr_bytes name;
+    SR_AUTO(sr_audit_values_close) struct sr_audit_values values = sr_audit_values_of(event);
+    struct sr_audit_difference difference;
     char path[64];
-    size_t size = (size_t)snprintf(path, sizeof(path), "attestations.%s.", control_names[control]);
-    while (sr_audit_detail_next(&rest, &name, &value)) {
-        if (sr_bytes_equal(name, sr_bytes_of("weakens")) && value.size > size &&
-            memcmp(value.data, path, size) == 0) {
+    (void)snprintf(path, sizeof(path), "attestations.%s.", control_names[control]);
+    while (sr_audit_next_difference(&values, &difference)) {
+        if (difference.weakens && sr_audit_difference_is_in(&difference, path)) {
             return true;
         }
     }
     return false;
 }
 
-static bool was_disabled(const struct sr_audit_entry *entry)
-{
-    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
-    struct sr_bytes name;
-    while (sr_audit_detail_next(&rest, &name, &value)) {
-        if (sr_bytes_equal(name, sr_bytes_of("was_enabled"))) {
-            return sr_bytes_equal(sr_buf_bytes(&value), sr_bytes_of("0"));
-        }
-    }
-    return false;
-}
-
-void report_follow_attestations(struct report *report, const struct sr_audit_entry *entry)
+void report_follow_attestations(struct report *report, const struct sr_audit_event *event)
 {
     /* A takeover can bring a policy whose entries are lost, and it runs on other machines. */
-    bool is_takeover = sr_audit_takeover_of(entry, &(struct sr_audit_takeover){0});
+    bool is_takeover = sr_audit_event_is_takeover(event);
     /* Nor does the log have the changes of a time in which it was disabled. */
-    bool ends_gap = report_entry_is(entry, "audit.replace") && was_disabled(entry);
-    bool sets_policy =
-        report_entry_is(entry, REPORT_POLICY_OPERATIONS) && !sr_audit_entry_is_denial(entry);
+    bool ends_gap =
+        event->type == SR_AUDIT_EVENT_AUDIT_POLICY && !event->is_denial && !event->was_enabled;
     for (enum sr_attested_control control = 0; control < SR_ATTESTED_COUNT; control++) {
         json_t *names = report->history.attesters[control];
         if (is_takeover || ends_gap) {
             json_object_clear(names);
-        } else if (sets_policy && changes(entry, control)) {
+        } else if (sr_audit_event_sets_policy(event) && changes(event, control)) {
             json_object_clear(names);
-            report_entry_add_actors(entry, names);
+            report_add_actors(event, names);
         }
     }
 }

@@ -22,8 +22,7 @@ static void check_moved(struct report *report)
         report_not_verifiable(report,
                               "Make the backup targets readable, and wait for the next check.",
                               "The moved entries are not verified: %s.", audit_log_unchecked(log));
-    } else if (json_array_size(log->lost) == 0 &&
-               sr_audit_checkpoint_omits_moved(&log->copies[0]->checkpoint)) {
+    } else if (json_array_size(log->lost) == 0 && log->has_moved) {
         report_prove(report, "No moved entry was missing at the last check, at %s.",
                      sr_rfc3339_text(log->checked_ms, time));
     }

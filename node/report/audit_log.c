@@ -21,7 +21,9 @@ struct node_copy {
     struct sr_audit_copy copy;
     struct report_source *source;          /* calls only this node */
     struct sr_reader page;                 /* borrowed from the source */
-    struct sr_audit_segment_reader *moved; /* NULL: the copy does not include moved entries */
+    struct sr_audit_segment_reader *moved; /* for the targets of --from; or NULL */
+    bool can_read_moved;                   /* the node can read its own targets, */
+    bool reads_moved;                      /* and does so for this copy */
     struct audit_log *log;
     uint64_t member; /* 0 unless audit_log_add_members has added it */
 };
@@ -72,29 +74,65 @@ static uint64_t next_head(const struct audit_log *log, uint64_t after)
     return next;
 }
 
-static int next_in_database(struct node_copy *node, uint64_t after, struct sr_audit_block *ret,
-                            struct sr_err *err)
+/* Notes that the node cannot read the entries after @after that @gap describes. */
+static int skip_gap(struct node_copy *node, uint64_t after, const Strongroom__V1__AuditGap *gap,
+                    struct sr_err *err)
 {
-    /* The first block of a response must continue the chain. */
-    node->copy.is_filtered = node->log->filter_count > 0 && sr_reader_left(&node->page) > 0;
-    if (sr_reader_left(&node->page) == 0) {
-        Strongroom__V1__AuditReadRequest request = STRONGROOM__V1__AUDIT_READ_REQUEST__INIT;
-        request.after = after;
-        request.until = next_head(node->log, after);
-        request.filters = node->log->filter_list;
-        request.n_filters = node->log->filter_count;
+    struct audit_log *log = node->log;
+    const struct audit_unreadable skipped = {after, gap->last_entry};
+    if (gap->last_entry <= after) {
+        return sr_audit_corrupt(err, after + 1, "truncated: the node did not return it");
+    }
+    sr_buf_append(&log->unreadable, &skipped, sizeof(skipped));
+    (void)sr_err_set(err, SR_NETWORK, "audit entries %" PRIu64 " to %" PRIu64 ": %s", after + 1,
+                     gap->last_entry, gap->cause);
+    /* Entries that were moved since the checkpoint can include its head. */
+    if (!log->skips_gaps || gap->last_entry >= node->copy.checkpoint.head.number) {
+        return SR_NETWORK;
+    }
+    if (log->warn != NULL) {
+        log->warn("skipped %s", err->text);
+    }
+    node->copy.has_gaps = true;
+    return SR_OK;
+}
+
+static int fetch_page(struct node_copy *node, uint64_t after, struct sr_err *err)
+{
+    Strongroom__V1__AuditReadRequest request = STRONGROOM__V1__AUDIT_READ_REQUEST__INIT;
+    request.after = after;
+    request.filters = node->log->filter_list;
+    request.n_filters = node->log->filter_count;
+    request.with_moved = node->reads_moved;
+    for (;;) {
         if (node->source->operations->show_progress != NULL) {
             node->source->operations->show_progress("reading the audit log after entry %" PRIu64,
-                                                    after);
+                                                    request.after);
         }
-
+        request.until = next_head(node->log, request.after);
         const Strongroom__V1__AuditReadResponse *response =
             call_node(node->source, SR_METHOD_AUDIT_READ, &request.base, err);
         if (response == NULL) {
             node->log->failure = (struct audit_failure){node->member, *err};
             return err->status;
         }
-        node->page = sr_reader_of(response->blocks.data, response->blocks.len);
+        if (node->reads_moved && response->gap != NULL) {
+            SR_TRY(skip_gap(node, request.after, response->gap, err));
+            request.after = response->gap->last_entry;
+        } else if (!node->reads_moved || !response->in_progress) {
+            node->page = sr_reader_of(response->blocks.data, response->blocks.len);
+            return SR_OK;
+        }
+    }
+}
+
+static int next_from_node(struct node_copy *node, uint64_t after, struct sr_audit_block *ret,
+                          struct sr_err *err)
+{
+    /* The first block of a response must continue the chain. */
+    node->copy.is_filtered = node->log->filter_count > 0 && sr_reader_left(&node->page) > 0;
+    if (sr_reader_left(&node->page) == 0) {
+        SR_TRY(fetch_page(node, after, err));
     }
     if (!sr_audit_block_read(&node->page, ret)) {
         return sr_audit_corrupt(err, after + 1, "truncated: the node did not return it");
@@ -130,7 +168,7 @@ static int read_node_block(struct sr_audit_copy *copy, struct sr_audit_block *re
     struct node_copy *node = sr_container(copy, struct node_copy, copy);
     for (uint64_t after = copy->at.number;; after = node->moved->until) {
         if (node->moved == NULL || after >= node->moved->until) {
-            int status = next_in_database(node, after, ret, err);
+            int status = next_from_node(node, after, ret, err);
             if (status != SR_AGAIN || node->moved == NULL) {
                 return status;
             }
@@ -145,7 +183,7 @@ static int read_node_block(struct sr_audit_copy *copy, struct sr_audit_block *re
     }
 }
 
-void audit_log_add_moved(struct audit_log *log)
+void audit_log_add_targets(struct audit_log *log)
 {
     struct sr_audit_copy *copy = log->copies[log->count - 1];
     if (log->moved.target_count > 0) {
@@ -153,6 +191,26 @@ void audit_log_add_moved(struct audit_log *log)
         log->moved_until = copy->checkpoint.prune_record.base;
         log->moved.prefix_id = copy->checkpoint.message->cluster_id;
         copy->checkpoint.prune_record = copy->checkpoint.expiry;
+    }
+}
+
+void audit_log_add_moved(struct audit_log *log, const char *preferred)
+{
+    struct node_copy *reader = NULL;
+    audit_log_add_targets(log);
+    for (size_t i = 0; log->moved.target_count == 0 && i < log->count; i++) {
+        struct node_copy *node = sr_container(log->copies[i], struct node_copy, copy);
+        if (log->copies[i]->next != read_node_block || !node->can_read_moved) {
+            continue;
+        }
+        /* The others need no moved entries, unless a move overtakes them while they wait. */
+        node->reads_moved = true;
+        if (reader == NULL || (preferred != NULL && strcmp(node->copy.name, preferred) == 0)) {
+            reader = node;
+        }
+    }
+    if (reader != NULL) {
+        reader->copy.checkpoint.prune_record = reader->copy.checkpoint.expiry;
     }
 }
 
@@ -224,8 +282,7 @@ static void add_checks(struct audit_log *log, const char *node,
 
 const char *audit_log_unchecked(const struct audit_log *log)
 {
-    const struct sr_audit_copy *last = log->copies[log->count - 1];
-    if (!last->is_current || !sr_audit_checkpoint_omits_moved(&last->checkpoint)) {
+    if (!log->has_moved) {
         return NULL;
     }
     if (json_array_size(log->unchecked) > 0) {
@@ -255,12 +312,16 @@ int audit_log_add_source(struct audit_log *log, struct report_source *source, st
     node->copy.name = source->operations->name(node->source);
     log->warn = source->operations->warn;
     node->log = log;
+    node->can_read_moved = response->reads_moved;
     node->copy.next = read_node_block;
     node->copy.is_current = true;
     add_checks(log, node->copy.name, response);
     log->copies[log->count++] = &node->copy;
-    return sr_audit_checkpoint_open(sr_bytes_from(response->checkpoint), &node->copy.checkpoint,
-                                    err);
+    SR_TRY(
+        sr_audit_checkpoint_open(sr_bytes_from(response->checkpoint), &node->copy.checkpoint, err));
+    log->has_moved |=
+        log->moved.target_count == 0 && sr_audit_checkpoint_omits_moved(&node->copy.checkpoint);
+    return SR_OK;
 }
 
 static int add_member(struct audit_log *log, struct report_source *source, uint64_t id,
@@ -351,6 +412,7 @@ int audit_log_verify(struct audit_log *log,
                      int (*each)(void *arg, const struct sr_audit_block *block, struct sr_err *err),
                      void *arg, struct sr_err *err)
 {
+    sr_buf_clear(&log->unreadable);
     if (log->moved.target_count > 0) {
         SR_TRY(find_moved(log, err));
     }
@@ -375,6 +437,7 @@ void audit_log_close(struct audit_log *log)
     }
     sr_audit_segments_close(&log->moved);
     sr_buf_close(&log->excluded);
+    sr_buf_close(&log->unreadable);
     sr_buf_close(&log->anchors);
     sr_buf_close(&log->signers);
     sr_buf_close(&log->checkpoint);

@@ -23,6 +23,11 @@ struct audit_failure {
     struct sr_err err;
 };
 
+/* Moved entries that a node could not read at any target. */
+struct audit_unreadable {
+    uint64_t after, last;
+};
+
 /* Initialize with zeros. */
 struct audit_log {
     struct sr_audit_copy *copies[AUDIT_COPIES_MAX]; /* each with its checkpoint */
@@ -32,9 +37,12 @@ struct audit_log {
     uint64_t newest_anchor; /* the newest manifest's anchor, and its signer */
     char newest_signer[SR_FINGERPRINT_CHARS + 1];
     struct sr_audit_segment_reader
-        moved; /* for audit_log_add_moved; the log owns its targets and keys */
+        moved; /* for audit_log_add_targets; the log owns its targets and keys */
     struct sr_audit_link moved_until;
-    bool skips_gaps;          /* in the moved entries; the caller must then check moved.missing */
+    /* Unreadable moved entries are no error. The caller must then check moved.missing, and the
+     * coverage of its search. */
+    bool skips_gaps;
+    struct sr_buf unreadable; /* struct audit_unreadable, oldest first */
     struct sr_buf checkpoint; /* of the first node, as it was signed */
     json_t *policy;           /* of the first node: enabled, read_prefixes, retention_ms */
     json_t *unreachable;      /* an error for each member without a copy */
@@ -54,6 +62,7 @@ struct audit_log {
     /* The nodes' checks of the moved entries. */
     json_t *lost;        /* a text for each node and target at which entries are missing */
     json_t *unchecked;   /* likewise, if the node could not read the target */
+    bool has_moved;      /* a node's checkpoint shows moved entries, and --from has no target */
     uint64_t checked_ms; /* the newest time by which one node had checked all of its targets */
 };
 
@@ -64,9 +73,12 @@ struct audit_log {
 int audit_log_add_source(struct audit_log *log, struct report_source *source, struct sr_err *err);
 /* Adds the copies of all members that respond. Fails if none does, or with SR_CORRUPT. */
 int audit_log_add_members(struct audit_log *log, struct report_source *source, struct sr_err *err);
-/* Extends the last copy with the entries that were moved to the targets of --from. If there are
- * such targets, it must be a node's copy. */
-void audit_log_add_moved(struct audit_log *log);
+/* Extends the last copy with the entries that were moved to the targets of --from, if there are
+ * such targets. It must then be a node's copy. */
+void audit_log_add_targets(struct audit_log *log);
+/* The same, but without such targets, a node reads the moved entries at its own. That is the node
+ * @preferred if it has a copy, which may be NULL. Release 0.9.0 cannot do so, nor can a file. */
+void audit_log_add_moved(struct audit_log *log, const char *preferred);
 /* Returns why it is unknown whether the nodes' moved entries exist, or NULL. Borrowed from @log. */
 const char *audit_log_unchecked(const struct audit_log *log);
 /* Adds the export at @path, which is borrowed. SR_IO, SR_CORRUPT. */
@@ -74,7 +86,7 @@ int audit_log_add_file(struct audit_log *log, const char *path, struct sr_err *e
 
 /* With --from, verifies the members' copies now, because a move would overtake them while the
  * segments are read. audit_log_verify then reads only the last of them. Call it before
- * audit_log_add_moved. */
+ * audit_log_add_targets. */
 int audit_log_compare_members(struct audit_log *log, struct sr_err *err);
 /* Verifies the copies as sr_audit_verify does; a file can be read only once. SR_CORRUPT: @err
  * locates the corruption. @each may be NULL. */

@@ -10,13 +10,14 @@
 #include "base/clock.h"
 
 /* A query without a period covers the time from the oldest unexpired entry to the head. */
-static void add_ends(struct sr_audit_coverage *coverage, const struct sr_audit_copy *copy)
+static void add_ends(struct sr_audit_coverage *coverage, const struct sr_audit_copy *copy,
+                     bool omits_moved)
 {
     const struct sr_audit_query *query = coverage->query;
     const struct sr_audit_checkpoint *checkpoint = &copy->checkpoint;
     uint64_t end_ms = checkpoint->message->time_ms;
-    if (sr_audit_checkpoint_omits_moved(checkpoint)) {
-        sr_audit_coverage_add_moved(coverage, 0);
+    if (omits_moved) {
+        sr_audit_coverage_add_moved(coverage);
     } else if (checkpoint->expiry.base.number > 0 &&
                (query->since_ms != 0 ||
                 (query->until_ms != 0 && query->until_ms < coverage->first_ms))) {
@@ -32,6 +33,7 @@ static void add_ends(struct sr_audit_coverage *coverage, const struct sr_audit_c
 struct search {
     const struct sr_audit_query *filter;
     struct sr_audit_coverage *coverage;
+    const struct audit_log *log;
     sr_audit_each *each;
     void *arg;
     uint64_t now_ms;
@@ -39,6 +41,7 @@ struct search {
     uint64_t excluded_ms; /* the latest of those that only the end of the period excludes */
     uint64_t highest_ms;  /* of all entries so far */
     bool is_disordered;   /* entries are out of order across a bound of the period */
+    size_t unreadable;    /* how many of those of the log it has passed */
 };
 
 /* Each node dates entries by its own clock. Finds those that are excluded only by their time,
@@ -81,6 +84,13 @@ static void search_entry(void *arg, const struct sr_audit_entry *entry)
 
 static int search_block(void *arg, const struct sr_audit_block *block, struct sr_err *err)
 {
+    struct search *search = arg;
+    const struct audit_unreadable *list = (const void *)search->log->unreadable.data;
+    size_t count = search->log->unreadable.size / sizeof(*list);
+    for (; search->unreadable < count && list[search->unreadable].last < block->end.number;
+         search->unreadable++) {
+        sr_audit_coverage_skip(search->coverage, SR_AUDIT_GAP_MOVED);
+    }
     return sr_audit_block_each(block, search_entry, arg, err);
 }
 
@@ -88,12 +98,14 @@ int audit_log_search(struct audit_log *log, const struct sr_audit_query *filter,
                      struct sr_audit_coverage *coverage, sr_audit_each *each, void *arg,
                      struct sr_err *err)
 {
-    struct search search = {filter, coverage, each, arg, .now_ms = sr_clock_wall_ms()};
+    struct search search = {filter, coverage, log, each, arg, .now_ms = sr_clock_wall_ms()};
     SR_TRY(audit_log_verify(log, search_block, &search, err));
     const struct sr_audit_copy *newest = log->copies[0];
     bool is_partial = false;
+    bool omits_moved = true;
     for (size_t i = 0; i < log->count; i++) {
         is_partial |= log->copies[i]->is_partial;
+        omits_moved &= sr_audit_checkpoint_omits_moved(&log->copies[i]->checkpoint);
         newest = log->copies[i]->at.number > newest->at.number ? log->copies[i] : newest;
     }
     if (search.is_disordered && is_partial && log->moved.missing == 0) {
@@ -102,11 +114,11 @@ int audit_log_search(struct audit_log *log, const struct sr_audit_query *filter,
             log->warn("a node's clock was wrong: searching again for misdated entries");
         }
         *coverage = (struct sr_audit_coverage){.query = coverage->query};
-        search = (struct search){filter, coverage, .now_ms = search.now_ms};
+        search = (struct search){filter, coverage, log, .now_ms = search.now_ms};
         /* An index page with a future time does not show its `latest_ms`, so it is read in full. */
         audit_log_select_any_time(log, search.now_ms + SR_AUDIT_DISORDER_MS_MAX);
         SR_TRY(audit_log_verify(log, search_block, &search, err));
     }
-    add_ends(coverage, newest);
+    add_ends(coverage, newest, omits_moved);
     return SR_OK;
 }

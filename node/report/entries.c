@@ -10,7 +10,6 @@
 
 #include "base/rfc3339.h"
 #include "node/report/report.h"
-#include "storage/audit/detail.h"
 
 #define READ_ATTEMPTS         5
 
@@ -19,35 +18,34 @@
 _Static_assert(REPORT_TOPIC_COUNT - TOPICS_WITHOUT_FILTER + OTHER_FILTERS <= SR_AUDIT_FILTERS_MAX,
                "one request has all filters");
 
-/* Whether @entry reads or writes its keys, unlike a grant or a hold, which only names them. */
-static bool uses_records(const struct sr_audit_entry *entry)
+/* Whether @event reads or writes its keys, unlike a grant or a hold, which only names them. */
+static bool uses_records(const struct sr_audit_event *event)
 {
     const struct sr_audit_query any_use = {
         .key = "", .is_prefix = true, .reads = true, .writes = true};
-    return sr_audit_query_matches(&any_use, entry);
+    return sr_audit_query_matches(&any_use, event->entry);
 }
 
 /* A long policy continues in further entries, of which only the first names its action. The
  * approval of an erasure has no action, and is always one entry. */
-static bool names_action(const struct sr_audit_entry *entry)
+static bool names_action(const struct sr_audit_event *event)
 {
-    return report_entry_has(entry, "action") || report_entry_is(entry, "erasure.approve");
+    return sr_audit_event_has(event, SR_AUDIT_MARK_ACTION) ||
+           event->type == SR_AUDIT_EVENT_ERASURE_APPROVAL;
 }
 
-static bool begins_outage(const struct sr_audit_entry *entry)
+static bool begins_outage(const struct sr_audit_event *event)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    return sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "outage", &value) &&
-           sr_bytes_equal(sr_buf_bytes(&value), sr_bytes_of("began"));
+    return sr_bytes_equal(event->outage, sr_bytes_of("began"));
 }
 
 static const struct {
     const char *title;
     struct sr_audit_query query;
-    const char *detail;   /* if set, only entries with this field belong to the topic */
-    const char *outcomes; /* likewise, with one of these outcomes, which commas separate */
+    const char *outcomes; /* if set, an entry needs one of these, which commas separate */
     /* Whether a successful entry counts in a conclusion. NULL: each does. */
-    bool (*is_effective)(const struct sr_audit_entry *entry);
+    bool (*is_effective)(const struct sr_audit_event *event);
+    enum sr_audit_mark mark; /* if set, only entries with it belong to the topic */
     /* Another topic selects these entries too. A search has only SR_AUDIT_FILTERS_MAX. */
     bool needs_no_filter;
     bool needs_two_people; /* fills report_entries.unapproved */
@@ -71,8 +69,8 @@ static const struct {
     [REPORT_TOPIC_BACKUP_SECRET] = {.title = "Backup secret rotations",
                                     .query = {.operation = "backup.rotate_secret"}},
     [REPORT_TOPIC_ERASURES] = {.title = "Erasures",
-                               .query = {.operation = "erasure"},
-                               .is_effective = report_entry_removes_records},
+                               .query = {.operation = "erasure,restore.delete"},
+                               .is_effective = sr_audit_event_removes_records},
     [REPORT_TOPIC_WIPES] = {.title = "Stated wipes of former key holders",
                             .query = {.operation = "erasure.wiped"},
                             .needs_no_filter = true},
@@ -87,36 +85,36 @@ static const struct {
         {.title = "Widened grants",
          .query = {.operation = "auth.disable,auth.user_add,auth.user_password,auth.user_grant,"
                                 "auth.user_revoke,auth.role_grant,auth.role_rule,auth.role_delete"},
-         .detail = "widens"},
+         .mark = SR_AUDIT_MARK_WIDENS},
     [REPORT_TOPIC_EMERGENCIES] = {.title = "Emergency accesses, including denied requests",
                                   .query = {.operation = "policy.open_emergency"}},
     [REPORT_TOPIC_EARLY_REMOVALS] =
         {.title = "Erasures and purges before the retention expired, including requests",
          .query = {.operation = "erasure,policy.purge,pending"},
-         .detail = "retained_until",
-         .is_effective = report_entry_removes_records,
+         .mark = SR_AUDIT_MARK_RETAINED_UNTIL,
+         .is_effective = sr_audit_event_removes_records,
          .needs_no_filter = true,
          .needs_two_people = true},
     [REPORT_TOPIC_UNKNOWN_RETENTION] =
         {.title = "Erasures and purges with an unknown expiry of the retention, including requests",
          .query = {.operation = "erasure,policy.purge,pending"},
-         .detail = "retention_unknown",
-         .is_effective = report_entry_removes_records,
+         .mark = SR_AUDIT_MARK_RETENTION_UNKNOWN,
+         .is_effective = sr_audit_event_removes_records,
          .needs_no_filter = true,
          .needs_two_people = true},
     [REPORT_TOPIC_SHORTENINGS] = {.title =
                                       "Retain-until dates that shortened a retention, or may have",
                                   .query = {.operation = "retention.set,pending"},
-                                  .detail = "shortened",
+                                  .mark = SR_AUDIT_MARK_SHORTENED,
                                   .needs_two_people = true},
     [REPORT_TOPIC_VOTER_CONFIRMATIONS] = {.title = "Confirmations by a voter's configuration",
                                           .query = {.operation = "pending.confirm,erasure.approve"},
-                                          .detail = "confirmed_by",
+                                          .mark = SR_AUDIT_MARK_CONFIRMED_BY,
                                           .is_effective = names_action,
                                           .needs_no_filter = true},
     [REPORT_TOPIC_REINSTATEMENTS] = {.title = "Reinstated identities",
                                      .query = {.operation = "policy.reinstate_identity,pending"},
-                                     .detail = "reinstated",
+                                     .mark = SR_AUDIT_MARK_REINSTATED,
                                      .needs_no_filter = true},
     [REPORT_TOPIC_TOKENS] =
         {.title = "Rejected identity tokens",
@@ -158,54 +156,64 @@ static void add_row(struct report_entries *found, const struct sr_audit_entry *e
     }
 }
 
-/* Whether a second person has decided the removal that @entry carries out. Apply writes the detail
+/* Whether a second person has decided the removal that @event carries out. Apply writes the detail
  * `approver` only for one who is not the requester. */
-static bool shows_two_people(const struct report *report, const struct sr_audit_entry *entry)
+static bool shows_two_people(const struct report *report, const struct sr_audit_event *event)
 {
     json_t *names = json_object();
-    report_add_earlier_actors(report, entry, names);
-    report_entry_add_actors(entry, names);
+    report_add_earlier_actors(report, event, names);
+    report_add_actors(event, names);
     size_t people = report_count_people(names);
     json_decref(names);
-    return people >= 2 || report_entry_has(entry, "approver");
+    return people >= 2 || sr_audit_event_has(event, SR_AUDIT_MARK_APPROVER);
 }
 
 static void add_entry(struct report *report, enum report_topic topic,
-                      const struct sr_audit_entry *entry)
+                      const struct sr_audit_event *event)
 {
     struct report_entries *found = &report->found[topic];
-    add_row(found, entry, report->table_bytes_max);
-    struct sr_bytes outcome = entry->fields[SR_AUDIT_OUTCOME];
-    bool has_succeeded = sr_bytes_equal(outcome, sr_bytes_of("ok")) ||
-                         sr_bytes_equal(outcome, sr_bytes_of("admitted"));
-    found->rejected_count += !has_succeeded;
-    if ((has_succeeded || topics[topic].query.only_denied) &&
-        (topics[topic].is_effective == NULL || topics[topic].is_effective(entry))) {
+    add_row(found, event->entry, report->table_bytes_max);
+    found->rejected_count += event->is_denial;
+    if ((!event->is_denial || topics[topic].query.only_denied) &&
+        (topics[topic].is_effective == NULL || topics[topic].is_effective(event))) {
         found->effective_count++;
-        found->last_ms = entry->time_ms;
-        report_add_earlier_actors(report, entry, found->actors);
-        report_entry_add_actors(entry, found->actors);
-        if (topics[topic].needs_two_people && !shows_two_people(report, entry)) {
-            report_add_name(found->unapproved, report_entry_subject(entry));
+        found->last_ms = event->entry->time_ms;
+        report_add_earlier_actors(report, event, found->actors);
+        report_add_actors(event, found->actors);
+        if (topics[topic].needs_two_people && !shows_two_people(report, event)) {
+            report_add_name(found->unapproved, event->subject);
         }
-        report_add_name(found->subjects, report_entry_subject(entry));
+        report_add_name(found->subjects, event->subject);
     }
 }
 
 static void classify_entry(void *arg, const struct sr_audit_entry *entry)
 {
     struct report *report = arg;
+    SR_AUTO(sr_audit_event_close) struct sr_audit_event event;
+    sr_audit_event_decode(entry, &event);
     for (unsigned topic = 0; topic < REPORT_TOPIC_COUNT; topic++) {
         struct sr_audit_query query = query_of(report, topic);
         if (is_searched(&query) && sr_audit_query_matches(&query, entry) &&
             (topics[topic].outcomes == NULL ||
              sr_audit_operations_match(topics[topic].outcomes, entry->fields[SR_AUDIT_OUTCOME])) &&
-            (topics[topic].detail == NULL || report_entry_has(entry, topics[topic].detail))) {
-            add_entry(report, topic, entry);
+            (topics[topic].mark == SR_AUDIT_MARK_NONE ||
+             sr_audit_event_has(&event, topics[topic].mark))) {
+            add_entry(report, topic, &event);
         }
     }
-    report_follow_entry(report, entry);
-    report_follow_attestations(report, entry);
+    report_follow_event(report, &event);
+    report_follow_attestations(report, &event);
+}
+
+/* Returns from when the report needs the entries that can explain those of its period. Without this
+ * bound, each report would read the indexes of all moved entries. */
+static uint64_t history_since_ms(const struct report *report)
+{
+    uint64_t start_ms =
+        report->query.since_ms < report->now_ms ? report->query.since_ms : report->now_ms;
+    uint64_t history_ms = (uint64_t)REPORT_HISTORY_DAYS * REPORT_DAY_MS;
+    return start_ms > history_ms ? start_ms - history_ms : 0;
 }
 
 /* Discards the results of an earlier attempt. SR_AGAIN: a move or a prune has overtaken it. */
@@ -213,7 +221,8 @@ static int read_log(struct report *report)
 {
     struct sr_buf excluded = SR_TAKE(report->log.excluded);
     audit_log_close(&report->log);
-    report->log = (struct audit_log){.scans_all = report->log.scans_all, .excluded = excluded};
+    report->log = (struct audit_log){
+        .scans_all = report->log.scans_all, .skips_gaps = true, .excluded = excluded};
     report->coverage = (struct sr_audit_coverage){.query = &report->query};
     for (unsigned i = 0; i < REPORT_TOPIC_COUNT; i++) {
         json_decref(report->found[i].rows);
@@ -227,9 +236,10 @@ static int read_log(struct report *report)
         }
     }
     report_reset_history(report);
-    audit_log_select(&report->log,
-                     &(struct sr_audit_query){.operation = REPORT_HISTORY_OPERATIONS});
+    audit_log_select(&report->log, &(struct sr_audit_query){.operation = REPORT_HISTORY_OPERATIONS,
+                                                            .since_ms = history_since_ms(report)});
     SR_TRY(audit_log_add_members(&report->log, report->source, &report->log_err));
+    audit_log_add_moved(&report->log, report->node);
     return audit_log_search(&report->log, &(struct sr_audit_query){0}, &report->coverage,
                             classify_entry, report, &report->log_err);
 }
@@ -267,7 +277,7 @@ static const char *remedy_of(enum sr_audit_gap gap)
     switch (gap) {
     case SR_AUDIT_GAP_MOVED:
     case SR_AUDIT_GAP_WATCHERS:
-        return "Search the entries at a backup target with `strongroom audit search --from`.";
+        return "Make a backup target readable for the members (docs/operations/audit.md).";
     case SR_AUDIT_GAP_READS:
         return "Add these keys to audit.read_prefixes in the policy.";
     default:
@@ -298,11 +308,10 @@ static void check_period(struct report *report)
     }
     if (query->until_ms != 0 && query->until_ms < first_ms) {
         report_not_verifiable(report, "Account for that time with other records.",
-                              "The period ends before the members' audit log begins, on %s.",
+                              "The period ends before the audit log begins, on %s.",
                               report_date(report, first_ms));
     } else if (query->since_ms != 0 && query->since_ms < first_ms) {
-        report_note(report,
-                    "This covers only the time since %s, when the members' audit log begins.",
+        report_note(report, "This covers only the time since %s, when the audit log begins.",
                     report_date(report, first_ms));
     }
 }
@@ -386,9 +395,9 @@ void report_add_audit_entries(struct report *report, enum report_topic topic)
     if (query.until_ms != 0) {
         add_option(&command, " --until", sr_rfc3339_text(query.until_ms, time));
     }
-    if (topics[topic].detail != NULL) {
+    if (topics[topic].mark != SR_AUDIT_MARK_NONE) {
         sr_buf_append_text(&command, " | grep ");
-        sr_buf_append_text(&command, topics[topic].detail);
+        sr_buf_append_text(&command, sr_audit_mark_name(topics[topic].mark));
         sr_buf_append_u8(&command, '=');
     }
     add_outcomes(&command, topics[topic].outcomes);

@@ -4,12 +4,10 @@
  *
  * The entries of the period alone can mislead. An emergency access or an erasure may have begun
  * earlier, and the policy that the report shows may have been set later. So this file gets the
- * entries of REPORT_HISTORY_OPERATIONS from the whole log, oldest first.
+ * entries of REPORT_HISTORY_OPERATIONS from REPORT_HISTORY_DAYS before the period to the present,
+ * oldest first.
  */
-#include <string.h>
-
 #include "node/report/report.h"
-#include "storage/audit/detail.h"
 
 static const struct {
     const char *path; /* or its start */
@@ -45,11 +43,11 @@ void report_reset_history(struct report *report)
     }
 }
 
-static bool is_in_period(const struct report *report, const struct sr_audit_entry *entry)
+static bool is_in_period(const struct report *report, const struct sr_audit_event *event)
 {
     const struct sr_audit_query *query = &report->query;
-    return entry->time_ms >= query->since_ms &&
-           (query->until_ms == 0 || entry->time_ms <= query->until_ms);
+    return event->entry->time_ms >= query->since_ms &&
+           (query->until_ms == 0 || event->entry->time_ms <= query->until_ms);
 }
 
 /* ---- Maps, whose keys are any bytes ---- */
@@ -77,56 +75,44 @@ static void map_remove(json_t *map, struct sr_bytes key)
 
 /* ---- The policy ---- */
 
-/* @difference is "PATH: OLD -> NEW", where an absent value is "none". */
-static void add_difference(struct report *report, const struct sr_audit_entry *entry,
-                           const char *difference, bool weakens)
+static void add_difference(struct report *report, const struct sr_audit_event *event,
+                           const struct sr_audit_difference *difference)
 {
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
-        if (strncmp(difference, paths[i].path, strlen(paths[i].path)) != 0) {
+        if (!sr_audit_difference_is_in(difference, paths[i].path)) {
             continue;
         }
         struct report_changes *changes = &report->history.changes[paths[i].setting];
-        changes->last_ms = entry->time_ms;
+        changes->last_ms = event->entry->time_ms;
         changes->follows_removal |= report->history.has_removal;
-        report_entry_add_actors(entry, changes->actors);
+        report_add_actors(event, changes->actors);
         /* A new pattern needs a review too, but it takes nothing away. */
-        const char *added = ": none -> ";
-        const char *values = difference + strcspn(difference, ":");
-        if (weakens && strncmp(values, added, strlen(added)) != 0 && is_in_period(report, entry)) {
-            report_add_name(changes->weakenings, sr_bytes_of(difference));
+        if (difference->weakens && !difference->is_addition && is_in_period(report, event)) {
+            report_add_name(changes->weakenings, sr_bytes_of(difference->text));
         }
     }
 }
 
 /* The first change since the start of the period shows the value at that start. */
-static void follow_grace_period(struct report *report, const struct sr_audit_entry *entry,
-                                const char *difference)
+static void follow_grace_period(struct report *report, const struct sr_audit_event *event,
+                                const struct sr_audit_difference *difference)
 {
-    static const char path[] = "erasure.grace_period: ";
     struct report_history *history = &report->history;
-    if (strncmp(difference, path, strlen(path)) != 0) {
+    if (!sr_audit_difference_is_in(difference, "erasure.grace_period:")) {
         return;
     }
-    const char *values = difference + strlen(path);
-    bool was_zero = strncmp(values, "0 ", 2) == 0;
-    bool is_zero = strstr(values, "-> 0") != NULL;
-    history->lacked_grace_period |= (was_zero && !history->has_changed_grace_period) ||
-                                    (is_zero && is_in_period(report, entry));
+    history->lacked_grace_period |= (difference->was_zero && !history->has_changed_grace_period) ||
+                                    (difference->is_zero && is_in_period(report, event));
     history->has_changed_grace_period = true;
 }
 
-static void follow_policy(struct report *report, const struct sr_audit_entry *entry)
+static void follow_policy(struct report *report, const struct sr_audit_event *event)
 {
-    struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
-    struct sr_bytes name;
-    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    while (sr_audit_detail_next(&rest, &name, &value)) {
-        bool weakens = sr_bytes_equal(name, sr_bytes_of("weakens"));
-        if (weakens || sr_bytes_equal(name, sr_bytes_of("changes"))) {
-            sr_buf_append_u8(&value, 0);
-            add_difference(report, entry, (const char *)value.data, weakens);
-            follow_grace_period(report, entry, (const char *)value.data);
-        }
+    SR_AUTO(sr_audit_values_close) struct sr_audit_values values = sr_audit_values_of(event);
+    struct sr_audit_difference difference;
+    while (sr_audit_next_difference(&values, &difference)) {
+        add_difference(report, event, &difference);
+        follow_grace_period(report, event, &difference);
     }
 }
 
@@ -152,7 +138,7 @@ struct sr_bytes report_name_emergency(struct sr_bytes administrator, struct sr_b
 }
 
 /* Counts from the start of the period, so an access that ends without having begun was open then.
- * That also finds one whose first entry has been moved to the backup targets. */
+ * That also finds one whose first entry was not found. */
 static void count_emergency(struct report_history *history, struct sr_bytes administrator,
                             struct sr_bytes subject, int change)
 {
@@ -168,45 +154,40 @@ static void count_emergency(struct report_history *history, struct sr_bytes admi
     }
 }
 
-static void end_emergencies(struct report_history *history, const struct sr_audit_entry *entry)
+static void end_emergencies(struct report_history *history, const struct sr_audit_event *event)
 {
-    struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
-    struct sr_bytes name;
-    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    while (sr_audit_detail_next(&rest, &name, &value)) {
-        if (sr_bytes_equal(name, sr_bytes_of("administrator"))) {
-            count_emergency(history, sr_buf_bytes(&value), report_entry_subject(entry), -1);
-        }
+    SR_AUTO(sr_audit_values_close) struct sr_audit_values values = sr_audit_values_of(event);
+    struct sr_bytes administrator;
+    while (sr_audit_next_administrator(&values, &administrator)) {
+        count_emergency(history, administrator, event->subject, -1);
     }
 }
 
 /* ---- Erasures and purges ---- */
 
 /* A repeated request or confirmation changes nothing, so the first one stays. */
-static void remember_actors(json_t *map, struct sr_bytes key, const struct sr_audit_entry *entry)
+static void remember_actors(json_t *map, struct sr_bytes key, const struct sr_audit_event *event)
 {
     if (map_get(map, key) == NULL) {
         json_t *names = json_object();
-        report_entry_add_actors(entry, names);
+        report_add_actors(event, names);
         map_set(map, key, names);
     }
 }
 
-void report_add_earlier_actors(const struct report *report, const struct sr_audit_entry *entry,
+void report_add_earlier_actors(const struct report *report, const struct sr_audit_event *event,
                                json_t *names)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf action = {0};
     json_t *earlier = NULL;
-    if (report_entry_is(entry, "erasure.confirm")) {
-        earlier = map_get(report->history.requesters, report_entry_subject(entry));
-    } else if (report_entry_is(entry, "pending.finish") &&
-               sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "action", &action)) {
-        earlier = map_get(report->history.confirmers, sr_buf_bytes(&action));
+    if (event->type == SR_AUDIT_EVENT_ERASURE_CONFIRMATION) {
+        earlier = map_get(report->history.requesters, event->subject);
+    } else if (event->type == SR_AUDIT_EVENT_ACTION_FINISH && event->action.size > 0) {
+        earlier = map_get(report->history.confirmers, event->action);
     } else {
         return;
     }
     if (earlier == NULL) {
-        report_add_name(names, sr_bytes_of("an identity whose entry is not on the members"));
+        report_add_name(names, sr_bytes_of("an identity whose entry was not found"));
     }
     for (void *at = json_object_iter(earlier); at != NULL;
          at = json_object_iter_next(earlier, at)) {
@@ -214,59 +195,75 @@ void report_add_earlier_actors(const struct report *report, const struct sr_audi
     }
 }
 
-static void follow_action(struct report_history *history, const struct sr_audit_entry *entry)
+static void follow_action(struct report_history *history, const struct sr_audit_event *event)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf action = {0};
-    if (!sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "action", &action)) {
+    if (event->action.size == 0) {
         return;
     }
-    if (report_entry_has(entry, "awaits")) {
-        remember_actors(history->confirmers, sr_buf_bytes(&action), entry);
-    } else if (report_entry_is(entry, "pending.finish,pending.cancel,pending.timeout")) {
-        map_remove(history->confirmers, sr_buf_bytes(&action));
+    if (sr_audit_event_has(event, SR_AUDIT_MARK_AWAITS)) {
+        remember_actors(history->confirmers, event->action, event);
+    } else if (event->type == SR_AUDIT_EVENT_ACTION_FINISH ||
+               event->type == SR_AUDIT_EVENT_ACTION_DROP) {
+        map_remove(history->confirmers, event->action);
     }
 }
 
-static void follow_cancellation(struct report_history *history, const struct sr_audit_entry *entry)
+static void follow_cancellation(struct report_history *history, const struct sr_audit_event *event)
 {
-    if (sr_audit_follow_cancellation(&history->cancellation, entry)) {
-        map_set(history->canceled_by_holds, report_entry_subject(entry), json_null());
+    if (sr_audit_follow_cancellation(&history->cancellation, event)) {
+        map_set(history->canceled_by_holds, event->subject, json_null());
     }
 }
 
-static void follow_erasure(struct report *report, const struct sr_audit_entry *entry)
+static void follow_erasure(struct report *report, const struct sr_audit_event *event)
 {
     struct report_history *history = &report->history;
-    struct sr_bytes subject = report_entry_subject(entry);
+    struct sr_bytes subject = event->subject;
     map_remove(history->canceled_by_holds, subject);
-    if (report_entry_is(entry, "erasure.erase") && !report_entry_removes_records(entry)) {
-        remember_actors(history->requesters, subject, entry);
+    if (event->type == SR_AUDIT_EVENT_ERASURE_REQUEST) {
+        remember_actors(history->requesters, subject, event);
         return;
     }
     map_remove(history->requesters, subject);
-    if (!report_entry_is(entry, "erasure.cancel")) {
+    if (event->type != SR_AUDIT_EVENT_ERASURE_CANCELLATION) {
         return;
     }
-    if (is_in_period(report, entry)) {
+    if (is_in_period(report, event)) {
         report_add_name(history->canceled, subject);
     }
-    follow_cancellation(history, entry);
+    follow_cancellation(history, event);
 }
 
-static void add_removal(struct report_history *history, const struct sr_audit_entry *entry)
+/* Whether @event requests, carries out, or ends the request for an erasure. */
+static bool is_erasure(const struct sr_audit_event *event)
 {
-    SR_AUTO(sr_buf_close) struct sr_buf records = {0};
+    switch (event->type) {
+    case SR_AUDIT_EVENT_ERASURE_REQUEST:
+    case SR_AUDIT_EVENT_ERASURE_IMMEDIATE:
+    case SR_AUDIT_EVENT_ERASURE_CANCELLATION:
+    case SR_AUDIT_EVENT_ERASURE_CONFIRMATION:
+    case SR_AUDIT_EVENT_ERASURE_DESTRUCTION:
+    case SR_AUDIT_EVENT_ERASURE_EXPIRY:
+        return true;
+    default:
+        return false;
+    }
+}
+
+static void add_removal(struct report_history *history, const struct sr_audit_event *event)
+{
     history->has_removal = true;
-    if (report_entry_has(entry, "retained_until") || report_entry_has(entry, "own_date")) {
+    if (sr_audit_event_has(event, SR_AUDIT_MARK_RETAINED_UNTIL) ||
+        sr_audit_event_has(event, SR_AUDIT_MARK_OWN_DATE)) {
         return; /* whether it was early is known, and its subject had versions */
     }
-    if (!report_entry_is(entry, "erasure")) {
-        if (!report_entry_has(entry, "retention_unknown")) { /* which has its own finding */
-            report_add_name(history->unmarked_purges, report_entry_subject(entry));
+    if (!is_erasure(event)) {
+        if (!sr_audit_event_has(event,
+                                SR_AUDIT_MARK_RETENTION_UNKNOWN)) { /* which has its own finding */
+            report_add_name(history->unmarked_purges, event->subject);
         }
-    } else if (sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "records", &records) &&
-               sr_bytes_equal(sr_buf_bytes(&records), sr_bytes_of("0"))) {
-        report_add_name(history->empty_erasures, report_entry_subject(entry));
+    } else if (sr_audit_event_has(event, SR_AUDIT_MARK_RECORDS) && event->records == 0) {
+        report_add_name(history->empty_erasures, event->subject);
     }
 }
 
@@ -279,32 +276,32 @@ static bool exceeds_limit(const struct report *report)
     return report->unfinished_max > 0 && count > report->unfinished_max;
 }
 
-void report_follow_entry(struct report *report, const struct sr_audit_entry *entry)
+void report_follow_event(struct report *report, const struct sr_audit_event *event)
 {
     struct report_history *history = &report->history;
     history->is_incomplete |= exceeds_limit(report);
-    if (history->is_incomplete || !report_entry_is(entry, REPORT_HISTORY_OPERATIONS) ||
-        !sr_bytes_equal(entry->fields[SR_AUDIT_OUTCOME], sr_bytes_of("ok"))) {
+    if (history->is_incomplete || !event->is_applied ||
+        !sr_audit_operations_match(REPORT_HISTORY_OPERATIONS,
+                                   event->entry->fields[SR_AUDIT_OPERATION])) {
         return;
     }
-    if (report_entry_is(
-            entry, "erasure.erase,erasure.cancel,erasure.confirm,erasure.destroy,erasure.expire")) {
-        follow_erasure(report, entry);
-    } else if (report_entry_is(entry, "policy.hold")) {
-        follow_cancellation(history, entry);
+    if (is_erasure(event)) {
+        follow_erasure(report, event);
+    } else if (event->type == SR_AUDIT_EVENT_HOLD) {
+        follow_cancellation(history, event);
     } else {
-        follow_action(history, entry);
+        follow_action(history, event);
     }
-    if (entry->time_ms < report->query.since_ms) {
+    if (event->entry->time_ms < report->query.since_ms) {
         return;
     }
-    if (is_in_period(report, entry) && report_entry_removes_records(entry)) {
-        add_removal(history, entry);
-    } else if (report_entry_is(entry, REPORT_POLICY_OPERATIONS)) {
-        follow_policy(report, entry);
-    } else if (report_entry_is(entry, "policy.open_emergency")) {
-        count_emergency(history, entry->fields[SR_AUDIT_ACTOR], report_entry_subject(entry), 1);
-    } else if (report_entry_is(entry, "policy.close_emergency,policy.expire_emergency")) {
-        end_emergencies(history, entry);
+    if (is_in_period(report, event) && sr_audit_event_removes_records(event)) {
+        add_removal(history, event);
+    } else if (sr_audit_event_sets_policy(event)) {
+        follow_policy(report, event);
+    } else if (event->type == SR_AUDIT_EVENT_EMERGENCY_OPENING) {
+        count_emergency(history, event->entry->fields[SR_AUDIT_ACTOR], event->subject, 1);
+    } else if (event->type == SR_AUDIT_EVENT_EMERGENCY_END) {
+        end_emergencies(history, event);
     }
 }

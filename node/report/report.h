@@ -218,7 +218,7 @@ const void *report_call_member(struct report *report, size_t index, enum sr_meth
 /* ---- attestation.c ---- */
 
 /* Updates history.attesters with the next entry of the log. */
-void report_follow_attestations(struct report *report, const struct sr_audit_entry *entry);
+void report_follow_attestations(struct report *report, const struct sr_audit_event *event);
 /* Adds a finding on a @control that the cluster cannot inspect, and returns its result. That is
  * REPORT_ATTESTED if the policy has a valid attestation, and else @otherwise, with @remedy. */
 enum report_result report_outside_control(struct report *report, enum sr_attested_control control,
@@ -240,33 +240,25 @@ void report_add_name(json_t *names, struct sr_bytes name);
 /* "ann, bob, and 12 more", or "none". */
 const char *report_names(struct report *report, json_t *names);
 
-/* ---- entry.c ---- */
+/* ---- actors.c ---- */
 
-/* @operations is a list, as for sr_audit_operations_match. */
-bool report_entry_is(const struct sr_audit_entry *entry, const char *operations);
-/* Whether the detail of @entry has the field @name. */
-bool report_entry_has(const struct sr_audit_entry *entry, const char *name);
-/* Whether @entry carries out an erasure or a purge, and does not only request or cancel one. */
-bool report_entry_removes_records(const struct sr_audit_entry *entry);
 /* Adds the requester of a pending action, and the caller as proto/author.h names it. */
-void report_entry_add_actors(const struct sr_audit_entry *entry, json_t *names);
-/* Returns how many of the @names that report_entry_add_actors has added are people. */
+void report_add_actors(const struct sr_audit_event *event, json_t *names);
+/* Returns how many of the @names that report_add_actors has added are people. */
 size_t report_count_people(json_t *names);
-/* Returns the first key or prefix of @entry, borrowed. It is empty if there is none. */
-struct sr_bytes report_entry_subject(const struct sr_audit_entry *entry);
 
 /* ---- history.c ---- */
 
 #define REPORT_HISTORY_OPERATIONS "policy,pending,erasure"
-/* Of those, the ones with which a change of the policy takes effect. */
-#define REPORT_POLICY_OPERATIONS "policy.apply,pending.confirm,pending.expire"
+/* How long before the period they count. That is the longest life of an attestation. */
+#define REPORT_HISTORY_DAYS 400
 
 void report_reset_history(struct report *report);
 /* Updates report->history with the next entry of the log. */
-void report_follow_entry(struct report *report, const struct sr_audit_entry *entry);
-/* Adds the identities that requested or decided the removal which @entry carries out, if any. Call
- * it before report_follow_entry, which forgets them. */
-void report_add_earlier_actors(const struct report *report, const struct sr_audit_entry *entry,
+void report_follow_event(struct report *report, const struct sr_audit_event *event);
+/* Adds the identities that requested or decided the removal which @event carries out, if any. Call
+ * it before report_follow_event, which forgets them. */
+void report_add_earlier_actors(const struct report *report, const struct sr_audit_event *event,
                                json_t *names);
 /* Concludes with the changes of @setting, if it has any. @what names it, in the plural. */
 void report_summarize_changes(struct report *report, enum report_setting setting, const char *what);

@@ -7,16 +7,14 @@
 #include "storage/audit/cancellation.h"
 
 #include "proto/subject.h"
-#include "storage/audit/detail.h"
 
 bool sr_audit_follow_cancellation(struct sr_audit_cancellation *last,
-                                  const struct sr_audit_entry *entry)
+                                  const struct sr_audit_event *event)
 {
-    if (sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("policy.hold"))) {
+    const struct sr_audit_entry *entry = event->entry;
+    if (event->type == SR_AUDIT_EVENT_HOLD) {
         return entry->number == last->number + 1 && entry->time_ms == last->time_ms;
     }
     *last = (struct sr_audit_cancellation){entry->number, entry->time_ms};
-    SR_AUTO(sr_buf_wipe) struct sr_buf reason = {0};
-    return sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], "reason", &reason) &&
-           sr_bytes_equal(sr_buf_bytes(&reason), sr_bytes_of(SR_REASON_HELD));
+    return sr_bytes_equal(event->reason, sr_bytes_of(SR_REASON_HELD));
 }

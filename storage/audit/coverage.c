@@ -12,52 +12,8 @@
 
 #include "base/json/object.h"
 #include "base/rfc3339.h"
-#include "storage/audit/takeover.h"
-
-/* ---- Details ---- */
-
-/* Advances @rest past the next field @name, and returns its value, with quotes if it has any. */
-static bool next_detail(struct sr_bytes *rest, const char *name, struct sr_bytes *ret)
-{
-    size_t length = strlen(name);
-    while (rest->size > 0) {
-        const uint8_t *field = rest->data;
-        size_t size = 0;
-        bool is_quoted = false;
-        for (; size < rest->size && (is_quoted || field[size] != ' '); size++) {
-            is_quoted ^= field[size] == '"';
-        }
-        size_t used = size + (size < rest->size);
-        *rest = (struct sr_bytes){field + used, rest->size - used};
-        if (!is_quoted && size > length && memcmp(field, name, length) == 0 &&
-            field[length] == '=') {
-            *ret = (struct sr_bytes){field + length + 1, size - length - 1};
-            return true;
-        }
-    }
-    return false;
-}
-
-static uint64_t detail_number(const struct sr_audit_entry *entry, const char *name, uint64_t absent)
-{
-    struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
-    struct sr_bytes value = {0};
-    uint64_t number = next_detail(&rest, name, &value) ? 0 : absent;
-    for (size_t i = 0; i < value.size; i++) {
-        number = number * 10 + (uint64_t)(value.data[i] - '0');
-    }
-    return number;
-}
-
-static bool starts_with_quoted(const char *key, struct sr_bytes quoted)
-{
-    for (size_t i = 1; i + 1 < quoted.size; i += quoted.data[i] == '"' ? 2 : 1, key++) {
-        if (*key == 0 || (uint8_t)*key != quoted.data[i]) {
-            return false;
-        }
-    }
-    return quoted.size >= 2;
-}
+#include "storage/audit/event.h"
+#include "storage/audit/index.h"
 
 /* ---- Finding gaps ---- */
 
@@ -73,14 +29,51 @@ void sr_audit_coverage_add_gap(struct sr_audit_coverage *coverage, enum sr_audit
     }
 }
 
-void sr_audit_coverage_add_moved(struct sr_audit_coverage *coverage, uint64_t from_ms)
+/* A watcher whose entry is in a gap before the period may still have been open during it. */
+static void add_earlier_watchers(struct sr_audit_coverage *coverage, uint64_t from_ms,
+                                 uint64_t until_ms)
 {
     const struct sr_audit_query *query = coverage->query;
-    sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_MOVED, from_ms, coverage->first_ms);
-    if (query->since_ms > coverage->first_ms && sr_audit_query_includes_watchers(query)) {
-        coverage->gaps[SR_AUDIT_GAP_WATCHERS] =
-            (struct sr_audit_period){1, from_ms, coverage->first_ms};
+    if (query->since_ms > until_ms && sr_audit_query_includes_watchers(query)) {
+        coverage->gaps[SR_AUDIT_GAP_WATCHERS] = (struct sr_audit_period){1, from_ms, until_ms};
     }
+}
+
+void sr_audit_coverage_add_moved(struct sr_audit_coverage *coverage)
+{
+    sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_MOVED, 0, coverage->first_ms);
+    add_earlier_watchers(coverage, 0, coverage->first_ms);
+}
+
+void sr_audit_coverage_skip(struct sr_audit_coverage *coverage, enum sr_audit_gap gap)
+{
+    if (coverage->gaps[gap].until_ms != UINT64_MAX) { /* otherwise it has started already */
+        sr_audit_coverage_add_gap(coverage, gap, coverage->last_ms, UINT64_MAX);
+    }
+}
+
+/* Ends @gap at @until_ms, if it has started. Only now is it known whether it reaches the period. */
+static void end_skip(struct sr_audit_coverage *coverage, enum sr_audit_gap gap, uint64_t until_ms)
+{
+    struct sr_audit_period *period = &coverage->gaps[gap];
+    if (period->count == 0 || period->until_ms != UINT64_MAX) {
+        return;
+    }
+    period->until_ms = until_ms;
+    period->count -= until_ms < coverage->query->since_ms;
+    if (gap == SR_AUDIT_GAP_MOVED) {
+        add_earlier_watchers(coverage, period->from_ms, until_ms);
+    }
+}
+
+/* Returns since when the current audit settings have applied. A search can omit the entries long
+ * before its period, so it cannot state an earlier time than the start of that. */
+static uint64_t policy_since_ms(const struct sr_audit_coverage *coverage)
+{
+    uint64_t since_ms = coverage->query->since_ms;
+    bool may_be_outdated =
+        coverage->policy_ms != 0 && coverage->policy_ms + SR_AUDIT_SKIP_MARGIN_MS < since_ms;
+    return may_be_outdated ? since_ms : coverage->policy_ms;
 }
 
 static const char *key_of(const struct sr_audit_coverage *coverage)
@@ -95,7 +88,7 @@ static void add_unaudited_reads(struct sr_audit_coverage *coverage, uint64_t unt
         (query->operation == NULL || sr_audit_operations_include_reads(query->operation))) {
         sr_audit_coverage_add_gap(
             coverage, query->key != NULL ? SR_AUDIT_GAP_READS : SR_AUDIT_GAP_OTHER_READS,
-            coverage->policy_ms, until_ms);
+            policy_since_ms(coverage), until_ms);
     }
 }
 
@@ -105,60 +98,60 @@ static bool has_records(const struct sr_audit_entry *entry)
     return entry->revision > 1;
 }
 
-static void end_policy(struct sr_audit_coverage *coverage, const struct sr_audit_entry *entry)
+static void end_policy(struct sr_audit_coverage *coverage, const struct sr_audit_event *event)
 {
-    struct sr_bytes rest = entry->fields[SR_AUDIT_DETAIL];
+    const struct sr_audit_entry *entry = event->entry;
+    SR_AUTO(sr_audit_values_close) struct sr_audit_values values = sr_audit_values_of(event);
+    const char *key = key_of(coverage);
     struct sr_bytes prefix;
     bool has_reads = false;
-    while (next_detail(&rest, "was_read_prefix", &prefix)) {
-        has_reads |= starts_with_quoted(key_of(coverage), prefix);
+    while (sr_audit_next_previous_prefix(&values, &prefix)) {
+        has_reads |= strlen(key) >= prefix.size &&
+                     sr_bytes_equal((struct sr_bytes){(const uint8_t *)key, prefix.size}, prefix);
     }
-    bool is_new_cluster = entry->number == 1 && !has_records(entry) &&
-                          detail_number(entry, "was_authenticated", 0) == 0;
-    if (detail_number(entry, "was_enabled", 0) == 0 && !is_new_cluster) {
-        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_DISABLED, coverage->policy_ms,
+    bool is_new_cluster = entry->number == 1 && !has_records(entry) && !event->was_authenticated;
+    if (!event->was_enabled && !is_new_cluster) {
+        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_DISABLED, policy_since_ms(coverage),
                                   entry->time_ms);
     }
     if (!has_reads && has_records(entry)) { /* a node that is cut off has not seen this entry */
-        add_unaudited_reads(coverage, entry->time_ms + detail_number(entry, "max_staleness_ms", 0));
+        add_unaudited_reads(coverage, entry->time_ms + event->max_staleness_ms);
     }
     coverage->policy_ms = entry->time_ms;
 }
 
-static void add_change(struct sr_audit_coverage *coverage, const struct sr_audit_entry *entry)
+static void add_change(struct sr_audit_coverage *coverage, const struct sr_audit_event *event)
 {
-    struct sr_bytes operation = entry->fields[SR_AUDIT_OPERATION];
-    if (sr_audit_operations_match("audit.replace", operation)) {
-        end_policy(coverage, entry);
-    } else if (sr_audit_operation_is_takeover(operation)) {
+    const struct sr_audit_entry *entry = event->entry;
+    if (event->type == SR_AUDIT_EVENT_AUDIT_POLICY) {
+        end_policy(coverage, event);
+    } else if (event->type == SR_AUDIT_EVENT_TAKEOVER) {
         sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_RESTORED, coverage->last_ms,
                                   entry->time_ms);
     }
-    uint64_t was_authenticated = sr_audit_operations_match("audit,auth,restore", operation)
-                                     ? detail_number(entry, "was_authenticated", UINT64_MAX)
-                                     : UINT64_MAX;
-    if (was_authenticated == 0 && has_records(entry)) {
+    if (!sr_audit_event_has(event, SR_AUDIT_MARK_WAS_AUTHENTICATED) ||
+        !sr_audit_operations_match("audit,auth,restore", entry->fields[SR_AUDIT_OPERATION])) {
+        return;
+    }
+    if (!event->was_authenticated && has_records(entry)) {
         sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_UNAUTHENTICATED, coverage->auth_ms,
                                   entry->time_ms);
     }
-    if (was_authenticated != UINT64_MAX) {
-        coverage->auth_ms = entry->time_ms;
-    }
+    coverage->auth_ms = entry->time_ms;
 }
 
-static void add_denial(struct sr_audit_coverage *coverage, const struct sr_audit_entry *entry)
+static void add_denial(struct sr_audit_coverage *coverage, const struct sr_audit_event *event)
 {
+    const struct sr_audit_entry *entry = event->entry;
     struct sr_audit_query any_key = *coverage->query;
     any_key.key = NULL;
     any_key.reads = any_key.writes = false;
-    if (sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of("audit.left_out"))) {
-        if (coverage->query->key != NULL && detail_number(entry, "unidentified", 0) != 0) {
+    if (event->type == SR_AUDIT_EVENT_DROPPED_DENIALS) {
+        if (coverage->query->key != NULL && event->unidentified != 0) {
             return; /* their entries would have had no keys */
         }
-        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_COUNTED,
-                                  detail_number(entry, "first_ms", 0), entry->time_ms);
-    } else if (detail_number(entry, "more_keys", 0) != 0 &&
-               sr_audit_query_matches(&any_key, entry) &&
+        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_COUNTED, event->first_ms, entry->time_ms);
+    } else if (event->more_keys != 0 && sr_audit_query_matches(&any_key, entry) &&
                !sr_audit_query_matches(coverage->query, entry)) {
         sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_TRUNCATED, entry->time_ms, entry->time_ms);
     }
@@ -168,7 +161,8 @@ void sr_audit_coverage_add_policy(struct sr_audit_coverage *coverage,
                                   const Strongroom__V1__AuditPolicy *policy)
 {
     if (policy == NULL || !policy->enabled) {
-        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_DISABLED, coverage->policy_ms, UINT64_MAX);
+        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_DISABLED, policy_since_ms(coverage),
+                                  UINT64_MAX);
         return;
     }
     for (size_t i = 0; i < policy->n_read_prefixes; i++) {
@@ -186,13 +180,17 @@ void sr_audit_coverage_add_entry(struct sr_audit_coverage *coverage,
     if (coverage->first_ms == 0) {
         coverage->first_ms = entry->time_ms;
     }
-    (sr_audit_entry_is_denial(entry) ? add_denial : add_change)(coverage, entry);
+    end_skip(coverage, SR_AUDIT_GAP_MOVED, entry->time_ms);
+    end_skip(coverage, SR_AUDIT_GAP_EXPIRED, entry->time_ms);
+    SR_AUTO(sr_audit_event_close) struct sr_audit_event event;
+    sr_audit_event_decode(entry, &event);
+    (event.is_denial ? add_denial : add_change)(coverage, &event);
     coverage->last_ms = entry->time_ms;
 }
 
 /* ---- Describing gaps ---- */
 
-#define USE_FROM " Add `--from URL --recovery-key FILE` to `audit search` or `export --subject`."
+#define USE_FROM " Search a node that can read a target, or add `--from URL --recovery-key FILE`."
 
 /* The text before and after the period. */
 static const char *const texts[SR_AUDIT_GAP_COUNT][2] = {
@@ -201,7 +199,7 @@ static const char *const texts[SR_AUDIT_GAP_COUNT][2] = {
                             " were moved to the backup targets and are NOT included." USE_FROM},
     [SR_AUDIT_GAP_EXPIRED] = {"The entries", " have expired."},
     [SR_AUDIT_GAP_RESTORED] = {"A restore or promotion may have dropped entries",
-                               ", and versions of records from that time. Only the previous "
+                               ", and the last versions of records. Only the previous "
                                "cluster and its backups have them."},
     [SR_AUDIT_GAP_EXPORTED] = {"The export does not cover the time", "."},
     [SR_AUDIT_GAP_MISDATED] = {"A node's clock was wrong: entries are out of order",

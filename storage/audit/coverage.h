@@ -51,8 +51,11 @@ void sr_audit_coverage_add_entry(struct sr_audit_coverage *coverage,
 /* Adds a gap, if it overlaps the period of the query. */
 void sr_audit_coverage_add_gap(struct sr_audit_coverage *coverage, enum sr_audit_gap gap,
                                uint64_t from_ms, uint64_t until_ms);
-/* Adds the gaps of the moved entries from @from_ms (0: unknown) until `first_ms`. */
-void sr_audit_coverage_add_moved(struct sr_audit_coverage *coverage, uint64_t from_ms);
+/* Starts a gap of the kind SR_AUDIT_GAP_MOVED or SR_AUDIT_GAP_EXPIRED where the search has skipped
+ * entries. The next entry ends it. */
+void sr_audit_coverage_skip(struct sr_audit_coverage *coverage, enum sr_audit_gap gap);
+/* Adds the gaps of a search that has omitted all moved entries, which precede `first_ms`. */
+void sr_audit_coverage_add_moved(struct sr_audit_coverage *coverage);
 /* Adds the gaps that @policy leaves after the last entry. NULL counts as disabled. */
 void sr_audit_coverage_add_policy(struct sr_audit_coverage *coverage,
                                   const Strongroom__V1__AuditPolicy *policy);

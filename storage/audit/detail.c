@@ -5,7 +5,8 @@
  */
 #include "storage/audit/detail.h"
 
-bool sr_audit_detail_next(struct sr_bytes *rest, struct sr_bytes *ret_name, struct sr_buf *value)
+bool sr_audit_detail_split(struct sr_bytes *rest, struct sr_bytes *ret_name,
+                           struct sr_bytes *ret_quoted)
 {
     if (rest->size == 0) {
         return false;
@@ -17,28 +18,37 @@ bool sr_audit_detail_next(struct sr_bytes *rest, struct sr_bytes *ret_name, stru
     }
     *ret_name = (struct sr_bytes){rest->data, (size_t)(at - rest->data)};
     at += at < end && *at == '=';
-    sr_buf_clear(value);
+    const uint8_t *value = at;
     for (bool is_quoted = false; at < end && (is_quoted || *at != ' '); at++) {
-        if (*at != '"') {
-            sr_buf_append_u8(value, *at);
-        } else if (is_quoted && at + 1 < end && at[1] == '"') {
-            sr_buf_append_u8(value, *at++);
-        } else {
-            is_quoted = !is_quoted;
-        }
+        is_quoted ^= *at == '"'; /* a doubled quote leaves it as it was */
     }
+    *ret_quoted = (struct sr_bytes){value, (size_t)(at - value)};
     at += at < end; /* the space */
     *rest = (struct sr_bytes){at, (size_t)(end - at)};
     return true;
 }
 
-bool sr_audit_detail_find(struct sr_bytes detail, const char *name, struct sr_buf *value)
+void sr_audit_detail_unquote(struct sr_bytes quoted, struct sr_buf *out)
 {
-    struct sr_bytes found;
-    while (sr_audit_detail_next(&detail, &found, value)) {
-        if (sr_bytes_equal(found, sr_bytes_of(name))) {
-            return true;
+    bool is_quoted = false;
+    for (size_t i = 0; i < quoted.size; i++) {
+        if (quoted.data[i] != '"') {
+            sr_buf_append_u8(out, quoted.data[i]);
+        } else if (is_quoted && i + 1 < quoted.size && quoted.data[i + 1] == '"') {
+            sr_buf_append_u8(out, quoted.data[i++]);
+        } else {
+            is_quoted = !is_quoted;
         }
     }
-    return false;
+}
+
+bool sr_audit_detail_next(struct sr_bytes *rest, struct sr_bytes *ret_name, struct sr_buf *value)
+{
+    struct sr_bytes quoted;
+    if (!sr_audit_detail_split(rest, ret_name, &quoted)) {
+        return false;
+    }
+    sr_buf_clear(value);
+    sr_audit_detail_unquote(quoted, value);
+    return true;
 }

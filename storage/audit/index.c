@@ -14,8 +14,8 @@
 #include "base/check.h"
 #include "base/siphash.h"
 #include "proto/message.h"
+#include "storage/audit/event.h"
 #include "storage/audit/key_list.h"
-#include "storage/audit/takeover.h"
 
 #define POSTING_BYTES  6
 #define PATHS_MAX      6  /* of one key; deeper keys share their terms */
@@ -248,6 +248,15 @@ void sr_audit_indexer_close(struct sr_audit_indexer *indexer)
 }
 
 /* ---- Searching ---- */
+
+bool sr_audit_filters_have_times(struct sr_audit_filters filters)
+{
+    bool have_times = false;
+    for (size_t i = 0; i < filters.count; i++) {
+        have_times |= filters.list[i]->since_ms != 0 || filters.list[i]->until_ms != 0;
+    }
+    return have_times;
+}
 
 int sr_audit_page_open(struct sr_audit_page *page, struct sr_bytes header, struct sr_err *err)
 {

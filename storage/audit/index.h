@@ -12,7 +12,10 @@
 
 /* Entries are dated before they are committed, so their times may be this far out of order. */
 #define SR_AUDIT_DISORDER_MS_MAX 60000
-#define SR_AUDIT_FILTERS_MAX     16
+/* A search may omit moved entries that precede its period by more than this. Later ones can show a
+ * gap that extends into the period, because a node may use outdated audit settings for a time. */
+#define SR_AUDIT_SKIP_MARGIN_MS UINT64_C(86400000)
+#define SR_AUDIT_FILTERS_MAX    16
 /* The blocks of a page start within this many entries. */
 #define SR_AUDIT_PAGE_ENTRIES 65536
 /* Postings are read in chunks of this size. With its encryption, a chunk fills an LMDB page. */
@@ -23,6 +26,10 @@ struct sr_audit_filters {
     Strongroom__V1__AuditFilter **list;
     size_t count;
 };
+
+/* Whether any of @filters has a period. Its reader must learn where the times of the log are out of
+ * order (sr_audit_page_select_coverage). */
+bool sr_audit_filters_have_times(struct sr_audit_filters filters);
 
 /* ---- Building ---- */
 

@@ -23,7 +23,8 @@ static const char events[] =
 
 /* Commands that never have an entry of their name (storage/state/audit/audit_apply.c). */
 static const char unrecorded[] =
-    "audit.event,auth.uses,backup.claim,backup.confirm_key,backup.fail,backup.renew,"
+    "audit.event,audit.add_segment_key,audit.note_master_key,auth.uses,"
+    "backup.claim,backup.confirm_key,backup.fail,backup.renew,"
     "backup.set_prefix,backup.set_secret_time,cluster.check,cluster.restarting,erasure.elapse,"
     "erasure.certify,"
     "policy.elapse,policy.advance_index,policy.request_issuer_keys";

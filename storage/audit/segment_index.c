@@ -82,6 +82,38 @@ int sr_audit_segment_index_build(struct sr_bytes blocks, uint8_t hash[SR_AUDIT_H
     return SR_OK;
 }
 
+static int select_in_page(struct sr_reader *reader, struct sr_audit_filters filters,
+                          bool with_coverage, struct sr_audit_selection *ret, struct sr_err *err)
+{
+    struct sr_bytes header = read_item(reader);
+    struct sr_bytes postings = read_item(reader);
+    struct sr_audit_page page = {.read = read_chunk, .arg = &postings};
+    SR_TRY(sr_audit_page_open(&page, header, err));
+    SR_TRY(sr_audit_page_select(&page, filters, err));
+    ret->may_match |= sr_audit_page_next(&page, page.first - 1) != UINT64_MAX;
+    if (with_coverage) {
+        SR_TRY(sr_audit_page_select_coverage(&page, sr_audit_filters_have_times(filters), err));
+    }
+    for (uint64_t first = sr_audit_page_next(&page, page.first - 1); first != UINT64_MAX;
+         first = sr_audit_page_next(&page, first)) {
+        sr_buf_append(&ret->firsts, &first, sizeof(first));
+    }
+    return SR_OK;
+}
+
+int sr_audit_segment_index_select(struct sr_bytes index, struct sr_audit_filters filters,
+                                  bool with_coverage, struct sr_audit_selection *ret,
+                                  struct sr_err *err)
+{
+    struct sr_reader reader = sr_reader_of(index.data, index.size);
+    (void)sr_read_bytes(&reader, SR_AUDIT_HASH_BYTES);
+    ret->excerpt = read_item(&reader);
+    while (!reader.failed && sr_reader_left(&reader) > 0) {
+        SR_TRY(select_in_page(&reader, filters, with_coverage, ret, err));
+    }
+    return reader.failed ? sr_err_set(err, SR_CORRUPT, "the index is truncated") : SR_OK;
+}
+
 int sr_audit_segment_index_search(struct sr_bytes index, uint8_t hash[SR_AUDIT_HASH_BYTES],
                                   struct sr_audit_filters filters, struct sr_bytes *ret_excerpt,
                                   struct sr_err *err)
@@ -93,16 +125,9 @@ int sr_audit_segment_index_search(struct sr_bytes index, uint8_t hash[SR_AUDIT_H
         return sr_err_set(err, SR_CORRUPT, "the index does not have the expected hash");
     }
     sr_read_copy(&reader, hash, SR_AUDIT_HASH_BYTES);
-    *ret_excerpt = read_item(&reader);
-    while (ret_excerpt->size > 0 && sr_reader_left(&reader) > 0) {
-        struct sr_bytes header = read_item(&reader);
-        struct sr_bytes postings = read_item(&reader);
-        struct sr_audit_page page = {.read = read_chunk, .arg = &postings};
-        SR_TRY(sr_audit_page_open(&page, header, err));
-        SR_TRY(sr_audit_page_select(&page, filters, err));
-        if (sr_audit_page_next(&page, page.first - 1) != UINT64_MAX) {
-            *ret_excerpt = (struct sr_bytes){0};
-        }
-    }
-    return SR_OK;
+    struct sr_audit_selection selection = {0};
+    int status = sr_audit_segment_index_select(index, filters, false, &selection, err);
+    *ret_excerpt = selection.may_match ? (struct sr_bytes){0} : selection.excerpt;
+    sr_buf_close(&selection.firsts);
+    return status;
 }

@@ -20,4 +20,17 @@ int sr_audit_segment_index_search(struct sr_bytes index, uint8_t hash[SR_AUDIT_H
                                   struct sr_audit_filters filters, struct sr_bytes *ret_excerpt,
                                   struct sr_err *err);
 
+/* The blocks of a segment that a search needs. Zero it, and close @firsts after use. */
+struct sr_audit_selection {
+    struct sr_buf firsts;    /* the first entry of each, as an ascending array of uint64_t */
+    bool may_match;          /* otherwise the excerpt has them all, each with its predecessor */
+    struct sr_bytes excerpt; /* packed blocks, borrowed from the index */
+};
+
+/* Selects the blocks that may match @filters, and with @with_coverage, those that show what the log
+ * does not cover. The caller must have authenticated @index. SR_CORRUPT. */
+int sr_audit_segment_index_select(struct sr_bytes index, struct sr_audit_filters filters,
+                                  bool with_coverage, struct sr_audit_selection *ret,
+                                  struct sr_err *err);
+
 #endif

@@ -91,7 +91,7 @@ static int check_ends(const struct sr_audit_check *check, const struct sr_audit_
                       struct sr_err *err)
 {
     if (copy->checkpoint.prune_record.base.number > 0 && copy->prune_entry == 0 &&
-        !copy->is_partial) {
+        !copy->is_partial && !copy->has_gaps) {
         return sr_audit_corrupt(
             err, copy->checkpoint.prune_record.base.number,
             "deleted: the log starts after this entry, but no entry records the pruning");

@@ -86,6 +86,49 @@ static int newest_first(const void *a, const void *b)
     return (left < right) - (left > right);
 }
 
+static bool is_rejected(const struct sr_audit_segment_reader *reader,
+                        const struct sr_audit_segment *segment)
+{
+    for (size_t i = 0; i < reader->rejected_count; i++) {
+        if (memcmp(&reader->rejected[i], segment, sizeof(*segment)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Two clusters can move the same entries, if the first does so after its last backup. Its successor
+ * then lacks the key of that copy. So the cluster that has moved the following entries is
+ * preferred. Beyond that, the longer one is, because a search then reads it, and can reject it. A
+ * false name that is shorter would leave a gap instead. */
+static bool is_better(const struct sr_audit_segment_reader *reader,
+                      const struct sr_audit_segment *segment, const struct sr_audit_segment *other,
+                      uint64_t prefix_id)
+{
+    if (is_rejected(reader, segment) != is_rejected(reader, other)) {
+        return is_rejected(reader, other);
+    }
+    if ((segment->prefix_id == prefix_id) != (other->prefix_id == prefix_id)) {
+        return segment->prefix_id == prefix_id;
+    }
+    return segment->after < other->after;
+}
+
+/* Returns the best of the @count segments in @list that end where its first one does. */
+static struct sr_audit_segment choose_copy(struct sr_audit_segment_reader *reader,
+                                           const struct sr_audit_segment *list, size_t count,
+                                           uint64_t prefix_id)
+{
+    const struct sr_audit_segment *best = list;
+    for (size_t i = 1; i < count && list[i].last == list->last; i++) {
+        if (list[i].last_hash == list->last_hash) {
+            reader->has_alternatives = true;
+            best = is_better(reader, &list[i], best, prefix_id) ? &list[i] : best;
+        }
+    }
+    return *best;
+}
+
 /* Keeps the listed segments that are on the chain. No hash leads across a gap, so the chain resumes
  * with the next segment of the same cluster. */
 static void follow_chain(struct sr_audit_segment_reader *reader, uint64_t after,
@@ -107,7 +150,8 @@ static void follow_chain(struct sr_audit_segment_reader *reader, uint64_t after,
             (void)report_gap(reader, list[i].last, next.after, SR_CORRUPT, cause);
         }
         if (resumes || (list[i].last == next.after && list[i].last_hash == next.after_hash)) {
-            next = list[kept++] = list[i];
+            next = choose_copy(reader, &list[i], count - i, next.prefix_id);
+            list[kept++] = next;
         }
     }
     if (next.after > after) {

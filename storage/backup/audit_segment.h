@@ -47,11 +47,15 @@ struct sr_audit_segment_reader {
     uint64_t prefix_id; /* of the cluster's own segments */
     /* A segment that was deleted or overwritten is a gap, even if the bucket keeps its version. */
     bool is_strict;
+    /* Optional: segments that were unreadable. Another one with the same end takes their place. */
+    const struct sr_audit_segment *rejected;
+    size_t rejected_count;
     void (*on_gap)(void *arg, const char *text); /* optional */
     void *arg;
 
     uint64_t missing;       /* the number of entries in all gaps so far */
     struct sr_err gap;      /* describes the last one, as SR_CORRUPT or SR_KEY */
+    bool has_alternatives;  /* several listed segments have the same end */
     uint64_t until;         /* the last entry that it is prepared to read */
     struct sr_buf queue;    /* struct sr_audit_segment: those to read, the newest first */
     struct sr_buf plain;    /* the current segment, */

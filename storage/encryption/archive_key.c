@@ -51,20 +51,34 @@ static size_t entry_size(uint8_t kind)
 
 /* ---- The backup secret ---- */
 
+static int derive_wrapping_key_id(const uint8_t key[SR_KEY_BYTES], uint8_t ret[SR_KEY_ID_BYTES],
+                                  struct sr_err *err)
+{
+    uint8_t id[SR_KEY_BYTES];
+    SR_TRY(sr_hkdf((struct sr_bytes){key, SR_KEY_BYTES}, (struct sr_bytes){0},
+                   sr_bytes_of(WRAPPING_KEY_ID_LABEL), id, err));
+    memcpy(ret, id, SR_KEY_ID_BYTES);
+    return SR_OK;
+}
+
+int sr_wrapping_key_init(struct sr_wrapping_key *ret, const uint8_t key[SR_KEY_BYTES],
+                         struct sr_err *err)
+{
+    memcpy(ret->key, key, SR_KEY_BYTES);
+    return derive_wrapping_key_id(key, ret->id, err);
+}
+
 int sr_backup_secret_unpack(const uint8_t packed[SR_BACKUP_SECRET_BYTES],
                             struct sr_backup_secret **ret, struct sr_err *err)
 {
     SR_AUTO_PTR(sr_backup_secret_free)
     struct sr_backup_secret *secret = sr_secret_alloc(sizeof(*secret));
-    uint8_t id[SR_KEY_BYTES];
     memcpy(secret->signing_seed, packed, SR_SIGNING_BYTES);
     memcpy(secret->wrapping_key, packed + SR_SIGNING_BYTES, SR_KEY_BYTES);
     SR_TRY_PREFIX(sr_ed25519_public(secret->signing_seed, secret->public_key, err), err,
                   "backup secret");
-    SR_TRY_PREFIX(sr_hkdf((struct sr_bytes){secret->wrapping_key, SR_KEY_BYTES},
-                          (struct sr_bytes){0}, sr_bytes_of(WRAPPING_KEY_ID_LABEL), id, err),
-                  err, "backup secret");
-    memcpy(secret->wrapping_key_id, id, SR_KEY_ID_BYTES);
+    SR_TRY_PREFIX(derive_wrapping_key_id(secret->wrapping_key, secret->wrapping_key_id, err), err,
+                  "backup secret");
     *ret = SR_TAKE(secret);
     return SR_OK;
 }
@@ -109,12 +123,12 @@ static int make_info(struct info *info, const char *label, struct sr_bytes conte
 
 /* The key that wraps for the cluster. The caller wipes @ret_key, here and in the next two
  * functions. */
-static int cluster_key(const struct sr_backup_secret *secret, const uint8_t salt[SALT_BYTES],
+static int cluster_key(const uint8_t wrapping_key[SR_KEY_BYTES], const uint8_t salt[SALT_BYTES],
                        struct sr_bytes context, uint8_t ret_key[SR_KEY_BYTES], struct sr_err *err)
 {
     struct info info;
     SR_TRY(make_info(&info, WRAPPING_KEY_LABEL, context, err));
-    return sr_hkdf((struct sr_bytes){secret->wrapping_key, SR_KEY_BYTES},
+    return sr_hkdf((struct sr_bytes){wrapping_key, SR_KEY_BYTES},
                    (struct sr_bytes){salt, SALT_BYTES}, (struct sr_bytes){info.bytes, info.size},
                    ret_key, err);
 }
@@ -160,7 +174,7 @@ static int wrap_cluster(const struct sr_backup_secret *secret,
     entry[0] = FOR_CLUSTER;
     memcpy(entry + 1, secret->wrapping_key_id, SR_KEY_ID_BYTES);
     sr_random_bytes(salt, SALT_BYTES);
-    SR_TRY(cluster_key(secret, salt, context, key, err));
+    SR_TRY(cluster_key(secret->wrapping_key, salt, context, key, err));
     return encrypt_key(key, (struct sr_bytes){entry, HEAD_BYTES}, archive_key, salt + SALT_BYTES,
                        err);
 }
@@ -241,7 +255,12 @@ static int entry_key(const struct sr_archive_keyring *keyring, const uint8_t *en
     *ret_found = true;
     if (entry[0] == FOR_CLUSTER && keyring->secret != NULL &&
         memcmp(id, keyring->secret->wrapping_key_id, SR_KEY_ID_BYTES) == 0) {
-        return cluster_key(keyring->secret, salt, context, ret_key, err);
+        return cluster_key(keyring->secret->wrapping_key, salt, context, ret_key, err);
+    }
+    for (size_t i = 0; entry[0] == FOR_CLUSTER && i < keyring->wrapping_key_count; i++) {
+        if (memcmp(id, keyring->wrapping_keys[i].id, SR_KEY_ID_BYTES) == 0) {
+            return cluster_key(keyring->wrapping_keys[i].key, salt, context, ret_key, err);
+        }
     }
     if (own != NULL && entry[0] == kind_for(&own->public_half) &&
         memcmp(id, own->public_half.id, SR_KEY_ID_BYTES) == 0) {

@@ -157,12 +157,23 @@ struct sr_archive_keys {
     void *arg;
 };
 
+/* A wrapping key without its signing key, which can only decrypt. Keep it in secret memory. */
+struct sr_wrapping_key {
+    uint8_t key[SR_KEY_BYTES];
+    uint8_t id[SR_KEY_ID_BYTES];
+};
+/* Copies @key to @ret, and derives its ID. SR_CRYPTO. */
+int sr_wrapping_key_init(struct sr_wrapping_key *ret, const uint8_t key[SR_KEY_BYTES],
+                         struct sr_err *err);
+
 /* The keys to wrap for when writing, or to unwrap with when reading. All are borrowed. */
 struct sr_archive_keyring {
     const struct sr_backup_secret *secret;              /* NULL: not with the cluster's keys */
     const struct sr_recovery_public *recovery;          /* for writing */
     size_t recovery_count;                              /* at most SR_RECOVERY_KEYS_MAX */
     const struct sr_recovery_private *recovery_private; /* for reading; NULL: none */
+    const struct sr_wrapping_key *wrapping_keys;        /* for reading */
+    size_t wrapping_key_count;
 };
 
 /* Returns whether an archive's key is wrapped with the cluster wrapping key @wrapping_key_id. @head

@@ -18,13 +18,13 @@ strongroom_library(sr_state
         backup/backup_command.c backup/backup_secret.c backup/backup_window.c backup/catalog.c backup/catalog_query.c
         backup/catalog_builder.c backup/claim_commands.c backup/series.c backup/stored_commands.c
         backup/predecessor.c backup/protection.c backup/remainder.c backup/successor.c backup/summary.c backup/used_targets.c
-        audit/audit_apply.c audit/audit_offline.c audit/audit_sign.c audit/audit_state.c
+        audit/audit_apply.c audit/audit_offline.c audit/audit_sign.c audit/audit_state.c audit/audit_step.c
         index/build.c index/conflicts.c index/extract.c index/find.c index/spans.c index/tuples.c
         index/update.c index/value.c index/derive.c index/rebuild.c
         kv/blob_command.c kv/compare.c kv/revision.c kv/txn.c kv/txn_path.c kv/txn_read.c
         watch/events.c
         lease/lease.c lease/lease_access.c lease/lease_read.c lease/renewal.c
-        history/export.c history/purge.c history/time_search.c history/versions.c
+        history/audit_expiry.c history/export.c history/purge.c history/time_search.c history/versions.c
         history/changes.c history/feed_position.c history/purged_result.c history/selection.c
         history/subject_accesses.c history/subject_export.c history/subject_versions.c
         erasure/due.c erasure/erasure_command.c erasure/grace_period.c erasure/key_copies.c erasure/legacy.c

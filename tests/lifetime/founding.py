@@ -9,7 +9,7 @@ def initialize(life):
     """Installs three voters and a standby, but does not start them."""
     machines = [*map(life.new_machine, "abc"), life.new_machine("x", is_standby=True)]
     nodes = " ".join(f"--{'standby' if m.is_standby else 'node'} {m.name},{m.zone},{m.host}" for m in machines)
-    # With this retention, the audit entries of the first day expire in the last season, and no others do.
+    # With this retention, the audit entries of the first day are due in the last season.
     life.operator.run(
         f"cluster init --name records --out records {nodes} --subjects person/*/ --audit-reads person/"
         f" --user care=person/ --user scanner=scans/ --audit-days {round(365.25 * life.years)}"
@@ -31,7 +31,7 @@ def move_in(life):
     life.application.resend_scans()
     for _ in range(10):
         life.application.admit()
-    # Moved entries expire as a group, so the first group must have none of a later day.
+    # So the previous release moves the first entries, and the next one must keep them readable.
     while life.metrics(life.voters[0])["audit_bytes"] < scale.POLICY["audit.budget_bytes"] and not has_moved(life):
         life.application.work(200)
         life.wait_flushed()

@@ -39,7 +39,6 @@ def parse():
     add("--keep", type=pathlib.Path, metavar="DIR", help="leave the cluster in DIR; if DIR has one, continue its life")
     add("--events", nargs="+", choices=EVENTS, metavar="EVENT", help=f"run only these, out of: {', '.join(EVENTS)}")
     add("--shell", action="store_true", help="run an administrator's shell instead of the remaining life")
-    add("--strict", action="store_true", help="also fail on the faults in expected.py")
     return parser.parse_args()
 
 

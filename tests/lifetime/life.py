@@ -20,7 +20,6 @@ class Life:
     def __init__(self, directory, seed, years):
         self.dir, self.seed, self.years = directory, seed, years
         self.random = random.Random(seed)
-        self.is_strict = False
         self.remaining = []  # the names of the events to come
         self.day = 0
         self.numbers = collections.Counter()  # see next_number
@@ -35,7 +34,6 @@ class Life:
         self.application = None
         self.measurements = []  # {name: number} for each year
         self.commands_by_event = collections.Counter()
-        self.faults = collections.Counter()  # the expected ones that have occurred
 
     def next_number(self, kind):
         """Returns 1, 2, and so on for each kind, so that no name or address is used twice."""

@@ -7,7 +7,7 @@ import resource
 import subprocess
 import time
 
-from lifetime import expected, founding, growth, schedule
+from lifetime import founding, growth, schedule
 from lifetime.application import Application
 from lifetime.launch import parse
 from lifetime.life import Life
@@ -43,7 +43,6 @@ def save(life):
 def report(life):
     print()
     growth.print_table(life)
-    expected.print_summary(life)
     counts = ", ".join(f"{name} {count}" for name, count in life.commands_by_event.most_common() if count)
     print(f"commands of a person: {life.operator.commands} ({counts})")
     seconds = sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
@@ -58,7 +57,6 @@ def main(options):
         life = Life(options.keep, options.seed, options.years)
         life.remaining = schedule.make(life.random, life.years, is_large=life.years > 1 and life.seed % 2 == 0)
         founding.initialize(life)
-    life.is_strict = options.strict
     print(f"tests/lifetime/run --seed {life.seed} --years {life.years} --keep {life.dir}")
     with contextlib.ExitStack() as stack:
         stack.enter_context(life.storage.serving())

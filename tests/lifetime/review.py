@@ -4,9 +4,9 @@
 import shutil
 
 from harness.cluster import EXIT_UNKNOWN
-from lifetime import disasters, expected, growth
+from lifetime import disasters, growth
 from lifetime.operations import json_lines
-from lifetime.scale import SEASON_DAYS, YEAR_DAYS
+from lifetime.scale import YEAR_DAYS
 
 CERTIFIED = "state", "request", "destruction", "records", "completed", "locations", "certificate"
 
@@ -29,14 +29,13 @@ def check_restore(life):
 
 
 def check_accesses(life):
-    """The audit log must be intact, and have each call of the application within its retention."""
+    """The audit log must be intact, and have each call of the application."""
     life.operator.query(f"audit verify {life.from_target()}")
-    # Only the entries of day 0 ever expire (founding.py).
-    search = f"audit search --user care --prefix person/ --since {life.day - SEASON_DAYS + 1}d --json"
-    wanted = {(key, end_user) for day, key, end_user in life.model.accesses if day > 0}
+    search = "audit search --user care --prefix person/ --json"
+    wanted = {(key, end_user) for _, key, end_user in life.model.accesses}
 
     def check(options):
-        # After an expiry or a takeover, the command warns of a possible gap. The model shows whether there is one.
+        # After a takeover, the command warns of a possible gap. The model shows whether there is one.
         done = life.operator.query(f"{search} {options}", check=False)
         assert done.returncode in (0, EXIT_UNKNOWN), done.stderr
         entries = json_lines(done)
@@ -45,19 +44,16 @@ def check_accesses(life):
         assert found == wanted, f"the audit log lacks calls, such as {min(wanted - found)}: {done.stderr}"
 
     check(life.from_target())
-    with expected.fault(life, "moved-audit-entries"):
-        check("")
+    check("")  # the nodes read the moved entries themselves
 
 
 def check_audit_expiry(life):
-    def first_day():
-        line = f"audit search --on-behalf-of staff-0 {life.from_target()} --json"
-        return json_lines(life.operator.query(line, check=False))
-
-    if life.day < life.years * YEAR_DAYS:
-        assert first_day(), "the first audit entries have expired too early"
-    else:
-        life.wait(lambda: not first_day(), "the first audit entries to expire")
+    """In the last season, the first day's entries are due, but their people are still retained."""
+    if life.day >= life.years * YEAR_DAYS:
+        life.wait(
+            lambda: any("kept beyond its retention" in voter.log() for voter in life.voters),
+            "a node to examine the first audit entries",
+        )
 
 
 def check_people(life):

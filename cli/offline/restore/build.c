@@ -67,6 +67,8 @@ int restore_build(struct restore *restore)
     struct sr_archive_keyring keys = {.recovery_private = restore->key};
     struct sr_fetch substitute = {.dir = restore->substitute_dir};
     SR_AUTO(sr_buf_wipe) struct sr_buf erasures = {0};
+    struct sr_later_audit later_audit;
+    SR_TRY(restore_find_later_audit(restore, &later_audit));
     struct sr_restore request = {.config = restore->config,
                                  .plan = restore_records_plan(restore),
                                  .rehearsal_ms = restore->rehearsal_ms,
@@ -78,6 +80,7 @@ int restore_build(struct restore *restore)
                                  .other_keys = {restore->source.keys, restore->source.key_count},
                                  .subjects = restore_subject_source(restore),
                                  .control_rows = sr_buf_bytes(&restore->takeover.reader.rows),
+                                 .later_audit = later_audit.plan != NULL ? &later_audit : NULL,
                                  .dest = &restore->destination,
                                  .takeover = takeover_for_create(&restore->takeover),
                                  .confirm = restore_confirm_losses,

@@ -165,6 +165,7 @@ static int run_restore(struct command_context *ctx)
     sr_policy_close(&restore.old_policy);
     sr_plan_free(restore.plan);
     sr_plan_free(restore.substitute);
+    sr_plan_free(restore.later_plan);
     source_close(&restore.source);
     if (restore.data_dir != NULL) {
         restore.config->data_dir = restore.data_dir;

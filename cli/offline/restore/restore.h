@@ -49,6 +49,9 @@ struct restore {
     struct sr_plan *plan;
     struct sr_plan *substitute; /* of another target, if it replaces a corrupt archive; or NULL */
     char substitute_dir[PATH_MAX]; /* for its archives, whose names can be those of the source's */
+    struct sr_plan *later_plan;    /* without the bound of --at, for the audit log; or NULL */
+    struct sr_archive_keyring later_keyrings[SR_READ_KEYRINGS_MAX]; /* for that plan */
+    struct sr_err later_plan_loss;         /* why there is no such plan, despite a bound */
     struct sr_subject_keys_name keys_head; /* that the plan has found; zero: none */
     bool has_intact_keys;                  /* those are complete, and at a location of --from */
     struct sr_fetch fetch;                 /* of the source's archives */
@@ -115,6 +118,9 @@ int restore_survey(const struct command_context *ctx, struct restore *restore);
 int restore_plan_takeover(const struct command_context *ctx, struct restore *restore);
 /* Returns where the build looks for subject keys, after the survey. It borrows from @restore. */
 struct sr_subject_source restore_subject_source(struct restore *restore);
+/* Fills @ret for the build, after the survey. Its plan is NULL if the restore has no bound, or the
+ * later backups are unusable. It borrows from @restore. Fails if the source is unavailable. */
+int restore_find_later_audit(struct restore *restore, struct sr_later_audit *ret);
 /* For sr_restore.confirm, with the restore as @arg. Adds the losses that only the built state
  * shows, and gets the consent to all. SR_REJECTED: it is missing. */
 int restore_confirm_losses(void *arg, const struct sr_stage_result *result, struct sr_err *err);

@@ -231,6 +231,43 @@ struct sr_subject_source restore_subject_source(struct restore *restore)
     return subjects;
 }
 
+int restore_find_later_audit(struct restore *restore, struct sr_later_audit *ret)
+{
+    const struct sr_plan *plan = restore->plan;
+    *ret = (struct sr_later_audit){0};
+    if (plan->until_revision == 0 && plan->until_ms == 0) {
+        return SR_OK;
+    }
+    struct sr_restore_options options = restore->plan_options;
+    options.cluster_id = restore->plan->cluster_id;
+    options.revision = 0;
+    options.time_ms = 0;
+    options.salvage = true;
+    struct sr_err err = {0};
+    int status =
+        sr_plan_create_parallel(restore_targets_of(restore), &options, &restore->later_plan, &err);
+    if (sr_target_is_outage(status)) {
+        return sr_err_set(&restore->err, status, "%s", err.text);
+    }
+    if (status != SR_OK) {
+        restore->later_plan_loss = err;
+        return SR_OK;
+    }
+    /* The target may have changed since the first plan, so the signer is checked again. */
+    if (!sr_plan_descends_from(restore->later_plan, sr_plan_identity(plan)->public_key) &&
+        strcmp(restore->later_plan->fingerprint, plan->fingerprint) != 0) {
+        (void)sr_err_set(&restore->later_plan_loss, SR_REJECTED, "they have another signer");
+        return SR_OK;
+    }
+    *ret = (struct sr_later_audit){
+        .plan = restore->later_plan,
+        .target = restore->source.targets[0],
+        .keyrings = restore->later_keyrings,
+        .keyring_count = list_keyrings(restore, restore->later_keyrings),
+        .is_distrusted = sr_trust_excludes(&restore->takeover.reader.trust, options.cluster_id)};
+    return SR_OK;
+}
+
 /* Lists what the subject keys lack, so that the operator need not wait for the build to learn it.
  * If the locations of --from have no intact keys, it searches as the build will. */
 static int list_key_losses(struct restore *restore)
@@ -310,6 +347,13 @@ int restore_confirm_losses(void *arg, const struct sr_stage_result *result, stru
     restore->takeover.may_lack_keys = restore_list_lost_keys(losses, result);
     restore_list_distrusted_erasures(losses, &restore->takeover, result);
     restore_list_unknown_leases(losses, result);
+    const struct sr_err *audit_loss = restore->later_plan_loss.status != SR_OK
+                                          ? &restore->later_plan_loss
+                                          : &result->later_audit_loss;
+    if (audit_loss->status != SR_OK) {
+        losses_list(losses,
+                    SR_LOSS(LATER_AUDIT_ENTRIES, audit_loss->text, restore->source.settings.url));
+    }
     return restore->rehearsal_ms != 0
                ? losses_get_consent_as(losses, &rehearsal, restore->accepted, err)
                : losses_get_consent(losses, restore->accepted, err);

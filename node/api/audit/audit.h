@@ -37,6 +37,7 @@ struct api_audit {
     size_t reader_count;
     /* For response.c: each struct api_audited_response is in one of these. */
     struct sr_list responses, stalled_responses;
+    struct api_moved *moved; /* for moved.c; NULL until a read needs it */
 };
 
 extern const struct api_service api_audit_service;
@@ -94,6 +95,12 @@ bool api_audit_admits(struct sr_api *api, struct sr_call *call, const ProtobufCM
 /* Notes that @call, which was admitted, has read the audit log after entry @after, up to @last. */
 void api_audit_note_read(struct sr_api *api, const struct sr_call *call, uint64_t after,
                          uint64_t last);
+
+/* ---- read.c ---- */
+
+void api_audit_read(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message);
+/* Fails @call after @err from reading the audit log. */
+void api_audit_fail_read(struct sr_call *call, int status, const struct sr_err *err);
 
 /* ---- denials.c ---- */
 

@@ -118,6 +118,7 @@ struct api_service {
     void (*wake)(struct sr_api *api);                  /* sr_rpc_handler.on_wake */
     bool (*on_msg)(struct sr_api *api, const struct sr_msg *msg); /* true: it owns @msg */
     void (*drain)(struct sr_api *api); /* at shutdown, before streams are closed */
+    void (*join)(struct sr_api *api);  /* stops its threads, which may wake the loop; idempotent */
 };
 
 /* The security steps. All are mandatory, so that a missing one cannot fail open. Those that return
@@ -162,6 +163,7 @@ enum api_source {
 /* The outcome of one batch of a read. */
 struct api_batch {
     size_t held_bytes; /* of the response so far */
+    bool is_waiting;   /* with SR_AGAIN: continue after api_reads_resume, or at the next tick */
     struct sr_err err; /* why the read has failed, or is rejected (proto/rejection.h) */
 };
 
@@ -255,6 +257,8 @@ void api_fail_read(struct sr_api *api, struct sr_call *call, const struct sr_err
  * consensus, and a large read can take longer. The call can also fail at once, so do not use
  * @pending afterward. */
 void api_schedule_read(struct sr_api *api, struct api_pending *pending);
+/* Continues the reads that wait for another thread (api_batch.is_waiting). */
+void api_reads_resume(struct sr_api *api);
 /* Requests another iteration of the event loop. Without it, queued work would wait for the next
  * message or tick. */
 void api_schedule_poll(struct sr_api *api);
@@ -382,7 +386,7 @@ struct sr_api {
     struct sr_list reading; /* scheduled reads, which do not expire */
     struct sr_list ready;   /* reads that have not started */
     struct sr_list running; /* long reads in progress */
-    struct sr_list paused;  /* such reads that wait for the next tick, since they took too long */
+    struct sr_list paused;  /* such reads that wait for the next tick, or for another thread */
     struct sr_list stalled; /* api_identity.stalled_link */
     /* Memory for responses has run out since the last tick. Stalled reads then wait for the next
      * one, or the loop would spin on them. */

@@ -350,6 +350,11 @@ void api_join_threads(struct sr_api *api)
     api_workers_reap(api, true);
     api_prefetcher_free(api->prefetcher);
     api->prefetcher = NULL;
+    for (const struct api_service *const *at = api->services; *at != NULL; at++) {
+        if ((*at)->join != NULL) {
+            (*at)->join(api);
+        }
+    }
 }
 
 void api_close(struct sr_api *api)

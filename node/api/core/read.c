@@ -9,7 +9,7 @@
  *
  * Unless a thread is prefetching its pages, a scheduled read is in one of four lists: ready (not
  * started), running, paused (its identity, the caller's user or certificate, has used too much
- * time), or stalled (it must start over).
+ * time, or it waits for another thread), or stalled (it must start over).
  *
  * A long read continues in later iterations, each time in a new view, but at the revision of its
  * first batch. An iteration has a budget of POLL_BUDGET_NS: new reads get the first half, and long
@@ -216,7 +216,7 @@ static void read_batch(struct sr_api *api, struct api_pending *pending, struct s
     } else if (pending->identity->running_count <= SR_LONG_READS_MAX) {
         /* Only its first batch shows that a read is long, so the limit is checked afterward. Short
          * reads never wait for it. */
-        sr_list_append(&api->running, &pending->link);
+        sr_list_append(batch.is_waiting ? &api->paused : &api->running, &pending->link);
     } else {
         stall_read(api, pending, SR_STAGE_SHARE);
     }
@@ -329,12 +329,23 @@ static void restart_stalled(struct sr_api *api)
     }
 }
 
-void api_reads_tick(struct sr_api *api)
+static void resume_paused(struct sr_api *api)
 {
-    api->responses_full = false;
     while (!sr_list_is_empty(&api->paused)) {
         move_first(&api->paused, &api->running);
     }
+}
+
+void api_reads_tick(struct sr_api *api)
+{
+    api->responses_full = false;
+    resume_paused(api);
+}
+
+void api_reads_resume(struct sr_api *api)
+{
+    resume_paused(api);
+    api_schedule_poll(api);
 }
 
 /* Paused and stalled reads do not count, nor do streams without memory. The loop would spin on

@@ -6,6 +6,7 @@
 #include "node/api/review/batches.h"
 
 #include "base/clock.h"
+#include "node/api/audit/moved.h"
 #include "node/api/auth/auth.h"
 #include "proto/rejection.h"
 
@@ -14,7 +15,7 @@
 struct page_read {
     api_review_reader *reader;
     struct sr_review_page page;
-    uint64_t deadline_ms; /* 0: no batch has run */
+    uint64_t started_ms; /* of the first batch; 0: none has run */
     int64_t header_revision;
 };
 
@@ -49,11 +50,16 @@ static int read_batch(struct sr_api *api, struct api_pending *pending, struct sr
 {
     struct page_read *read = read_of(pending);
     uint64_t now_ms = sr_clock_monotonic_ms();
-    if (read->deadline_ms == 0) {
-        read->deadline_ms = now_ms + PAGE_MS;
+    if (read->started_ms == 0) {
+        read->started_ms = now_ms;
     }
-    read->page.must_end = now_ms >= read->deadline_ms;
+    /* Each page adds an audit entry, so it waits longer for a target than it works itself. */
+    read->page.must_end =
+        now_ms - read->started_ms >= (read->page.is_waiting ? API_MOVED_WAIT_MS : PAGE_MS);
+    read->page.is_waiting = false;
+    read->page.moved = api_moved_source(api);
     int status = run_reader(api, pending, view, &batch->err);
+    batch->is_waiting = read->page.is_waiting;
     sr_arena_reset(&api->arena);
     read->header_revision = sr_view_revision(view);
     batch->held_bytes = read->page.body.size + read->page.token.size + read->page.row_bytes;
@@ -70,7 +76,7 @@ static void finish_page(struct sr_api *api, struct api_pending *pending, uint64_
 static void reset_page(struct api_pending *pending)
 {
     sr_review_page_reset(&read_of(pending)->page);
-    read_of(pending)->deadline_ms = 0;
+    read_of(pending)->started_ms = 0;
 }
 
 void api_review_read_page(struct sr_api *api, struct sr_call *call, api_review_reader *reader)

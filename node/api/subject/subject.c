@@ -5,6 +5,8 @@
  */
 #include "node/api/subject/subject.h"
 
+#include "base/clock.h"
+#include "node/api/audit/moved.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/subject_reads.h"
 #include "proto/message.h"
@@ -14,6 +16,7 @@
 struct export_read {
     struct sr_buf body;
     int64_t header_revision;
+    uint64_t deadline_ms; /* until which it waits for moved audit entries */
 };
 
 static struct export_read *read_of(struct api_pending *pending)
@@ -27,6 +30,7 @@ static void count_subject(void *call, struct sr_bytes key)
     api_count_subject_of(call, key);
 }
 
+/* SR_AGAIN: the page is empty so far, and waits for a backup target. */
 static int pack_page(struct sr_api *api, struct api_pending *pending, struct sr_view *view,
                      struct sr_err *err)
 {
@@ -38,8 +42,13 @@ static int pack_page(struct sr_api *api, struct api_pending *pending, struct sr_
     api_access_refresh(api);
     SR_TRY(sr_reject(err, api_permits_request(api, pending->call, request)));
     SR_AUTO(sr_subject_page_wipe)
-    struct sr_subject_page page = {.on_record = count_subject, .arg = pending->call};
+    struct sr_subject_page page = {
+        .on_record = count_subject, .arg = pending->call, .moved = api_moved_source(api)};
     SR_TRY(sr_subject_export((const void *)request, api->env->store, view, &page, err));
+    if (page.is_waiting && page.lines.size == 0 &&
+        sr_clock_monotonic_ms() < read_of(pending)->deadline_ms) {
+        return SR_AGAIN;
+    }
     Strongroom__V1__SubjectExportResponse response = STRONGROOM__V1__SUBJECT_EXPORT_RESPONSE__INIT;
     sr_buf_append_u8(&page.lines, 0);
     response.lines = (char *)page.lines.data;
@@ -53,6 +62,7 @@ static int read_page(struct sr_api *api, struct api_pending *pending, struct sr_
 {
     int status = pack_page(api, pending, view, &batch->err);
     sr_arena_reset(&api->arena);
+    batch->is_waiting = status == SR_AGAIN;
     read_of(pending)->header_revision = sr_view_revision(view);
     batch->held_bytes = read_of(pending)->body.size;
     return status;
@@ -77,7 +87,8 @@ static void handle_export(struct sr_api *api, struct sr_call *call, ProtobufCMes
     (void)message;
     struct api_pending *pending = api_suspend(api, call, &ops);
     if (pending != NULL) {
-        *read_of(pending) = (struct export_read){0};
+        *read_of(pending) =
+            (struct export_read){.deadline_ms = sr_clock_monotonic_ms() + API_MOVED_WAIT_MS};
         api_schedule_read(api, pending);
     }
 }

@@ -22,7 +22,7 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/rfc3339.h"
-#include "node/backup/audit_mover.h"
+#include "node/backup/audit/audit_mover.h"
 #include "node/backup/remainder/survey.h"
 #include "node/backup/retention.h"
 #include "storage/backup/manifest.h"

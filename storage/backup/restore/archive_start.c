@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads the policy or the control rows (users, holds, erasures, and other facts about access) from
- * the start of a backup's archive, without downloading the records that follow them.
+ * Reads the policy, the control rows (users, holds, erasures, and other facts about access), or the
+ * audit entries from the start of a backup's archive, without downloading the records that follow.
  *
  * Any writer of the target can encrypt an archive for the public recovery keys, so only the signed
  * manifest shows that an archive is genuine. The digest of the whole archive is of no use for a
@@ -150,6 +150,63 @@ static int read_control_rows(struct download *download, struct sr_buf *out, stru
             count++;
         }
     }
+    return SR_OK;
+}
+
+static int read_audit_header(struct download *download, struct sr_archive_audit *audit,
+                             struct sr_err *err)
+{
+    struct sr_snapshot_chunk chunk = {0};
+    struct sr_snapshot_header full = {0};
+    struct sr_incremental_header incremental = {0};
+    bool is_full = download->manifest->body->kind == SR_ARCHIVE_FULL;
+    SR_TRY(sr_archive_reader_next(download->reader, &chunk, err));
+    SR_TRY(is_full ? sr_snapshot_header_unpack(chunk.data, &full, err)
+                   : sr_incremental_header_unpack(chunk.data, &incremental, err));
+    struct sr_bytes state =
+        is_full ? full.system_records[SR_SYSTEM_AUDIT].packed : incremental.audit_record;
+    struct sr_bytes users =
+        is_full ? full.system_records[SR_SYSTEM_USERS].packed : incremental.users_record;
+    audit->log = is_full ? full.state.audit : incremental.audit_log;
+    sr_buf_wipe(&audit->state);
+    sr_buf_wipe(&audit->users);
+    sr_buf_append(&audit->state, state.data, state.size);
+    sr_buf_append(&audit->users, users.data, users.size);
+    return SR_OK;
+}
+
+static int read_audit(struct download *download, struct sr_archive_audit *audit, struct sr_err *err)
+{
+    struct sr_snapshot_chunk chunk = {0};
+    struct sr_audit_block last = {0};
+    SR_TRY(read_audit_header(download, audit, err));
+    while (!sr_audit_link_equal(&last.end, &audit->log.head)) {
+        if (chunk.last) {
+            return sr_err_set(err, SR_CORRUPT, "it lacks audit entries that its header states");
+        }
+        SR_TRY(sr_archive_reader_next(download->reader, &chunk, err));
+        if (chunk.data.data[0] != SR_SNAPSHOT_AUDIT) {
+            continue;
+        }
+        struct sr_bytes blocks = {chunk.data.data + 1, chunk.data.size - 1};
+        struct sr_reader reader = sr_reader_of(blocks.data, blocks.size);
+        while (sr_reader_left(&reader) > 0) {
+            if (!sr_audit_block_read(&reader, &last)) {
+                return sr_err_set(err, SR_CORRUPT, "truncated audit block");
+            }
+        }
+        SR_TRY(audit->put(audit->arg, blocks, err));
+    }
+    return SR_OK;
+}
+
+int sr_archive_read_audit(const struct sr_manifest *manifest, struct sr_target *target,
+                          const struct sr_archive_keyring *keyrings, size_t count,
+                          struct sr_archive_audit *audit, struct sr_err *err)
+{
+    SR_AUTO(download_close) struct download download = {.manifest = manifest, .target = target};
+    SR_TRY_PREFIX(open_reader(&download, keyrings, count, err), err, "%s", manifest->body->object);
+    SR_TRY_PREFIX(read_audit(&download, audit, err), err, "%s", manifest->body->object);
     return SR_OK;
 }
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Reads the policy and the control rows of a backup's archive, which precede its records. A control
- * row is a fact about access, such as a user, a legal hold, or an erasure.
+ * Reads the policy, the control rows, and the audit entries of a backup's archive, which precede
+ * its records. A control row is a fact about access, such as a user, a legal hold, or an erasure.
  *
  * A takeover, which replaces a cluster by a new one, must not roll those facts back, and learns of
- * further targets from the policy. So it needs both even from backups that it does not restore, and
+ * further targets from the policy. So it needs them even from backups that it does not restore, and
  * those can be very large. Only the first groups of 8 MiB are therefore downloaded. The signed
  * manifest has a digest of each, so they are authentic if the caller has checked the manifest's
  * signer. Decryption alone does not show that, because any writer of the target can encrypt an
@@ -18,6 +18,7 @@
 #ifndef SR_STORAGE_BACKUP_RESTORE_ARCHIVE_START_H
 #define SR_STORAGE_BACKUP_RESTORE_ARCHIVE_START_H
 
+#include "storage/audit/block.h"
 #include "storage/backup/manifest.h"
 #include "storage/target/target.h"
 
@@ -32,5 +33,19 @@ int sr_archive_read_policy(const struct sr_manifest *manifest, struct sr_target 
 int sr_archive_read_control_rows(const struct sr_manifest *manifest, struct sr_target *target,
                                  const struct sr_archive_keyring *keyrings, size_t count,
                                  struct sr_buf *out, struct sr_err *err);
+
+/* The audit log as of the end of an archive. The caller zeroes it, and wipes its buffers. */
+struct sr_archive_audit {
+    struct sr_audit_span log; /* what the database had; an incremental backup has only its end */
+    struct sr_buf state;      /* the packed AuditState */
+    struct sr_buf users;      /* the packed AuthState */
+    /* Set by the caller: receives the next packed blocks. The fields above are set by then. */
+    int (*put)(void *arg, struct sr_bytes blocks, struct sr_err *err);
+    void *arg;
+};
+/* Fills @audit, and passes the blocks of the archive to it. Also fails as audit->put does. */
+int sr_archive_read_audit(const struct sr_manifest *manifest, struct sr_target *target,
+                          const struct sr_archive_keyring *keyrings, size_t count,
+                          struct sr_archive_audit *audit, struct sr_err *err);
 
 #endif

@@ -193,6 +193,10 @@ static int stage_archives(struct staging *staging, struct sr_stage_result *resul
         }
         SR_TRY(put_step(staging, err));
     }
+    if (staging->stage->later_audit != NULL) {
+        SR_TRY(sr_staged_add_later_audit(staging->staged, staging->stage->later_audit,
+                                         &result->later_audit_loss, err));
+    }
     SR_TRY(sr_staged_finish(staging->staged, &result->staged, err));
     return compare_hash(staging, result, err);
 }

@@ -20,6 +20,7 @@
 
 #include "base/err.h"
 #include "storage/backup/restore/fetch.h"
+#include "storage/backup/restore/later_audit.h"
 #include "storage/backup/restore/plan.h"
 #include "storage/backup/restore/staging.h"
 #include "storage/backup/restore/subject_keys_fetch.h"
@@ -42,6 +43,7 @@ struct sr_stage {
      * cluster's ID, the bounds, the stop flag, and everything about subject keys. It derives those
      * from the other fields, so that they cannot disagree with the plan. */
     struct sr_staged_options staged;
+    const struct sr_later_audit *later_audit; /* for a plan with a bound; may be NULL */
     /* Frees the disk space of each archive as it is read, so that the state can take its place.
      * Another attempt must then download the archives again. */
     bool consumes_archives;
@@ -69,6 +71,9 @@ struct sr_stage_result {
     /* What those keys lack. A restore succeeds with such keys only if stage->subjects allows that.
      * The caller must report it, because records or erasures may be missing. */
     struct sr_subject_keys_corruption keys_corruption;
+    /* Why audit entries of stage->later_audit are missing, which the caller must report; or SR_OK.
+     */
+    struct sr_err later_audit_loss;
 };
 
 /* Runs the restore. Every archive of the plan must have been downloaded with sr_fetch_archive, and

@@ -86,7 +86,8 @@
     X(ADVANCING_BACKUPS, false, "%.300s has later backups: their writes are not included",         \
       "to keep them, restore from that target")                                                    \
     X(LATER_CLUSTER, false,                                                                        \
-      "%s has served since%s%s: its writes, and any changes that it has not backed up, are not "   \
+      "%s has served since%s%s: its writes, its audit entries, and any changes that it has not "   \
+      "backed up, are not "                                                                        \
       "included",                                                                                  \
       "to keep them, start from that cluster")                                                     \
     X(SUPERSEDED_DISKS, false,                                                                     \
@@ -135,6 +136,9 @@
       "%s subject keys are lost. They may have shown an erasure that no backup has, which is "     \
       "then not included",                                                                         \
       "add a location that has the keys as another --from")                                        \
+    X(LATER_AUDIT_ENTRIES, false,                                                                  \
+      "audit entries in the backups at %s, from after the restored point, are not restored",       \
+      "add the recovery keys of the later backups, or restore from another target")                \
     X(UNKNOWN_LEASES, false,                                                                       \
       "%" PRIu64 " leases have ended later, and their TTL is in no backup: their records expire"   \
       " %d s after the start, unless they are renewed",                                            \

@@ -13,14 +13,12 @@
  */
 #include "storage/mvcc/audit/audit_index.h"
 
+#include "storage/audit/step.h"
+
 #define KEY_BYTES 12
-/* One search call ends after it has this many bytes of blocks, or has read this many index rows.
- * The second limit bounds the work of a search that matches nothing. */
-#define SEARCH_BYTES ((size_t)256 * 1024)
-#define SEARCH_ROWS  384
-/* A step whose blocks the node itself decodes ends after this many entries. An entry can have only
- * four bytes, so the limit on bytes would let one step block an event loop for 50 ms. */
-#define STEP_ENTRIES 1024
+/* A step also ends after it has read this many index rows, which bounds the work of a search that
+ * matches nothing. */
+#define SEARCH_ROWS 384
 
 static MDB_val key_of(uint64_t last, size_t part, uint8_t out[KEY_BYTES])
 {
@@ -191,7 +189,7 @@ static int read_chunk(void *arg, size_t number, struct sr_bytes *ret, struct sr_
 
 static bool has_space(const struct search *search)
 {
-    return search->out->size < SEARCH_BYTES && search->entries < search->entries_max;
+    return search->out->size < SR_AUDIT_STEP_BYTES && search->entries < search->entries_max;
 }
 
 static void add_block(struct search *search, const struct sr_audit_block *block)
@@ -237,11 +235,7 @@ static int open_page(struct search *search, uint64_t last, struct sr_err *err)
 static int select_blocks(struct search *search, uint64_t last, struct sr_err *err)
 {
     struct sr_audit_page *page = &search->page;
-    bool with_times = false;
-    for (size_t i = 0; i < search->filters.count; i++) {
-        /* A reader that filters by time must learn where the times of the log are out of order. */
-        with_times |= (search->filters.list[i]->since_ms | search->filters.list[i]->until_ms) != 0;
-    }
+    bool with_times = sr_audit_filters_have_times(search->filters);
     SR_TRY(open_page(search, last, err));
     /* Whatever the filters, the reader must learn what the log has not recorded, or an empty
      * result would be misleading. */
@@ -316,16 +310,16 @@ int sr_audit_search(struct sr_view *view, struct sr_audit_filters filters, uint6
     return search_forward(&search, after, until, err);
 }
 
-int sr_audit_search_step(struct sr_view *view, struct sr_audit_filters filters, uint64_t after,
+int sr_audit_search_step(struct sr_view *view, struct sr_audit_filters filters, uint64_t *after,
                          struct sr_buf *out, struct sr_err *err)
 {
     SR_AUTO(search_close)
     struct search search = {.cursor = sr_audit_cursor_of(view, NULL),
                             .filters = filters,
                             .out = out,
-                            .entries_max = STEP_ENTRIES,
+                            .entries_max = SR_AUDIT_STEP_ENTRIES,
                             .page = {.read = read_chunk, .arg = &search}};
-    return search_forward(&search, &after, 0, err);
+    return search_forward(&search, after, 0, err);
 }
 
 /* ---- Searching backward ---- */
@@ -386,7 +380,8 @@ static int search_previous_page(struct search *search, struct sr_err *err)
         page->first > search->until ||
         sr_audit_page_select(page, search->filters, &ignored) != SR_OK) {
         uint64_t left = search->until - base;
-        return search_window(search, left < STEP_ENTRIES ? left : STEP_ENTRIES, false, err);
+        return search_window(search, left < SR_AUDIT_STEP_ENTRIES ? left : SR_AUDIT_STEP_ENTRIES,
+                             false, err);
     }
     uint64_t start = page->first > base ? page->first - 1 : base;
     uint64_t next = sr_audit_page_next(page, start);
@@ -404,7 +399,7 @@ int sr_audit_search_backward(struct sr_view *view, struct sr_audit_filters filte
     struct search search = {.cursor = sr_audit_cursor_of(view, NULL),
                             .filters = filters,
                             .until = *until,
-                            .entries_max = STEP_ENTRIES,
+                            .entries_max = SR_AUDIT_STEP_ENTRIES,
                             .out = out,
                             .page = {.read = read_chunk, .arg = &search}};
     while (search.until > search.cursor.span.base.number && !search.has_read &&

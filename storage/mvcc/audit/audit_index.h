@@ -43,9 +43,8 @@ int sr_audit_index_decrypt(struct sr_decryptor *decryptor, MDB_txn *txn, struct 
 int sr_audit_search(struct sr_view *view, struct sr_audit_filters filters, uint64_t *after,
                     uint64_t until, struct sr_buf *out, struct sr_err *err);
 
-/* The same toward the newest entry, but with so few entries that an event loop can decode them. The
- * last block shows where to continue. */
-int sr_audit_search_step(struct sr_view *view, struct sr_audit_filters filters, uint64_t after,
+/* The same toward the newest entry, but with so few entries that an event loop can decode them. */
+int sr_audit_search_step(struct sr_view *view, struct sr_audit_filters filters, uint64_t *after,
                          struct sr_buf *out, struct sr_err *err);
 
 /* Packs into the empty @out the newest blocks up to that of entry *@until that may match @filters,

@@ -24,6 +24,11 @@
  * this bounds the work of that flush. Further blocks are left for the next record. */
 #define SR_AUDIT_PRUNE_BLOCKS_MAX 20000
 
+/* The most keys of moved entries. Each rotation of the backup secret or of the recovery keys adds
+ * one, until its entries expire. At the limit, the newest key stays in use. */
+#define SR_AUDIT_SEGMENT_KEYS_MAX 256
+#define SR_AUDIT_KEY_TAG_BYTES    16
+
 /* Returns the epoch of the audit state, which increases with each change of that state, or 0 if
  * there is none. It costs one atomic read, so a caller can cheaply check whether its copy is
  * current. */
@@ -39,6 +44,13 @@ const Strongroom__V1__AuditState *sr_store_audit(struct sr_store *store);
  * expired. Its base is the last expired entry, even if the span is empty. Backups state this span,
  * and the targets are checked against it, so that a lost entry cannot pass for an expired one. */
 struct sr_audit_span sr_store_audit_moved(struct sr_store *store);
+/* The same for a given version of the audit state. */
+struct sr_audit_span sr_audit_moved_span(const Strongroom__V1__AuditState *state);
+
+/* Returns since when a member has used the master key @fingerprint, or 0 if none has reported it.
+ */
+uint64_t sr_audit_master_key_since_ms(const Strongroom__V1__AuditState *state,
+                                      const char *fingerprint);
 
 /* Appends a signed checkpoint of this node's copy to @out, or nothing if the database has no audit
  * entries, and so no head to state. SR_NOT_FOUND: the cluster has no signing key yet, or the audit
@@ -50,16 +62,19 @@ struct sr_audit_span sr_store_audit_moved(struct sr_store *store);
 int sr_audit_sign_checkpoint(struct sr_store *store, uint64_t now_ms, struct sr_buf *out,
                              struct sr_err *err);
 
-/* Appends to @out a signed prune record for the oldest blocks that are older than @retention_ms at
- * @now_ms (since 1970). The record ends at or before entry @until_max, with which the caller
- * protects entries that are not backed up yet. Nothing is removed until the record is applied as a
- * command, so that all members keep the same chain. A second member, if there is one, must agree,
- * so that one wrong clock cannot expire the log. The removal adds an entry itself, so this function
- * appends nothing until the oldest block in the database is overdue by a sixteenth of
- * @retention_ms, or by a day if that is less. Entries that were moved to the backup targets expire
- * first, in groups and without that delay. Reads the disk, and fails as above. */
-int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
-                               uint64_t until_max, struct sr_buf *out, struct sr_err *err);
+/* Sets @ret to the end of the oldest blocks that are older than @retention_ms at @now_ms (since
+ * 1970), or to zeros. That is at or before entry @until_max, with which the caller protects entries
+ * that must stay. Nothing is removed until a prune record for the result is applied as a command,
+ * so that all members keep the same chain. A second member, if there is one, must agree, so that
+ * one wrong clock cannot expire the log. The removal adds an entry itself, so this function finds
+ * nothing until the oldest block in the database is overdue by a sixteenth of @retention_ms, or by
+ * a day if that is less. Entries that were moved to the backup targets expire first, in groups and
+ * without that delay. Reads the disk, and fails as above. */
+int sr_audit_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
+                          uint64_t until_max, struct sr_audit_link *ret, struct sr_err *err);
+/* Appends a prune record for @base to @out. SR_NOT_FOUND: the cluster has no signing key yet. */
+int sr_audit_sign_prune_record(struct sr_store *store, const struct sr_audit_link *base,
+                               struct sr_buf *out, struct sr_err *err);
 
 /* Sets the gauge that shows whether auditing is enabled. Apply does not set it, so the node's
  * controller calls this periodically. */

@@ -116,8 +116,9 @@ int sr_audit_set_policy(struct sr_store *store, const Strongroom__V1__AuditPolic
                         struct sr_err *err);
 
 /* Executes @command, which prunes expired entries, removes those that were moved to the backup
- * targets, or only carries an event. An invalid or outdated one changes nothing, and is not
- * rejected: members propose removals on their own and can race, so an outdated one is normal. */
+ * targets, adds a key for those, or only carries an event. An invalid or outdated one changes
+ * nothing, and is not rejected: members propose removals on their own and can race, so an outdated
+ * one is normal. */
 int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
                      struct sr_err *err);
 

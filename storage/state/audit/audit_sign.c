@@ -192,12 +192,10 @@ static bool waits_for_moved(const Strongroom__V1__AuditState *record, uint64_t n
     return waits;
 }
 
-static int sign_expired(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
-                        uint64_t until_max, struct sr_buf *out, uint64_t slack_ms,
-                        struct sr_err *err)
+static int find_in_either(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
+                          uint64_t until_max, uint64_t slack_ms, struct sr_audit_link *ret,
+                          struct sr_err *err)
 {
-    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
-    struct sr_audit_link base = {0};
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     SR_TRY(sr_view_open(store, &view, err));
     /* The state is read after the view, so that it includes each move that the view has. Otherwise,
@@ -206,26 +204,30 @@ static int sign_expired(struct sr_store *store, uint64_t now_ms, uint64_t retent
      * record. */
     SR_SHARED const Strongroom__V1__AuditState *record = sr_store_audit(store);
     if (waits_for_moved(record, now_ms)) {
-        find_expired_moved(record, now_ms, now_ms - retention_ms, until_max, &base);
-    } else {
-        SR_TRY(find_expired(view, now_ms, now_ms - retention_ms, slack_ms, until_max, &base, err));
+        find_expired_moved(record, now_ms, now_ms - retention_ms, until_max, ret);
+        return SR_OK;
     }
-    if (base.number > 0) {
-        SR_TRY(sr_store_backup_secret(store, &secret, err));
-        SR_TRY(sr_audit_prune_record_sign(&base, secret->signing_seed, out, err));
-    }
-    return SR_OK;
+    return find_expired(view, now_ms, now_ms - retention_ms, slack_ms, until_max, ret, err);
 }
 
-int sr_audit_sign_prune_record(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
-                               uint64_t until_max, struct sr_buf *out, struct sr_err *err)
+int sr_audit_find_expired(struct sr_store *store, uint64_t now_ms, uint64_t retention_ms,
+                          uint64_t until_max, struct sr_audit_link *ret, struct sr_err *err)
 {
     /* The slack is a small part of the retention, so entries are not kept much longer than that. */
     uint64_t slack_ms = retention_ms / 16 < SR_DAY_MS ? retention_ms / 16 : SR_DAY_MS;
+    *ret = (struct sr_audit_link){0};
     /* Nothing can be overdue yet. The unsigned cutoff would wrap around, and expire everything. */
     if (now_ms <= retention_ms || now_ms - retention_ms <= slack_ms) {
         return SR_OK;
     }
-    int status = sign_expired(store, now_ms, retention_ms, until_max, out, slack_ms, err);
+    int status = find_in_either(store, now_ms, retention_ms, until_max, slack_ms, ret, err);
     return sr_store_fail_if_corrupt(store, status, err);
+}
+
+int sr_audit_sign_prune_record(struct sr_store *store, const struct sr_audit_link *base,
+                               struct sr_buf *out, struct sr_err *err)
+{
+    SR_AUTO_PTR(sr_backup_secret_free) struct sr_backup_secret *secret = NULL;
+    SR_TRY(sr_store_backup_secret(store, &secret, err));
+    return sr_audit_prune_record_sign(base, secret->signing_seed, out, err);
 }

@@ -20,10 +20,13 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "storage/audit/checkpoint.h"
 #include "storage/encryption/aead.h"
+#include "storage/encryption/keyring.h"
 #include "storage/mvcc/audit/audit_table.h"
+#include "storage/mvcc/history/retention.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/audit/audit_apply.h"
 #include "storage/state/backup/backups.h"
@@ -34,8 +37,15 @@
 #define MOVED_GROUPS 128
 /* If nothing expires for a long time, the last group grows instead of the state. */
 #define MOVED_GROUPS_MAX ((size_t)2 * MOVED_GROUPS)
+/* Five members that each get their own key every month fill this in eight years. */
+#define MASTER_KEYS_MAX 512
 
 /* ---- The audit state ---- */
+
+static bool is_valid_key(const Strongroom__V1__AuditSegmentKey *key)
+{
+    return key->key.len == SR_KEY_BYTES && key->tag.len == SR_AUDIT_KEY_TAG_BYTES;
+}
 
 int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *system_record,
                          struct sr_err *err)
@@ -45,6 +55,9 @@ int sr_audit_state_check(const struct sr_store *store, struct sr_system_record *
     /* Epoch 0 stands for a store without an audit state, and readers use the policy without a test
      * for NULL. */
     bool is_valid = state != NULL && state->epoch > 0 && state->policy != NULL;
+    for (size_t i = 0; is_valid && i < state->n_segment_keys; i++) {
+        is_valid = i < SR_AUDIT_SEGMENT_KEYS_MAX && is_valid_key(state->segment_keys[i]);
+    }
     if (is_valid) {
         system_record->epoch = state->epoch;
         system_record->cached.is_audit_enabled = state->policy->enabled != 0;
@@ -76,11 +89,15 @@ static struct sr_audit_link link_of(ProtobufCBinaryData document)
                : (struct sr_audit_link){0};
 }
 
+struct sr_audit_span sr_audit_moved_span(const Strongroom__V1__AuditState *state)
+{
+    return (struct sr_audit_span){link_of(state->expiry_record), link_of(state->prune_record)};
+}
+
 struct sr_audit_span sr_store_audit_moved(struct sr_store *store)
 {
     SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(store);
-    struct sr_audit_span moved = {link_of(state->expiry_record), link_of(state->prune_record)};
-    return moved;
+    return sr_audit_moved_span(state);
 }
 
 /* Returns a copy of fixed size, so that the caller can read a whole key even if the state has none:
@@ -106,7 +123,7 @@ static int install(struct sr_store *store, Strongroom__V1__AuditState next, stru
 {
     next.epoch++;
     next.cluster_id = store->options.cluster_id;
-    SR_AUTO(sr_buf_close) struct sr_buf packed = {0};
+    SR_AUTO(sr_buf_wipe) struct sr_buf packed = {0};
     struct sr_system_record *system_record =
         sr_system_record_new(sr_message_append(&packed, &next.base), NULL);
     /* This call is needed to set the epoch and the cached fields. The bytes were just packed, so
@@ -202,6 +219,86 @@ int sr_audit_set_policy(struct sr_store *store, const Strongroom__V1__AuditPolic
     return install(store, next, err);
 }
 
+/* ---- The keys of moved entries ---- */
+
+/* Members can race to add a key for the same tag, and then all use the first one. */
+static int add_segment_key(struct sr_store *store, Strongroom__V1__AuditState next,
+                           const Strongroom__V1__AuditSegmentKey *requested, struct sr_err *err)
+{
+    size_t count = next.n_segment_keys;
+    store->apply_context->audit->skip_entry = true; /* the rotation that causes it has an entry */
+    if (sr_apply_feature_level(store) < SR_LEVEL_MOVED_ENTRIES || !next.policy->enabled ||
+        !is_valid_key(requested) || count == SR_AUDIT_SEGMENT_KEYS_MAX ||
+        (count > 0 && sr_bytes_equal(sr_bytes_from(next.segment_keys[count - 1]->tag),
+                                     sr_bytes_from(requested->tag)))) {
+        return SR_OK;
+    }
+    Strongroom__V1__AuditSegmentKey *keys[SR_AUDIT_SEGMENT_KEYS_MAX];
+    Strongroom__V1__AuditSegmentKey retired;
+    Strongroom__V1__AuditSegmentKey added = STRONGROOM__V1__AUDIT_SEGMENT_KEY__INIT;
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = next.segment_keys[i];
+    }
+    if (count > 0) {
+        /* A member may still be uploading a segment with this key, but has read it already. */
+        retired = *keys[count - 1];
+        retired.last_entry = store->apply.audit.head.number;
+        keys[count - 1] = &retired;
+    }
+    added.key = requested->key;
+    added.tag = requested->tag;
+    keys[count] = &added;
+    next.segment_keys = keys;
+    next.n_segment_keys = count + 1;
+    return install(store, next, err);
+}
+
+/* Removes from @next the retired keys whose entries are all at or before the entry @expired. */
+static void drop_segment_keys(Strongroom__V1__AuditState *next, uint64_t expired)
+{
+    while (next->n_segment_keys > 1 && next->segment_keys[0]->last_entry <= expired) {
+        next->segment_keys++;
+        next->n_segment_keys--;
+    }
+}
+
+/* ---- The ages of master keys ---- */
+
+uint64_t sr_audit_master_key_since_ms(const Strongroom__V1__AuditState *state,
+                                      const char *fingerprint)
+{
+    for (size_t i = 0; i < state->n_master_keys; i++) {
+        if (strcmp(state->master_keys[i]->fingerprint, fingerprint) == 0) {
+            return state->master_keys[i]->since_ms;
+        }
+    }
+    return 0;
+}
+
+/* The first report of a key counts, because any later one may follow its return. */
+static int note_master_key(struct sr_store *store, Strongroom__V1__AuditState next,
+                           const Strongroom__V1__MasterKeyAge *requested, struct sr_err *err)
+{
+    store->apply_context->audit->skip_entry = true; /* the rewrap has an entry */
+    if (sr_apply_feature_level(store) < SR_LEVEL_MASTER_KEY_AGES || !next.policy->enabled ||
+        requested->since_ms == 0 || strlen(requested->fingerprint) != SR_KEY_CHECK_CHARS ||
+        sr_audit_master_key_since_ms(&next, requested->fingerprint) != 0) {
+        return SR_OK;
+    }
+    Strongroom__V1__MasterKeyAge *keys[MASTER_KEYS_MAX];
+    Strongroom__V1__MasterKeyAge added = STRONGROOM__V1__MASTER_KEY_AGE__INIT;
+    size_t count = next.n_master_keys < MASTER_KEYS_MAX ? next.n_master_keys : MASTER_KEYS_MAX - 1;
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = next.master_keys[next.n_master_keys - count + i];
+    }
+    added.fingerprint = requested->fingerprint;
+    added.since_ms = requested->since_ms;
+    keys[count] = &added;
+    next.master_keys = keys;
+    next.n_master_keys = count + 1;
+    return install(store, next, err);
+}
+
 /* ---- Pruning ---- */
 
 /* A prune record names its own signer, so a valid signature alone does not show that this cluster
@@ -279,6 +376,7 @@ static int prune(struct sr_store *store, Strongroom__V1__AuditState next,
     size_t expired_groups = count_moved(&next, prune_record->base.number);
     next.n_moved -= expired_groups;
     next.moved = next.n_moved > 0 ? next.moved + expired_groups : NULL;
+    drop_segment_keys(&next, prune_record->base.number);
     next.expiry_record = requested->prune_record;
     next.expired = 0;
     return install(store, next, err);
@@ -326,6 +424,16 @@ static int move(struct sr_store *store, Strongroom__V1__AuditState next,
     return install(store, next, err);
 }
 
+/* Whether the proposer of a prune has compared its entries with all legal holds (decision 0406). A
+ * hold can be placed while the command is on its way. */
+static bool has_seen_all_holds(struct sr_store *store, const Strongroom__V1__AuditPrune *requested)
+{
+    const struct sr_hold_set *holds =
+        sr_retention_in(store->system_records[SR_SYSTEM_POLICY]).holds;
+    return sr_apply_feature_level(store) < SR_LEVEL_MOVED_ENTRIES ||
+           requested->holds_digest == sr_hold_set_summary(holds).digest;
+}
+
 /* Prunes or moves entries. An invalid or outdated prune record changes nothing. It is not an error,
  * because members propose records independently, and an error would stop every node. */
 static int apply_prune_record(struct sr_store *store, const Strongroom__V1__AuditState *state,
@@ -337,7 +445,7 @@ static int apply_prune_record(struct sr_store *store, const Strongroom__V1__Audi
     int status = SR_OK;
     /* While auditing is disabled, the state has no retention, and a removal would get no entry. */
     bool is_valid =
-        state->policy->enabled &&
+        state->policy->enabled && (is_move || has_seen_all_holds(store, requested)) &&
         sr_audit_prune_record_open(requested->prune_record, &prune_record, err) == SR_OK &&
         is_our_key(store, prune_record.signer);
     if (is_valid && prune_record.base.number > store->apply.audit.base.number) {
@@ -363,11 +471,21 @@ static int apply_prune_record(struct sr_store *store, const Strongroom__V1__Audi
 int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
                      struct sr_err *err)
 {
-    bool is_move = command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
-    if (!is_move && command->change_case != STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE) {
-        return SR_OK; /* an event has no effect besides its entry */
+    if (command->change_case == STRONGROOM__V1__AUDIT_CHANGE__CHANGE_EVENT) {
+        return SR_OK; /* it has no effect besides its entry */
     }
     SR_SHARED const Strongroom__V1__AuditState *state =
         sr_system_record_current(store, SR_SYSTEM_AUDIT);
-    return apply_prune_record(store, state, is_move ? command->move : command->prune, is_move, err);
+    switch (command->change_case) {
+    case STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE:
+        return apply_prune_record(store, state, command->move, true, err);
+    case STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE:
+        return apply_prune_record(store, state, command->prune, false, err);
+    case STRONGROOM__V1__AUDIT_CHANGE__CHANGE_ADD_SEGMENT_KEY:
+        return add_segment_key(store, *state, command->add_segment_key, err);
+    case STRONGROOM__V1__AUDIT_CHANGE__CHANGE_NOTE_MASTER_KEY:
+        return note_master_key(store, *state, command->note_master_key, err);
+    default:
+        return SR_OK;
+    }
 }

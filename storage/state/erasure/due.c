@@ -222,24 +222,59 @@ static void append_token(const struct page *page)
     sr_message_append(page->body, &part.base);
 }
 
+/* Raises @last_write_ms with the keys of @subject in @scan, until it reaches @since_ms.
+ * SR_NOT_FOUND: there is no such write. SR_AGAIN: @work is used up. */
+static int find_write_since(struct sr_view *view, struct sr_bytes subject, struct sr_scan *scan,
+                            struct sr_work *work, uint64_t since_ms, uint64_t *last_write_ms,
+                            struct sr_err *err)
+{
+    int64_t erased;
+    SR_TRY(sr_view_last_purge(view, subject, INT64_MAX, &erased, err));
+    while (*last_write_ms < since_ms) {
+        struct sr_bytes key;
+        struct sr_version version;
+        SR_TRY(sr_scan_step(scan, work, &key, &version, err));
+        /* The deletes of an erasure do not count, or an erased subject would become due again. */
+        if (!version.tombstone || version.mod_revision > erased) {
+            SR_TRY(note_write(view, key, version, last_write_ms, err));
+        }
+    }
+    return SR_OK;
+}
+
+int sr_subject_is_retained(struct sr_view *view, const struct sr_policy *policy,
+                           struct sr_bytes subject, uint64_t now_ms, bool *ret, struct sr_err *err)
+{
+    struct sr_retain_until own = {0};
+    SR_TRY(sr_retain_until_get(view, subject, &own, err));
+    uint64_t period_ms = sr_subject_period(policy, subject);
+    *ret = own.date_ms >= now_ms;
+    if (own.date_ms > 0 || period_ms == 0) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
+    SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    set_key(&end, (struct sr_bytes){subject.data, subject.size - 1}, '/' + 1);
+    const struct sr_interval keys = {subject, sr_buf_bytes(&end)};
+    SR_TRY(sr_scan_open(view, &keys, INT64_MAX, NULL, &scan, err));
+    sr_scan_include_deleted(scan);
+    struct sr_work work = {.left = SIZE_MAX};
+    uint64_t last_write_ms = 0;
+    int status = find_write_since(view, subject, scan, &work,
+                                  period_ms < now_ms ? now_ms - period_ms : 1, &last_write_ms, err);
+    *ret = status == SR_OK;
+    return status == SR_NOT_FOUND ? SR_OK : status;
+}
+
 /* Lists @subject if it is due. @scan has the rest of its keys. SR_AGAIN: the page is full. */
 static int check_subject(struct page *page, struct sr_bytes subject, struct sr_scan *scan,
                          struct sr_err *err)
 {
     struct sr_retain_until own = {0};
     SR_TRY(sr_retain_until_get(page->view, subject, &own, err));
-    uint64_t deadline_ms = deadline_of(page, subject, own.date_ms);
-    int64_t erased;
-    int status = sr_view_last_purge(page->view, subject, INT64_MAX, &erased, err);
-    while (status == SR_OK && page->last_write_ms < deadline_ms) {
-        struct sr_bytes key;
-        struct sr_version version;
-        status = sr_scan_step(scan, &page->work, &key, &version, err);
-        /* The deletes of an erasure do not count, or an erased subject would become due again. */
-        if (status == SR_OK && (!version.tombstone || version.mod_revision > erased)) {
-            SR_TRY(note_write(page->view, key, version, &page->last_write_ms, err));
-        }
-    }
+    int status =
+        find_write_since(page->view, subject, scan, &page->work,
+                         deadline_of(page, subject, own.date_ms), &page->last_write_ms, err);
     /* The scan has reached the end of the subject without finding a recent write. If no write has
      * counted, as for an erased subject, there is nothing to list. */
     if (status == SR_NOT_FOUND && page->last_write_ms > 0) {

@@ -6,15 +6,16 @@
  * after the last change of the policy. Each page adds one entry itself, but searches thousands.
  *
  * The search also finds the gaps of the log, because the person must not mistake a missing entry
- * for proof that the records were not read. Entries that were moved to the backup targets are such
- * a gap, since an event loop cannot wait for a target.
+ * for proof that the records were not read. Moved entries that cannot be read at any backup target
+ * are such a gap.
  */
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "proto/shared.h"
 #include "storage/audit/entry_json.h"
-#include "storage/mvcc/audit/audit_index.h"
+#include "storage/mvcc/audit/audit_table.h"
 #include "storage/state/audit/audit.h"
+#include "storage/state/audit/audit_step.h"
 #include "storage/state/history/subject_export_parts.h"
 
 static void add_entry(void *arg, const struct sr_audit_entry *entry)
@@ -34,16 +35,19 @@ static void add_entry(void *arg, const struct sr_audit_entry *entry)
 
 /* Takes one bounded step. Its last block is always returned, so add_entry advances the position
  * also past the entries that the index excludes. */
-static int search(struct sr_subject_export *export, struct sr_err *err)
+static int search(struct sr_subject_export *export, struct sr_audit_step *step, struct sr_err *err)
 {
     Strongroom__V1__AuditFilter filter = STRONGROOM__V1__AUDIT_FILTER__INIT;
     filter.record = sr_binary_from(export->subject);
     filter.is_prefix = true;
-    const struct sr_audit_filters filters = {(Strongroom__V1__AuditFilter *[]){&filter}, 1};
-    SR_AUTO(sr_buf_wipe) struct sr_buf blocks = {0};
-    uint64_t after = export->audit_after;
-    SR_TRY(sr_audit_search(export->view, filters, &after, 0, &blocks, err));
-    struct sr_reader reader = sr_reader_of(blocks.data, blocks.size);
+    /* Each page costs an audit entry, so it takes the larger kind of step. */
+    const struct sr_audit_step_request request = {
+        .direction = SR_AUDIT_FORWARD_FOR_CLIENT,
+        .filters = {(Strongroom__V1__AuditFilter *[]){&filter}, 1},
+        .position = export->audit_after};
+    SR_TRY(
+        sr_audit_take_step(export->store, export->view, export->page->moved, &request, step, err));
+    struct sr_reader reader = sr_reader_of(step->blocks.data, step->blocks.size);
     struct sr_audit_block block;
     while (sr_reader_left(&reader) > 0 && sr_audit_block_read(&reader, &block)) {
         SR_TRY(sr_audit_block_each(&block, add_entry, export, err));
@@ -51,28 +55,29 @@ static int search(struct sr_subject_export *export, struct sr_err *err)
     return SR_OK;
 }
 
-/* Searches the next entries of @span, which are those that this node has. */
-static int add_entries(struct sr_subject_export *export, const struct sr_audit_span *span,
-                       struct sr_err *err)
+/* Searches the next entries. SR_AGAIN: it has not reached the entry @head. */
+static int add_entries(struct sr_subject_export *export, uint64_t head, struct sr_err *err)
 {
-    struct sr_audit_coverage *coverage = &export->coverage;
-    uint64_t searched_ms = coverage->last_ms;
-    /* Entries can also be moved between two pages. Those that have expired are no gap, because the
-     * cluster no longer holds them. */
-    bool skips = export->audit_after < span->base.number;
-    bool skips_moved = skips && sr_store_audit_moved(export->store).base.number < span->base.number;
-    if (skips) {
-        export->audit_after = span->base.number;
-        coverage->first_ms = 0; /* it becomes the end of the gap */
+    bool has_skipped = true;
+    bool has_gap = false;
+    while (has_skipped && export->audit_after < head) {
+        SR_AUTO(sr_audit_step_close) struct sr_audit_step step = {0};
+        SR_TRY(sr_store_fail_if_corrupt(export->store, search(export, &step, err), err));
+        /* A repeated page would lose what it has skipped, and wait for that target again. */
+        export->page->is_waiting = step.result == SR_AUDIT_STEP_IN_PROGRESS && !has_gap;
+        has_gap |= step.result == SR_AUDIT_STEP_UNREADABLE;
+        has_skipped =
+            step.result == SR_AUDIT_STEP_UNREADABLE || step.result == SR_AUDIT_STEP_EXPIRED;
+        export->audit_after = has_skipped ? step.position : export->audit_after;
+        if (step.result == SR_AUDIT_STEP_UNREADABLE) {
+            sr_audit_coverage_skip(&export->coverage, SR_AUDIT_GAP_MOVED);
+        } else if (step.result == SR_AUDIT_STEP_EXPIRED) {
+            /* That is no gap, because the cluster no longer holds those entries. The summary
+             * states since when the list is complete. */
+            export->coverage.first_ms = 0;
+        }
     }
-    if (export->audit_after < span->head.number) {
-        SR_TRY(sr_store_fail_if_corrupt(export->store, search(export, err), err));
-    }
-    if (skips_moved) {
-        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_MOVED, searched_ms,
-                                  coverage->first_ms != 0 ? coverage->first_ms : UINT64_MAX);
-    }
-    return export->audit_after < span->head.number ? SR_AGAIN : SR_OK;
+    return export->audit_after < head ? SR_AGAIN : SR_OK;
 }
 
 int sr_subject_export_accesses(struct sr_subject_export *export, json_t *summary,
@@ -92,7 +97,7 @@ int sr_subject_export_accesses(struct sr_subject_export *export, json_t *summary
     sr_buf_append_u8(&prefix, 0);
     const struct sr_audit_query query = {.key = (const char *)prefix.data, .is_prefix = true};
     export->coverage.query = &query;
-    int status = add_entries(export, &cursor.span, err);
+    int status = add_entries(export, cursor.span.head.number, err);
     if (status == SR_OK) {
         SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(export->store);
         sr_audit_coverage_add_policy(&export->coverage, state->policy);

@@ -8,15 +8,18 @@
 #define SR_STORAGE_STATE_HISTORY_SUBJECT_EXPORT_H
 
 #include "proto/subject_export.pb-c.h"
+#include "storage/audit/step.h"
 #include "storage/mvcc/view.h"
 
-/* Zero it, and set on_record. Declare it with SR_AUTO(sr_subject_page_wipe). */
+/* Zero it, and set on_record and moved. Declare it with SR_AUTO(sr_subject_page_wipe). */
 struct sr_subject_page {
     struct sr_buf lines;
     struct sr_buf next_token; /* empty: this is the last page */
     /* Optional: receives the key of each record of which the page has data. */
     void (*on_record)(void *arg, struct sr_bytes key);
     void *arg;
+    struct sr_moved_source *moved; /* optional: for the moved entries of the audit log */
+    bool is_waiting; /* that source is not ready, so the page can be read again later */
 };
 void sr_subject_page_wipe(struct sr_subject_page *page);
 

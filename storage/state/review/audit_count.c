@@ -196,25 +196,26 @@ static void add_entry(void *arg, const struct sr_audit_entry *entry)
 
 /* ---- A batch ---- */
 
-/* Entries can also leave the members between two batches, so each batch checks for that. */
-static int advance(struct count *count, struct sr_audit_filters filters, uint64_t base,
-                   struct sr_err *err)
+static int advance(struct count *count, struct sr_audit_filters filters, struct sr_err *err)
 {
-    struct sr_audit_coverage *coverage = &count->coverage;
-    uint64_t searched_ms = coverage->last_ms;
-    bool skips = count->after < base;
-    if (skips) {
-        count->after = base;
-        coverage->first_ms = 0; /* it becomes the end of the gap */
-    }
-    SR_TRY(sr_review_search_forward(count->page, count->view, filters, count->after, add_entry,
-                                    count, err));
-    if (skips && sr_store_audit_moved(count->page->store).base.number < base) {
-        sr_audit_coverage_add_moved(coverage, searched_ms);
-    } else if (skips) {
-        sr_audit_coverage_add_gap(coverage, SR_AUDIT_GAP_EXPIRED, searched_ms, coverage->first_ms);
+    const struct sr_audit_step_request request = {.filters = filters, .position = count->after};
+    SR_AUTO(sr_audit_step_close) struct sr_audit_step step = {0};
+    SR_TRY(sr_review_step(count->page, count->view, &request, add_entry, count, &step, err));
+    if (step.result == SR_AUDIT_STEP_UNREADABLE) {
+        sr_audit_coverage_skip(&count->coverage, SR_AUDIT_GAP_MOVED);
+        count->after = step.position;
+    } else if (step.result == SR_AUDIT_STEP_EXPIRED) {
+        sr_audit_coverage_skip(&count->coverage, SR_AUDIT_GAP_EXPIRED);
+        count->coverage.first_ms = 0; /* the log now begins with the next entry */
+        count->after = step.position;
     }
     return SR_OK;
+}
+
+static uint32_t percent_done(const struct count *count, uint64_t head)
+{
+    uint64_t start = sr_store_audit_moved(count->page->store).base.number;
+    return count->after > start ? (uint32_t)(100 * (count->after - start) / (head - start)) : 0;
 }
 
 static void append_gaps(struct count *count)
@@ -257,20 +258,19 @@ int sr_review_count_audit(const Strongroom__V1__CountAuditRequest *request, stru
                           .coverage = {.query = &query.conditions}};
     struct sr_review_position position = {code_position, &count, sr_buf_bytes(&query.scope)};
     SR_TRY(sr_review_load(page, request->page_token, position, err));
-    struct sr_audit_span span = sr_review_span(view);
-    if (count.after > span.head.number) {
+    uint64_t head = sr_review_head(view);
+    if (count.after > head) {
         return sr_reject(err, SR_API_PAGE_TOKEN);
     }
-    SR_TRY(advance(&count, query.filters, span.base.number, err));
+    SR_TRY(advance(&count, query.filters, err));
     Strongroom__V1__CountAuditResponse response = STRONGROOM__V1__COUNT_AUDIT_RESPONSE__INIT;
     response.percent = 100;
-    if (count.after < span.head.number) {
+    if (count.after < head) {
         response.next_page_token = sr_review_save(page, position);
         if (!page->must_end && !is_full(page)) {
             return SR_AGAIN;
         }
-        response.percent = (uint32_t)(100 * (count.after - span.base.number) /
-                                      (span.head.number - span.base.number));
+        response.percent = percent_done(&count, head);
     }
     response.counts = (void *)page->rows.data;
     response.n_counts = page->rows.size / sizeof(void *);

@@ -10,7 +10,8 @@
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "storage/audit/operations.h"
-#include "storage/mvcc/audit/audit_index.h"
+#include "storage/mvcc/audit/audit_table.h"
+#include "storage/state/audit/audit_step.h"
 
 /* Of all conditions but the subject. They are evaluated for each index page and each entry. */
 #define CONDITIONS_BYTES_MAX 4096
@@ -75,29 +76,23 @@ void sr_review_query_close(struct sr_review_query *query)
     sr_buf_wipe(&query->subject);
 }
 
-struct sr_audit_span sr_review_span(struct sr_view *view)
+uint64_t sr_review_head(struct sr_view *view)
 {
     SR_AUTO(sr_audit_cursor_close) struct sr_audit_cursor cursor = sr_audit_cursor_of(view, NULL);
-    return cursor.span;
+    return cursor.span.head.number;
 }
 
-int sr_review_each(struct sr_review_page *page, struct sr_bytes blocks, sr_audit_each *each,
-                   void *arg, struct sr_err *err)
+int sr_review_step(struct sr_review_page *page, struct sr_view *view,
+                   const struct sr_audit_step_request *request, sr_audit_each *each, void *arg,
+                   struct sr_audit_step *ret, struct sr_err *err)
 {
-    struct sr_reader reader = sr_reader_of(blocks.data, blocks.size);
+    SR_TRY(sr_audit_take_step(page->store, view, page->moved, request, ret, err));
+    page->is_waiting = ret->result == SR_AUDIT_STEP_IN_PROGRESS;
+    struct sr_reader reader = sr_reader_of(ret->blocks.data, ret->blocks.size);
     struct sr_audit_block block;
     while (sr_reader_left(&reader) > 0 && sr_audit_block_read(&reader, &block)) {
         page->examined += block.end.number - block.first + 1;
         SR_TRY(sr_audit_block_each(&block, each, arg, err));
     }
     return SR_OK;
-}
-
-int sr_review_search_forward(struct sr_review_page *page, struct sr_view *view,
-                             struct sr_audit_filters filters, uint64_t after, sr_audit_each *each,
-                             void *arg, struct sr_err *err)
-{
-    SR_AUTO(sr_buf_wipe) struct sr_buf blocks = {0};
-    SR_TRY(sr_audit_search_step(view, filters, after, &blocks, err));
-    return sr_review_each(page, sr_buf_bytes(&blocks), each, arg, err);
 }

@@ -35,15 +35,12 @@ int sr_review_query_open(const Strongroom__V1__AuditQuery *message, struct sr_re
                          struct sr_err *err);
 void sr_review_query_close(struct sr_review_query *query);
 
-/* Returns the entries that @view has. */
-struct sr_audit_span sr_review_span(struct sr_view *view);
-/* Calls @each for all entries of the packed @blocks, which a search has returned. SR_CORRUPT. */
-int sr_review_each(struct sr_review_page *page, struct sr_bytes blocks, sr_audit_each *each,
-                   void *arg, struct sr_err *err);
-/* Takes one step of sr_audit_search, and calls @each as above. The first entries may be at or
- * before @after. The last one is where the next step continues. */
-int sr_review_search_forward(struct sr_review_page *page, struct sr_view *view,
-                             struct sr_audit_filters filters, uint64_t after, sr_audit_each *each,
-                             void *arg, struct sr_err *err);
+/* Returns the newest entry that @view has. */
+uint64_t sr_review_head(struct sr_view *view);
+/* Takes one step (storage/state/audit/audit_step.h), and calls @each for all entries of its blocks,
+ * which stay valid until @ret is closed. Some of them may have been searched before. */
+int sr_review_step(struct sr_review_page *page, struct sr_view *view,
+                   const struct sr_audit_step_request *request, sr_audit_each *each, void *arg,
+                   struct sr_audit_step *ret, struct sr_err *err);
 
 #endif

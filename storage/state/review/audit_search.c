@@ -4,15 +4,14 @@
  *
  * The position is the number of the newest entry that has not been searched. All nodes have the
  * same numbers, although their index pages can differ, and new entries only get higher ones. So no
- * entry is lost or repeated between pages. The search ends at the oldest entry that the members
- * have at that time.
+ * entry is lost or repeated between pages. The search ends at the oldest entry that has not
+ * expired. Each page states how many moved entries it could not read.
  */
 #include "base/check.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "storage/audit/detail.h"
 #include "storage/audit/entry_json.h"
-#include "storage/mvcc/audit/audit_index.h"
 #include "storage/state/review/audit_query.h"
 
 #define ENTRIES_DEFAULT 100
@@ -117,14 +116,14 @@ struct search {
     uint64_t limit;
     bool all_keys;
     uint64_t until; /* the position */
-    struct sr_buf blocks;
-    struct sr_buf matches; /* entries that borrow from the blocks, oldest first */
+    struct sr_audit_step step;
+    struct sr_buf matches; /* entries that borrow from the step, oldest first */
 };
 
 static void search_close(struct search *search)
 {
     sr_review_query_close(&search->query);
-    sr_buf_wipe(&search->blocks);
+    sr_audit_step_close(&search->step);
     sr_buf_close(&search->matches);
 }
 
@@ -150,9 +149,14 @@ static void collect(void *arg, const struct sr_audit_entry *entry)
 
 static int advance(struct search *search, struct sr_view *view, struct sr_err *err)
 {
-    uint64_t rest = search->until;
-    SR_TRY(sr_audit_search_backward(view, search->query.filters, &rest, &search->blocks, err));
-    SR_TRY(sr_review_each(search->page, sr_buf_bytes(&search->blocks), collect, search, err));
+    const struct sr_audit_step_request request = {.direction = SR_AUDIT_BACKWARD,
+                                                  .filters = search->query.filters,
+                                                  .position = search->until};
+    SR_TRY(sr_review_step(search->page, view, &request, collect, search, &search->step, err));
+    uint64_t rest = search->step.position;
+    if (search->step.result == SR_AUDIT_STEP_UNREADABLE) {
+        search->page->unreadable += search->until - rest;
+    }
     const char *subject = search->query.conditions.key;
     const struct sr_audit_entry *matches = (void *)search->matches.data;
     size_t left = search->matches.size / sizeof(*matches);
@@ -168,13 +172,13 @@ static int advance(struct search *search, struct sr_view *view, struct sr_err *e
 int sr_review_search_audit(const Strongroom__V1__SearchAuditRequest *request, struct sr_view *view,
                            struct sr_review_page *page, struct sr_err *err)
 {
-    struct sr_audit_span span = sr_review_span(view);
+    uint64_t head = sr_review_head(view);
     uint64_t limit = request->limit > 0 ? request->limit : ENTRIES_DEFAULT;
     SR_AUTO(search_close)
     struct search search = {.page = page,
                             .limit = limit < ENTRIES_MAX ? limit : ENTRIES_MAX,
                             .all_keys = request->all_keys,
-                            .until = span.head.number};
+                            .until = head};
     if (request->until_entry != 0 && request->until_entry < search.until) {
         search.until = request->until_entry;
     }
@@ -182,18 +186,19 @@ int sr_review_search_audit(const Strongroom__V1__SearchAuditRequest *request, st
     struct sr_review_position position = {code_position, &search.until,
                                           sr_buf_bytes(&search.query.scope)};
     SR_TRY(sr_review_load(page, request->page_token, position, err));
-    if (search.until > span.head.number) {
+    if (search.until > head) {
         return sr_reject(err, SR_API_PAGE_TOKEN);
     }
     SR_TRY(advance(&search, view, err));
     Strongroom__V1__SearchAuditResponse response = STRONGROOM__V1__SEARCH_AUDIT_RESPONSE__INIT;
-    if (search.until > span.base.number) {
+    if (search.until > 0) {
         response.next_page_token = sr_review_save(page, position);
         if (!page->must_end && !is_full(&search)) {
             return SR_AGAIN;
         }
     }
     response.examined = page->examined;
+    response.unreadable = page->unreadable;
     sr_message_append(&page->body, &response.base);
     return SR_OK;
 }

@@ -162,10 +162,10 @@ static void explain_missing(struct certificate *out)
 {
     struct sr_audit_span moved = sr_store_audit_moved(out->store);
     SR_SHARED const Strongroom__V1__AuditState *audit = sr_store_audit(out->store);
-    if (moved.base.number < moved.head.number) {
+    if (out->evidence->has_unreadable) {
         add_limitation(out,
-                       "Older entries of the audit log were moved to the backups, and were not "
-                       "searched. An administrator can search them with a recovery key.");
+                       "Older entries of the audit log were moved to the backups, and could not "
+                       "be read. An administrator can search them with a recovery key.");
     }
     if (moved.base.number > 0) {
         add_limitation(out, "The oldest entries of the audit log have expired.");

@@ -13,10 +13,6 @@
  */
 #include "storage/state/review/evidence.h"
 
-#include <stdlib.h>
-
-#include "storage/audit/detail.h"
-#include "storage/audit/takeover.h"
 #include "storage/state/review/audit_query.h"
 
 static void decision_clear(struct sr_evidence_decision *decision)
@@ -105,50 +101,12 @@ void sr_evidence_from_record(struct sr_evidence *evidence, const Strongroom__Era
     }
 }
 
-/* ---- Fields of an entry ---- */
+/* ---- Events ---- */
 
-static bool is(const struct sr_audit_entry *entry, const char *operation)
+static bool borders_gap(const struct sr_audit_event *event)
 {
-    return sr_bytes_equal(entry->fields[SR_AUDIT_OPERATION], sr_bytes_of(operation));
-}
-
-/* Appends the detail @name to @out, unless that is NULL. Returns whether @entry has it. */
-static bool get(const struct sr_audit_entry *entry, const char *name, struct sr_buf *out)
-{
-    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
-    bool is_found = sr_audit_detail_find(entry->fields[SR_AUDIT_DETAIL], name, &value);
-    if (is_found && out != NULL) {
-        sr_buf_append(out, value.data, value.size);
-    }
-    return is_found;
-}
-
-static uint64_t parse_number(struct sr_bytes digits, int base)
-{
-    char text[24] = {0};
-    if (digits.size > 0 && digits.size < sizeof(text)) {
-        memcpy(text, digits.data, digits.size);
-    }
-    return strtoull(text, NULL, base);
-}
-
-/* An entry omits the numbers that are 0. */
-static uint64_t number_of(const struct sr_audit_entry *entry, const char *name)
-{
-    SR_AUTO(sr_buf_close) struct sr_buf value = {0};
-    (void)get(entry, name, &value);
-    return parse_number(sr_buf_bytes(&value), strcmp(name, "id") == 0 ? 16 : 10);
-}
-
-static bool is_takeover(const struct sr_audit_entry *entry)
-{
-    return sr_audit_operation_is_takeover(entry->fields[SR_AUDIT_OPERATION]);
-}
-
-static bool borders_gap(const struct sr_audit_entry *entry)
-{
-    return is_takeover(entry) || (is(entry, "audit.replace") &&
-                                  number_of(entry, "enabled") != number_of(entry, "was_enabled"));
+    return event->type == SR_AUDIT_EVENT_TAKEOVER ||
+           (event->type == SR_AUDIT_EVENT_AUDIT_POLICY && event->is_enabled != event->was_enabled);
 }
 
 static bool uses_subject(const struct sr_audit_entry *entry, enum sr_audit_use use,
@@ -167,13 +125,13 @@ static bool uses_subject(const struct sr_audit_entry *entry, enum sr_audit_use u
 
 /* ---- Decisions ---- */
 
-static void set_decision(struct sr_evidence_decision *decision, const struct sr_audit_entry *entry)
+static void set_decision(struct sr_evidence_decision *decision, const struct sr_audit_event *event)
 {
     decision_clear(decision);
-    decision->entry = entry->number;
-    decision->time_ms = entry->time_ms;
-    (void)get(entry, "requester", &decision->author);
-    (void)get(entry, "reason", &decision->reason);
+    decision->entry = event->entry->number;
+    decision->time_ms = event->entry->time_ms;
+    sr_buf_append(&decision->author, event->requester.data, event->requester.size);
+    sr_buf_append(&decision->reason, event->reason.data, event->reason.size);
 }
 
 static void begin_erasure(struct sr_evidence_erasure *erasure)
@@ -183,151 +141,160 @@ static void begin_erasure(struct sr_evidence_erasure *erasure)
     erasure->has_earlier = has_earlier;
 }
 
-static void add_first_step(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+static void add_first_step(struct sr_evidence *evidence, const struct sr_audit_event *event)
 {
     struct sr_evidence_erasure *last = &evidence->last;
     begin_erasure(last);
     last->request = SR_TAKE(evidence->request);
     last->entry = last->request.entry;
-    set_decision(&last->destruction, entry);
+    set_decision(&last->destruction, event);
     /* The other entries name the requester, who must not pass for a second approver. */
-    if (!is(entry, "erasure.confirm")) {
+    if (event->type != SR_AUDIT_EVENT_ERASURE_CONFIRMATION) {
         sr_buf_clear(&last->destruction.author);
     }
-    if (is(entry, "erasure.erase")) {
+    if (event->type == SR_AUDIT_EVENT_ERASURE_IMMEDIATE) {
         sr_buf_clear(&last->destruction.reason);
         sr_buf_append_text(&last->destruction.reason, "the policy had no grace period");
     }
 }
 
-static void add_step(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+static void add_step(struct sr_evidence *evidence, const struct sr_audit_event *event)
 {
     struct sr_evidence_erasure *last = &evidence->last;
-    if (!get(entry, "continued", NULL)) {
-        add_first_step(evidence, entry);
+    if (!sr_audit_event_has(event, SR_AUDIT_MARK_CONTINUED)) {
+        add_first_step(evidence, event);
     } else if (last->number != 0) { /* the log lacks the first step of this later erasure */
         begin_erasure(last);
     }
     decision_clear(&evidence->request);
     last->has_gap |= last->entry != 0 && evidence->gap_entry >= last->entry;
-    last->entry = entry->number;
-    last->time_ms = entry->time_ms;
-    last->revision = entry->revision;
-    last->records += number_of(entry, "records");
-    last->was_retained |= get(entry, "retained_until", NULL);
-    last->was_retention_unknown |= get(entry, "retention_unknown", NULL);
-    last->number = number_of(entry, "erasure");
+    last->entry = event->entry->number;
+    last->time_ms = event->entry->time_ms;
+    last->revision = event->entry->revision;
+    last->records += event->records;
+    last->was_retained |= sr_audit_event_has(event, SR_AUDIT_MARK_RETAINED_UNTIL);
+    last->was_retention_unknown |= sr_audit_event_has(event, SR_AUDIT_MARK_RETENTION_UNKNOWN);
+    last->number = event->step_number;
 }
 
-static void add_request(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+static void add_request(struct sr_evidence *evidence, const struct sr_audit_event *event)
 {
-    bool hides = get(entry, "grace_period_ms", NULL) || get(entry, "deferred", NULL);
+    bool hides = event->type == SR_AUDIT_EVENT_ERASURE_REQUEST;
     /* A request for a hidden subject changes nothing. */
     if (hides && evidence->request.entry > evidence->gap_entry) {
         return;
     }
     evidence->is_canceled_by_hold = false;
-    set_decision(&evidence->request, entry);
+    set_decision(&evidence->request, event);
     if (!hides) {
-        add_step(evidence, entry);
+        add_step(evidence, event);
     }
 }
 
-/* The details are the ErasureEntry. An earlier erasure can complete after the last has begun. */
-static void add_completion(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+/* An earlier erasure can complete after the last has begun. */
+static void add_completion(struct sr_evidence *evidence, const struct sr_audit_event *event)
 {
     struct sr_evidence_erasure *last = &evidence->last;
-    uint64_t revision = number_of(entry, "revision");
-    if (revision > last->revision) { /* the log does not have its last step */
+    if (event->completion.revision > last->revision) { /* the log does not have its last step */
         begin_erasure(last);
         last->entry = evidence->gap_entry;
-        last->revision = revision;
-        last->time_ms = number_of(entry, "time_ms");
+        last->revision = event->completion.revision;
+        last->time_ms = event->completion.time_ms;
     }
-    if (revision == last->revision) {
-        last->number = number_of(entry, "number");
-        last->key_epoch = number_of(entry, "key_epoch");
+    if (event->completion.revision == last->revision) {
+        last->number = event->completion.number;
+        last->key_epoch = event->completion.key_epoch;
     }
 }
 
-void sr_evidence_add_decision(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+void sr_evidence_add_decision(struct sr_evidence *evidence, const struct sr_audit_event *event)
 {
-    if (sr_audit_entry_is_denial(entry)) {
+    if (event->is_denial) {
         return;
     }
-    if (is_takeover(entry)) {
-        evidence->takeover_entry = entry->number;
-        evidence->takeover_ms = entry->time_ms;
+    if (event->type == SR_AUDIT_EVENT_TAKEOVER) {
+        evidence->takeover_entry = event->entry->number;
+        evidence->takeover_ms = event->entry->time_ms;
     }
-    if (borders_gap(entry)) {
-        evidence->gap_entry = entry->number;
+    if (borders_gap(event)) {
+        evidence->gap_entry = event->entry->number;
         return;
     }
-    if (!uses_subject(entry, SR_AUDIT_ABOUT, evidence->subject)) {
+    if (!uses_subject(event->entry, SR_AUDIT_ABOUT, evidence->subject)) {
         return;
     }
-    if (is(entry, "erasure.erase")) {
-        add_request(evidence, entry);
-    } else if (is(entry, "erasure.cancel")) {
+    switch (event->type) {
+    case SR_AUDIT_EVENT_ERASURE_REQUEST:
+    case SR_AUDIT_EVENT_ERASURE_IMMEDIATE:
+        add_request(evidence, event);
+        break;
+    case SR_AUDIT_EVENT_ERASURE_CANCELLATION:
         decision_clear(&evidence->canceled);
         evidence->canceled = SR_TAKE(evidence->request);
         evidence->is_canceled_by_hold =
-            sr_audit_follow_cancellation(&evidence->cancellation, entry);
-    } else if (is(entry, "policy.hold")) {
+            sr_audit_follow_cancellation(&evidence->cancellation, event);
+        break;
+    case SR_AUDIT_EVENT_HOLD:
         evidence->is_canceled_by_hold |=
-            sr_audit_follow_cancellation(&evidence->cancellation, entry);
-    } else if (is(entry, "erasure.confirm") || is(entry, "erasure.destroy")) {
-        add_step(evidence, entry);
-    } else if (is(entry, "erasure.complete")) {
-        add_completion(evidence, entry);
+            sr_audit_follow_cancellation(&evidence->cancellation, event);
+        break;
+    case SR_AUDIT_EVENT_ERASURE_CONFIRMATION:
+    case SR_AUDIT_EVENT_ERASURE_DESTRUCTION:
+        add_step(evidence, event);
+        break;
+    case SR_AUDIT_EVENT_ERASURE_COMPLETION:
+        add_completion(evidence, event);
+        break;
+    default:
+        break;
     }
 }
 
-void sr_evidence_add_put(struct sr_evidence *evidence, const struct sr_audit_entry *entry)
+void sr_evidence_add_put(struct sr_evidence *evidence, const struct sr_audit_event *event)
 {
-    evidence->last.is_rewritten |= !sr_audit_entry_is_denial(entry) && !borders_gap(entry) &&
-                                   uses_subject(entry, SR_AUDIT_PUT, evidence->subject);
+    evidence->last.is_rewritten |= !event->is_denial && !borders_gap(event) &&
+                                   uses_subject(event->entry, SR_AUDIT_PUT, evidence->subject);
 }
 
 /* ---- Reports ---- */
 
-static void describe_wipe(const struct sr_audit_entry *entry, struct sr_buf *note)
+static void describe_wipe(const struct sr_audit_event *event, struct sr_buf *note)
 {
-    struct sr_bytes user = entry->fields[SR_AUDIT_USER];
-    struct sr_bytes author = user.size > 0 ? user : entry->fields[SR_AUDIT_ACTOR];
+    struct sr_bytes user = event->entry->fields[SR_AUDIT_USER];
+    struct sr_bytes author = user.size > 0 ? user : event->entry->fields[SR_AUDIT_ACTOR];
     sr_buf_append(note, author.data, author.size);
     sr_buf_append_text(note, " has stated that it was wiped: ");
-    (void)get(entry, "reason", note);
+    sr_buf_append(note, event->reason.data, event->reason.size);
 }
 
-void sr_evidence_add_report(struct sr_evidence_erasure *erasure, const struct sr_audit_entry *entry)
+void sr_evidence_add_report(struct sr_evidence_erasure *erasure, const struct sr_audit_event *event)
 {
-    if (erasure->completed_ms != 0 || sr_audit_entry_is_denial(entry)) {
+    const struct sr_audit_entry *entry = event->entry;
+    if (erasure->completed_ms != 0 || event->is_denial) {
         return;
     }
-    erasure->has_gap |= borders_gap(entry); /* the first reports may be in it */
-    if (is(entry, "erasure.complete") && number_of(entry, "number") >= erasure->number) {
+    erasure->has_gap |= borders_gap(event); /* the first reports may be in it */
+    if (event->type == SR_AUDIT_EVENT_ERASURE_COMPLETION &&
+        event->completion.number >= erasure->number) {
         erasure->completed_ms = entry->time_ms;
     }
-    bool is_wipe = is(entry, "erasure.wiped");
+    bool is_wipe = event->type == SR_AUDIT_EVENT_WIPE;
     bool is_member =
-        is(entry, "erasure.member") && number_of(entry, "destroyed") >= erasure->number;
+        event->type == SR_AUDIT_EVENT_MEMBER_REPORT && event->holder.destroyed >= erasure->number;
     /* Until a target has confirmed the destruction, a member could upload the key again. */
     bool is_target =
-        is(entry, "erasure.target") && number_of(entry, "confirmed") >= erasure->number;
+        event->type == SR_AUDIT_EVENT_TARGET_REPORT && event->holder.confirmed >= erasure->number;
     if (!is_wipe && !is_member && !is_target) {
         return;
     }
-    SR_AUTO(sr_buf_close) struct sr_buf name = {0};
-    (void)get(entry, "name", &name);
     struct sr_evidence_location *location = sr_evidence_location(
-        erasure, number_of(entry, "id"),
-        is_member ? entry->fields[SR_AUDIT_ACTOR] : sr_buf_bytes(&name), is_wipe);
+        erasure, event->holder.id, is_member ? entry->fields[SR_AUDIT_ACTOR] : event->holder.name,
+        is_wipe);
     if (location != NULL && !location->is_destroyed) {
         location->is_destroyed = true;
         location->destroyed_ms = entry->time_ms;
         if (is_wipe) {
-            describe_wipe(entry, &location->note);
+            describe_wipe(event, &location->note);
         }
     }
 }

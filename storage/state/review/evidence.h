@@ -62,7 +62,8 @@ struct sr_evidence {
     struct sr_audit_cancellation cancellation;
     bool is_canceled_by_hold; /* and the log has no later request */
     struct sr_evidence_erasure last;
-    uint64_t gap_entry; /* the last entry after which others may be missing; 0: none */
+    uint64_t gap_entry;  /* the last entry after which others may be missing; 0: none */
+    bool has_unreadable; /* the search has skipped moved entries */
     uint64_t takeover_entry, takeover_ms; /* of the last takeover */
 };
 
@@ -75,11 +76,11 @@ void sr_evidence_from_record(struct sr_evidence *evidence, const Strongroom__Era
 
 /* These take any entries, oldest first. The first finds the decisions about the subject. The second
  * then finds the reports of the key holders, and needs the number of the erasure. */
-void sr_evidence_add_decision(struct sr_evidence *evidence, const struct sr_audit_entry *entry);
+void sr_evidence_add_decision(struct sr_evidence *evidence, const struct sr_audit_event *event);
 void sr_evidence_add_report(struct sr_evidence_erasure *erasure,
-                            const struct sr_audit_entry *entry);
+                            const struct sr_audit_event *event);
 /* Takes any entry after the last erasure, and notes whether it has written the subject again. */
-void sr_evidence_add_put(struct sr_evidence *evidence, const struct sr_audit_entry *entry);
+void sr_evidence_add_put(struct sr_evidence *evidence, const struct sr_audit_event *event);
 
 /* Returns the location with @id, or if that is 0, the target @name. Adds it if it is new. NULL: the
  * list is full. */

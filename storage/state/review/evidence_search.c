@@ -84,7 +84,8 @@ static void code_position(struct sr_review_codec *codec, void *fields)
     bool *const flags[] = {&search->has_started,     &evidence->is_canceled_by_hold,
                            &last->was_retained,      &last->was_retention_unknown,
                            &last->has_earlier,       &last->is_rewritten,
-                           &last->has_all_locations, &last->has_gap};
+                           &last->has_all_locations, &last->has_gap,
+                           &evidence->has_unreadable};
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
         sr_review_code_number(codec, numbers[i]);
     }
@@ -109,34 +110,39 @@ static void add_entry(void *arg, const struct sr_audit_entry *entry)
         return;
     }
     search->after = entry->number;
+    SR_AUTO(sr_audit_event_close) struct sr_audit_event event;
+    sr_audit_event_decode(entry, &event);
     if (search->phase == PHASE_DECISIONS) {
-        sr_evidence_add_decision(&search->evidence, entry);
+        sr_evidence_add_decision(&search->evidence, &event);
     } else if (search->phase == PHASE_REPORTS) {
-        sr_evidence_add_report(&search->evidence.last, entry);
+        sr_evidence_add_report(&search->evidence.last, &event);
     } else {
-        sr_evidence_add_put(&search->evidence, entry);
+        sr_evidence_add_put(&search->evidence, &event);
     }
 }
 
 static int advance(struct search *search, struct sr_view *view, struct sr_review_page *page,
                    struct sr_err *err)
 {
-    uint64_t base = sr_review_span(view).base.number;
-    if (search->after < base) {
-        search->after = base;
-        search->evidence.last.has_gap |= search->phase == PHASE_REPORTS;
-        if (search->evidence.gap_entry < base) {
-            search->evidence.gap_entry = base;
-        }
-    }
     Strongroom__V1__AuditFilter filter = STRONGROOM__V1__AUDIT_FILTER__INIT;
     if (search->phase != PHASE_REPORTS) {
         filter.record = sr_binary_from(search->evidence.subject);
         filter.is_prefix = true;
     }
     filter.operations = sr_binary_from(sr_bytes_of(operations[search->phase]));
-    const struct sr_audit_filters filters = {(Strongroom__V1__AuditFilter *[]){&filter}, 1};
-    return sr_review_search_forward(page, view, filters, search->after, add_entry, search, err);
+    const struct sr_audit_step_request request = {
+        .filters = {(Strongroom__V1__AuditFilter *[]){&filter}, 1}, .position = search->after};
+    SR_AUTO(sr_audit_step_close) struct sr_audit_step step = {0};
+    SR_TRY(sr_review_step(page, view, &request, add_entry, search, &step, err));
+    if (step.result == SR_AUDIT_STEP_UNREADABLE || step.result == SR_AUDIT_STEP_EXPIRED) {
+        search->after = step.position;
+        search->evidence.has_unreadable |= step.result == SR_AUDIT_STEP_UNREADABLE;
+        search->evidence.last.has_gap |= search->phase == PHASE_REPORTS;
+        if (search->evidence.gap_entry < step.position) {
+            search->evidence.gap_entry = step.position;
+        }
+    }
+    return SR_OK;
 }
 
 /* Step 3. If the last erasure is in a gap of the log, the decisions are those of an earlier one. */

@@ -16,6 +16,7 @@
 #define SR_STORAGE_STATE_REVIEW_PAGE_H
 
 #include "proto/review.pb-c.h"
+#include "storage/audit/step.h"
 #include "storage/mvcc/store.h"
 #include "storage/mvcc/view.h"
 
@@ -23,6 +24,8 @@
 struct sr_review_page {
     struct sr_store *store;
     uint64_t cluster_id;
+    struct sr_moved_source *moved; /* set by the caller: for moved audit entries; may be NULL */
+    bool is_waiting;     /* the last batch has made no progress, because it waits for that source */
     bool must_end;       /* set by the caller: the next batch is the last of this page */
     struct sr_buf body;  /* the packed response, without a header */
     struct sr_buf token; /* the position after the last batch */
@@ -30,6 +33,7 @@ struct sr_review_page {
     size_t row_bytes;    /* their approximate memory */
     uint64_t entries;    /* of the audit log that are in the body */
     uint64_t examined;   /* entries of the audit log that were decoded */
+    uint64_t unreadable; /* moved entries that were skipped */
 };
 /* Discards all batches, so that the page can start over. */
 void sr_review_page_reset(struct sr_review_page *page);

@@ -9,16 +9,15 @@ import shutil
 import subprocess
 
 import pytest
-from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.admin import metric, page
-from harness.audit.cluster import INCOMPLETE, configure, now, search, status, verify
+from harness.audit.cluster import configure, now, search, status, verify
+from harness.audit.moved import BUDGET, fill, segments
 from harness.audit.report import Report, wait_report
 from harness.backup.restore import BackedUpCluster, listing
 from harness.cluster import STRONGROOM, WAIT_TIMEOUT_S, wait_for
 from harness.command import Command, cli_json
 
-BUDGET = 512 * 1024
 FIRST = "person/the-first-entry"
 
 
@@ -40,32 +39,11 @@ def deployment(tmp_path):
         site.cluster.close()
 
 
-def fill(cluster):
-    """Exceed the budget. Deleting keys that do not exist adds only audit entries."""
-    with cluster.wait_leader().channel() as channel:
-        for _ in range(20):
-            rpc_pb2_grpc.KVStub(channel).Txn(
-                rpc_pb2.TxnRequest(
-                    success=[
-                        rpc_pb2.RequestOp(
-                            request_delete_range=rpc_pb2.DeleteRangeRequest(key=os.urandom(200).hex().encode())
-                        )
-                        for _ in range(70)
-                    ]
-                ),
-                timeout=WAIT_TIMEOUT_S,
-            )
-
-
 def wait_shrunk(cluster):
     wait_for(lambda: status(cluster)["log"]["moved"] > 0, "a move")
     wait_for(
         lambda: all(metric(node, "audit_bytes") <= BUDGET * 3 // 4 for node in cluster.nodes), "the audit log to shrink"
     )
-
-
-def segments(target):
-    return sorted(target.glob("audit/*/*.srl"))
 
 
 def audit(cluster, *words, code=0):
@@ -96,8 +74,6 @@ def test_moved_entries_are_searched_verified_and_restored(deployment):
     cluster, sr = deployment.cluster, Command(deployment.cluster)
     fill(cluster)
     wait_shrunk(cluster)
-    partial = audit(cluster, "search", "--key", FIRST, "--operation", "put", code=INCOMPLETE)
-    assert partial.stdout == "" and "NOT included" in partial.stderr and "--from URL" in partial.stderr
     assert_complete(deployment)
     audit(cluster, "verify", *deployment.source, "--manifests", deployment.target)
 
@@ -111,19 +87,10 @@ def test_moved_entries_are_searched_verified_and_restored(deployment):
         assert slow.returncode == 0 and numbers == list(range(1, len(numbers) + 1)), error
     wait_shrunk(cluster)
 
-    for name, source in (("complete", deployment.source), ("partial", ())):
+    for name, source in (("from-a-target", deployment.source), ("from-a-node", ())):
         audit(cluster, "export", deployment.path / name, *source)
-        found = audit(
-            cluster,
-            "search",
-            deployment.path / name,
-            "--key",
-            FIRST,
-            "--operation",
-            "put",
-            code=0 if source else INCOMPLETE,
-        )
-        assert (FIRST in found.stdout, "NOT included" in found.stderr) == (bool(source), not source)
+        found = audit(cluster, "search", deployment.path / name, "--key", FIRST, "--operation", "put")
+        assert FIRST in found.stdout and "NOT included" not in found.stderr
 
     wait_for(lambda: len(segments(deployment.target)) > 1, "a second segment")
     oldest, other = segments(deployment.target)[:2]
@@ -246,16 +213,14 @@ def test_a_version_keeps_its_author_after_its_entry_has_moved(moved):
     assert [one["author"] for one in cli_json(moved.cluster, "history", "person/1/a")] == ["app"]
 
 
-def test_a_follower_skips_moved_entries_only_on_request(moved, tmp_path):
-    cluster, cursor = moved.cluster, tmp_path / "cursor"
-    base = status(cluster)["log"]["first"] - 1
+def test_a_feed_includes_moved_entries_and_skips_lost_ones_only_on_request(intact, tmp_path):
+    cluster, cursor = intact.cluster, tmp_path / "cursor"
+    numbers = [entry["entry"] for entry in search(cluster, "--cursor", tmp_path / "first")]
+    assert numbers == list(range(1, len(numbers) + 1)) and len(numbers) > last_of(intact.segments[-1])
+    intact.segments[0].unlink()
+    base = last_of(intact.segments[0])
     assert f"entries 1 to {base} " in audit(cluster, "search", "--cursor", cursor, code=1).stderr
-    cursor.write_text(f"1:{'0' * 64}")
-    assert "continue with --after" in audit(cluster, "search", "--cursor", cursor, code=1).stderr
     assert search(cluster, "--cursor", cursor, "--after", str(base))[0]["entry"] == base + 1
-    for number in 1, base + 1:  # in another cluster, whose takeover may be among the moved entries
-        position = f"{number}:{'0' * 64}:{'1' * 16}"
-        assert "has taken over" in audit(cluster, "search", "--after", position, code=1).stderr
     with Command(cluster).start("audit", "search", "--follow") as follower:
         follower.stdout.read(1)
         follower.terminate()
@@ -329,12 +294,10 @@ def test_only_matching_segments_are_fetched(intact):
     found = audit(cluster, *words)
     assert "put person/1/a" in found.stdout and found.stderr == ""
     assert "could not be read" in audit(cluster, *words, "--full-scan", code=1).stderr
-    for source, state in ((intact.source, "complete"), ((), "partial")):
+    for source in intact.source, ():
         lines = cli_json(cluster, "export", "--subject", "person/1/", *source)
-        assert (lines[-1]["audit"], any(line["type"] == "access" and line["operation"] == "put" for line in lines)) == (
-            state,
-            bool(source),
-        )
+        assert lines[-1]["audit"] == "complete"
+        assert any(line["type"] == "access" and line["operation"] == "put" for line in lines)
 
     other.write_bytes(content)
     index = intact.segments[0].with_suffix(".sri")
@@ -347,13 +310,13 @@ def test_only_matching_segments_are_fetched(intact):
 
 def test_what_cannot_be_checked_is_unknown(intact):
     cluster = intact.cluster
+    intact.target.rename(intact.path / "unmounted")
+    assert intact.nodes[0].stop() == 0
+    cluster.start()
     Report(cluster).expect("logins", "not verifiable", "NOT included")
     Report(cluster, "--since", now(), "--record", FIRST).expect(
         "record", "not verifiable", "Watchers that were created"
     )
-    intact.target.rename(intact.path / "unmounted")
-    assert intact.nodes[0].stop() == 0
-    cluster.start()
     wait_report(cluster, "log", "cannot read them", "--since", now()).expect(
         "log", "not verifiable", "cannot read them at target far"
     )

@@ -12,6 +12,7 @@ import socket
 import socketserver
 import subprocess
 import threading
+import time
 
 import pytest
 from cryptography.exceptions import InvalidTag
@@ -309,6 +310,25 @@ def test_a_failed_check_persists_while_the_command_fails(one_node):
     missing.rename(node.config_path)
     wait_for(lambda: "passes again" in node.log(), "the other check to pass")
     assert metric(node, "restart_check_failed") == 1 and node.log().count("passes again") == 1
+
+
+def test_a_retired_key_that_is_put_back_keeps_its_age(one_node):
+    audited.configure(one_node.nodes)
+    node = start_with(one_node)
+    first, second = search.master_key(node), os.urandom(32)
+
+    def since():
+        [row] = [row for row in Report(one_node)["Keys"] if row["key"] == "master"]
+        return row["since"]
+
+    created = since()
+    time.sleep(2.5)  # the node reports the age of its key once a second, and the report shows seconds
+    for order in (second, first), (first, second):
+        write_keys(node.master_key_path, *order)
+        assert rotate_key(node).returncode == 0
+        assert (since() == created) == (order[0] == first)
+    crash(node)
+    assert since() == created
 
 
 def test_a_rewrap_waits_for_a_slow_command(one_node):

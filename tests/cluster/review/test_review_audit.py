@@ -180,7 +180,7 @@ def test_expired_entries_are_a_gap(one_node):
     assert "have expired" in pages(one_node.nodes, "CountAudit")[-1].gaps[0]
 
 
-def test_pages_continue_on_other_nodes_and_end_at_moved_entries(deployment):
+def test_pages_continue_on_other_nodes_and_among_moved_entries(deployment):
     cluster, nodes = deployment.cluster, deployment.nodes
     configure(nodes, budget_bytes=512 * 1024)
     start_with_subjects(cluster)
@@ -191,11 +191,10 @@ def test_pages_continue_on_other_nodes_and_end_at_moved_entries(deployment):
     first = review(nodes[0], "SearchAudit", limit=1)
     pad(cluster, 0.8)
     wait_for(lambda: status(cluster)["log"]["first"] > first.entries[0].number, "a move")
-    assert entries(nodes, page_token=first.next_page_token) == []
-    assert "were moved" in pages(nodes, "CountAudit", query={"subject": PERSON})[-1].gaps[0]
-    assert (
-        "Watchers" in pages(nodes, "CountAudit", query={"subject": PERSON, "since_ms": milliseconds(now())})[-1].gaps[0]
-    )
+    rest = [entry.number for entry in entries(nodes, page_token=first.next_page_token, limit=17)]
+    assert rest == list(range(first.entries[0].number - 1, 0, -1))
+    counted = pages(nodes, "CountAudit", query={"subject": PERSON})
+    assert total(counted, "reads") == 100 and not counted[-1].gaps
     erasure = pages(nodes, "DescribeErasure", subject=PERSON)[-1]
     assert erasure.state == m.ErasureQueryResponse.COMPLETE and erasure.request.reason == "article 17"
     assert erasure.locations and "were moved" not in str(erasure.limitations)  # the register does not need the log

@@ -2,8 +2,8 @@
 //
 // Searches the audit log, and puts its entries into words. A list of entries always comes with what the log does not cover,
 // because an inspector would take a missing entry for proof that nothing happened.
-import { nextItems, pages } from "./api.js";
-import { badge, el, list, name, notice } from "./dom.js";
+import { pages } from "./api.js";
+import { badge, el, fill, list, name, notice } from "./dom.js";
 import { date } from "./format.js";
 import { loaded, paged } from "./loading.js";
 
@@ -31,17 +31,29 @@ export function coverage({ gaps, first_ms }) {
         el("strong", "This may be incomplete. Your operations team can help with these gaps:"),
         list(gaps),
       ),
-    el("p.soft", `The audit log on the servers begins on ${date(first_ms)}.`),
+    el("p.soft", `The audit log begins on ${date(first_ms)}.`),
   ];
 }
 
+/** Returns the next entries that match, after the position `page_token`. Entries that cannot be read are passed to `onGap`. */
+async function nextEntries(query, page_token, signal, onGap) {
+  for await (const page of pages("review/search-audit", { query, limit: PAGE_ENTRIES, page_token }, { signal })) {
+    if (page.unreadable) onGap();
+    if (page.entries || !page.next_page_token) return { items: page.entries ?? [], next: page.next_page_token };
+  }
+}
+
 /** Returns a part that pages through the entries of `query`, newest first. */
-export const entryPages = (query, render, signal) =>
-  paged(
-    (page_token) => nextItems("review/search-audit", { query, limit: PAGE_ENTRIES, page_token }, "entries", { signal }),
-    render,
-    ["Newer", "Older"],
+export function entryPages(query, render, signal) {
+  const gap = el("div");
+  const onGap = () =>
+    fill(gap, notice("warn", "This list may be incomplete: some older entries could not be read from the backups."));
+  return el(
+    "div.stack",
+    gap,
+    paged((token) => nextEntries(query, token, signal, onGap), render, ["Newer", "Older"]),
   );
+}
 
 export const entriesWithCoverage = (query, render) => [
   entryPages(query, render),

@@ -5,7 +5,7 @@
 #include "tests/unit/storage/backup_commands.h"
 
 #include "base/duration.h"
-#include "node/backup/segment_check.h"
+#include "node/backup/audit/segment_check.h"
 #include "storage/backup/audit_segment.h"
 #include "storage/state/audit/audit.h"
 #include "tests/unit/clock.h"

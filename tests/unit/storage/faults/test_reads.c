@@ -118,7 +118,9 @@ static int read_audit(struct sr_view *view, struct sr_buf *out, struct sr_err *e
 
 static int read_prune_record(struct sr_store *store, struct sr_buf *out, struct sr_err *err)
 {
-    return sr_audit_sign_prune_record(store, 2 * SCRIPT_START_MS, 1000, 10, out, err);
+    struct sr_audit_link base;
+    SR_TRY(sr_audit_find_expired(store, 2 * SCRIPT_START_MS, 1000, 10, &base, err));
+    return sr_audit_sign_prune_record(store, &base, out, err);
 }
 
 static int read_incremental(struct sr_store *store, struct sr_buf *out, struct sr_err *err)

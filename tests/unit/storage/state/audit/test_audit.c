@@ -211,14 +211,23 @@ static Strongroom__Command *pruning(struct sr_buf *prune_record, uint64_t member
     return command;
 }
 
+/* Appends a prune record for the entries up to @last that are a second old at @now_ms, if any. */
+static void sign_expired(struct fixture *fixture, uint64_t now_ms, uint64_t last,
+                         struct sr_buf *out)
+{
+    struct sr_audit_link base;
+    struct sr_err err = {0};
+    fixture_ok(sr_audit_find_expired(fixture->store, now_ms, 1000, last, &base, &err), &err);
+    if (base.number > 0) {
+        fixture_ok(sr_audit_sign_prune_record(fixture->store, &base, out, &err), &err);
+    }
+}
+
 /* Prunes as member @member_id with the clock at @now_ms. Returns the number of the new base. */
 static uint64_t prune_at(struct fixture *fixture, uint64_t member_id, uint64_t now_ms)
 {
     struct sr_buf prune_record = {0};
-    struct sr_err err = {0};
-    fixture_ok(
-        sr_audit_sign_prune_record(fixture->store, now_ms, 1000, UINT64_MAX, &prune_record, &err),
-        &err);
+    sign_expired(fixture, now_ms, UINT64_MAX, &prune_record);
     applied(fixture, pruning(&prune_record, member_id));
     return sr_store_audit_span(fixture->store).base.number;
 }
@@ -269,8 +278,7 @@ static void pruning_needs_two_clocks_and_the_cluster_key(void **state)
 static Strongroom__Command *moving(struct fixture *fixture, uint64_t last)
 {
     struct sr_buf prune_record = {0};
-    assert_int_equal(
-        sr_audit_sign_prune_record(fixture->store, 999999, 1000, last, &prune_record, NULL), SR_OK);
+    sign_expired(fixture, 999999, last, &prune_record);
     Strongroom__Command *command = pruning(&prune_record, 1);
     command->audit->change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
     command->audit->move->newest_ms = last;

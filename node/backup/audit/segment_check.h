@@ -3,8 +3,8 @@
  * Checks regularly that a backup target still has the audit entries that were moved to it (decision
  * 0131). Private to node/backup. Runs on the thread of the audit mover, and blocks.
  */
-#ifndef SR_NODE_BACKUP_SEGMENT_CHECK_H
-#define SR_NODE_BACKUP_SEGMENT_CHECK_H
+#ifndef SR_NODE_BACKUP_AUDIT_SEGMENT_CHECK_H
+#define SR_NODE_BACKUP_AUDIT_SEGMENT_CHECK_H
 
 #include "node/backup/context.h"
 #include "node/backup/metrics.h"

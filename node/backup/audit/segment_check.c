@@ -7,7 +7,7 @@
  * The listing grows by about 50 requests for each 100 GB of entries. So the pause after a check is
  * proportional to its listing, and an old log causes no more requests than a young one.
  */
-#include "node/backup/segment_check.h"
+#include "node/backup/audit/segment_check.h"
 
 #include <inttypes.h>
 

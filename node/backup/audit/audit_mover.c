@@ -5,7 +5,7 @@
  * The leader moves a segment as soon as its audit log is too large. Any other member does so if its
  * own log has been too large for half of claim_timeout without a move.
  */
-#include "node/backup/audit_mover.h"
+#include "node/backup/audit/audit_mover.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/log.h"
+#include "node/backup/audit/segment_key.h"
 #include "node/backup/takeover/fence.h"
 #include "proto/command.h"
 #include "storage/audit/checkpoint.h"
@@ -37,6 +38,7 @@ int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_con
 {
     const struct sr_config_backup *config = context->config;
     mover->context = context;
+    mover->entries = sr_moved_entries_new(config);
     for (unsigned i = 0; i < config->targets_count; i++) {
         struct sr_mover_target *to = &mover->targets[i];
         SR_TRY(sr_backup_open_target(context, &config->targets[i], &to->target, &to->keys, err));
@@ -46,6 +48,7 @@ int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_con
 
 void sr_audit_mover_cancel(struct sr_audit_mover *mover)
 {
+    sr_moved_entries_cancel(mover->entries);
     for (size_t i = 0; i < SR_BACKUP_TARGETS_MAX && mover->targets[i].target != NULL; i++) {
         sr_target_cancel(mover->targets[i].target);
         if (mover->targets[i].keys != NULL) {
@@ -56,6 +59,8 @@ void sr_audit_mover_cancel(struct sr_audit_mover *mover)
 
 void sr_audit_mover_close(struct sr_audit_mover *mover)
 {
+    sr_moved_entries_free(SR_TAKE(mover->entries));
+    sr_audit_expiry_close(&mover->expiry);
     for (size_t i = 0; i < SR_BACKUP_TARGETS_MAX; i++) {
         sr_target_close(mover->targets[i].target);
         sr_target_close(mover->targets[i].keys);
@@ -67,7 +72,7 @@ void sr_audit_mover_close(struct sr_audit_mover *mover)
 
 struct move {
     const Strongroom__BackupCatalog *catalog;
-    struct sr_backup_secret *secret;
+    struct sr_backup_secret *secret; /* with the wrapping key of this segment */
     struct sr_audit_span span;
     struct sr_buf blocks;
     struct sr_buf index;
@@ -282,7 +287,7 @@ static int move_segment(struct sr_audit_mover *mover, const Strongroom__BackupCa
     uint64_t until = 0;
     SR_TRY(find_backed_up(context->config, catalog, &until, err));
     SR_TRY(read_segment(context->store, until, &move, err));
-    SR_TRY(sr_store_backup_secret(context->store, &move.secret, err));
+    SR_TRY(sr_segment_key_get(context, move.span.head.number, &move.secret, err));
     for (unsigned i = 0; i < context->config->targets_count; i++) {
         SR_TRY(upload(mover, i, &move, err));
     }
@@ -322,6 +327,47 @@ static void move_if_due(struct sr_audit_mover *mover, const Strongroom__BackupCa
     if (status != SR_OK && status != SR_CLOSED) {
         sr_log(SR_LOG_WARN, "audit", "failed to move audit entries to the backup targets; retrying",
                "reason=\"%s\"", err.text);
+    }
+}
+
+/* ---- Expiring ---- */
+
+struct expiry_source {
+    struct sr_moved_source base;
+    struct sr_audit_mover *mover;
+    bool was_used;
+};
+
+static void take_step(struct sr_moved_source *base, const struct sr_audit_step_request *request,
+                      struct sr_audit_step *ret)
+{
+    struct expiry_source *source = (struct expiry_source *)base;
+    const struct sr_backup_context *context = source->mover->context;
+    SR_AUTO(sr_moved_state_close) struct sr_moved_state state;
+    sr_moved_state_get(context->store, context->cluster_id, &state);
+    sr_moved_entries_step(source->mover->entries, &state, request, ret);
+    source->was_used = true;
+}
+
+/* The controller does this for the entries in the database (node/cluster/audit.h). A standby takes
+ * part too, because it may be the only second member. */
+static void propose_expiry(struct sr_audit_mover *mover, const Strongroom__V1__AuditState *state)
+{
+    const struct sr_backup_context *context = mover->context;
+    struct expiry_source source = {.base = {take_step}, .mover = mover};
+    const struct sr_audit_expiry_options options = {.store = context->store,
+                                                    .backup = context->config,
+                                                    .moved = &source.base,
+                                                    .member_id = context->member_id};
+    Strongroom__V1__AuditPrune prune;
+    if (state->n_moved == 0) {
+        sr_audit_expiry_close(&mover->expiry);
+    } else if (sr_audit_expiry_step(&mover->expiry, &options, &prune)) {
+        Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(PRUNE, prune, &prune);
+        (void)context->env.audit(context->env.arg, &change); /* the next step repeats it */
+    }
+    if (!source.was_used) {
+        sr_moved_entries_forget(mover->entries);
     }
 }
 
@@ -432,8 +478,10 @@ void sr_audit_mover_step(struct sr_audit_mover *mover)
     SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(context->store);
     bool is_active = context->env.rank(context->env.arg) != SR_RANK_NONE;
     if (is_active && state->policy->enabled) {
+        sr_segment_key_adopt(context);
         move_if_due(mover, catalog);
     }
+    propose_expiry(mover, state);
     for (unsigned i = 0; i < context->config->targets_count; i++) {
         if (is_active) {
             delete_expired(mover, i, catalog);

@@ -8,13 +8,15 @@
  * It needs no claim: a segment that is uploaded twice, or whose move is never committed, does no
  * harm. Private to node/backup. Runs on its own thread, and blocks.
  */
-#ifndef SR_NODE_BACKUP_AUDIT_MOVER_H
-#define SR_NODE_BACKUP_AUDIT_MOVER_H
+#ifndef SR_NODE_BACKUP_AUDIT_AUDIT_MOVER_H
+#define SR_NODE_BACKUP_AUDIT_AUDIT_MOVER_H
 
+#include "node/backup/audit/moved_entries.h"
+#include "node/backup/audit/segment_check.h"
 #include "node/backup/context.h"
-#include "node/backup/segment_check.h"
 #include "proto/limits.h"
 #include "storage/backup/audit_segment.h"
+#include "storage/state/history/audit_expiry.h"
 
 struct sr_audit_mover {
     const struct sr_backup_context *context;
@@ -31,14 +33,16 @@ struct sr_audit_mover {
     uint64_t base;       /* of the log, when last seen, or after this member's last move */
     uint64_t move_ns;    /* the earliest time for the next move; 0: none is due */
     int64_t moved_bytes; /* the log's size before the last move; a flush changes it */
+    struct sr_moved_entries *entries; /* reads those that are about to expire */
+    struct sr_audit_expiry expiry;
 };
 
 /* Open the targets without connecting to them. SR_INVALID, SR_REJECTED. Close @mover in any case.
  */
 int sr_audit_mover_open(struct sr_audit_mover *mover, const struct sr_backup_context *context,
                         struct sr_err *err);
-/* Move one segment if that is due, delete expired ones, and check the others. A failure is logged
- * and retried. */
+/* Move one segment if that is due, propose and delete expired ones, and check the others. A failure
+ * is logged and retried. */
 void sr_audit_mover_step(struct sr_audit_mover *mover);
 void sr_audit_mover_cancel(struct sr_audit_mover *mover); /* thread-safe */
 void sr_audit_mover_close(struct sr_audit_mover *mover);  /* idempotent */

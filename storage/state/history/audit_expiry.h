@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0
+ *
+ * Decides how much of the audit log expires. An entry expires after audit.retention, unless it is
+ * about a subject that is on hold, or whose retention has not passed (decision 0406). The log is a
+ * hash chain, so such an entry also keeps all later ones.
+ */
+#ifndef SR_STORAGE_STATE_HISTORY_AUDIT_EXPIRY_H
+#define SR_STORAGE_STATE_HISTORY_AUDIT_EXPIRY_H
+
+#include "storage/audit/step.h"
+#include "storage/mvcc/store.h"
+#include "storage/state/policy/policy_state.h"
+
+/* The progress of one member's examination of the oldest entries. Zero it at first. */
+struct sr_audit_expiry {
+    uint64_t cleared;      /* no entry up to this one must be kept, given the next two */
+    uint64_t holds_digest; /* as in struct sr_hold_summary */
+    uint64_t policy_version;
+    struct sr_buf kept_key; /* the next entry must be kept for this key (key_list.h); or empty */
+    uint64_t retry_ms; /* the next entries were unreadable: wait for this monotonic time; or 0 */
+    struct sr_buf prune_record;
+    struct sr_policy_cache policy;
+};
+void sr_audit_expiry_close(struct sr_audit_expiry *expiry); /* zeroes it */
+
+struct sr_audit_expiry_options {
+    struct sr_store *store;
+    const struct sr_config_backup *backup; /* NULL: this node makes no backups */
+    struct sr_moved_source *moved;         /* blocks; NULL: moved entries are unreadable */
+    uint64_t member_id;
+};
+
+/* Examines the next entries, with bounded work. Returns true if the caller should propose @ret,
+ * which borrows from @expiry until the next call. Call it regularly, on one thread that may block.
+ * A failure only delays the expiry; the store reports corruption itself. */
+bool sr_audit_expiry_step(struct sr_audit_expiry *expiry,
+                          const struct sr_audit_expiry_options *options,
+                          Strongroom__V1__AuditPrune *ret);
+
+#endif
