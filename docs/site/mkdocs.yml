@@ -134,6 +134,7 @@ nav:
           - Archives: docs/formats/archive.md
           - Manifests: docs/formats/manifest.md
           - Audit log: docs/formats/audit.md
+          - A person's archive: docs/formats/person-archive.md
           - Indexes: docs/formats/index-entries.md
           - Control rows: docs/formats/control-rows.md
           - Erasure certificate: docs/formats/erasure-certificate.md

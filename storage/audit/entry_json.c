@@ -132,6 +132,11 @@ json_t *sr_audit_access_json(const struct sr_audit_entry *entry, struct sr_bytes
         if (key.end.size > 0) {
             sr_json_set_bool(one, "range", true);
         }
+        /* An end outside the subject can name another person. */
+        if (is_inside && key.end.size > subject.size &&
+            memcmp(key.end.data, subject.data, subject.size) == 0) {
+            sr_json_set_bytes(one, "range_end", key.end);
+        }
         json_array_append_new(keys, one);
     }
     return access_line(*entry, keys, is_possible);

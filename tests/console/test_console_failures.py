@@ -37,7 +37,9 @@ def test_tasks_survive_the_serving_node_and_fail_clearly_without_a_quorum(tmp_pa
         dana.see(r"Exported \d of 4 versions")
         killed = kill_serving_node(office, dana)
         dana.see("The export is complete")
-        assert dana.download("access-request-17-document-1.bin").read_bytes() == scan.read_bytes()
+        dana.press("Choose everything")
+        archive = dana.unpack_archive("access-request-17.zip")
+        assert (archive / "documents/document-1.bin").read_bytes() == scan.read_bytes()
         killed.start()
         office.cluster.wait_ready()
 

@@ -54,8 +54,10 @@ def visit_person(browser):
     browser.press("Respond to an access request")
     check(browser, "person/")
     browser.submit("Prepare the export", {"Your reference for the request": "<b>"})
-    check(browser, "scan")
-    summary = browser.download("Download the summary", "access-request--b-.html")
+    browser.press("Choose everything")
+    browser.press("Fields of Patient")
+    check(browser, "Scan", "Nhs ")
+    summary = browser.unpack_archive("access-request--b-.zip") / "summary.html"
     browser.back()
     check_dialog(browser, "Request erasure", "person/")
     check_dialog(browser, "Place a hold", "person/")

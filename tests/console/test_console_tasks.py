@@ -2,8 +2,6 @@
 """Does each task of a privacy officer in Chromium, and checks the result in the store and in the audit log."""
 
 import datetime
-import json
-import os
 import re
 
 import pytest
@@ -90,35 +88,6 @@ def test_each_role_is_offered_only_what_it_may_do(office):
     inspector = office.sign_in("inspector")
     assert "ward-round" in inspector.open_person("person/bea/") and not inspector.offers("Place a hold")
     office.sign_in("nurse", expected="Your account may not use the console")
-
-
-def test_an_access_request_has_the_data_of_the_command_and_a_readable_summary(office, tmp_path):
-    office.admit("cai")
-    scan = tmp_path / "scan.pdf"
-    scan.write_bytes(os.urandom(2_500_000))
-    office.cluster.run("app", f"blob put person/cai/scan --file {scan} --media-type application/pdf")
-    dana = office.sign_in("dana")
-    dana.open_person("cai")
-    dana.press("Respond to an access request")
-    dana.submit("Prepare the export", {"Your reference for the request": "SAR 17"})
-    dana.see(r"The export is complete.*3 current records, and 4 versions")
-    lines = [
-        json.loads(line)
-        for line in dana.download("Download the data file", "access-request-SAR-17.jsonl").read_text().splitlines()
-    ]
-    assert dana.download("access-request-SAR-17-document-1.pdf").read_bytes() == scan.read_bytes()
-    summary = dana.download("Download the summary", "access-request-SAR-17.html")
-    assert {
-        (entry["user"], entry["purpose"], entry["outcome"]) for entry in office.entries("cai", "subject.export")
-    } == {(DANA, "SAR 17", "admitted")}
-
-    office.cluster.strongroom("export", "--subject", "person/cai/", "--no-audit", "--file", tmp_path / "command.jsonl")
-    expected = [json.loads(line) for line in (tmp_path / "command.jsonl").read_text().splitlines()]
-    assert lines[: len(expected) - 1] == expected[:-1] and lines[-1]["audit"] == "complete"
-    dana.get(summary.as_uri())
-    dana.see(
-        r"retained until.*Current version.*penicillin.*none.*document-1\.pdf.*dr-jones \(claimed\)\s+ward-round\s+Read\s+1"
-    )
 
 
 def test_a_hold_is_released_by_case_and_by_two_people(office):
@@ -239,7 +208,7 @@ def test_the_access_review_shows_readers_emergencies_and_mass_reads(office):
     assert (first[0].split()[0], first[1], first[3]) == ("app", str(reads), "100")
     assert ("Unusual" in first[0]) == (int(first[2]) >= 100)  # midnight can divide the reads
     assert re.fullmatch(
-        r"app n3 \d+ Above the limit ", " ".join(inspector.rows("People read or looked up in an hour")[0])
+        r"app n\d \d+ Above the limit ", " ".join(inspector.rows("People read or looked up in an hour")[0])
     )
 
 
@@ -276,7 +245,7 @@ def test_the_report_has_the_results_of_the_command_for_any_period(office):
         in inspector.download("Download for printing", f"compliance-report-{day}.html").read_text()
     )
     inspector.submit("Open the report", {"To": "2020-12-31"})
-    inspector.see("The period ends before the members' audit log begins")
+    inspector.see("The period ends before the audit log begins")
     assert {entry["user"] for entry in search(office.cluster, "--operation", "review.report", client="root")} == {
         "oidc:corp:inspector"
     }

@@ -4,6 +4,8 @@
 import pathlib
 import re
 import subprocess
+import tempfile
+import zipfile
 
 from selenium import webdriver
 from selenium.common.exceptions import WebDriverException
@@ -163,6 +165,20 @@ class ConsoleBrowser(webdriver.Chrome):
         path = self.downloads / name
         self.until(lambda: path.exists() and path.stat().st_size > 0, f"the download {name}")
         return path
+
+    def toggle(self, label, near=None):
+        """Changes a checkbox with the keyboard."""
+        found = self.until(lambda: self.execute_script(FIND, "label span bdi, label span", label, near), label)
+        self.execute_script("return arguments[0].closest('label').control", found).send_keys(Keys.SPACE)
+
+    def unpack_archive(self, name):
+        """Downloads the archive of an access request, and returns the new directory with its files."""
+        path = self.download("Download the archive", name)
+        directory = pathlib.Path(tempfile.mkdtemp(dir=self.downloads))
+        with zipfile.ZipFile(path) as archive:
+            archive.extractall(directory)
+        path.unlink()
+        return directory
 
     def sign_in(self, url, account=None, expected="Find a person"):
         """Signs in as an account of the issuer corp, or else with the certificate."""

@@ -26,6 +26,7 @@ const OPERATIONS = new Map(
     "index.find": "Search by an index",
     "pending.cancel": "Cancel a request",
     "pending.confirm": "Approve a request",
+    "pending.finish": "Remove misfiled versions",
     "policy.hold": "Place a hold",
     "policy.open_emergency": "Open emergency access",
     "policy.release_hold": "Request the release of a hold",

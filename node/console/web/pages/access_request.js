@@ -1,79 +1,97 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Exports a person's data for an access request. Files are offered only after the last page, so that a part of an export cannot
-// be taken for the whole. Their names omit the person, because browsers keep a list of downloads.
+// Exports a person's data for an access request. The archive is offered only after the last page, so that a part of an export
+// cannot be taken for the whole. Its name omits the person, because browsers keep a list of downloads.
+import { buildArchive } from "../archive/archive.js";
+import { PersonExport } from "../archive/person_export.js";
 import { lastPage, pages } from "../core/api.js";
-import { button, card, download, el, list, name, notice, table, timestamp } from "../core/dom.js";
+import { button, card, download, el, list, name, notice } from "../core/dom.js";
 import { count, number } from "../core/format.js";
 import { PERMANENT_HINT, field, form, submitButton } from "../core/forms.js";
 import { load } from "../core/loading.js";
 import { personLink } from "../core/router.js";
 import { noteActivity } from "../core/session.js";
-import { ExportSummary } from "./export_summary.js";
+import { disclosureForm } from "./disclosure_form.js";
 
 async function runExport(subject, reference, progress) {
   const person = await lastPage("review/describe-subject", { subject }, { purpose: reference });
   const expected = Number(person.versions ?? 0);
-  const summary = new ExportSummary(person, reference);
-  const parts = [];
+  const data = new PersonExport(subject, person, reference);
   // A page can have several megabytes, and the link may be slow.
   for await (const { lines = "" } of pages("subject/export", { subject }, { purpose: reference, timeoutMs: 60000 })) {
     noteActivity(); // or an export that outlasts the timeout could never finish
-    parts.push(new Blob([lines]));
-    for (const line of lines.split("\n").filter(Boolean)) summary.add(JSON.parse(line));
-    const done = summary.versions.length;
+    for (const line of lines.split("\n").filter(Boolean)) data.add(JSON.parse(line));
+    const done = data.versions.length;
     progress([
       el("progress", { "aria-label": "Export", value: done, max: expected + 1 }),
-      `Exported ${number(done)} of ${count(Math.max(done, expected), "version")}, and ${count(summary.accessCount, "access", "accesses")}. Keep this page open.`,
+      `Exported ${number(done)} of ${count(Math.max(done, expected), "version")}, and ${count(data.accesses.length, "access", "accesses")}. Keep this page open.`,
     ]);
   }
-  // A browser that has no space for a Blob reports that only when the Blob is read.
-  await new Blob([...parts, ...summary.documents.flatMap((file) => file.parts ?? [])]).slice(-1).arrayBuffer();
-  return { summary, parts };
+  return data;
 }
 
-function result({ summary, parts }) {
-  const stem = summary.fileStem;
-  const warnings = summary.warnings();
+function checks(data) {
+  const { totals } = data;
+  const warnings = [
+    ...data.warnings(),
+    ...(totals.audit_gaps ?? []),
+    totals.purge_pending > 0 &&
+      `${count(totals.purge_pending, "version")} may be about another person, and a removal waits for approval. ` +
+        "The archive omits those: have that decided, and export again.",
+  ].filter(Boolean);
   return [
-    card(
-      "1. Check the export",
-      warnings.length === 0
-        ? notice("good", "The export is complete.")
-        : notice(
+    warnings.length === 0
+      ? notice("good", "The export is complete.")
+      : notice(
+          "warn",
+          el("strong", "Read this before you respond. Your operations team can help with it."),
+          list(warnings),
+        ),
+    list([
+      `${count(data.versions.filter(({ line }) => line.current).length, "current record")}, and ${count(totals.versions, "version")} in all.`,
+      data.retention(),
+    ]),
+  ];
+}
+
+function result(data) {
+  const { content, choice } = disclosureForm(data);
+  // The name has the reference, so that the archives of two people are not mixed up.
+  const fileName = `access-request-${data.reference.replace(/[^\w-]+/g, "-").slice(0, 60)}.zip`;
+  const status = el("div.stack");
+  const save = () =>
+    load(status, async () => {
+      const { file, mentions } = await buildArchive(data, choice());
+      download(fileName, [file]);
+      return [
+        notice("good", `${fileName} is in your downloads. Unpack it, and open summary.html.`),
+        mentions.length > 0 &&
+          notice(
             "warn",
-            el("strong", "Read this before you respond. Your operations team can help with it."),
-            list(warnings),
+            el(
+              "strong",
+              "Records in the archive still mention these topics of withheld records. Search the summary for them.",
+            ),
+            list(mentions.map((topic) => name(topic))),
           ),
-      list(summary.overview()),
-    ),
+      ];
+    });
+  return [
+    card("1. Check the export", checks(data)),
+    card("2. Choose what the person may see", content),
     card(
-      "2. Download it",
+      "3. Download the archive",
       el(
         "p",
-        "The summary is for the person to read or print. The data file has every detail, in a form that other systems can use.",
+        "It has a summary for the person to read or print, their documents, and the exact data for other systems.",
       ),
-      el(
-        "div.buttons",
-        button("Download the summary", () => download(`${stem}.html`, [summary.toHtml()]), "primary"),
-        button("Download the data file", () => download(`${stem}.jsonl`, parts)),
-      ),
-      summary.documents.length > 0 &&
-        table(
-          "Documents",
-          ["Document", "Written", "Download"],
-          summary.documents.map((file) => [
-            name(file.key),
-            timestamp(file.timeMs),
-            file.parts ? button(file.fileName, () => download(file.fileName, file.parts), "link") : "Removed",
-          ]),
-        ),
+      el("div.buttons", button("Download the archive", save, "primary")),
+      status,
     ),
     card(
-      "3. Review it, and hand it over",
+      "4. Read it, and hand it over",
       list([
-        "The files name members of staff, and may mention other people. The data file also has network addresses, and the cases and " +
-          "reasons of legal holds. Remove what you must not disclose, for example by copying the summary into a word processor.",
+        "Records and documents may mention other people. If you must not disclose something, change your choice, and download the archive again.",
         "Add any data that your organization keeps elsewhere.",
         "Send the result by a secure channel. Then delete your copies: they are not encrypted, and no erasure reaches them.",
       ]),

@@ -1,0 +1,187 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the archive with which a privacy officer responds to an access request, in Chromium."""
+
+import base64
+import json
+import os
+import re
+
+import pytest
+
+from harness.console.office import DANA, Office
+
+NOTE = b"Symptom: a persistent cough.\n"
+# Its layout, and the digits of its numbers, are those of a FHIR server.
+OBSERVATION = """{"resourceType": "Observation", "id": "o1", "status": "%s",
+  "code": {"coding": [{"system": "http://loinc.org", "code": "29463-7", "display": "Body Weight"}], "text": "Body Weight"},
+  "effectiveDateTime": "2026-03-04T10:20:30+00:00", "accession": 12345678901234567890123,
+  "valueQuantity": {"value": 71.50, "unit": "kg", "system": "http://unitsofmeasure.org", "code": "kg"},
+  "note": [{"text": "the neighbor has reported this"}]}"""
+DOCUMENT = {
+    "resourceType": "DocumentReference",
+    "content": [{"attachment": {"contentType": "text/plain; charset=utf-8", "data": base64.b64encode(NOTE).decode()}}],
+}
+
+
+@pytest.fixture(scope="module")
+def office(tmp_path_factory):
+    with Office(tmp_path_factory.mktemp("archive")) as office:
+        yield office
+
+
+def prepare(office, person):
+    dana = office.sign_in("dana")
+    dana.open_person(person)
+    dana.press("Respond to an access request")
+    dana.submit("Prepare the export", {"Your reference for the request": "SAR 17"})
+    dana.see("Choose what the person may see")
+    return dana
+
+
+def lines_of(archive, kind):
+    lines = map(json.loads, (archive / "data.jsonl").read_text().splitlines())
+    return [line for line in lines if line["type"] == kind]
+
+
+def text_of(archive):
+    return "".join(path.read_text(errors="replace") for path in archive.rglob("*") if path.is_file())
+
+
+def test_the_archive_has_a_readable_summary_the_documents_and_the_exact_data(office, tmp_path):
+    office.admit("cai")
+    scan = tmp_path / "scan.pdf"
+    scan.write_bytes(os.urandom(2_500_000))
+    office.cluster.run("app", f"blob put person/cai/scan --file {scan} --media-type application/pdf")
+    for status in ("preliminary", "final"):
+        office.put("person/cai/fhir/1", OBSERVATION % status)
+    for key in ("2", "3"):
+        office.put(f"person/cai/fhir/{key}", json.dumps(DOCUMENT))
+    dana = prepare(office, "cai")
+    dana.see(r"The export is complete.*6 current records, and 8 versions")
+    dana.press("Choose everything")
+    archive = dana.unpack_archive("access-request-SAR-17.zip")
+
+    assert {path.name: path.read_bytes() for path in (archive / "documents").iterdir()} == {
+        "document-1.txt": NOTE,
+        "document-2.pdf": scan.read_bytes(),
+    }
+    observations = [line["json"] for line in lines_of(archive, "record") if line["record_type"] == "Observation"]
+    assert observations == [json.loads(OBSERVATION % status) for status in ("final", "preliminary")]
+    assert '"value":71.50' in (archive / "data.jsonl").read_text()
+    assert {
+        (entry["user"], entry["purpose"], entry["outcome"]) for entry in office.entries("cai", "subject.export")
+    } == {(DANA, "SAR 17", "admitted")}
+
+    dana.get((archive / "summary.html").as_uri())
+    dana.see(r"retained until.*Contents.*Document reference: 2 records\s+Observation: 1 record.*Documents: 2 files")
+    dana.see(r"Status\s+final\s+Code\s+Body Weight\s+Effective\s+2026-03-04 10:20:30 UTC.*Value\s+71\.50 kg")
+    dana.see(r"Only its differences are shown\.\s+Status\s+preliminary\s+Patient")
+    dana.see(r"Current version.*penicillin.*none.*dr-jones \(claimed\)\s+ward-round\s+Read\s+1")
+    assert "{" not in dana.text() and DOCUMENT["content"][0]["attachment"]["data"] not in dana.text()
+    assert "Withheld" not in dana.text()
+    dana.check_accessibility()
+
+
+def test_the_archive_has_only_what_the_officer_has_listed(office):
+    office.admit("dev")
+    office.put("person/dev/fhir/1", OBSERVATION % "final")
+    office.put("person/dev/safeguarding/1", "an allegation", "inspector-lee", "enquiry-12")
+    office.cluster.run("root", "hold place person/dev/ --case inquest-4 --reason coroner")
+    dana = prepare(office, "dev")
+    nothing = dana.unpack_archive("access-request-SAR-17.zip")
+    assert lines_of(nothing, "record") == [] and "penicillin" not in text_of(nothing)
+    assert "dana" not in text_of(nothing) and "Withheld: 4 records" in text_of(nothing)
+
+    dana.press("Choose everything")
+    dana.toggle("Safeguarding")
+    dana.press("Fields of Observation")
+    dana.toggle("Note")
+    dana.check_accessibility()
+    archive = dana.unpack_archive("access-request-SAR-17.zip")
+    text = text_of(archive)
+    assert "Body Weight" in text and "dr-jones" in text and "Withheld: 1 field" in text
+    secrets = ("neighbor", "allegation", "safeguarding", "inspector-lee", "enquiry-12", "inquest-4", "coroner", "127.")
+    assert [secret for secret in secrets if secret in text.lower()] == []
+    assert {field for line in lines_of(archive, "access") for field in line} == {
+        *("type", "time", "account", "on_behalf_of", "end_user_verified", "purpose", "request", "keys")
+    }
+
+
+def archive_without(office, person, *labels):
+    """Returns the browser, and the archive with everything but the checkboxes of the labels."""
+    dana = prepare(office, person)
+    dana.press("Choose everything")
+    for label in labels:
+        dana.press(label) if label.startswith("Fields of") else dana.toggle(label)
+    return dana, dana.unpack_archive("access-request-SAR-17.zip")
+
+
+def test_each_reader_of_an_included_record_is_listed_and_reveals_no_other(office):
+    cluster = office.cluster
+    for key in "fhir/Observation/1", "fhir/Flag/1":
+        office.put(f"person/eve/{key}", json.dumps({"resourceType": key.split("/")[1]}))
+    for reader, prefix in ("clerk-1", "fhir/Obs"), ("clerk-2", "fhir/"), ("inspector-lee", "fhir/Flag/"):
+        cluster.run("app", f"get person/eve/{prefix} --prefix --on-behalf-of {reader} --purpose chart")
+    cluster.call(
+        None,
+        "kv/txn",
+        client="app",
+        headers={"on-behalf-of": "clerk-3", "purpose": "referral"},
+        compare=[{"key": b"person/eve/fhir/Observation/1", "target": "VERSION", "result": "GREATER"}],
+        success=[{"request_put": {"key": b"person/eve/fhir/Flag/1", "value": b'{"resourceType": "Flag"}'}}],
+    )
+    office.put("person/eve/letter/bloggs", "another person's letter", "clerk-4", "oncology")
+    cluster.run("app", "del person/eve/letter/bloggs")
+    cluster.run("root", "purge person/eve/letter/bloggs --reason misfiled")
+
+    _, archive = archive_without(office, "eve", "Flag")
+    accesses = {line.get("on_behalf_of"): line for line in lines_of(archive, "access")}
+    assert [accesses[f"clerk-{number}"].get("purpose") for number in (1, 2, 3)] == ["chart", "chart", None]
+    assert accesses["clerk-3"]["request"] == "Check"
+    assert not re.findall("Flag|inspector-lee|referral|bloggs|oncology", text_of(archive))
+
+
+def test_a_copy_of_something_withheld_is_withheld_or_pointed_out(office):
+    diagnosis = {"coding": [{"system": "http://snomed.info/sct", "display": "Epilepsy"}]}
+    narrative = {"status": "generated", "div": "<div>the neighbor has reported this</div>"}
+    for key, value in {
+        "1": DOCUMENT,
+        "2": {"resourceType": "DiagnosticReport", "presentedForm": [DOCUMENT["content"][0]["attachment"]]},
+        "3": {"resourceType": "Condition", "code": diagnosis, "severity": "grave"},
+        "4": {"resourceType": "Encounter", "reasonCode": [diagnosis]},
+        "5": {"resourceType": "Bundle", "entry": [{"resource": {"resourceType": "Condition", "severity": "grave"}}]},
+        "6": {**json.loads(OBSERVATION % "final"), "text": narrative},
+    }.items():
+        office.put(f"person/fay/fhir/{key}", json.dumps(value))
+    for value in "\ufeff" + OBSERVATION % "final", OBSERVATION % "truncated" + ",", OBSERVATION % "amended":
+        office.put("person/fay/fhir/7", value)
+    dana, archive = archive_without(office, "fay", "Document reference", "Condition", "Fields of Observation", "Note")
+    dana.see(r"still mention these topics[^\n]*\s+Epilepsy")
+    assert not (archive / "documents").exists() and not re.findall("neighbor|grave", text_of(archive))
+
+
+def test_the_summary_changes_no_meaning(office):
+    markup = "<div>Troponin &lt;5, load 10<sup>5</sup><script>document.write('ran')</script></div>"
+    question = {"text": "Cancer"}
+    for key, value in {
+        "lab/1": {"result": {"code": "potassium", "value": 5.9, "unit": "mmol/L"}, "allergies": None, "HER2-": True},
+        "message/1": {"body": {"contentType": "text/plain", "data": "negative"}},
+        "fhir/1": {"resourceType": "DiagnosticReport", "text": {"status": "additional", "div": markup}},
+        "fhir/2": {"resourceType": "Basic", "item": [{"text": "Mother", "item": [question]}, question]},
+        "fhir/3": {
+            "resourceType": "Claim",
+            "about": {"reference": "urn:uuid:o1"},
+            "valueString": "a",
+            "valueCode": "b",
+        },
+    }.items():
+        office.put(f"person/gus/{key}", json.dumps(value))
+    office.put("person/gus/fhir/4", OBSERVATION % "final")
+    dana, archive = archive_without(office, "gus")
+    dana.get((archive / "summary.html").as_uri())
+    dana.see(r"potassium.*Allergies\s+\(No value\)\s+HER2-\s+Yes.*negative")
+    dana.see(r"About\s+2026-03-04: Body Weight\s+Value \(valueString\)\s+a\s+Value \(valueCode\)\s+b")
+    dana.see(r"Mother\W*Item\W*\(\W*Text\W*Cancer\s*\)")
+    dana.get((archive / "documents/document-1.html").as_uri())
+    dana.switch_to.frame(0)
+    assert dana.find_element("tag name", "div").text == "Troponin <5, load 105" and dana.find_element("tag name", "sup")
