@@ -129,8 +129,14 @@ static void put_list(struct load_client *client)
 static void put_range(struct load_client *client)
 {
     client->key = key_number(cursor);
-    put_key(&client->request, 1, client->key);
-    put_key(&client->request, 2, key_number(load_options.keys));
+    if (load_options.per_subject > 0 &&
+        load_options.op == LOAD_RANGE) { /* the names of subjects are in no order */
+        memcpy(put_bytes(&client->request, 1, strlen("person/")), "person/", strlen("person/"));
+        memcpy(put_bytes(&client->request, 2, strlen("person0")), "person0", strlen("person0"));
+    } else {
+        put_key(&client->request, 1, client->key);
+        put_key(&client->request, 2, key_number(load_options.keys));
+    }
     put_number(&client->request, 3, load_options.per_call);
     put_number(&client->request, 4, page_revision);
     put_number(&client->request, 9, load_options.op == LOAD_COUNT);
@@ -283,8 +289,9 @@ static void check_record(struct sr_reader record, uint64_t first, uint64_t last)
     name_key(high, last);
     struct field field = find_field(record, 1);
     struct sr_bytes key = sr_read_bytes(&field.content, field.value);
-    expect(key.size == key_bytes() && memcmp(key.data, low, key.size) >= 0 &&
-               memcmp(key.data, high, key.size) <= 0,
+    bool spans_subjects = load_options.per_subject > 0 && load_options.op == LOAD_RANGE;
+    expect(key.size == key_bytes() && (spans_subjects || (memcmp(key.data, low, key.size) >= 0 &&
+                                                          memcmp(key.data, high, key.size) <= 0)),
            "an unexpected key");
     field = find_field(record, 5);
     struct sr_bytes value = sr_read_bytes(&field.content, field.value);

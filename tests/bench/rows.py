@@ -22,6 +22,7 @@ from patients import patients
 from python_clients import python_calls
 from record_size import record_bytes
 from records import indexed, records
+from responses import feed, list_across
 from scale import audit_search, audit_since, erasure_bytes, erasure_latency
 from shares import under_attack
 from tokens import token_gets
@@ -34,6 +35,8 @@ GROUPS = {
     "erasure": {"subjects": True, "backups": "on request"},
     "indexes": {"subjects": True, "backups": "scheduled"},
     "blobs": {},
+    "responses": {"subjects": True, "backups": "scheduled"},
+    "feed": {"subjects": True, "backups": "scheduled"},
     "tokens": {"subjects": True, "backups": "scheduled"},
     "patients": {"subjects": True, "backups": "scheduled"},
     "people": {"subjects": True, "voters": (1,), "backups": "on request"},
@@ -49,7 +52,7 @@ GROUPS = {
     "steady": {"backups": "scheduled"},
     "steady-2k": {"backups": "scheduled"},
 }
-SCALE_GROUPS = {"erasure", "audit", "fhir"}  # compared only with an older build
+SCALE_GROUPS = {"erasure", "audit", "fhir", "responses", "feed"}  # compared only with an older build
 # The groups that have a table of their own, and what that compares them with.
 OWN_TABLES = {
     "indexes": ("PostgreSQL", "before"),
@@ -460,6 +463,9 @@ ROWS = {
         )
         for suffix, clients, who in (("-1", 1, "1 client"), ("", 64, "64 clients"))
     },
+    "across-1": row("responses", "audited list of 200 across 4 people, 1 client", "/s", list_across, clients=1),
+    "across": row("responses", "audited list of 200 across 4 people, 64 clients", "/s", list_across, clients=64),
+    "feed": row("feed", "audited change feed, records", "/s", feed),
     "token-get": row("tokens", "audited get with an RS256 token of 1 KB, 64 clients", "/s", token_gets, clients=64),
     **{
         f"index-{op}{suffix}": row("indexes", f"{title}, {who}", "/s", indexed, op=op, clients=clients)
