@@ -141,9 +141,9 @@ def test_each_reader_of_an_included_record_is_listed_and_reveals_no_other(office
     assert not re.findall("Flag|inspector-lee|referral|bloggs|oncology", text_of(archive))
 
 
-def test_a_copy_of_something_withheld_is_withheld_or_pointed_out(office):
+def test_a_copy_of_something_withheld_is_withheld_or_pointed_out(office, tmp_path):
     diagnosis = {"coding": [{"system": "http://snomed.info/sct", "display": "Epilepsy"}]}
-    narrative = {"status": "generated", "div": "<div>the neighbor has reported this</div>"}
+    narrative = {"id": "n1", "status": "generated", "div": "<div>the neighbor has reported this</div>"}
     for key, value in {
         "1": DOCUMENT,
         "2": {"resourceType": "DiagnosticReport", "presentedForm": [DOCUMENT["content"][0]["attachment"]]},
@@ -155,6 +155,9 @@ def test_a_copy_of_something_withheld_is_withheld_or_pointed_out(office):
         office.put(f"person/fay/fhir/{key}", json.dumps(value))
     for value in "\ufeff" + OBSERVATION % "final", OBSERVATION % "truncated" + ",", OBSERVATION % "amended":
         office.put("person/fay/fhir/7", value)
+    office.put("person/fay/results/1", json.dumps([{"resourceType": "Condition", "severity": "grave"}]))
+    (tmp_path / "note").write_bytes(NOTE)
+    office.cluster.run("app", f"blob put person/fay/letter/1 --file {tmp_path / 'note'}")
     dana, archive = archive_without(office, "fay", "Document reference", "Condition", "Fields of Observation", "Note")
     dana.see(r"still mention these topics[^\n]*\s+Epilepsy")
     assert not (archive / "documents").exists() and not re.findall("neighbor|grave", text_of(archive))

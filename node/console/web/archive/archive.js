@@ -7,7 +7,7 @@ import { zip } from "./zip.js";
 
 /** Returns the ZIP `file` of the PersonExport `data` as a Blob. `choice` and the returned `mentions` are as for `disclose`. */
 export async function buildArchive(data, choice) {
-  const disclosed = disclose(data, choice);
+  const disclosed = await disclose(data, choice);
   const lines = [...disclosed.versions, ...disclosed.accesses].map((line) => `${JSON.stringify(line)}\n`);
   const file = await zip([
     ["summary.html", new Blob([summaryOf(data, disclosed, choice)])],

@@ -5,8 +5,9 @@
 // Everything here copies what a list names, and nothing removes what a list forbids. So a field that a later release adds to the
 // export, or that an application adds to its records, is withheld until it is listed.
 import { actorOf, discloseAccesses } from "./accesses.js";
+import { Copies } from "./copies.js";
 import { Documents } from "./documents.js";
-import { isAttachment, isNarrative, isText, objectsIn, topicOf } from "./fhir.js";
+import { isText, objectsIn, topicOf } from "./fhir.js";
 import { CONTENTS, textOf } from "./person_export.js";
 
 /** A version that waits for a purge may be about another person. If a key has no others, its deletion is about that person too. */
@@ -14,34 +15,6 @@ function findMisfiled(versions) {
   const pendingKeys = new Set(versions.filter(({ line }) => line.purge_pending).map(({ key }) => key));
   const ownKeys = new Set(versions.filter(({ line }) => !line.purge_pending && !line.deleted).map(({ key }) => key));
   return new Set(versions.filter(({ line, key }) => line.purge_pending || (pendingKeys.has(key) && !ownKeys.has(key))));
-}
-
-/** Finds the chosen fields that are copies of something withheld. FHIR servers store a note in two resources, for example. */
-class Copies {
-  #attachments = new Set();
-  #incompleteTypes = new Set();
-
-  constructor(versions, isChosen) {
-    for (const version of versions)
-      for (const [name, value] of version.fields ?? []) {
-        if (isChosen(version, name)) continue;
-        this.#incompleteTypes.add(version.type);
-        if (name === "data") this.#attachments.add(value); // of a Binary
-        for (const object of objectsIn(version.isObject && value))
-          if (isAttachment(object)) this.#attachments.add(object.data);
-      }
-  }
-
-  /** A narrative repeats any field, and so may a text that could not be divided into fields. */
-  has(version, name, value) {
-    if (!version.isObject) return !version.isDocument && this.#incompleteTypes.has(version.type);
-    return [...objectsIn({ [name]: value, contentType: version.fields.get("contentType") })].some(
-      (object) =>
-        (isAttachment(object) && this.#attachments.has(object.data)) ||
-        (name !== "resourceType" && this.#incompleteTypes.has(object.resourceType)) ||
-        (isNarrative(object) && this.#incompleteTypes.has(version.type)),
-    );
-  }
 }
 
 function discloseVersion(version, fields, choice, documents) {
@@ -76,18 +49,26 @@ function findMentions(withheld, lines) {
  * `mentions` is a warning for the officer, and must not be in the archive.
  * `choice` has `fields`, a Map from each included type to the Set of its included fields, and the flags `staff` and `purposes`.
  */
-export function disclose(data, choice) {
+export async function disclose(data, choice) {
   const documents = new Documents();
   const misfiled = findMisfiled(data.versions);
-  const own = data.versions.filter((version) => !misfiled.has(version));
-  const isChosen = (version, name) => choice.fields.get(version.type)?.has(name);
-  const copies = new Copies(own, isChosen);
-  const fieldsOf = (version) =>
-    [...(version.fields ?? [])].filter(([name, value]) => isChosen(version, name) && !copies.has(version, name, value));
-  const versions = own
-    .filter(({ type }) => choice.fields.has(type))
-    .map((version) => discloseVersion(version, fieldsOf(version), choice, documents));
-  const withheld = data.versions.filter((version) => misfiled.has(version) || !choice.fields.has(version.type));
+  const isShown = (version) => !misfiled.has(version) && choice.fields.has(version.type);
+  const isChosen = (version, name) => isShown(version) && choice.fields.get(version.type).has(name);
+  const copies = new Copies();
+  for (const version of data.versions)
+    for (const [name, value] of version.fields ?? [])
+      if (!isChosen(version, name)) copies.addWithheld(version, name, value, misfiled.has(version));
+  const withheld = data.versions.filter((version) => !isShown(version));
+  // The purpose of a transaction can be about any of its writes.
+  const withheldRevisions = new Set(withheld.map(({ line }) => line.mod_revision));
+  const versions = [];
+  for (const version of data.versions.filter(isShown)) {
+    const fields = [];
+    for (const [name, value] of version.fields ?? [])
+      if (isChosen(version, name) && !(await copies.has(version, name, value))) fields.push([name, value]);
+    const purposes = choice.purposes && !withheldRevisions.has(version.line.mod_revision);
+    versions.push(discloseVersion(version, fields, { ...choice, purposes }, documents));
+  }
   const shownKeys = new Set(versions.map(({ key }) => key));
   const withheldKeys = [...new Set(withheld.map(({ key }) => key))];
   const accesses = discloseAccesses(data, [...shownKeys], withheldKeys, choice);

@@ -66,4 +66,4 @@ export class Documents {
 
 /** Whether `value` is the narrative of `resource`, and only repeats its fields. */
 export const isGenerated = (value, resource) =>
-  value === resource.text && isNarrative(value) && value.status === "generated";
+  value === resource.text && isNarrative(value) && value.status === "generated" && Object.keys(value).length === 2;

@@ -23,7 +23,7 @@ export const isObject = (value) => typeof value === "object" && value !== null &
 const hasOnly = (value, names) => isObject(value) && Object.keys(value).every((name) => names.includes(name));
 
 export const isAttachment = (value) => isText(value.contentType) && isText(value.data);
-export const isNarrative = (value) => hasOnly(value, ["status", "div"]) && isText(value.div);
+export const isNarrative = (value) => isObject(value) && isText(value.div);
 
 /** Yields `value` if it is an object, and all objects within it. */
 export function* objectsIn(value) {

@@ -2,7 +2,7 @@
 //
 // Shows a JSON value as labeled fields. Within a FHIR resource, the common data types become a phrase.
 import { el } from "../core/dom.js";
-import { isAttachment, isNarrative, isObject, isText, phraseOf, timeText } from "./fhir.js";
+import { isAttachment, isObject, isText, phraseOf, timeText } from "./fhir.js";
 
 const DEPTH_MAX = 12;
 const FHIR_CHOICE =
@@ -45,9 +45,8 @@ export function valueOf(value, fhir, depth = 0) {
   if (phrase) return phrase;
   const path = fhir?.pathOf(value);
   const link = path && el("a", { href: path }, path);
-  if (link && isNarrative(value)) return link;
   const fields = fieldsOf(
-    Object.entries(link && isAttachment(value) ? { ...value, data: link } : value),
+    Object.entries(link ? { ...value, [isAttachment(value) ? "data" : "div"]: link } : value),
     fhir,
     depth + 1,
   );
