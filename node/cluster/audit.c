@@ -8,6 +8,18 @@
 
 #define TIMEOUT_MS 2000
 
+struct proposal {
+    struct sr_proposer *proposer;
+    const char *actor;
+};
+
+static bool propose(void *arg, const Strongroom__V1__AuditChange *change)
+{
+    const struct proposal *proposal = arg;
+    return sr_proposer_propose(proposal->proposer, SR_COMMAND(AUDIT, audit, sr_unconst(change)),
+                               proposal->actor, TIMEOUT_MS) == SR_API_NONE;
+}
+
 void sr_audit_policy_tick(struct sr_audit_expiry *expiry, const struct sr_config *config,
                           uint64_t self, struct sr_store *store, struct sr_proposer *proposer)
 {
@@ -18,12 +30,11 @@ void sr_audit_policy_tick(struct sr_audit_expiry *expiry, const struct sr_config
         sr_audit_expiry_close(expiry);
         return;
     }
-    const struct sr_audit_expiry_options options = {
-        .store = store, .backup = config->backup, .member_id = self};
-    Strongroom__V1__AuditPrune prune;
-    if (sr_audit_expiry_step(expiry, &options, &prune)) {
-        Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(PRUNE, prune, &prune);
-        (void)sr_proposer_propose(proposer, SR_COMMAND(AUDIT, audit, &change), config->name,
-                                  TIMEOUT_MS);
-    }
+    struct proposal proposal = {proposer, config->name};
+    const struct sr_audit_expiry_options options = {.store = store,
+                                                    .backup = config->backup,
+                                                    .member_id = self,
+                                                    .propose = propose,
+                                                    .arg = &proposal};
+    sr_audit_expiry_step(expiry, &options);
 }

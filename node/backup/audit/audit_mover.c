@@ -349,6 +349,12 @@ static void take_step(struct sr_moved_source *base, const struct sr_audit_step_r
     source->was_used = true;
 }
 
+static bool propose_change(void *arg, const Strongroom__V1__AuditChange *change)
+{
+    const struct sr_backup_context *context = ((struct sr_audit_mover *)arg)->context;
+    return context->env.audit(context->env.arg, change) == SR_API_NONE;
+}
+
 /* The controller does this for the entries in the database (node/cluster/audit.h). A standby takes
  * part too, because it may be the only second member. */
 static void propose_expiry(struct sr_audit_mover *mover, const Strongroom__V1__AuditState *state)
@@ -358,13 +364,13 @@ static void propose_expiry(struct sr_audit_mover *mover, const Strongroom__V1__A
     const struct sr_audit_expiry_options options = {.store = context->store,
                                                     .backup = context->config,
                                                     .moved = &source.base,
-                                                    .member_id = context->member_id};
-    Strongroom__V1__AuditPrune prune;
+                                                    .member_id = context->member_id,
+                                                    .propose = propose_change,
+                                                    .arg = mover};
     if (state->n_moved == 0) {
         sr_audit_expiry_close(&mover->expiry);
-    } else if (sr_audit_expiry_step(&mover->expiry, &options, &prune)) {
-        Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(PRUNE, prune, &prune);
-        (void)context->env.audit(context->env.arg, &change); /* the next step repeats it */
+    } else {
+        sr_audit_expiry_step(&mover->expiry, &options);
     }
     if (!source.was_used) {
         sr_moved_entries_forget(mover->entries);

@@ -5,7 +5,8 @@
  * member proposes a prune, it reads the entries:
  *
  * 1. Find the oldest entries that are due by their age, and that every target has.
- * 2. Examine them in order, over as many calls as that takes. Stop at one that must be kept.
+ * 2. Catch up with the cluster. Examine them in order, over as many calls as that takes. Stop at
+ * one that must be kept.
  * 3. Propose the prune of those before it, with the digest of the holds. Apply ignores the prune if
  *    that has changed.
  *
@@ -19,6 +20,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "proto/command.h"
 #include "proto/level.h"
 #include "proto/message.h"
 #include "storage/audit/scope.h"
@@ -34,6 +36,9 @@
 #define STEPS_PER_CALL 32
 /* The longest pause after unreadable entries. A short retention has a shorter one. */
 #define RETRY_MS_MAX UINT64_C(3600000)
+
+/* An examination that has hung for this long starts over. */
+#define PAUSE_MS_MAX UINT64_C(300000)
 
 /* What one call knows. */
 struct round {
@@ -58,7 +63,6 @@ static void round_close(struct round *round)
 void sr_audit_expiry_close(struct sr_audit_expiry *expiry)
 {
     sr_buf_wipe(&expiry->kept_key);
-    sr_buf_close(&expiry->prune_record);
     sr_policy_cache_close(&expiry->policy);
     *expiry = (struct sr_audit_expiry){0};
 }
@@ -172,7 +176,10 @@ static int examine_step(struct round *round, struct sr_err *err)
         wait_for_unreadable(round, &step);
         return SR_AGAIN;
     }
-    if (expiry->retry_ms != 0) { /* they have become readable */
+    uint64_t previous_ms = expiry->read_ms;
+    expiry->read_ms = sr_clock_monotonic_ms();
+    if (expiry->retry_ms != 0 ||
+        (expiry->cleared > 0 && expiry->read_ms - previous_ms > PAUSE_MS_MAX)) {
         start_over(round);
         return SR_OK;
     }
@@ -205,13 +212,55 @@ static int check_kept_key(struct round *round, struct sr_err *err)
     return SR_OK;
 }
 
+static void start_over_if_outdated(struct round *round)
+{
+    const struct sr_audit_expiry *expiry = round->expiry;
+    uint64_t holds_digest = sr_hold_set_summary(round->retention.holds).digest;
+    if (expiry->holds_digest != holds_digest || expiry->policy_version != expiry->policy.version) {
+        start_over(round);
+    }
+}
+
+/* After a failure, this member may have been cut off, so it forgets what it has examined. */
+static bool propose(struct round *round, struct sr_bytes prune_record)
+{
+    const struct sr_audit_expiry_options *options = round->options;
+    Strongroom__V1__AuditPrune prune = STRONGROOM__V1__AUDIT_PRUNE__INIT;
+    prune.prune_record = sr_binary_from(prune_record);
+    prune.member_id = options->member_id;
+    if (sr_store_feature_level(options->store) >= SR_LEVEL_MOVED_ENTRIES) {
+        prune.holds_digest = round->expiry->holds_digest;
+    }
+    Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(PRUNE, prune, &prune);
+    bool is_applied = options->propose(options->arg, &change);
+    if (!is_applied) {
+        start_over(round);
+    }
+    return is_applied;
+}
+
+/* A member that returns from an outage would not know that a person is retained again. Once it has
+ * applied a command of its own, it has all earlier ones. A prune without a record changes nothing.
+ */
+static int catch_up(struct round *round, struct sr_err *err)
+{
+    if (!propose(round, (struct sr_bytes){0})) {
+        return sr_err_set(err, SR_AGAIN, "this member may be behind");
+    }
+    sr_policy_cache_refresh(&round->expiry->policy, round->options->store);
+    sr_retention_close(&round->retention);
+    round->retention = sr_store_retention(round->options->store);
+    start_over_if_outdated(round);
+    return SR_OK;
+}
+
 /* Advances the examination toward the entry @until. */
 static int examine(struct round *round, uint64_t until, struct sr_err *err)
 {
     struct sr_audit_expiry *expiry = round->expiry;
-    uint64_t holds_digest = sr_hold_set_summary(round->retention.holds).digest;
-    if (expiry->holds_digest != holds_digest || expiry->policy_version != expiry->policy.version) {
-        start_over(round);
+    start_over_if_outdated(round);
+    if (expiry->kept_key.size == 0) {
+        SR_TRY(catch_up(round, err));
     }
     if (!can_keep(round)) {
         expiry->cleared = until; /* nothing needs to be read */
@@ -219,7 +268,10 @@ static int examine(struct round *round, uint64_t until, struct sr_err *err)
     round->until = until;
     for (unsigned i = 0;
          i < STEPS_PER_CALL && expiry->cleared < until && expiry->kept_key.size == 0; i++) {
-        SR_TRY(examine_step(round, err));
+        int status = examine_step(round, err);
+        if (status != SR_OK) {
+            return status == SR_AGAIN ? SR_OK : status; /* the earlier entries can still expire */
+        }
     }
     return SR_OK;
 }
@@ -270,9 +322,8 @@ static int find_expired(struct round *round, uint64_t until, struct sr_audit_lin
     return SR_OK;
 }
 
-bool sr_audit_expiry_step(struct sr_audit_expiry *expiry,
-                          const struct sr_audit_expiry_options *options,
-                          Strongroom__V1__AuditPrune *ret)
+void sr_audit_expiry_step(struct sr_audit_expiry *expiry,
+                          const struct sr_audit_expiry_options *options)
 {
     struct sr_store *store = options->store;
     SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(store);
@@ -284,11 +335,11 @@ bool sr_audit_expiry_step(struct sr_audit_expiry *expiry,
                                 membership->n_members != 1;
     if (awaits_second_member || !state->policy->enabled) {
         sr_audit_expiry_close(expiry);
-        return false;
+        return;
     }
     if (sr_clock_monotonic_ms() < expiry->retry_ms ||
         sr_backup_may_lack_holds(membership, catalog, options->backup)) {
-        return false;
+        return;
     }
     sr_policy_cache_refresh(&expiry->policy, store);
     round.policy = &expiry->policy.policy;
@@ -297,15 +348,9 @@ bool sr_audit_expiry_step(struct sr_audit_expiry *expiry,
     struct sr_audit_link base = {0};
     struct sr_err err = {0};
     int status = find_expired(&round, backed_up_until(options->backup, catalog), &base, &err);
-    sr_buf_clear(&expiry->prune_record);
-    if (sr_store_fail_if_corrupt(store, status, &err) != SR_OK || base.number == 0 ||
-        sr_audit_sign_prune_record(store, &base, &expiry->prune_record, &err) != SR_OK) {
-        return false;
+    SR_AUTO(sr_buf_close) struct sr_buf prune_record = {0};
+    if (sr_store_fail_if_corrupt(store, status, &err) == SR_OK && base.number > 0 &&
+        sr_audit_sign_prune_record(store, &base, &prune_record, &err) == SR_OK) {
+        (void)propose(&round, sr_buf_bytes(&prune_record));
     }
-    strongroom__v1__audit_prune__init(ret);
-    ret->prune_record = sr_binary_from(sr_buf_bytes(&expiry->prune_record));
-    ret->member_id = options->member_id;
-    ret->holds_digest =
-        sr_store_feature_level(store) >= SR_LEVEL_MOVED_ENTRIES ? expiry->holds_digest : 0;
-    return true;
 }

@@ -18,7 +18,7 @@ struct sr_audit_expiry {
     uint64_t policy_version;
     struct sr_buf kept_key; /* the next entry must be kept for this key (key_list.h); or empty */
     uint64_t retry_ms; /* the next entries were unreadable: wait for this monotonic time; or 0 */
-    struct sr_buf prune_record;
+    uint64_t read_ms;  /* when the last entries were read, by the monotonic clock */
     struct sr_policy_cache policy;
 };
 void sr_audit_expiry_close(struct sr_audit_expiry *expiry); /* zeroes it */
@@ -28,13 +28,15 @@ struct sr_audit_expiry_options {
     const struct sr_config_backup *backup; /* NULL: this node makes no backups */
     struct sr_moved_source *moved;         /* blocks; NULL: moved entries are unreadable */
     uint64_t member_id;
+    /* Proposes @change, and waits until this member has applied it. False: that has failed. */
+    bool (*propose)(void *arg, const Strongroom__V1__AuditChange *change);
+    void *arg;
 };
 
-/* Examines the next entries, with bounded work. Returns true if the caller should propose @ret,
- * which borrows from @expiry until the next call. Call it regularly, on one thread that may block.
- * A failure only delays the expiry; the store reports corruption itself. */
-bool sr_audit_expiry_step(struct sr_audit_expiry *expiry,
-                          const struct sr_audit_expiry_options *options,
-                          Strongroom__V1__AuditPrune *ret);
+/* Examines the next entries, with bounded work, and proposes the prune of those that can expire.
+ * Call it regularly, on one thread that may block. A failure only delays the expiry; the store
+ * reports corruption itself. */
+void sr_audit_expiry_step(struct sr_audit_expiry *expiry,
+                          const struct sr_audit_expiry_options *options);
 
 #endif

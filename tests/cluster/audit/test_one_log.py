@@ -2,6 +2,7 @@
 """Tests that the nodes give the same results before and after audit entries have moved, without a recovery key."""
 
 import contextlib
+import json
 import shutil
 
 import pytest
@@ -150,7 +151,13 @@ def test_an_unreadable_copy_does_not_hide_a_readable_one(tmp_path):
 
 
 def nurse_reads(cluster):
-    return [entry["keys"][0]["key"] for entry in search(cluster, "--on-behalf-of", "nurse")]
+    def attempt():
+        done = cluster.strongroom("audit", "search", "--on-behalf-of", "nurse", "--json", check=False)
+        assert done.returncode in (0, INCOMPLETE) or "try again" in done.stderr, done.stderr
+        return done.returncode in (0, INCOMPLETE) and done
+
+    found = wait_for(attempt, "a search that no prune interrupts")
+    return [json.loads(line)["keys"][0]["key"] for line in found.stdout.splitlines()]
 
 
 @pytest.mark.parametrize("is_moved", [False, True], ids=["in the database", "moved"])

@@ -4,6 +4,7 @@
  */
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/backup/backups.h"
+#include "storage/state/history/audit_expiry.h"
 #include "tests/unit/storage/audit_commands.h"
 
 static void add_word(struct sr_buf *text, struct sr_bytes word)
@@ -246,6 +247,34 @@ static void fill(struct fixture *fixture, unsigned count)
     fixture_flush(fixture);
 }
 
+struct proposals {
+    bool succeed;
+    unsigned barriers, prunes;
+};
+
+static bool count_proposal(void *arg, const Strongroom__V1__AuditChange *change)
+{
+    struct proposals *proposals = arg;
+    ++*(change->prune->prune_record.len > 0 ? &proposals->prunes : &proposals->barriers);
+    return proposals->succeed;
+}
+
+/* Its state may lack the write or the date that has made a person retained again. */
+static void a_member_examines_entries_only_after_it_has_caught_up(void **state)
+{
+    struct fixture *fixture = *state;
+    struct proposals proposals = {.succeed = false};
+    const struct sr_audit_expiry_options options = {
+        .store = fixture->store, .member_id = 1, .propose = count_proposal, .arg = &proposals};
+    SR_AUTO(sr_audit_expiry_close) struct sr_audit_expiry expiry = {0};
+    fill(fixture, 30);
+    sr_audit_expiry_step(&expiry, &options);
+    assert_true(proposals.barriers == 1 && proposals.prunes == 0);
+    proposals.succeed = true;
+    sr_audit_expiry_step(&expiry, &options);
+    assert_true(proposals.barriers == 2 && proposals.prunes == 1);
+}
+
 static void pruning_needs_two_clocks_and_the_cluster_key(void **state)
 {
     struct fixture *fixture = *state;
@@ -399,6 +428,7 @@ int main(void)
         commands_test(no_key_of_a_large_lease_is_left_out),
         commands_test(a_failed_transaction_names_every_key_that_it_observed),
         commands_test(the_longest_range_is_named_in_full_unless_it_is_rejected),
+        commands_test(a_member_examines_entries_only_after_it_has_caught_up),
         commands_test(pruning_needs_two_clocks_and_the_cluster_key),
         commands_test(moved_entries_expire_in_order_and_by_two_clocks),
         commands_test(an_interrupted_snapshot_resumes_within_the_audit_log),
