@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "proto/subject.h"
 #include "storage/audit/key_list.h"
+#include "storage/audit/scope.h"
 #include "storage/mvcc/dedup/request_ids.h"
 #include "storage/mvcc/lease/leases.h"
 #include "storage/state/audit/audit_apply.h"
