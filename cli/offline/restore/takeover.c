@@ -350,7 +350,10 @@ int restore_confirm_losses(void *arg, const struct sr_stage_result *result, stru
     const struct sr_err *audit_loss = restore->later_plan_loss.status != SR_OK
                                           ? &restore->later_plan_loss
                                           : &result->later_audit_loss;
-    if (audit_loss->status != SR_OK) {
+    /* That earlier loss includes these entries. Another would need a second run for its consent. */
+    const struct sr_loss *unreadable =
+        SR_LOSS(UNREADABLE_BACKUPS, NULL, restore->source.settings.url, restore->plan->cluster_id);
+    if (audit_loss->status != SR_OK && !losses_include(losses, unreadable->text)) {
         losses_list(losses,
                     SR_LOSS(LATER_AUDIT_ENTRIES, audit_loss->text, restore->source.settings.url));
     }

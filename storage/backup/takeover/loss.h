@@ -102,7 +102,7 @@
       "if disks were rolled back, add --distrust")                                                 \
     X(UNREADABLE_BACKUPS, true,                                                                    \
       "%.300s has backups of cluster %016" PRIx64 " that cannot be read: their changes of "        \
-      "users, the policy, holds, and erasures are not included",                                   \
+      "users, the policy, holds, and erasures, and their audit entries, are not included",         \
       "pass the key that decrypts them, or that signed their takeover, as --takeover-key")         \
     X(LATER_SIGNER, false,                                                                         \
       "%.300s has backups by a later signer, which are skipped: the writes after revision "        \
