@@ -324,7 +324,8 @@ def test_a_client_cannot_disguise_its_reads_and_a_slow_export_finishes(office):
     dana.execute_script(ADVANCE_CLOCK + "; release()", 600)
     dana.see("The export is complete")
     dana.execute_script(ADVANCE_CLOCK, 600)
-    summary = dana.download("Download the summary", "access-request-18.html").read_text()
+    dana.press("Choose everything")
+    summary = (dana.unpack_archive("access-request-18.zip") / "summary.html").read_text()
     assert summary.count("without the contents") == 1 and "Open emergency access" in summary
 
 
