@@ -56,6 +56,7 @@ def visit_person(browser):
     browser.submit("Prepare the export", {"Your reference for the request": "<b>"})
     browser.press("Choose everything")
     browser.press("Fields of Patient")
+    browser.see("Nhs ")  # the browser reports the opening later
     check(browser, "Scan", "Nhs ")
     summary = browser.unpack_archive("access-request--b-.zip") / "summary.html"
     browser.back()
