@@ -160,7 +160,8 @@ def test_a_promotion_loses_no_hold_with_one_corrupt_archive(tmp_path):
     with large_site(tmp_path, standbys=1) as site:
         cluster, [standby] = site.cluster, site.cluster.secondary
         failover.replicate(cluster)
-        standby.kill()
+        # A killed standby restarts from its last flush. This early, that can precede the key that signs the backups.
+        assert standby.stop() == 0
         cluster.strongroom(
             "hold", "place", "person/1/", "--case", "claim", "--reason", "claim", "--timeout", "1", check=False
         )

@@ -41,6 +41,8 @@ def test_the_command_and_the_page_show_what_is_wrong_under_load(backup_cluster):
             lambda: set(found := cluster.findings()) == expected and found == page_findings(follower),
             lambda: f"the same findings: {cluster.findings()}, {page_findings(follower)}",
         )
+        # Until a backup has failed, the finding has the failure of the announcement instead.
+        wait_for(lambda: "are failing" in page_findings(follower)["backup_failing", "far"]["text"], "a failed backup")
         shown = follow_runbook(cluster)
         assert shown.returncode == 8 and re.search(r"^revision +\d+$", shown.stdout, re.M)
         assert re.search(
