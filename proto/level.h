@@ -38,7 +38,7 @@
 #define SR_LEVEL_AUDITED_RESPONSES 2
 /* The section `attestations` of the policy. */
 #define SR_LEVEL_ATTESTATIONS 2
-/* AuditState.segment_keys and AuditPrune.holds_digest. */
+/* AuditState.segment_keys, and the checks of a prune (decision 0406). */
 #define SR_LEVEL_MOVED_ENTRIES 2
 /* AuditState.master_keys. */
 #define SR_LEVEL_MASTER_KEY_AGES 2

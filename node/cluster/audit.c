@@ -13,11 +13,11 @@ struct proposal {
     const char *actor;
 };
 
-static bool propose(void *arg, const Strongroom__V1__AuditChange *change)
+static void propose(void *arg, const Strongroom__V1__AuditChange *change)
 {
     const struct proposal *proposal = arg;
-    return sr_proposer_propose(proposal->proposer, SR_COMMAND(AUDIT, audit, sr_unconst(change)),
-                               proposal->actor, TIMEOUT_MS) == SR_API_NONE;
+    (void)sr_proposer_propose(proposal->proposer, SR_COMMAND(AUDIT, audit, sr_unconst(change)),
+                              proposal->actor, TIMEOUT_MS);
 }
 
 void sr_audit_policy_tick(struct sr_audit_expiry *expiry, const struct sr_config *config,

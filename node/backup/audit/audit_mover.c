@@ -349,10 +349,10 @@ static void take_step(struct sr_moved_source *base, const struct sr_audit_step_r
     source->was_used = true;
 }
 
-static bool propose_change(void *arg, const Strongroom__V1__AuditChange *change)
+static void propose_change(void *arg, const Strongroom__V1__AuditChange *change)
 {
     const struct sr_backup_context *context = ((struct sr_audit_mover *)arg)->context;
-    return context->env.audit(context->env.arg, change) == SR_API_NONE;
+    (void)context->env.audit(context->env.arg, change);
 }
 
 /* The controller does this for the entries in the database (node/cluster/audit.h). A standby takes

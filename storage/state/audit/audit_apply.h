@@ -122,6 +122,12 @@ int sr_audit_set_policy(struct sr_store *store, const Strongroom__V1__AuditPolic
 int sr_audit_execute(struct sr_store *store, const Strongroom__V1__AuditChange *command,
                      struct sr_err *err);
 
+/* Returns a revision that no entry exceeds which a member has reported as expired, or 0 if no
+ * report is pending. */
+int64_t sr_audit_expiring_revision(struct sr_store *store);
+/* Withdraws that report, if any, so that its entries are examined again (decision 0406). */
+int sr_audit_withdraw_expiry(struct sr_store *store, struct sr_err *err);
+
 /* Reassigns the audit state to this cluster, and returns the previous cluster's ID in
  * @ret_cluster_id. If there was no state (0), creates one with a random salt key. Not for apply,
  * which must be deterministic. A restore calls it when it writes its own entry. The new ID shows

@@ -139,6 +139,7 @@ int sr_audit_inherit(struct sr_store *store, uint64_t *ret_cluster_id, struct sr
         sr_system_record_current(store, SR_SYSTEM_AUDIT);
     *ret_cluster_id = state->cluster_id;
     Strongroom__V1__AuditState next = *state;
+    next.expired = 0; /* the records and their dates may now be those of another time */
     uint8_t random[SR_AUDIT_SALT_KEY_BYTES];
     if (next.salt_key.len == 0) {
         /* This runs before the cluster has other members, so it need not be deterministic. */
@@ -354,18 +355,57 @@ static bool ends_moved(const Strongroom__V1__AuditState *state, const struct sr_
                           (struct sr_bytes){link->hash, sizeof(link->hash)});
 }
 
-/* One wrong clock must not wipe out the log, so the first member only reports what has expired, and
- * a different one prunes, at most up to the reported entry. A request that goes further becomes the
- * new report. A cluster of one member has no second clock, and prunes at once. */
+/* One wrong clock must not wipe out the log, so a prune takes a report by one member, and then a
+ * confirmation by a different one, at most up to the reported entry. A cluster of one member has no
+ * second clock. It still reports first, because only a report can be withdrawn. */
+static bool confirms_report(struct sr_store *store, const Strongroom__V1__AuditState *state,
+                            uint64_t member_id, uint64_t last_entry)
+{
+    if (is_single_member(store)) {
+        return last_entry <= state->expired ||
+               sr_apply_feature_level(store) < SR_LEVEL_MOVED_ENTRIES;
+    }
+    return last_entry <= state->expired && member_id != state->expired_by;
+}
+
+static int report_expiry(struct sr_store *store, Strongroom__V1__AuditState next,
+                         const Strongroom__V1__AuditPrune *requested, uint64_t last_entry,
+                         struct sr_err *err)
+{
+    next.expired = last_entry;
+    next.expired_by = requested->member_id;
+    if (sr_apply_feature_level(store) >= SR_LEVEL_MOVED_ENTRIES) {
+        next.expiry_reports++;
+        next.expired_revision = requested->revision;
+    }
+    return install(store, next, err);
+}
+
+int64_t sr_audit_expiring_revision(struct sr_store *store)
+{
+    SR_SHARED const Strongroom__V1__AuditState *state =
+        sr_system_record_current(store, SR_SYSTEM_AUDIT);
+    return state->expired > 0 ? state->expired_revision : 0;
+}
+
+int sr_audit_withdraw_expiry(struct sr_store *store, struct sr_err *err)
+{
+    SR_SHARED const Strongroom__V1__AuditState *state =
+        sr_system_record_current(store, SR_SYSTEM_AUDIT);
+    if (sr_apply_feature_level(store) < SR_LEVEL_MOVED_ENTRIES || state->expired == 0) {
+        return SR_OK;
+    }
+    Strongroom__V1__AuditState next = *state;
+    next.expired = 0;
+    return install(store, next, err);
+}
+
 static int prune(struct sr_store *store, Strongroom__V1__AuditState next,
                  const Strongroom__V1__AuditPrune *requested,
                  const struct sr_audit_prune_record *prune_record, struct sr_err *err)
 {
-    if (!is_single_member(store) &&
-        (prune_record->base.number > next.expired || requested->member_id == next.expired_by)) {
-        next.expired = prune_record->base.number;
-        next.expired_by = requested->member_id;
-        return install(store, next, err);
+    if (!confirms_report(store, &next, requested->member_id, prune_record->base.number)) {
+        return report_expiry(store, next, requested, prune_record->base.number, err);
     }
     store->apply_context->audit->skip_entry = false;
     /* If only moved entries expire, the start of the chain in the database must not move back. */
@@ -424,14 +464,17 @@ static int move(struct sr_store *store, Strongroom__V1__AuditState next,
     return install(store, next, err);
 }
 
-/* Whether the proposer of a prune has compared its entries with all legal holds (decision 0406). A
- * hold can be placed while the command is on its way. */
-static bool has_seen_all_holds(struct sr_store *store, const Strongroom__V1__AuditPrune *requested)
+/* Whether the proposer of a prune has examined its entries under the current legal holds and
+ * policy, and has begun after the last report (decision 0406). It may have been behind the cluster,
+ * or any of these may have changed since. */
+static bool is_examination_current(struct sr_store *store, const Strongroom__V1__AuditState *state,
+                                   const Strongroom__V1__AuditPrune *requested)
 {
-    const struct sr_hold_set *holds =
-        sr_retention_in(store->system_records[SR_SYSTEM_POLICY]).holds;
+    struct sr_retention retention = sr_retention_in(store->system_records[SR_SYSTEM_POLICY]);
     return sr_apply_feature_level(store) < SR_LEVEL_MOVED_ENTRIES ||
-           requested->holds_digest == sr_hold_set_summary(holds).digest;
+           (requested->expiry_reports == state->expiry_reports &&
+            requested->holds_digest == sr_hold_set_summary(retention.holds).digest &&
+            retention.policy != NULL && requested->policy_version == retention.policy->version);
 }
 
 /* Prunes or moves entries. An invalid or outdated prune record changes nothing. It is not an error,
@@ -445,7 +488,7 @@ static int apply_prune_record(struct sr_store *store, const Strongroom__V1__Audi
     int status = SR_OK;
     /* While auditing is disabled, the state has no retention, and a removal would get no entry. */
     bool is_valid =
-        state->policy->enabled && (is_move || has_seen_all_holds(store, requested)) &&
+        state->policy->enabled && (is_move || is_examination_current(store, state, requested)) &&
         sr_audit_prune_record_open(requested->prune_record, &prune_record, err) == SR_OK &&
         is_our_key(store, prune_record.signer);
     if (is_valid && prune_record.base.number > store->apply.audit.base.number) {

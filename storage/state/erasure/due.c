@@ -19,6 +19,7 @@
 #include "proto/message.h"
 #include "proto/shared.h"
 #include "proto/subject.h"
+#include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/erasure/retain_until.h"
 
@@ -242,26 +243,45 @@ static int find_write_since(struct sr_view *view, struct sr_bytes subject, struc
     return SR_OK;
 }
 
-int sr_subject_is_retained(struct sr_view *view, const struct sr_policy *policy,
-                           struct sr_bytes subject, uint64_t now_ms, bool *ret, struct sr_err *err)
+/* SR_NOT_FOUND: @subject has no record, and no deleted one whose history is still readable. This
+ * does not go by the time of the last write, because a version need not have one. */
+static int find_any_record(struct sr_view *view, struct sr_bytes subject, struct sr_err *err)
 {
-    struct sr_retain_until own = {0};
-    SR_TRY(sr_retain_until_get(view, subject, &own, err));
-    uint64_t period_ms = sr_subject_period(policy, subject);
-    *ret = own.date_ms >= now_ms;
-    if (own.date_ms > 0 || period_ms == 0) {
-        return SR_OK;
-    }
     SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
+    int64_t erased;
+    SR_TRY(sr_view_last_purge(view, subject, INT64_MAX, &erased, err));
     set_key(&end, (struct sr_bytes){subject.data, subject.size - 1}, '/' + 1);
     const struct sr_interval keys = {subject, sr_buf_bytes(&end)};
     SR_TRY(sr_scan_open(view, &keys, INT64_MAX, NULL, &scan, err));
     sr_scan_include_deleted(scan);
-    struct sr_work work = {.left = SIZE_MAX};
-    uint64_t last_write_ms = 0;
-    int status = find_write_since(view, subject, scan, &work,
-                                  period_ms < now_ms ? now_ms - period_ms : 1, &last_write_ms, err);
+    int status = SR_NOT_FOUND;
+    while (status == SR_NOT_FOUND) {
+        struct sr_bytes key;
+        struct sr_version version;
+        SR_TRY(sr_scan_next(scan, &key, &version, err));
+        if (!version.tombstone) {
+            status = SR_OK;
+        } else if (version.mod_revision > erased) {
+            status = sr_view_check_retained(view, key, &version, err);
+        }
+    }
+    return status;
+}
+
+int sr_subject_is_under_retention(struct sr_view *view, const struct sr_policy *policy,
+                                  struct sr_bytes subject, uint64_t now_ms, bool *ret,
+                                  struct sr_err *err)
+{
+    struct sr_retain_until own = {0};
+    SR_TRY(sr_retain_until_get(view, subject, &own, err));
+    bool has_retention = own.date_ms > 0 || sr_subject_period(policy, subject) > 0;
+    /* A scan would skip the records of a hidden subject, whose erasure can still be canceled. */
+    *ret = has_retention && (own.date_ms >= now_ms || sr_view_hides(view, subject) != NULL);
+    if (*ret || !has_retention) {
+        return SR_OK;
+    }
+    int status = find_any_record(view, subject, err);
     *ret = status == SR_OK;
     return status == SR_NOT_FOUND ? SR_OK : status;
 }

@@ -50,11 +50,13 @@ struct sr_period_end {
 int sr_due_list(struct sr_view *view, const struct sr_policy *policy, uint64_t now_ms,
                 struct sr_bytes token, struct sr_buf *body, struct sr_err *err);
 
-/* Any thread: sets @ret to whether the retention of @subject has not passed at @now_ms, by its
- * retain-until date, or else by its longest period. This reads keys until it finds a recent write,
- * so it must not run on an event loop. Fails only if the store fails. */
-int sr_subject_is_retained(struct sr_view *view, const struct sr_policy *policy,
-                           struct sr_bytes subject, uint64_t now_ms, bool *ret, struct sr_err *err);
+/* Any thread: sets @ret to whether @subject has a retain-until date after @now_ms, or else has a
+ * date or a period, and any record or retained history. So a subject that is due still counts until
+ * it is erased. This may skip any number of deleted keys, so it must not run on an event loop.
+ * Fails only if the store fails. */
+int sr_subject_is_under_retention(struct sr_view *view, const struct sr_policy *policy,
+                                  struct sr_bytes subject, uint64_t now_ms, bool *ret,
+                                  struct sr_err *err);
 
 /* Apply thread: finds the last put or delete in @keys, which are those of one subject. It gives up
  * if the weight of the current keys exceeds @weight_max (sr_key_weight). Call

@@ -100,6 +100,23 @@ int sr_legacy_pattern_is_late(const struct sr_change *change, const char *text, 
     return *ret ? SR_OK : has_legacy(change, &interval, INT64_MAX, ret, err);
 }
 
+int sr_legacy_find_values(const struct sr_change *change, struct sr_bytes subject, bool *ret,
+                          struct sr_err *err)
+{
+    SR_SHARED const Strongroom__ErasureState *state =
+        sr_system_record_current(change->store, SR_SYSTEM_ERASURE);
+    const Strongroom__SubjectPattern *pattern = sr_erasure_pattern_of(state, subject);
+    *ret = false;
+    if (pattern == NULL || !pattern->is_late) {
+        return SR_OK;
+    }
+    SR_AUTO(sr_buf_wipe) struct sr_buf end = {0};
+    sr_buf_append(&end, subject.data, subject.size - 1);
+    sr_buf_append_u8(&end, '/' + 1); /* a subject ends with a slash */
+    const struct sr_interval keys = {subject, sr_buf_bytes(&end)};
+    return has_legacy(change, &keys, pattern->revision, ret, err);
+}
+
 int sr_legacy_describe_erasure(const struct sr_change *change,
                                const Strongroom__ErasureState *state,
                                const struct sr_interval *interval, Strongroom__ErasureEntry *entry,

@@ -21,6 +21,9 @@
  * the pattern need no search. */
 int sr_legacy_pattern_is_late(const struct sr_change *change, const char *text, bool *ret,
                               struct sr_err *err);
+/* Sets @ret to whether @subject may have a legacy value. */
+int sr_legacy_find_values(const struct sr_change *change, struct sr_bytes subject, bool *ret,
+                          struct sr_err *err);
 /* Sets two fields of the new @entry, whose subject has the keys of @interval. `compacted`: the
  * history may have a legacy value, so the caller must compact it. `has_copies`: backups may have
  * one, which the erasure cannot remove and must report. The two differ after an earlier compaction,

@@ -5,18 +5,26 @@
  * member proposes a prune, it reads the entries:
  *
  * 1. Find the oldest entries that are due by their age, and that every target has.
- * 2. Catch up with the cluster. Examine them in order, over as many calls as that takes. Stop at
- * one that must be kept.
- * 3. Propose the prune of those before it, with the digest of the holds. Apply ignores the prune if
- *    that has changed.
+ * 2. Examine them in order, over as many calls as that takes. Stop at one that must be kept.
+ * 3. Propose the prune of those before it. The first proposal is only a report. A second member
+ *    then repeats these steps, and its proposal removes the entries.
+ *
+ * An examination can hang for any time, and its member can be far behind the cluster. So apply
+ * ignores its result if a subject may have started to keep its entries since:
+ *
+ * - The proposal states the holds, the policy, and the report that the examination began with.
+ * - A retain-until date withdraws the report, unless its subject is newer than the entries.
+ * - A write needs no check, because a subject keeps its entries until it is erased, and not only
+ *   until its period has passed. Records that are written after an erasure are newer than the
+ *   entries.
  *
  * While an entry must be kept, only its key is checked again, so that costs no download. Likewise,
- * only the first unreadable entry is tried again. After any such pause, and after waiting for a
- * second member, the examination starts over, because subjects may have become retained since.
+ * only the first unreadable entry is tried again.
  */
 #include "storage/state/history/audit_expiry.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -24,7 +32,6 @@
 #include "proto/level.h"
 #include "proto/message.h"
 #include "storage/audit/scope.h"
-#include "storage/mvcc/erasure/hidden.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/audit/audit.h"
 #include "storage/state/audit/audit_step.h"
@@ -36,9 +43,6 @@
 #define STEPS_PER_CALL 32
 /* The longest pause after unreadable entries. A short retention has a shorter one. */
 #define RETRY_MS_MAX UINT64_C(3600000)
-
-/* An examination that has hung for this long starts over. */
-#define PAUSE_MS_MAX UINT64_C(300000)
 
 /* What one call knows. */
 struct round {
@@ -95,12 +99,10 @@ static bool must_keep(struct round *round, const struct sr_audit_key *key)
     if (subject.size == 0 || sr_bytes_equal(subject, sr_buf_bytes(&round->free_subject))) {
         return false;
     }
-    /* A view shows no writes of a hidden subject, but its erasure can still be canceled. */
-    bool is_kept =
-        sr_hold_set_protects(holds, subject) || sr_view_hides(round->view, subject) != NULL;
+    bool is_kept = sr_hold_set_protects(holds, subject);
     if (!is_kept) {
-        round->err.status = sr_subject_is_retained(round->view, policy, subject,
-                                                   round->now.earliest_ms, &is_kept, &round->err);
+        round->err.status = sr_subject_is_under_retention(
+            round->view, policy, subject, round->now.earliest_ms, &is_kept, &round->err);
     }
     if (is_kept || round->err.status != SR_OK) {
         return true;
@@ -110,7 +112,7 @@ static bool must_keep(struct round *round, const struct sr_audit_key *key)
     return false;
 }
 
-/* Whether anything can keep an entry. Any subject can have a retain-until date, or be hidden. */
+/* Whether anything can keep an entry. Any subject can have a retain-until date. */
 static bool can_keep(const struct round *round)
 {
     return sr_hold_set_summary(round->retention.holds).count > 0 ||
@@ -140,16 +142,24 @@ static void examine_entry(void *arg, const struct sr_audit_entry *entry)
         }
     }
     expiry->cleared = entry->number;
+    if ((int64_t)entry->revision > expiry->cleared_revision) { /* a restore can lower it */
+        expiry->cleared_revision = (int64_t)entry->revision;
+    }
 }
 
-static void start_over(struct round *round)
+static void start_over_if_outdated(struct round *round)
 {
     struct sr_audit_expiry *expiry = round->expiry;
-    expiry->cleared = 0;
-    expiry->retry_ms = 0;
-    expiry->holds_digest = sr_hold_set_summary(round->retention.holds).digest;
-    expiry->policy_version = expiry->policy.version;
-    sr_buf_wipe(&expiry->kept_key);
+    const struct sr_expiry_basis basis = {.holds_digest =
+                                              sr_hold_set_summary(round->retention.holds).digest,
+                                          .policy_version = expiry->policy.version,
+                                          .expiry_reports = round->state->expiry_reports};
+    if (memcmp(&basis, &expiry->basis, sizeof(basis)) != 0) {
+        expiry->basis = basis;
+        expiry->cleared = 0;
+        expiry->cleared_revision = 0;
+        sr_buf_wipe(&expiry->kept_key);
+    }
 }
 
 static void wait_for_unreadable(struct round *round, const struct sr_audit_step *step)
@@ -176,13 +186,6 @@ static int examine_step(struct round *round, struct sr_err *err)
         wait_for_unreadable(round, &step);
         return SR_AGAIN;
     }
-    uint64_t previous_ms = expiry->read_ms;
-    expiry->read_ms = sr_clock_monotonic_ms();
-    if (expiry->retry_ms != 0 ||
-        (expiry->cleared > 0 && expiry->read_ms - previous_ms > PAUSE_MS_MAX)) {
-        start_over(round);
-        return SR_OK;
-    }
     if (step.result != SR_AUDIT_STEP_SEARCHED) {
         expiry->cleared = step.position;
     }
@@ -207,50 +210,8 @@ static int check_kept_key(struct round *round, struct sr_err *err)
     SR_TRY(sr_view_open(round->options->store, &view, err));
     round->view = view;
     if (!must_keep(round, &key)) {
-        start_over(round);
+        sr_buf_wipe(&round->expiry->kept_key);
     }
-    return SR_OK;
-}
-
-static void start_over_if_outdated(struct round *round)
-{
-    const struct sr_audit_expiry *expiry = round->expiry;
-    uint64_t holds_digest = sr_hold_set_summary(round->retention.holds).digest;
-    if (expiry->holds_digest != holds_digest || expiry->policy_version != expiry->policy.version) {
-        start_over(round);
-    }
-}
-
-/* After a failure, this member may have been cut off, so it forgets what it has examined. */
-static bool propose(struct round *round, struct sr_bytes prune_record)
-{
-    const struct sr_audit_expiry_options *options = round->options;
-    Strongroom__V1__AuditPrune prune = STRONGROOM__V1__AUDIT_PRUNE__INIT;
-    prune.prune_record = sr_binary_from(prune_record);
-    prune.member_id = options->member_id;
-    if (sr_store_feature_level(options->store) >= SR_LEVEL_MOVED_ENTRIES) {
-        prune.holds_digest = round->expiry->holds_digest;
-    }
-    Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(PRUNE, prune, &prune);
-    bool is_applied = options->propose(options->arg, &change);
-    if (!is_applied) {
-        start_over(round);
-    }
-    return is_applied;
-}
-
-/* A member that returns from an outage would not know that a person is retained again. Once it has
- * applied a command of its own, it has all earlier ones. A prune without a record changes nothing.
- */
-static int catch_up(struct round *round, struct sr_err *err)
-{
-    if (!propose(round, (struct sr_bytes){0})) {
-        return sr_err_set(err, SR_AGAIN, "this member may be behind");
-    }
-    sr_policy_cache_refresh(&round->expiry->policy, round->options->store);
-    sr_retention_close(&round->retention);
-    round->retention = sr_store_retention(round->options->store);
-    start_over_if_outdated(round);
     return SR_OK;
 }
 
@@ -258,12 +219,9 @@ static int catch_up(struct round *round, struct sr_err *err)
 static int examine(struct round *round, uint64_t until, struct sr_err *err)
 {
     struct sr_audit_expiry *expiry = round->expiry;
-    start_over_if_outdated(round);
-    if (expiry->kept_key.size == 0) {
-        SR_TRY(catch_up(round, err));
-    }
     if (!can_keep(round)) {
         expiry->cleared = until; /* nothing needs to be read */
+        expiry->cleared_revision = INT64_MAX;
     }
     round->until = until;
     for (unsigned i = 0;
@@ -299,6 +257,7 @@ static int find_expired(struct round *round, uint64_t until, struct sr_audit_lin
                         struct sr_err *err)
 {
     struct sr_audit_expiry *expiry = round->expiry;
+    start_over_if_outdated(round);
     SR_TRY(check_kept_key(round, err));
     /* A second member confirms at most what the first has reported. */
     until =
@@ -320,6 +279,23 @@ static int find_expired(struct round *round, uint64_t until, struct sr_audit_lin
                                      expiry->cleared, ret, err));
     }
     return SR_OK;
+}
+
+static void propose(const struct round *round, struct sr_bytes prune_record)
+{
+    const struct sr_audit_expiry_options *options = round->options;
+    const struct sr_audit_expiry *expiry = round->expiry;
+    Strongroom__V1__AuditPrune prune = STRONGROOM__V1__AUDIT_PRUNE__INIT;
+    prune.prune_record = sr_binary_from(prune_record);
+    prune.member_id = options->member_id;
+    if (sr_store_feature_level(options->store) >= SR_LEVEL_MOVED_ENTRIES) {
+        prune.holds_digest = expiry->basis.holds_digest;
+        prune.policy_version = expiry->basis.policy_version;
+        prune.expiry_reports = expiry->basis.expiry_reports;
+        prune.revision = expiry->cleared_revision;
+    }
+    Strongroom__V1__AuditChange change = SR_AUDIT_CHANGE(PRUNE, prune, &prune);
+    options->propose(options->arg, &change);
 }
 
 void sr_audit_expiry_step(struct sr_audit_expiry *expiry,
@@ -351,6 +327,6 @@ void sr_audit_expiry_step(struct sr_audit_expiry *expiry,
     SR_AUTO(sr_buf_close) struct sr_buf prune_record = {0};
     if (sr_store_fail_if_corrupt(store, status, &err) == SR_OK && base.number > 0 &&
         sr_audit_sign_prune_record(store, &base, &prune_record, &err) == SR_OK) {
-        (void)propose(&round, sr_buf_bytes(&prune_record));
+        propose(&round, sr_buf_bytes(&prune_record));
     }
 }

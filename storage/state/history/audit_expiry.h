@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
  * Decides how much of the audit log expires. An entry expires after audit.retention, unless it is
- * about a subject that is on hold, or whose retention has not passed (decision 0406). The log is a
- * hash chain, so such an entry also keeps all later ones.
+ * about a subject that is on hold, or whose records have a retention and are not erased yet
+ * (decision 0406). The log is a hash chain, so such an entry also keeps all later ones.
  */
 #ifndef SR_STORAGE_STATE_HISTORY_AUDIT_EXPIRY_H
 #define SR_STORAGE_STATE_HISTORY_AUDIT_EXPIRY_H
@@ -11,14 +11,20 @@
 #include "storage/mvcc/store.h"
 #include "storage/state/policy/policy_state.h"
 
-/* The progress of one member's examination of the oldest entries. Zero it at first. */
-struct sr_audit_expiry {
-    uint64_t cleared;      /* no entry up to this one must be kept, given the next two */
+/* The versions of the replicated state under which entries are examined. */
+struct sr_expiry_basis {
     uint64_t holds_digest; /* as in struct sr_hold_summary */
     uint64_t policy_version;
-    struct sr_buf kept_key; /* the next entry must be kept for this key (key_list.h); or empty */
+    uint64_t expiry_reports; /* as in the audit state */
+};
+
+/* The progress of one member's examination of the oldest entries. Zero it at first. */
+struct sr_audit_expiry {
+    struct sr_expiry_basis basis;
+    uint64_t cleared;         /* no entry up to this one must be kept, given the basis */
+    int64_t cleared_revision; /* none of those entries has a later revision */
+    struct sr_buf kept_key;   /* the next entry must be kept for this key (key_list.h); or empty */
     uint64_t retry_ms; /* the next entries were unreadable: wait for this monotonic time; or 0 */
-    uint64_t read_ms;  /* when the last entries were read, by the monotonic clock */
     struct sr_policy_cache policy;
 };
 void sr_audit_expiry_close(struct sr_audit_expiry *expiry); /* zeroes it */
@@ -28,8 +34,8 @@ struct sr_audit_expiry_options {
     const struct sr_config_backup *backup; /* NULL: this node makes no backups */
     struct sr_moved_source *moved;         /* blocks; NULL: moved entries are unreadable */
     uint64_t member_id;
-    /* Proposes @change, and waits until this member has applied it. False: that has failed. */
-    bool (*propose)(void *arg, const Strongroom__V1__AuditChange *change);
+    /* Proposes @change, and waits until this member has applied it, or that has failed. */
+    void (*propose)(void *arg, const Strongroom__V1__AuditChange *change);
     void *arg;
 };
 

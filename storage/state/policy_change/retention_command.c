@@ -22,6 +22,7 @@
 #include "storage/mvcc/erasure/hidden.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/erasure/due.h"
+#include "storage/state/erasure/legacy.h"
 #include "storage/state/erasure/retain_until.h"
 #include "storage/state/pending/validate.h"
 #include "storage/state/policy_change/step_internal.h"
@@ -33,15 +34,33 @@ static bool decrypt(const struct sr_policy_step *step,
                                    sr_bytes_from(request->encrypted_date), ret_ms);
 }
 
+/* A member may have found already that nothing keeps the audit entries of @subject, which now gets
+ * a date. Most dates are for new subjects. If those interrupted it too, nothing would expire. */
+static int keep_audit_entries(struct sr_policy_step *step, struct sr_bytes subject)
+{
+    int64_t revision = sr_audit_expiring_revision(step->store);
+    /* A subject with a period keeps its entries without a date. */
+    if (revision == 0 || sr_subject_period(step->current, subject) > 0) {
+        return SR_OK;
+    }
+    bool is_old = sr_subject_info_of(step->store->subjects, subject).created <= revision;
+    if (!is_old) { /* records can be older than the key of their subject */
+        SR_TRY(sr_legacy_find_values(step->change, subject, &is_old, step->err));
+    }
+    return is_old ? sr_audit_withdraw_expiry(step->store, step->err) : SR_OK;
+}
+
 static int store_date(struct sr_policy_step *step, const Strongroom__V1__RetentionChange *request,
                       uint64_t date_ms)
 {
+    struct sr_bytes subject = sr_bytes_from(request->subject);
     step->is_changed = true;
+    SR_TRY(date_ms > 0 ? keep_audit_entries(step, subject) : SR_OK);
     if (date_ms == SR_LOST_DATE_MS) {
-        return sr_retain_until_set_lost(step->change, sr_bytes_from(request->subject), step->err);
+        return sr_retain_until_set_lost(step->change, subject, step->err);
     }
     return sr_retain_until_set(
-        step->change, sr_bytes_from(request->subject),
+        step->change, subject,
         date_ms > 0 ? sr_bytes_from(request->encrypted_date) : (struct sr_bytes){0}, step->err);
 }
 

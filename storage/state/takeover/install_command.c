@@ -362,6 +362,8 @@ int sr_control_install_apply(struct sr_change *change, const Strongroom__Command
 {
     struct sr_apply_context *context = change->store->apply_context;
     SR_TRY(check(change->store, command->control_install, err));
+    /* The rows can include retain-until dates, which keep audit entries. */
+    SR_TRY(sr_audit_withdraw_expiry(change->store, err));
     const char *author = context->author;
     int status = run_steps(change, command, err);
     /* The steps handle the rejection of each change that they repeat. One that ended the install

@@ -14,7 +14,7 @@ from harness.audit.review import pages
 from harness.backup.restore import BackedUpCluster
 from harness.cluster import wait_for
 from harness.command import cli_json
-from harness.erasure.cluster import start_with_subjects
+from harness.erasure.cluster import erase, start_with_subjects
 from harness.process import preload
 
 PERSON = "person/1/"
@@ -185,6 +185,20 @@ def test_the_entries_of_a_held_or_retained_person_do_not_expire(tmp_path, reason
             cluster.strongroom("hold", "release", "person/2/", "--case", "inquest", "--reason", "closed")
         else:
             cluster.strongroom("retention", "remove", "person/2/", "--reason", "mistake")
+        wait_for(lambda: not nurse_reads(cluster), "the entries to expire")
+
+
+def test_a_person_who_is_due_keeps_their_entries_until_they_are_erased(tmp_path):
+    with started(tmp_path) as site:
+        cluster, [node] = site.cluster, site.nodes
+        site.wait_backed_up()
+        cluster.apply_policy({"storage.retention": [{"keys": "person/2/", "period": "1s"}]})
+        wait_for(lambda: "person/2/" in cluster.strongroom("erase", "due").stdout, "the period to pass")
+        cluster.apply_policy({"audit.retention": "1s"})
+        wait_for(lambda: PERSON + "notes" not in nurse_reads(cluster), "the other person's entries to expire")
+        wait_for(lambda: "kept beyond its retention" in node.log(), "the node to find the person's first entry")
+        assert "person/2/notes" in nurse_reads(cluster)
+        erase(cluster, "person/2/")
         wait_for(lambda: not nurse_reads(cluster), "the entries to expire")
 
 

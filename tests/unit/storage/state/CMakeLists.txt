@@ -1,6 +1,7 @@
 strongroom_test(apply test_apply.c sr_archive LABELS single-threaded)
 strongroom_test(audit audit/test_audit.c sr_archive LABELS single-threaded)
 strongroom_test(audit_event audit/test_audit_event.c sr_archive LABELS single-threaded)
+strongroom_test(audit_expiry audit/test_audit_expiry.c sr_archive LABELS single-threaded)
 strongroom_test(audit_index audit/test_audit_index.c sr_archive LABELS single-threaded)
 target_link_options(test_audit_index PRIVATE -Wl,--wrap=sr_audit_page_bytes)
 strongroom_test(audit_tampering audit/test_audit_tampering.c sr_archive LABELS single-threaded)

@@ -4,7 +4,6 @@
  */
 #include "storage/snapshot/snapshot.h"
 #include "storage/state/backup/backups.h"
-#include "storage/state/history/audit_expiry.h"
 #include "tests/unit/storage/audit_commands.h"
 
 static void add_word(struct sr_buf *text, struct sr_bytes word)
@@ -196,7 +195,8 @@ static void the_longest_range_is_named_in_full_unless_it_is_rejected(void **stat
     assert_in_range(strlen(text), 800, 1100);
 }
 
-static Strongroom__Command *pruning(struct sr_buf *prune_record, uint64_t member_id)
+static Strongroom__Command *pruning(const struct fixture *fixture, struct sr_buf *prune_record,
+                                    uint64_t member_id)
 {
     Strongroom__Command *command = audit_command(STRONGROOM__V1__AUDIT_CHANGE__CHANGE_PRUNE);
     Strongroom__V1__AuditPrune *wanted = commands_alloc(sizeof(*wanted));
@@ -206,6 +206,10 @@ static Strongroom__Command *pruning(struct sr_buf *prune_record, uint64_t member
         memcpy(copy, prune_record->data, prune_record->size);
         wanted->prune_record = (ProtobufCBinaryData){prune_record->size, copy};
     }
+    SR_SHARED const Strongroom__V1__AuditState *state = sr_store_audit(fixture->store);
+    SR_SHARED const Strongroom__V1__PolicyState *policy = sr_store_policy(fixture->store);
+    wanted->expiry_reports = state->expiry_reports;
+    wanted->policy_version = policy->version;
     wanted->member_id = member_id;
     command->audit->prune = wanted;
     sr_buf_close(prune_record);
@@ -229,7 +233,7 @@ static uint64_t prune_at(struct fixture *fixture, uint64_t member_id, uint64_t n
 {
     struct sr_buf prune_record = {0};
     sign_expired(fixture, now_ms, UINT64_MAX, &prune_record);
-    applied(fixture, pruning(&prune_record, member_id));
+    applied(fixture, pruning(fixture, &prune_record, member_id));
     return sr_store_audit_span(fixture->store).base.number;
 }
 
@@ -247,34 +251,6 @@ static void fill(struct fixture *fixture, unsigned count)
     fixture_flush(fixture);
 }
 
-struct proposals {
-    bool succeed;
-    unsigned barriers, prunes;
-};
-
-static bool count_proposal(void *arg, const Strongroom__V1__AuditChange *change)
-{
-    struct proposals *proposals = arg;
-    ++*(change->prune->prune_record.len > 0 ? &proposals->prunes : &proposals->barriers);
-    return proposals->succeed;
-}
-
-/* Its state may lack the write or the date that has made a person retained again. */
-static void a_member_examines_entries_only_after_it_has_caught_up(void **state)
-{
-    struct fixture *fixture = *state;
-    struct proposals proposals = {.succeed = false};
-    const struct sr_audit_expiry_options options = {
-        .store = fixture->store, .member_id = 1, .propose = count_proposal, .arg = &proposals};
-    SR_AUTO(sr_audit_expiry_close) struct sr_audit_expiry expiry = {0};
-    fill(fixture, 30);
-    sr_audit_expiry_step(&expiry, &options);
-    assert_true(proposals.barriers == 1 && proposals.prunes == 0);
-    proposals.succeed = true;
-    sr_audit_expiry_step(&expiry, &options);
-    assert_true(proposals.barriers == 2 && proposals.prunes == 1);
-}
-
 static void pruning_needs_two_clocks_and_the_cluster_key(void **state)
 {
     struct fixture *fixture = *state;
@@ -288,13 +264,13 @@ static void pruning_needs_two_clocks_and_the_cluster_key(void **state)
     struct sr_audit_link link = sr_store_audit_span(fixture->store).head;
     assert_int_equal(sr_audit_prune_record_sign(&link, fixture_master_key, &prune_record, NULL),
                      SR_OK);
-    assert_entries(pruning(&prune_record, 2), "");
+    assert_entries(pruning(fixture, &prune_record, 2), "");
     link.hash[0] ^= 1;
     assert_int_equal(sr_store_backup_secret(fixture->store, &secret, NULL), SR_OK);
     assert_int_equal(sr_audit_prune_record_sign(&link, secret->signing_seed, &prune_record, NULL),
                      SR_OK);
     sr_backup_secret_free(secret);
-    assert_entries(pruning(&prune_record, 2), "");
+    assert_entries(pruning(fixture, &prune_record, 2), "");
 
     assert_int_equal(prune_at(fixture, 2, 1201), 200);
     fixture_flush(fixture);
@@ -308,7 +284,7 @@ static Strongroom__Command *moving(struct fixture *fixture, uint64_t last)
 {
     struct sr_buf prune_record = {0};
     sign_expired(fixture, 999999, last, &prune_record);
-    Strongroom__Command *command = pruning(&prune_record, 1);
+    Strongroom__Command *command = pruning(fixture, &prune_record, 1);
     command->audit->change_case = STRONGROOM__V1__AUDIT_CHANGE__CHANGE_MOVE;
     command->audit->move->newest_ms = last;
     return command;
@@ -428,7 +404,6 @@ int main(void)
         commands_test(no_key_of_a_large_lease_is_left_out),
         commands_test(a_failed_transaction_names_every_key_that_it_observed),
         commands_test(the_longest_range_is_named_in_full_unless_it_is_rejected),
-        commands_test(a_member_examines_entries_only_after_it_has_caught_up),
         commands_test(pruning_needs_two_clocks_and_the_cluster_key),
         commands_test(moved_entries_expire_in_order_and_by_two_clocks),
         commands_test(an_interrupted_snapshot_resumes_within_the_audit_log),
