@@ -98,6 +98,7 @@ audit:
   # Record every write, login, denial, and administrative action. `strongroom cluster init` writes true.
   enabled: false
   # Also record reads of keys with these prefixes, at most 64; "" matches all. Each such read costs a commit.
+  # A star is any one segment, as in tenant/*/person/.
   # These keys are protected: even the role root needs a grant for them (docs/operations/users.md).
   read_prefixes: []
   # An alert fires if one identity reads more different subjects than this in an hour, up to 300000.
@@ -167,6 +168,7 @@ auth:
   #         value: ward-systems # what the claim must be or contain
   #         roles: [care] # up to 8 roles that the token then has
   #         administrator: false # whether its holder is an administrator
+  #         end_users_only: false # whether it matches only the tokens that applications pass along
   #     # The administrators who can be the other side when an account requests or confirms an action.
   #     people:
   #       - certificate: root # a name in cluster.administrators
@@ -188,7 +190,8 @@ auth:
 #       roles: [care] # roles of this file, or the built-in root, audit, privacy-officer, compact, and export
 #       # Whether it may have a password, which `strongroom user passwd` then sets. With false, its password is cleared.
 #       password: false
-#   # Up to 256 roles. Each list has key prefixes, and "" is all keys.
+#   # Up to 256 roles. Each list has key prefixes, and "" is all keys. A star is any one segment. In the first four
+#   # lists, a segment can also be a claim of the caller's identity token, as in "tenant/{org}/".
 #   roles:
 #     - name: care # up to 64 bytes
 #       read: [codes/] # its users may read these keys
@@ -197,6 +200,7 @@ auth:
 #       erase: [person/] # they may request and cancel the erasure of these subjects
 #       require_attribution: [person/] # their calls on these keys must name an end user and a purpose
 #       require_verified_end_user: [person/] # the same, and they must have that end user's identity token
+#       require_permitted_end_user: [person/] # the same, and that end user's own roles must permit the call
 #   # Delete all users and roles that this file does not name, except root.
 #   prune: false
 
@@ -345,3 +349,7 @@ erasure:
 #     - name: vault # mounted storage
 #       url: file:///mnt/vault/strongroom # the directory must exist
 #       region: eu-central-1 # not verified
+
+# Marks a policy in whose roles and audit.read_prefixes stars and claims are wildcards. Release 0.9.0 took them
+# literally, and its policy keeps that meaning until you apply it again. Reading a file adds this where it is needed.
+# notation: patterns

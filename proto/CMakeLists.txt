@@ -20,7 +20,7 @@ target_link_libraries(sr_proto_generated PUBLIC PkgConfig::libprotobuf-c)
 
 strongroom_library(sr_proto
     SOURCES access_change.c api_error.c author.c identity.c batch.c budgets.c command.c generation.c lineage.c member.c message.c pending_action.c shared.c
-        confirmation_code.c erasure_delay.c failure.c methods.c subject.c to_json.c txn_keys.c validate.c
+        confirmation_code.c erasure_delay.c failure.c key_pattern.c methods.c subject.c to_json.c txn_keys.c validate.c
     LINK sr_base sr_proto_generated)
 
 # The API for other languages (docs/generated-clients.md). public/generate writes these files.

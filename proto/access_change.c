@@ -12,7 +12,10 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "proto/level.h"
 #include "proto/limits.h"
+
+#define RULE(KIND) STRONGROOM__V1__RULE__KIND__##KIND
 
 bool sr_role_is_built_in(const char *role)
 {
@@ -94,7 +97,7 @@ const char *sr_permission_access_name(const Authpb__Permission *permission)
                : "?";
 }
 
-const char *sr_permission_range_kind(const Authpb__Permission *permission)
+static const char *range_kind(const Authpb__Permission *permission)
 {
     ProtobufCBinaryData end = permission->range_end;
     struct sr_buf after = {0};
@@ -105,6 +108,28 @@ const char *sr_permission_range_kind(const Authpb__Permission *permission)
         return is_prefix ? "prefix" : "key";
     }
     return end.len == 1 && end.data[0] == 0 ? "from-key" : "end";
+}
+
+struct sr_shown_grant sr_permission_shown(const Authpb__Permission *permission)
+{
+    struct sr_shown_grant shown = {.access = sr_permission_access_name(permission),
+                                   .kind = range_kind(permission),
+                                   .key = sr_bytes_from(permission->key)};
+    if (strcmp(shown.kind, "end") == 0) {
+        shown.end = sr_bytes_from(permission->range_end);
+    }
+    return shown;
+}
+
+struct sr_shown_grant sr_rule_shown(const Strongroom__V1__Rule *rule)
+{
+    struct sr_shown_grant shown =
+        sr_rule_has_pattern(rule)
+            ? (struct sr_shown_grant){.kind = "pattern", .key = sr_bytes_of(rule->pattern)}
+            : sr_permission_shown(
+                  &(Authpb__Permission){.key = rule->key, .range_end = rule->range_end});
+    shown.access = sr_rule_kind_name(rule->kind);
+    return shown;
 }
 
 /* ---- Phrases ---- */
@@ -177,12 +202,20 @@ static void describe_permission(const Etcdserverpb__AuthRoleGrantPermissionReque
 const char *sr_rule_kind_name(Strongroom__V1__Rule__Kind kind)
 {
     switch (kind) {
-    case STRONGROOM__V1__RULE__KIND__ERASE:
+    case RULE(ERASE):
         return "erase";
-    case STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION:
+    case RULE(REQUIRE_ATTRIBUTION):
         return "require-attribution";
-    case STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER:
+    case RULE(REQUIRE_VERIFIED_END_USER):
         return "require-verified-end-user";
+    case RULE(REQUIRE_PERMITTED_END_USER):
+        return "require-permitted-end-user";
+    case RULE(READ):
+        return "read";
+    case RULE(WRITE):
+        return "write";
+    case RULE(READWRITE):
+        return "readwrite";
     default:
         return "?";
     }
@@ -190,8 +223,32 @@ const char *sr_rule_kind_name(Strongroom__V1__Rule__Kind kind)
 
 bool sr_rule_kind_restricts(Strongroom__V1__Rule__Kind kind)
 {
-    return kind == STRONGROOM__V1__RULE__KIND__REQUIRE_ATTRIBUTION ||
-           kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER;
+    return kind == RULE(REQUIRE_ATTRIBUTION) || kind == RULE(REQUIRE_VERIFIED_END_USER) ||
+           kind == RULE(REQUIRE_PERMITTED_END_USER);
+}
+
+bool sr_rule_kind_grants(Strongroom__V1__Rule__Kind kind)
+{
+    return kind == RULE(ERASE) || kind == RULE(READ) || kind == RULE(WRITE) ||
+           kind == RULE(READWRITE);
+}
+
+bool sr_rule_kind_permits(Strongroom__V1__Rule__Kind kind, Authpb__Permission__Type type)
+{
+    return kind == RULE(READWRITE) ||
+           kind == (type == AUTHPB__PERMISSION__TYPE__READ ? RULE(READ) : RULE(WRITE));
+}
+
+unsigned sr_rule_feature_level(const Strongroom__V1__Rule *rule)
+{
+    if (rule == NULL) {
+        return 1;
+    }
+    if (sr_rule_has_pattern(rule) ||
+        (rule->kind >= RULE(REQUIRE_PERMITTED_END_USER) && rule->kind <= RULE(READWRITE))) {
+        return SR_LEVEL_PATTERNS;
+    }
+    return rule->kind == RULE(REQUIRE_VERIFIED_END_USER) ? SR_LEVEL_IDENTITY_TOKENS : 1;
 }
 
 static void describe_rule(const Strongroom__V1__RoleChangeRuleRequest *request,
@@ -201,7 +258,11 @@ static void describe_rule(const Strongroom__V1__RoleChangeRuleRequest *request,
     if (rule != NULL) {
         sr_buf_append_text(out, request->revoke ? "remove " : "add ");
         sr_buf_append_text(out, sr_rule_kind_name(rule->kind));
-        append_range(out, rule->key, rule->range_end);
+        if (sr_rule_has_pattern(rule)) {
+            append_quoted(out, " on the pattern ", sr_bytes_of(rule->pattern));
+        } else {
+            append_range(out, rule->key, rule->range_end);
+        }
     }
     append_quoted(out, request->revoke ? " from the role " : " to the role ", role);
 }

@@ -24,6 +24,16 @@ bool sr_role_is_built_in(const char *role);
 const char *sr_rule_kind_name(Strongroom__V1__Rule__Kind kind);
 /* Whether a rule of @kind demands something of calls, so that removing it widens access. */
 bool sr_rule_kind_restricts(Strongroom__V1__Rule__Kind kind);
+/* Whether it permits something. Both are false for a kind that this version does not know. */
+bool sr_rule_kind_grants(Strongroom__V1__Rule__Kind kind);
+/* Whether it permits what a permission of @type does, which is READ or WRITE. */
+bool sr_rule_kind_permits(Strongroom__V1__Rule__Kind kind, Authpb__Permission__Type type);
+/* Returns the lowest feature level (level.h) that has @rule, which may be NULL. */
+unsigned sr_rule_feature_level(const Strongroom__V1__Rule *rule);
+static inline bool sr_rule_has_pattern(const Strongroom__V1__Rule *rule)
+{
+    return rule->pattern[0] != 0;
+}
 /* The longest name that a user like this may have (proto/limits.h). */
 size_t sr_user_name_bytes_max(const char *name, bool no_password);
 
@@ -46,8 +56,17 @@ void sr_name_append(struct sr_buf *out, const char *name);
 /* Appends etcd's range end for the keys that begin with @prefix. One zero byte means no end. */
 void sr_append_prefix_end(struct sr_bytes prefix, struct sr_buf *out);
 
-/* Return "read", "write", or "readwrite"; and the option that selects the range, or "key". */
+/* Returns "read", "write", or "readwrite". */
 const char *sr_permission_access_name(const Authpb__Permission *permission);
-const char *sr_permission_range_kind(const Authpb__Permission *permission);
+
+/* A permission or a rule as it is shown. It borrows from that. */
+struct sr_shown_grant {
+    const char *access;  /* as sr_permission_access_name or sr_rule_kind_name */
+    const char *kind;    /* the option that selects the keys, or "key", or "pattern" */
+    struct sr_bytes key; /* or the pattern */
+    struct sr_bytes end; /* empty unless the kind is "end" */
+};
+struct sr_shown_grant sr_permission_shown(const Authpb__Permission *permission);
+struct sr_shown_grant sr_rule_shown(const Strongroom__V1__Rule *rule);
 
 #endif

@@ -213,7 +213,7 @@ enum sr_retry_class {
     X(EMERGENCY_NOT_OPEN, NOT_FOUND, NEVER,                                                        \
       "strongroom: subject: no emergency access to it is open")                                    \
     X(USERS_FULL, RESOURCE_EXHAUSTED, NEVER,                                                       \
-      "strongroom: users, roles, and permissions exceed 768 KiB in total")                         \
+      "strongroom: users, roles, and permissions exceed 768 KiB or 1024 patterns in total")        \
     X(USER_NAME_TOO_LONG, INVALID_ARGUMENT, NEVER,                                                 \
       "strongroom: the name of a user or role is longer than 64 bytes (255 for a SPIFFE ID "       \
       "without a password)")                                                                       \
@@ -555,7 +555,9 @@ enum sr_retry_class {
       "strongroom: key: its subject is erased, and that ID cannot be used again")                  \
     X(ERASURE_PENDING, FAILED_PRECONDITION, UNDECIDED,                                             \
       "strongroom: the request is recorded, but the subject is unchanged until a second person "   \
-      "approves it")
+      "approves it")                                                                               \
+    X(END_USER_DENIED, PERMISSION_DENIED, NEVER,                                                   \
+      "strongroom: the roles of the end user do not permit this call")
 
 enum sr_api_error {
 #define X(name, code, retry, text) SR_API_##name,

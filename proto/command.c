@@ -56,17 +56,23 @@ static const char *missing_field(const Strongroom__Command *command)
 
 /* The memory and time of a permission check grow with the roles. No user bounds those of a token,
  * so a member could otherwise repeat one until every node runs out of memory. */
-static bool has_valid_grant(const Strongroom__Caller *caller)
+static bool is_valid_grant(const Strongroom__TokenGrant *grant)
 {
-    const Strongroom__TokenGrant *grant = caller->token;
     bool is_valid = grant->n_roles <= (size_t)SR_ISSUER_RULES_MAX * SR_ISSUER_RULE_ROLES_MAX &&
-                    strlen(caller->user) <= SR_TOKEN_IDENTITY_BYTES_MAX &&
-                    sr_token_identity_parse(caller->user, NULL);
+                    grant->n_claims <= SR_TOKEN_CLAIMS_MAX;
     for (size_t i = 0; is_valid && i < grant->n_roles; i++) {
         is_valid = strlen(grant->roles[i]) <= SR_USER_NAME_BYTES_MAX &&
                    (i == 0 || strcmp(grant->roles[i - 1], grant->roles[i]) < 0);
     }
     return is_valid;
+}
+
+static bool has_valid_grants(const Strongroom__Caller *caller)
+{
+    return (caller->end_user == NULL || is_valid_grant(caller->end_user)) &&
+           (caller->token == NULL ||
+            (strlen(caller->user) <= SR_TOKEN_IDENTITY_BYTES_MAX &&
+             sr_token_identity_parse(caller->user, NULL) && is_valid_grant(caller->token)));
 }
 
 const Strongroom__Command *sr_command_unpack(struct sr_arena *arena, struct sr_bytes packed,
@@ -82,7 +88,7 @@ const Strongroom__Command *sr_command_unpack(struct sr_arena *arena, struct sr_b
         (void)sr_err_set(err, SR_INVALID, "a command without %s", missing);
         return NULL;
     }
-    if (command->user != NULL && command->user->token != NULL && !has_valid_grant(command->user)) {
+    if (command->user != NULL && !has_valid_grants(command->user)) {
         (void)sr_err_set(err, SR_INVALID, "invalid name or roles of an identity token");
         return NULL;
     }

@@ -42,6 +42,8 @@
 #define SR_LEVEL_MOVED_ENTRIES 2
 /* AuditState.master_keys. */
 #define SR_LEVEL_MASTER_KEY_AGES 2
+/* Patterns in roles and in audit.read_prefixes, and the permissions of end users. */
+#define SR_LEVEL_PATTERNS 2
 
 /* Ends the error for a data directory or backup in a format from before the first release. */
 #define SR_OLD_FORMAT_HINT                                                                         \

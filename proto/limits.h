@@ -396,6 +396,8 @@
 #define SR_KEY_SET_BYTES_MAX ((size_t)16 * 1024)
 /* An identity token. One of Keycloak with 200 groups has about 12 KB. */
 #define SR_IDENTITY_TOKEN_BYTES_MAX ((size_t)16 * 1024)
+/* The different claims of one token that the patterns of its roles use. */
+#define SR_TOKEN_CLAIMS_MAX 16
 /* The name `oidc:ISSUER:ACCOUNT` of its holder. */
 #define SR_TOKEN_IDENTITY_BYTES_MAX 200
 
@@ -407,6 +409,8 @@
 /* All users, roles, and permissions: about 5,000 users. Every change repacks them. Together with
  * the sessions and the other system records, they fit in the first chunk of a snapshot. */
 #define SR_USERS_BYTES_MAX ((size_t)768 * 1024)
+/* The rules with a pattern in all roles. A check tries each one of its caller, for each key. */
+#define SR_PATTERN_RULES_MAX 1024
 /* Sessions in total and per user; the oldest are evicted first. Client event loops share sessions,
  * so a user needs at most two per loop on each node. */
 #define SR_SESSIONS_MAX          4096

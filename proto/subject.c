@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0
  *
- * Validates subject patterns and matches keys against them, segment by segment.
+ * Validates subject patterns, and compares them with each other, segment by segment.
  */
 #include "proto/subject.h"
 
 #include <string.h>
 
+#include "proto/key_pattern.h"
 #include "proto/limits.h"
 
 bool sr_key_pattern_is_valid(const char *pattern)
@@ -52,17 +53,6 @@ bool sr_subject_patterns_overlap(const char *one, const char *other)
 
 size_t sr_subject_size(const char *pattern, struct sr_bytes key)
 {
-    size_t at = 0;
-    for (; *pattern != 0; pattern++) {
-        if (*pattern == '*') {
-            while (at < key.size && key.data[at] != '/') {
-                at++;
-            }
-        } else if (at < key.size && key.data[at] == (uint8_t)*pattern) {
-            at++;
-        } else {
-            return 0;
-        }
-    }
-    return at;
+    size_t size = 0;
+    return sr_pattern_match(pattern, NULL, key, &size) ? size : 0;
 }

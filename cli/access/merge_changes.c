@@ -245,9 +245,8 @@ static void merge_rule(const struct difference *difference)
     request.rule = rule->rule;
     request.revoke = difference->other == NULL;
     bool has_role = stays(difference, SR_CONTROL_KIND(ROLE), rule->role);
-    /* ERASE permits something, and the other kinds demand something. So access narrows if the
-     * first is removed, or another is added. */
-    bool narrows = request.revoke ? rule->rule->kind == STRONGROOM__V1__RULE__KIND__ERASE
+    /* Access narrows if a grant is removed, or a restriction is added. */
+    bool narrows = request.revoke ? sr_rule_kind_grants(rule->rule->kind)
                                   : sr_rule_kind_restricts(rule->rule->kind);
     if (has_role && narrows) {
         merge_add_call(difference, MERGE_RESTRICT, request.revoke ? "remove" : "add",

@@ -24,15 +24,14 @@ void row_text_append(struct sr_buf *text, const char *label, struct sr_bytes nam
 }
 
 static void append_range(struct sr_buf *text, const Strongroom__ControlPrincipal *role,
-                         const Authpb__Permission *range)
+                         struct sr_shown_grant grant)
 {
-    const char *kind = sr_permission_range_kind(range);
     row_text_append(text, " of role ", sr_bytes_of(role->name));
-    row_text_append(text, " on ", sr_bytes_from(range->key));
-    if (strcmp(kind, "end") == 0) {
-        row_text_append(text, " up to ", sr_bytes_from(range->range_end));
+    row_text_append(text, " on ", grant.key);
+    if (grant.end.size > 0) {
+        row_text_append(text, " up to ", grant.end);
     } else {
-        row_text_append(text, " (", sr_bytes_of(kind));
+        row_text_append(text, " (", sr_bytes_of(grant.kind));
         sr_buf_append_text(text, ")");
     }
 }
@@ -122,13 +121,12 @@ void row_text_describe(const Strongroom__ControlValue *value, struct sr_buf *tex
     case SR_CONTROL_KIND(PERMISSION):
         row_text_append(text, "permission ",
                         sr_bytes_of(sr_permission_access_name(value->permission->permission)));
-        append_range(text, value->permission->role, value->permission->permission);
+        append_range(text, value->permission->role,
+                     sr_permission_shown(value->permission->permission));
         break;
     case SR_CONTROL_KIND(RULE):
         row_text_append(text, "rule ", sr_bytes_of(sr_rule_kind_name(value->rule->rule->kind)));
-        append_range(text, value->rule->role,
-                     &(Authpb__Permission){.key = value->rule->rule->key,
-                                           .range_end = value->rule->rule->range_end});
+        append_range(text, value->rule->role, sr_rule_shown(value->rule->rule));
         break;
     case SR_CONTROL_KIND(HOLD):
         row_text_append(text, "hold on ", sr_bytes_from(value->hold->subject));

@@ -174,7 +174,8 @@ int sr_config_validate(const struct sr_config_source *source, const struct sr_co
         return sr_config_reject(
             source, err, "cluster.max_feature_level",
             "cluster.initial_policy needs feature level %u, because it has "
-            "auth.issuers, require_verified_end_user, or a target on Azure or Cloud Storage",
+            "a setting of release 0.10.0, such as auth.issuers, a target on Azure or Cloud "
+            "Storage, or a star in a role or in audit.read_prefixes",
             level);
     }
     if (config->unstable.tick_interval_ms * 3 > config->raft.election_timeout_ms) {

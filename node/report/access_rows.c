@@ -44,6 +44,12 @@ static bool has_grant(const Strongroom__AuthState *state, const struct sr_holder
                 return true;
             }
         }
+        for (size_t k = 0; k < role->n_rules; k++) {
+            if (sr_rule_kind_permits(role->rules[k]->kind, type) &&
+                sr_key_ranges_overlap_rule(keys, role->rules[k])) {
+                return true;
+            }
+        }
     }
     return false;
 }
@@ -110,21 +116,18 @@ bool access_add_protected_rows(const Strongroom__V1__DescribeAccessResponse *acc
 }
 
 static void add_permission(json_t *rows, const char *user, const char *role,
-                           const Authpb__Permission *permission, const char *access)
+                           struct sr_shown_grant grant)
 {
-    const char *range = sr_permission_range_kind(permission);
-    if (strcmp(range, "from-key") == 0 && permission->key.len == 1 &&
-        permission->key.data[0] == 0) {
+    if (strcmp(grant.kind, "from-key") == 0 && grant.key.size == 1 && grant.key.data[0] == 0) {
         report_add_row(rows, "{so so ss ss}", "user", report_json_text(user), "role",
-                       report_json_text(role), "access", access, "range", "all");
+                       report_json_text(role), "access", grant.access, "range", "all");
         return;
     }
     report_add_row(rows, "{so so ss ss so so}", "user", report_json_text(user), "role",
-                   report_json_text(role), "access", access, "range", range, "key",
-                   report_json_bytes(permission->key.data, permission->key.len), "end",
-                   strcmp(range, "end") == 0
-                       ? report_json_bytes(permission->range_end.data, permission->range_end.len)
-                       : json_null());
+                   report_json_text(role), "access", grant.access, "range", grant.kind, "key",
+                   report_json_bytes(grant.key.data, grant.key.size), "end",
+                   grant.end.size > 0 ? report_json_bytes(grant.end.data, grant.end.size)
+                                      : json_null());
 }
 
 static void add_role(const Strongroom__V1__DescribeAccessResponse *access, json_t *rows,
@@ -137,14 +140,10 @@ static void add_role(const Strongroom__V1__DescribeAccessResponse *access, json_
     }
     const Strongroom__Role *role = find_role(access->state, name);
     for (size_t i = 0; i < role->n_permissions; i++) {
-        add_permission(rows, user, name, role->permissions[i],
-                       sr_permission_access_name(role->permissions[i]));
+        add_permission(rows, user, name, sr_permission_shown(role->permissions[i]));
     }
     for (size_t i = 0; i < role->n_rules; i++) {
-        const Strongroom__V1__Rule *rule = role->rules[i];
-        add_permission(rows, user, name,
-                       &(Authpb__Permission){.key = rule->key, .range_end = rule->range_end},
-                       sr_rule_kind_name(rule->kind));
+        add_permission(rows, user, name, sr_rule_shown(role->rules[i]));
     }
 }
 

@@ -12,6 +12,7 @@
 
 #include "base/json/object.h"
 #include "base/rfc3339.h"
+#include "proto/key_pattern.h"
 #include "storage/audit/event.h"
 #include "storage/audit/index.h"
 
@@ -98,6 +99,15 @@ static bool has_records(const struct sr_audit_entry *entry)
     return entry->revision > 1;
 }
 
+/* Whether @entry of audit.read_prefixes has covered all keys that begin with @key. Release 0.9.0
+ * has audited only the keys with a literal star, so that period is a gap. */
+static bool covers_key(const char *entry, bool is_pattern, const char *key)
+{
+    size_t size = 0;
+    return is_pattern ? sr_pattern_match(entry, NULL, sr_bytes_of(key), &size)
+                      : strncmp(key, entry, strlen(entry)) == 0;
+}
+
 static void end_policy(struct sr_audit_coverage *coverage, const struct sr_audit_event *event)
 {
     const struct sr_audit_entry *entry = event->entry;
@@ -106,8 +116,10 @@ static void end_policy(struct sr_audit_coverage *coverage, const struct sr_audit
     struct sr_bytes prefix;
     bool has_reads = false;
     while (sr_audit_next_previous_prefix(&values, &prefix)) {
-        has_reads |= strlen(key) >= prefix.size &&
-                     sr_bytes_equal((struct sr_bytes){(const uint8_t *)key, prefix.size}, prefix);
+        SR_AUTO(sr_buf_close) struct sr_buf text = {0};
+        sr_buf_append(&text, prefix.data, prefix.size);
+        sr_buf_append_u8(&text, 0);
+        has_reads |= covers_key((const char *)text.data, event->had_patterns != 0, key);
     }
     bool is_new_cluster = entry->number == 1 && !has_records(entry) && !event->was_authenticated;
     if (!event->was_enabled && !is_new_cluster) {
@@ -166,8 +178,7 @@ void sr_audit_coverage_add_policy(struct sr_audit_coverage *coverage,
         return;
     }
     for (size_t i = 0; i < policy->n_read_prefixes; i++) {
-        const char *prefix = policy->read_prefixes[i];
-        if (strncmp(key_of(coverage), prefix, strlen(prefix)) == 0) {
+        if (covers_key(policy->read_prefixes[i], policy->has_patterns, key_of(coverage))) {
             return;
         }
     }

@@ -98,6 +98,7 @@ static const struct field {
     FIELD("enabled", DECIMAL, is_enabled, NONE),
     FIELD("was_enabled", DECIMAL, was_enabled, NONE),
     FIELD("was_authenticated", DECIMAL, was_authenticated, WAS_AUTHENTICATED),
+    FIELD("had_patterns", DECIMAL, had_patterns, NONE),
     FIELD("max_staleness_ms", DECIMAL, max_staleness_ms, NONE),
     FIELD("more_keys", DECIMAL, more_keys, NONE),
     FIELD("first_ms", DECIMAL, first_ms, NONE),

@@ -95,7 +95,7 @@ struct sr_audit_event {
     } holder;
 
     /* The audit policy and authentication, after and before the entry. The flags are 0 or 1. */
-    uint64_t is_enabled, was_enabled, was_authenticated;
+    uint64_t is_enabled, was_enabled, was_authenticated, had_patterns;
     uint64_t max_staleness_ms; /* how long a node can still use the previous policy */
 
     /* Denials. */

@@ -305,6 +305,9 @@ static int match_rules(const json_t *claims, const struct sr_issuer *issuer,
     const json_t *omitted = json_object_get(claims, "_claim_names");
     for (unsigned i = 0; i < issuer->rules_count; i++) {
         const struct sr_claim_test *test = &issuer->rules[i].test;
+        if (issuer->rules[i].end_users_only) {
+            continue;
+        }
         /* The other rules must not count alone, because a missing role can be a restriction. */
         if (sr_claim_find(omitted, test->claim) != NULL) {
             return sr_err_set(
@@ -322,9 +325,18 @@ static int match_rules(const json_t *claims, const struct sr_issuer *issuer,
                             token->identity);
 }
 
+/* An end user needs no role, and their roles only permit. So nothing here rejects the token. */
+static void match_end_user_rules(const json_t *claims, const struct sr_issuer *issuer,
+                                 struct sr_identity_token *token)
+{
+    for (unsigned i = 0; i < issuer->rules_count; i++) {
+        token->rules |= (uint64_t)sr_claims_pass(claims, &issuer->rules[i].test) << i;
+    }
+}
+
 int sr_identity_token_verify(const struct sr_trusted_issuers *issuers, struct sr_bytes text,
                              enum sr_token_use use, struct sr_identity_token *token,
-                             struct sr_err *err)
+                             json_t **ret_claims, struct sr_err *err)
 {
     SR_AUTO(parts_close) struct parts parts = {.text = text};
     token->identity[0] = 0;
@@ -337,7 +349,15 @@ int sr_identity_token_verify(const struct sr_trusted_issuers *issuers, struct sr
     SR_TRY(read_identity(parts.claims, issuer, token, err));
     SR_TRY(read_lifetime(parts.claims, issuer, token, err));
     SR_TRY(check_conditions(parts.claims, issuer, err));
-    return use == SR_TOKEN_OF_CALLER ? match_rules(parts.claims, issuer, token, err) : SR_OK;
+    if (use == SR_TOKEN_OF_CALLER) {
+        SR_TRY(match_rules(parts.claims, issuer, token, err));
+    } else {
+        match_end_user_rules(parts.claims, issuer, token);
+    }
+    if (ret_claims != NULL) {
+        *ret_claims = json_incref(parts.claims);
+    }
+    return SR_OK;
 }
 
 int sr_identity_token_check_time(const struct sr_trusted_issuers *issuers,

@@ -11,6 +11,7 @@
 #ifndef SR_STORAGE_OIDC_TOKEN_H
 #define SR_STORAGE_OIDC_TOKEN_H
 
+#include "storage/oidc/encoding.h"
 #include "storage/oidc/key_set.h"
 #include "storage/policy/issuers.h"
 
@@ -36,20 +37,21 @@ struct sr_identity_token {
     /* oidc:ISSUER:ACCOUNT. It is set once the signature is verified, even if a later check fails.
      */
     char identity[SR_TOKEN_IDENTITY_BYTES_MAX + 1];
-    uint64_t rules;         /* bit N is set if the issuer's rule N matches; 0 for an end user */
+    uint64_t rules;         /* bit N is set if the issuer's rule N matches, and is for this use */
     uint64_t not_before_ms; /* since 1970, like the next */
     uint64_t expires_ms;
     char signed_by[SR_THUMBPRINT_CHARS];
 };
 
 /* Verifies @text for @use. @token must be zeroed, or be the result of an earlier call for the same
- * text, whose signature is then not verified again with the same key. Errors:
+ * text, whose signature is then not verified again with the same key. On success, *@ret_claims
+ * (optional) gets a reference to its claims, for json_decref. Errors:
  *
  *   SR_NOT_FOUND  the keys of token->issuer lack the token's, so fetching them may help
  *   SR_INVALID    anything else */
 int sr_identity_token_verify(const struct sr_trusted_issuers *issuers, struct sr_bytes text,
                              enum sr_token_use use, struct sr_identity_token *token,
-                             struct sr_err *err);
+                             json_t **ret_claims, struct sr_err *err);
 
 /* Checks the verified @token at the wall time @now_ms. Errors:
  *

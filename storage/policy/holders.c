@@ -9,18 +9,19 @@
 #include "base/buf.h"
 #include "proto/identity.h"
 
-/* Names the accounts of @issuer that pass @test, or with NULL all. The caller frees the result. */
-static char *name_accounts(const struct sr_issuer *issuer, const struct sr_claim_test *test)
+/* Names the accounts of @issuer that match @rule, or with NULL all. The caller frees the result. */
+static char *name_accounts(const struct sr_issuer *issuer, const struct sr_issuer_rule *rule)
 {
     struct sr_buf name = {0};
     sr_buf_append_text(&name, SR_TOKEN_IDENTITY_PREFIX);
     sr_buf_append_text(&name, issuer->name);
     sr_buf_append_text(&name, ":" SR_ALL_ACCOUNTS);
-    if (test != NULL) {
+    if (rule != NULL) {
         sr_buf_append_text(&name, " with ");
-        sr_buf_append_text(&name, test->claim);
+        sr_buf_append_text(&name, rule->test.claim);
         sr_buf_append_text(&name, "=");
-        sr_buf_append_text(&name, test->value);
+        sr_buf_append_text(&name, rule->test.value);
+        sr_buf_append_text(&name, rule->end_users_only ? " (as end users)" : "");
     }
     sr_buf_append_u8(&name, 0);
     return (char *)name.data;
@@ -31,7 +32,7 @@ static void add_rules(struct sr_holders *holders, const struct sr_issuer *issuer
     for (unsigned i = 0; i < issuer->rules_count; i++) {
         const struct sr_issuer_rule *rule = &issuer->rules[i];
         holders->list[holders->count++] =
-            (struct sr_holder){.name = name_accounts(issuer, &rule->test),
+            (struct sr_holder){.name = name_accounts(issuer, rule),
                                .identity = name_accounts(issuer, NULL),
                                .roles = rule->roles,
                                .role_count = rule->roles_count,

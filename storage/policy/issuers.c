@@ -118,6 +118,11 @@ static const char *check_issuer(const struct sr_policy *policy, const struct sr_
         if (issuer->rules[i].roles_count == 0 && !issuer->rules[i].administrator) {
             return "each rule needs roles, or administrator: true";
         }
+        if (issuer->rules[i].end_users_only &&
+            (issuer->rules[i].administrator || issuer->end_user_audiences_count == 0)) {
+            return "a rule with end_users_only needs end_user_audiences, and cannot make an "
+                   "administrator";
+        }
     }
     for (unsigned i = 0; i < issuer->people_count; i++) {
         if (!sr_policy_lists_administrator(policy, issuer->people[i].certificate)) {

@@ -30,6 +30,7 @@ struct sr_issuer_rule {
     char **roles;
     unsigned roles_count;
     bool administrator;
+    bool end_users_only; /* it gives nothing to the token of a caller */
 };
 
 /* States which accounts at the issuer belong to the holder of an administrator's certificate. */

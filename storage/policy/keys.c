@@ -12,9 +12,15 @@
 #include "proto/member.h"
 #include "proto/subject.h"
 #include "storage/encryption/archive_key.h"
+#include "storage/policy/patterns.h"
 #include "storage/policy/policy.h"
 #include "storage/policy/table.h"
 #include "storage/policy/web_origin.h"
+
+static const char *check_notation(const char *text)
+{
+    return strcmp(text, SR_NOTATION_PATTERNS) == 0 ? NULL : "must be " SR_NOTATION_PATTERNS;
+}
 
 _Static_assert(SR_SUBJECT_PATTERN_BYTES_MAX == 127, "see the rule");
 
@@ -166,6 +172,7 @@ static const struct sr_config_key role_keys[] = {
     PREFIXES("erase", erase),
     PREFIXES("require_attribution", require_attribution),
     PREFIXES("require_verified_end_user", require_verified_end_user),
+    PREFIXES("require_permitted_end_user", require_permitted_end_user),
     {0}};
 #undef OWNER
 
@@ -214,6 +221,7 @@ static const struct sr_config_key issuer_rule_keys[] = {
     SHORT_TEXT("value", test.value, REQUIRED, UNLESS_REMOVED),
     LIST("roles", roles, OF_TEXT(1, SR_USER_NAME_BYTES_MAX, NULL), 0, SR_ISSUER_RULE_ROLES_MAX, HIGHER),
     BOOLEAN("administrator", administrator, HIGHER),
+    BOOLEAN("end_users_only", end_users_only, LOWER),
     {0}};
 #undef OWNER
 
@@ -346,6 +354,7 @@ static const struct sr_config_key policy_keys[] = {
     DURATION("erasure.deadline", erasure.deadline_ms, SECOND, 730 * DAY, 0), /* see policy.c */
     OPTIONAL("approval", approval, OF_STRUCT(sr_policy_approval, approval_keys)),
     OPTIONAL("attestations", attestations, OF_STRUCT(sr_policy_attestations, attestations_keys)),
+    TEXT("notation", notation, .check = check_notation),
 
     OPTIONAL("backup", backup, OF_STRUCT(sr_config_backup, backup_keys)),
 

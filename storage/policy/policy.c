@@ -13,6 +13,7 @@
 #include "proto/subject.h"
 #include "storage/policy/declarations.h"
 #include "storage/policy/diff.h"
+#include "storage/policy/patterns.h"
 
 /* ---- Loading ---- */
 
@@ -173,6 +174,7 @@ int sr_policy_load(const struct sr_config_source *source, struct sr_policy *ret,
         settings->allowed_regions = (const char *const *)backup->allowed_regions;
         settings->allowed_regions_count = backup->allowed_regions_count;
     }
+    SR_TRY(sr_policy_load_patterns(source, ret, err));
     return validate(source, ret, err);
 }
 
@@ -199,7 +201,8 @@ static bool follows_gap(const struct sr_config_source *source, const char *path)
 static bool hides_level(const struct sr_policy *policy, const char *path)
 {
     return (strstr(path, "auth.issuers") != NULL || strstr(path, "resource_group") != NULL ||
-            strstr(path, "require_verified_end_user") != NULL) &&
+            strstr(path, "require_verified_end_user") != NULL ||
+            strstr(path, "require_permitted_end_user") != NULL) &&
            sr_policy_feature_level(policy) < SR_LEVEL_IDENTITY_TOKENS;
 }
 
@@ -287,10 +290,13 @@ static unsigned max_level(unsigned a, unsigned b)
 unsigned sr_policy_feature_level(const struct sr_policy *policy)
 {
     bool uses_tokens = policy->auth.issuers_count > 0;
+    bool uses_patterns = policy->notation != NULL;
     for (unsigned i = 0; policy->access != NULL && i < policy->access->roles_count; i++) {
         uses_tokens |= policy->access->roles[i].require_verified_end_user_count > 0;
+        uses_patterns |= policy->access->roles[i].require_permitted_end_user_count > 0;
     }
     unsigned level = uses_tokens ? SR_LEVEL_IDENTITY_TOKENS : 1;
+    level = max_level(level, uses_patterns ? SR_LEVEL_PATTERNS : 1);
     level = max_level(level, policy->repair != NULL ? SR_LEVEL_REPAIRS : 1);
     level = max_level(level, policy->approval != NULL ? SR_LEVEL_APPROVALS : 1);
     level = max_level(level, policy->attestations != NULL ? SR_LEVEL_ATTESTATIONS : 1);
@@ -346,6 +352,9 @@ Strongroom__V1__AuditPolicy sr_policy_audit(const struct sr_policy *policy)
     audit.enabled = policy->audit.enabled;
     audit.read_prefixes = policy->audit.read_prefixes;
     audit.n_read_prefixes = policy->audit.read_prefixes_count;
+    for (unsigned i = 0; policy->notation != NULL && i < policy->audit.read_prefixes_count; i++) {
+        audit.has_patterns |= strchr(policy->audit.read_prefixes[i], '*') != NULL;
+    }
     audit.retention_ms = policy->audit.retention_ms;
     return audit;
 }

@@ -37,7 +37,7 @@ struct sr_declared_user {
     unsigned roles_count;
 };
 
-/* Each list has key prefixes. */
+/* Each list has key prefixes, and with `notation`, patterns. */
 struct sr_declared_role {
     char *name;
     char **read;
@@ -52,6 +52,8 @@ struct sr_declared_role {
     unsigned require_attribution_count;
     char **require_verified_end_user;
     unsigned require_verified_end_user_count;
+    char **require_permitted_end_user;
+    unsigned require_permitted_end_user_count;
 };
 
 /* The section `access`. */
@@ -140,6 +142,7 @@ struct sr_policy_attestations {
 };
 
 struct sr_policy {
+    char *notation; /* NULL: roles and audit.read_prefixes have only plain prefixes (patterns.h) */
     struct {
         char **administrators; /* identities that may change the cluster; empty: all */
         unsigned administrators_count;

@@ -22,6 +22,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "proto/access_change.h"
 #include "proto/batch.h"
 #include "proto/command.h"
 #include "proto/level.h"
@@ -97,12 +98,12 @@ static void keep_outcome(struct sr_apply_context *context, const struct sr_outco
 static void hide_later_rule_kind(const struct sr_store *store, const Strongroom__Command *command)
 {
     if (command->operation_case != STRONGROOM__COMMAND__OPERATION_AUTH ||
-        command->auth->change_case != STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_RULE ||
-        sr_apply_feature_level(store) >= SR_LEVEL_IDENTITY_TOKENS) {
+        command->auth->change_case != STRONGROOM__AUTH_CHANGE__CHANGE_ROLE_RULE) {
         return;
     }
     Strongroom__V1__Rule *rule = command->auth->role_rule->rule;
-    if (rule != NULL && rule->kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER) {
+    unsigned level = sr_rule_feature_level(rule);
+    if (level > 1 && level > sr_apply_feature_level(store)) {
         rule->kind = (Strongroom__V1__Rule__Kind)INT32_MAX;
     }
 }

@@ -47,6 +47,7 @@ struct load_options {
     const char *certificate;
     const char *key;
     char token[16384 + 1]; /* an identity token, or empty */
+    uint64_t is_end_user_token;
     enum load_op op;
     uint64_t clients;
     uint64_t connections;

@@ -147,7 +147,10 @@ void load_submit(struct load_client *client)
         load_uuid(request_id, load_random());
         count += client->op < LOAD_GET ? 3 : 2;
     }
-    if (load_options.token[0] != 0) {
+    if (load_options.is_end_user_token) { /* it replaces on-behalf-of */
+        headers[6] = (nghttp2_nv)HEADER("strongroom-end-user-token", load_options.token,
+                                        strlen(load_options.token));
+    } else if (load_options.token[0] != 0) {
         headers[count++] =
             (nghttp2_nv)HEADER("token", load_options.token, strlen(load_options.token));
     }

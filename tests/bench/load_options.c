@@ -51,6 +51,8 @@ static const struct {
     {"--cert", &load_options.certificate, NULL, "(required)"},
     {"--key", &load_options.key, NULL, "(required)"},
     {"--token-file", &token_file, NULL, "has an identity token to send with each call"},
+    {"--of-end-user", NULL, &load_options.is_end_user_token,
+     "1: that token is the end user's; needs --end-users"},
     {"--op", &op_name, NULL, "one of the operations below (required)"},
     {"--clients", NULL, &load_options.clients, "concurrent calls"},
     {"--connections", NULL, &load_options.connections, "default: one per client, up to 16"},

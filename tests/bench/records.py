@@ -55,8 +55,11 @@ def records_shape(options):
     }
 
 
-def records(cluster, options, op, clients, **caller):
+def records(cluster, options, op, clients, people=None, **caller):
+    """With people, the calls are for at most that many, and the cluster must have been filled."""
     shape = records_shape(options)
+    if people:
+        shape["keys"] = min(shape["keys"], people * PER_SUBJECT)
     audits = isinstance(cluster, (Strongroom, Postgres))
     entries = audits and cluster.audit_entries()
     result = (call_postgres if isinstance(cluster, Postgres) else call_etcd_api)(

@@ -466,7 +466,17 @@ ROWS = {
     "across-1": row("responses", "audited list of 200 across 4 people, 1 client", "/s", list_across, clients=1),
     "across": row("responses", "audited list of 200 across 4 people, 64 clients", "/s", list_across, clients=64),
     "feed": row("feed", "audited change feed, records", "/s", feed),
-    "token-get": row("tokens", "audited get with an RS256 token of 1 KB, 64 clients", "/s", token_gets, clients=64),
+    "token-get": row(
+        "tokens", "audited get with an RS256 token of 1 KB, 64 clients", "/s", token_gets, clients=64, holder="caller"
+    ),
+    "caseload-get": row(
+        "tokens",
+        "audited get within an end user's caseload of 50, 64 clients",
+        "/s",
+        token_gets,
+        clients=64,
+        holder="end user",
+    ),
     **{
         f"index-{op}{suffix}": row("indexes", f"{title}, {who}", "/s", indexed, op=op, clients=clients)
         for op, title in (

@@ -79,9 +79,9 @@ static bool is_accepted(struct sr_bytes text, enum sr_token_use use)
 {
     struct sr_identity_token token = {0};
     struct sr_err err = {0};
-    int result = sr_identity_token_verify(&issuers, text, use, &token, &err);
+    int result = sr_identity_token_verify(&issuers, text, use, &token, NULL, &err);
     /* The second call skips a signature that the first has verified. */
-    sr_check(sr_identity_token_verify(&issuers, text, use, &token, NULL) == result);
+    sr_check(sr_identity_token_verify(&issuers, text, use, &token, NULL, NULL) == result);
     if (result != SR_OK) {
         sr_check(result == SR_INVALID || result == SR_NOT_FOUND);
         check_is_one_line(err.text);

@@ -377,3 +377,21 @@ def test_the_erasures_of_the_previous_release_survive_an_upgrade_and_a_restore(s
         "the certificate",
     )
     assert certificate["state"] == "complete"
+
+
+@pytest.mark.parametrize("site", [1], indirect=True)
+def test_an_upgrade_does_not_widen_a_grant_with_a_star(site):
+    """The previous release took the star literally. No key of the rota is protected, so other grants need no confirmation."""
+    role = {**ACCESS["roles"][0], "read": ["rota/*/week/"]}
+    sections = {"access": {**ACCESS, "roles": [role]}}
+
+    def may_read(key):
+        return "permission denied" not in site.run_command("get", key, client="app", check=False).stderr
+
+    site.hook(sections, program=site.old_command)
+    site.replace(site.first, None)
+    site.wait_level(LEVEL)
+    site.hook(sections, check=False)
+    assert may_read("rota/*/week/1") and not may_read("rota/east/week/1")
+    site.run_command("pending", "confirm", site.json("pending list")["id"], client="officer")
+    assert may_read("rota/east/week/1")

@@ -20,6 +20,7 @@
 #include "base/buf.h"
 #include "base/rfc3339.h"
 #include "cli/util/output.h"
+#include "proto/key_pattern.h"
 #include "storage/backup/takeover/takeover_key.h"
 
 /* Ends the listing with SR_EXISTS at a noncurrent version of an object that the text @arg names. */
@@ -190,8 +191,10 @@ static bool audits_reads_of(const struct sr_policy *policy, const char *prefix)
 {
     for (size_t i = 0; i < policy->audit.read_prefixes_count; i++) {
         const char *audited = policy->audit.read_prefixes[i];
-        /* A shorter prefix covers all keys of a longer one, so it need not be equal. */
-        if (strncmp(prefix, audited, strlen(audited)) == 0) {
+        size_t size = 0;
+        /* A shorter prefix covers all keys of a longer one, so it need not be equal. A star in
+         * @prefix is matched only by a star. */
+        if (sr_pattern_match(audited, NULL, sr_bytes_of(prefix), &size)) {
             return true;
         }
     }

@@ -59,7 +59,8 @@ static void handle_cancel(struct watch *watch, const Etcdserverpb__WatchResponse
     bool has_old_token = has_cancel_reason(response, SR_API_INVALID_TOKEN) ||
                          has_cancel_reason(response, SR_API_AUTH_REVISION_OLD);
     enum strongroom_code code = has_cancel_reason(response, SR_API_PERMISSION_DENIED) ||
-                                        has_cancel_reason(response, SR_API_END_USER_REQUIRED)
+                                        has_cancel_reason(response, SR_API_END_USER_REQUIRED) ||
+                                        has_cancel_reason(response, SR_API_END_USER_DENIED)
                                     ? STRONGROOM_DENIED
                                 : has_old_token || has_cancel_reason(response, SR_API_USER_EMPTY)
                                     ? STRONGROOM_UNAUTHENTICATED

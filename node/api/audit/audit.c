@@ -10,6 +10,7 @@
 #include "node/api/audit/response.h"
 #include "node/api/auth/auth.h"
 #include "node/api/core/shares.h"
+#include "proto/key_pattern.h"
 #include "proto/level.h"
 #include "proto/message.h"
 #include "proto/subject_export.pb-c.h"
@@ -20,10 +21,12 @@
 /* How long one entry covers the calls of a client that reads on in the audit log. */
 #define READ_NS (UINT64_C(3600) * 1000000000)
 
-static bool touches(const Strongroom__V1__AuditPolicy *policy, struct sr_bytes keys)
+/* A star is a wildcard even in a policy of release 0.9.0, because that is what its author meant,
+ * and it can only add entries. */
+static bool touches(const Strongroom__V1__AuditPolicy *policy, const struct sr_audit_key *key)
 {
     for (size_t i = 0; i < policy->n_read_prefixes; i++) {
-        if (sr_audit_keys_match(keys, sr_bytes_of(policy->read_prefixes[i]), true)) {
+        if (sr_pattern_overlaps(policy->read_prefixes[i], NULL, key->begin, key->end)) {
             return true;
         }
     }
@@ -38,10 +41,9 @@ static bool covers(struct sr_api *api, const struct sr_buf *keys)
     Strongroom__V1__AuditPolicy initial = sr_policy_audit(api->env->policy);
     struct sr_reader reader = sr_reader_of(keys->data, keys->size);
     struct sr_audit_key key;
-    for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
-        struct sr_bytes one = {keys->data + at, reader.offset - at};
+    while (sr_audit_keys_next(&reader, &key)) {
         if ((key.use == SR_AUDIT_READ || key.use == SR_AUDIT_COMPARE) &&
-            (touches(policy, one) || (api->policy.version == 0 && touches(&initial, one)))) {
+            (touches(policy, &key) || (api->policy.version == 0 && touches(&initial, &key)))) {
             return true;
         }
     }
@@ -173,11 +175,10 @@ static bool has_spanning_read(struct sr_api *api, const struct sr_buf *keys)
 {
     struct sr_reader reader = sr_reader_of(keys->data, keys->size);
     struct sr_audit_key key;
-    for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
+    while (sr_audit_keys_next(&reader, &key)) {
         if (key.use == SR_AUDIT_READ &&
             sr_audit_key_spans_subjects(api_audit_patterns(api), &key) &&
-            touches(api_audit_state(api)->policy,
-                    (struct sr_bytes){keys->data + at, reader.offset - at})) {
+            touches(api_audit_state(api)->policy, &key)) {
             return true;
         }
     }

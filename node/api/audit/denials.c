@@ -57,7 +57,8 @@ static const char *kind_of(const char *outcome)
     static const enum sr_api_error separate[] = {
         SR_API_AUTHENTICATION_FAILED, SR_API_PERMISSION_DENIED,    SR_API_NOT_ADMINISTRATOR,
         SR_API_EXPORT_DENIED,         SR_API_ATTRIBUTION_REQUIRED, SR_API_TOKEN_REJECTED,
-        SR_API_END_USER_REJECTED,     SR_API_END_USER_REQUIRED,    SR_API_CONSOLE_DENIED};
+        SR_API_END_USER_REJECTED,     SR_API_END_USER_REQUIRED,    SR_API_CONSOLE_DENIED,
+        SR_API_END_USER_DENIED};
     for (size_t i = 0; i < sizeof(separate) / sizeof(separate[0]); i++) {
         if (strcmp(outcome, sr_audit_outcome(separate[i])) == 0) {
             return sr_audit_outcome(separate[i]);

@@ -21,6 +21,7 @@
 #include "base/text/escape.h"
 #include "node/api/core/shares.h"
 #include "proto/history.pb-c.h"
+#include "proto/key_pattern.h"
 #include "proto/kv.pb-c.h"
 #include "proto/message.h"
 
@@ -116,8 +117,9 @@ static bool starts_with(struct sr_bytes key, struct sr_bytes prefix)
 
 static bool is_audited(const Strongroom__V1__AuditPolicy *policy, struct sr_bytes key)
 {
+    size_t size = 0;
     for (size_t i = 0; i < policy->n_read_prefixes; i++) {
-        if (starts_with(key, sr_bytes_of(policy->read_prefixes[i]))) {
+        if (sr_pattern_match(policy->read_prefixes[i], NULL, key, &size)) {
             return true;
         }
     }

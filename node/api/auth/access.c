@@ -211,8 +211,12 @@ static enum sr_api_error assume_more(Strongroom__Caller *caller)
         return SR_API_ATTRIBUTION_REQUIRED;
     }
     if (!caller->is_end_user_verified) {
-        caller->is_end_user_verified = true;
+        sr_caller_ignore_end_user(caller);
         return SR_API_END_USER_REQUIRED;
+    }
+    if (!caller->ignores_end_user) {
+        caller->ignores_end_user = true;
+        return SR_API_END_USER_DENIED;
     }
     return SR_API_PERMISSION_DENIED;
 }
@@ -255,7 +259,8 @@ static bool permits_all(struct sr_access *access, const Strongroom__Caller *call
 {
     return sr_access_permits(access, caller, SR_RIGHT_READ, all_keys, all_keys) ||
            (sr_access_is_root(access, caller) &&
-            !sr_access_needs_attribution(access, caller, all_keys, all_keys));
+            !sr_access_needs_attribution(access, caller, all_keys, all_keys) &&
+            !sr_access_denies_end_user(access, caller, SR_RIGHT_READ, all_keys, all_keys));
 }
 
 static bool permits_prefix(struct sr_access *access, const Strongroom__Caller *caller,
@@ -372,6 +377,9 @@ enum sr_api_error api_permits_export(struct sr_api *api, const struct sr_call *c
     if (sr_access_needs_attribution(api_access(api), &caller, all_keys, all_keys)) {
         return assume_more(&caller);
     }
+    if (sr_access_denies_end_user(api_access(api), &caller, SR_RIGHT_READ, all_keys, all_keys)) {
+        return SR_API_END_USER_DENIED;
+    }
     /* The role permits the format. Only a grant permits the protected keys in it. */
     return sr_access_withholds(api_access(api), &caller, "") ? SR_API_PERMISSION_DENIED
                                                              : permit_if_current(api);
@@ -448,13 +456,36 @@ static ProtobufCBinaryData subject_of(const ProtobufCMessage *message)
 
 /* A rule applies to calls about a subject whatever permits them, also to an administrator's. */
 static enum sr_api_error check_subject_rules(struct sr_api *api, const struct sr_call *call,
-                                             const ProtobufCMessage *message)
+                                             const ProtobufCMessage *message, unsigned flags)
 {
     Strongroom__Caller caller;
-    bool is_unmet =
-        subject_of(message).len > 0 && api_identify(api, call, &caller) == SR_API_NONE &&
-        sr_access_subject_needs_attribution(api_access(api), &caller, subject_of(message));
-    return is_unmet ? assume_more(&caller) : SR_API_NONE;
+    struct sr_access *access = api_access(api);
+    ProtobufCBinaryData subject = subject_of(message);
+    if (subject.len == 0 || api_identify(api, call, &caller) != SR_API_NONE) {
+        return SR_API_NONE;
+    }
+    if (sr_access_subject_needs_attribution(access, &caller, subject)) {
+        return assume_more(&caller);
+    }
+    enum sr_right right = (flags & ERASES) != 0 ? SR_RIGHT_ERASE : SR_RIGHT_READ;
+    bool is_denied = sr_access_subject_denies_end_user(access, &caller, right, subject) ||
+                     ((flags & WRITES_SUBJECT) != 0 &&
+                      sr_access_subject_denies_end_user(access, &caller, SR_RIGHT_WRITE, subject));
+    return is_denied ? SR_API_END_USER_DENIED : SR_API_NONE;
+}
+
+/* A purge destroys a record without a permission on its key, so the end user needs the right to
+ * erase it. */
+static bool denies_purge(struct sr_api *api, const struct sr_call *call,
+                         const ProtobufCMessage *message)
+{
+    Strongroom__Caller caller;
+    return message->descriptor == &strongroom__v1__purge_request__descriptor &&
+           api_identify(api, call, &caller) == SR_API_NONE &&
+           sr_access_denies_end_user(
+               api_access(api), &caller, SR_RIGHT_ERASE,
+               sr_bytes_from(((const Strongroom__V1__PurgeRequest *)message)->key),
+               (struct sr_bytes){0});
 }
 
 /* Whether a role of @caller permits a call with @flags that otherwise needs an administrator. */
@@ -577,7 +608,9 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
         sr_call_fail_api(call, SR_API_NOT_ADMINISTRATOR);
         return false;
     }
-    enum sr_api_error error = check_subject_rules(api, call, message);
+    enum sr_api_error error = denies_purge(api, call, message)
+                                  ? SR_API_END_USER_DENIED
+                                  : check_subject_rules(api, call, message, flags);
     error = error != SR_API_NONE        ? error
             : (flags & DELEGATED) != 0  ? authorize_delegated(api, call, message, flags)
             : (flags & ADMIN_ONLY) != 0 ? authorize_admin(api, call)

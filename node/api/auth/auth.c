@@ -40,8 +40,8 @@ static void handle_auth_change(struct sr_api *api, struct sr_call *call, Protobu
 static void handle_change_rule(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
     const Strongroom__V1__Rule *rule = ((Strongroom__V1__RoleChangeRuleRequest *)message)->rule;
-    if (rule != NULL && rule->kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER &&
-        sr_store_feature_level(api->env->store) < SR_LEVEL_IDENTITY_TOKENS) {
+    unsigned level = sr_rule_feature_level(rule);
+    if (level > 1 && level > sr_store_feature_level(api->env->store)) {
         api_reject_after_catch_up(api, call, SR_API_UPGRADE_INCOMPLETE);
         return;
     }

@@ -9,8 +9,10 @@
 
 #include "base/alloc.h"
 #include "base/secret.h"
+#include "proto/key_pattern.h"
 #include "proto/shared.h"
 #include "storage/encryption/aead.h"
+#include "storage/oidc/claim_values.h"
 #include "storage/state/auth/users_lists.h"
 #include "storage/state/policy/issuer_keys.h"
 
@@ -68,6 +70,7 @@ void api_token_unref(struct api_token *token)
     if (token != NULL && --token->references == 0) {
         sr_secret_wipe(token->text, token->size);
         sr_free(token->grant.roles);
+        sr_grant_clear_claims(&token->grant);
         sr_free(token->reason);
         sr_free(token);
     }
@@ -83,7 +86,7 @@ static void evict(struct api_token_cache *cache, struct api_token *token)
 {
     sr_hashmap_remove(&cache->tokens, &token->item);
     sr_list_remove(&token->recency);
-    cache->bytes -= sizeof(*token) + token->size;
+    cache->bytes -= sizeof(*token) + token->size + token->claim_bytes;
     api_token_unref(token);
 }
 
@@ -105,7 +108,7 @@ static void insert(struct api_token_cache *cache, struct api_token *token)
     token->references++;
     sr_hashmap_add(&cache->tokens, &token->item);
     sr_list_append(&cache->recency, &token->recency);
-    cache->bytes += sizeof(*token) + token->size;
+    cache->bytes += sizeof(*token) + token->size + token->claim_bytes;
 }
 
 struct api_token *api_token_get(struct api_token_cache *cache, const char *text,
@@ -160,17 +163,49 @@ static void grant_roles(struct api_token *token, const struct sr_issuer *issuer)
     }
 }
 
-void api_token_verify(struct api_token_cache *cache, struct api_token *token)
+/* Copies the claims that the patterns of the token's roles use. Any beyond the limit match nothing,
+ * which can only deny access. Returns their size in memory. */
+static size_t copy_claims(Strongroom__TokenGrant *grant, const struct sr_access *access,
+                          const json_t *claims)
 {
-    if (token->generation == cache->generation) {
+    size_t bytes = 0;
+    for (size_t i = 0; i < grant->n_roles; i++) {
+        const Strongroom__Role *role = sr_access_role(access, grant->roles[i]);
+        for (size_t k = 0; role != NULL && k < role->n_rules; k++) {
+            const char *rest = role->rules[k]->pattern;
+            struct sr_bytes name;
+            while (grant->n_claims < SR_TOKEN_CLAIMS_MAX && sr_pattern_next_claim(&rest, &name)) {
+                bytes += sr_grant_add_claim(grant, claims, name);
+            }
+        }
+    }
+    return bytes;
+}
+
+static void set_claim_bytes(struct api_token_cache *cache, struct api_token *token, size_t bytes)
+{
+    if (!sr_list_is_empty(&token->recency)) {
+        cache->bytes = cache->bytes - token->claim_bytes + bytes;
+    }
+    token->claim_bytes = bytes;
+}
+
+/* After a change of the roles, the token is parsed again, but its signature is not verified. */
+void api_token_verify(struct api_token_cache *cache, const struct sr_access *access,
+                      struct api_token *token)
+{
+    uint64_t users_epoch = sr_access_auth_state(access)->epoch;
+    if (token->generation == cache->generation && token->users_epoch == users_epoch) {
         return;
     }
     struct sr_err err = {0};
+    json_t *claims = NULL;
     const struct sr_bytes text = {(const uint8_t *)token->text, token->size};
     bool is_new = token->generation == 0;
     token->generation = cache->generation;
-    token->status =
-        sr_identity_token_verify(&cache->issuers, text, token->use, &token->verified, &err);
+    token->users_epoch = users_epoch;
+    token->status = sr_identity_token_verify(&cache->issuers, text, token->use, &token->verified,
+                                             &claims, &err);
     sr_free(token->reason);
     token->reason = token->status != SR_OK ? sr_strdup(err.text) : NULL;
     token->grant.policy_version = cache->policy_version;
@@ -179,6 +214,9 @@ void api_token_verify(struct api_token_cache *cache, struct api_token *token)
     if (token->status == SR_OK) {
         grant_roles(token, cache->issuers.list[token->verified.issuer].settings);
     }
+    sr_grant_clear_claims(&token->grant);
+    set_claim_bytes(cache, token, copy_claims(&token->grant, access, claims));
+    json_decref(claims);
     /* One with an unknown key is cached too, so that its retries do not each wait for the key. */
     if (is_new && token->status != SR_INVALID) {
         insert(cache, token);

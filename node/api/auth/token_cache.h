@@ -11,6 +11,7 @@
 #include "base/siphash.h"
 #include "proto/users.pb-c.h"
 #include "storage/oidc/token.h"
+#include "storage/state/auth/users.h"
 #include "storage/state/policy/policy_state.h"
 
 /* Calls hold references, so an open stream never verifies its token again because of an eviction.
@@ -27,6 +28,8 @@ struct api_token {
     char *reason;        /* unless that is SR_OK */
     struct sr_identity_token verified;
     Strongroom__TokenGrant grant; /* the names of its roles belong to the loop's policy */
+    size_t claim_bytes;           /* the memory of its claims, which it owns */
+    uint64_t users_epoch;         /* of the roles that have selected those */
     bool is_administrator;
     uint64_t key_missed_ms; /* monotonic: when its key was first found missing; or 0 */
 
@@ -60,7 +63,9 @@ void api_token_cache_follow(struct api_token_cache *cache, const struct sr_polic
 struct api_token *api_token_get(struct api_token_cache *cache, const char *text,
                                 enum sr_token_use use);
 void api_token_unref(struct api_token *token); /* accepts NULL */
-/* Brings the result in @token up to date, and caches it unless it is invalid. */
-void api_token_verify(struct api_token_cache *cache, struct api_token *token);
+/* Brings the result in @token up to date, and caches it unless it is invalid. The roles in @access
+ * determine which of its claims are needed. */
+void api_token_verify(struct api_token_cache *cache, const struct sr_access *access,
+                      struct api_token *token);
 
 #endif

@@ -107,12 +107,13 @@ static struct api_token *attach(struct api_tokens *tokens, const struct sr_call 
 
 /* False: the connection has exceeded its limit, and @token is new. The end users of a known client
  * are not limited, or one of them could lock the others out. That client's share pays for them. */
-static bool verify(struct api_tokens *tokens, const struct sr_call *call, struct api_token *token)
+static bool verify(struct sr_api *api, struct api_tokens *tokens, const struct sr_call *call,
+                   struct api_token *token)
 {
     bool is_known_client = !call->is_anonymous || *call->has_logged_in;
     if (token->generation != 0 || call->connection_tokens == NULL ||
         (token->use == SR_TOKEN_OF_END_USER && is_known_client)) {
-        api_token_verify(&tokens->cache, token);
+        api_token_verify(&tokens->cache, api_access(api), token);
         return true;
     }
     uint64_t now_ms = sr_clock_monotonic_ms();
@@ -121,7 +122,7 @@ static bool verify(struct api_tokens *tokens, const struct sr_call *call, struct
     if (debt_ms >= now_ms + INVALID_BURST * INVALID_INTERVAL_MS) {
         return false;
     }
-    api_token_verify(&tokens->cache, token);
+    api_token_verify(&tokens->cache, api_access(api), token);
     call->connection_tokens->debt_ms = debt_ms + (token->status != SR_OK ? INVALID_INTERVAL_MS : 0);
     return true;
 }
@@ -133,7 +134,7 @@ static enum sr_api_error examine(struct sr_api *api, const struct sr_call *call,
 {
     struct api_tokens *tokens = tokens_of(api);
     struct api_token *token = attach(tokens, call, use);
-    if (!verify(tokens, call, token)) {
+    if (!verify(api, tokens, call, token)) {
         return SR_API_TOO_MANY_INVALID_TOKENS;
     }
     if (token->status != SR_OK) {
@@ -178,7 +179,12 @@ enum sr_api_error api_identify_end_user(struct sr_api *api, const struct sr_call
         return SR_API_NONE;
     }
     caller->is_end_user_verified = examine(api, call, SR_TOKEN_OF_END_USER, NULL) == SR_API_NONE;
-    return caller->is_end_user_verified ? SR_API_NONE : SR_API_INVALID_TOKEN;
+    if (!caller->is_end_user_verified) {
+        return SR_API_INVALID_TOKEN;
+    }
+    Strongroom__TokenGrant *grant = &call->tokens->of[SR_TOKEN_OF_END_USER]->grant;
+    caller->end_user = grant->n_roles > 0 ? grant : NULL;
+    return SR_API_NONE;
 }
 
 static const struct sr_identity_token *proved(const struct sr_call *call, enum sr_token_use use)

@@ -55,7 +55,7 @@ static enum sr_api_error authorize(struct sr_api *api, struct renewals *renewals
     api_access_refresh(api);
     enum sr_api_error error = api_identify(api, renewals->stream.call, ret);
     error = error == SR_API_NONE && api_access_is_stale(api) ? SR_API_PERMISSIONS_STALE : error;
-    ret->is_attributed = ret->is_end_user_verified = true; /* a renewal has no end user */
+    sr_caller_ignore_end_user(ret); /* a renewal has no end user */
     uint64_t version = sr_access_version(api_access(api), ret);
     if (error != SR_API_NONE || version != renewals->access_version) {
         renewals->access_version = version;

@@ -23,6 +23,7 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/oidc/key_set.h"
 #include "storage/policy/declarations.h"
+#include "storage/policy/patterns.h"
 #include "storage/state/cluster/cluster.h"
 
 /* A page of holds ends with this many, or at SR_PAGE_BYTES. */
@@ -150,6 +151,7 @@ static int load_request(const Strongroom__V1__PolicyApplyRequest *request, struc
                         struct sr_err *err)
 {
     SR_TRY(sr_policy_unpack(request->settings, request->n_settings, ret, err));
+    SR_TRY(sr_policy_check_notation(ret, err));
     SR_TRY(sr_config_check_algorithms(ret->backup, err));
     SR_TRY(sr_config_check_targets(&(struct sr_config_source){0}, ret->backup, err));
     return sr_static_keys_check(&(struct sr_config_source){0}, ret, err);

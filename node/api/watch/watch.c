@@ -154,7 +154,7 @@ static enum watch_permission watch_authorize(struct api_watches *watches,
     }
     stream->was_admitted |= error == SR_API_NONE || error == SR_API_PERMISSION_DENIED ||
                             error == SR_API_ATTRIBUTION_REQUIRED ||
-                            error == SR_API_END_USER_REQUIRED;
+                            error == SR_API_END_USER_REQUIRED || error == SR_API_END_USER_DENIED;
     bool is_final = stream->is_caught_up;
     bool is_recorded = stream->is_recorded;
     stream->is_caught_up = false;

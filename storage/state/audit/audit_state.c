@@ -155,7 +155,7 @@ static bool is_same_policy(const Strongroom__V1__AuditPolicy *a,
                            const Strongroom__V1__AuditPolicy *b)
 {
     bool is_same = a->enabled == b->enabled && a->retention_ms == b->retention_ms &&
-                   a->n_read_prefixes == b->n_read_prefixes;
+                   a->n_read_prefixes == b->n_read_prefixes && a->has_patterns == b->has_patterns;
     for (size_t i = 0; is_same && i < a->n_read_prefixes; i++) {
         is_same = strcmp(a->read_prefixes[i], b->read_prefixes[i]) == 0;
     }
@@ -175,6 +175,9 @@ static void describe_previous(struct sr_audit_context *audit,
 {
     sr_audit_detail(&audit->description, "was_enabled", "%d", policy->enabled != 0);
     sr_audit_detail(&audit->description, "was_authenticated", "%d", audit->is_authenticated);
+    if (policy->has_patterns) {
+        sr_audit_detail(&audit->description, "had_patterns", "1");
+    }
     for (size_t i = 0; i < policy->n_read_prefixes; i++) {
         sr_audit_detail_text(&audit->description, "was_read_prefix", policy->read_prefixes[i]);
     }

@@ -5,7 +5,9 @@
  *
  * The permissions of all roles of a user are merged into sorted ranges on first use. A check is
  * then one binary search, and a request may span several grants. The ranges point into the users
- * and the protected keys, so they are dropped when either changes.
+ * and the protected keys, so they are dropped when either changes. Patterns cannot be merged, so
+ * each is tried in turn. They are cached without the caller's claims, so ten thousand tenants with
+ * the same roles share one entry.
  *
  * Protected keys are those of subjects (persons) and of audited prefixes. They need a grant even
  * for the role root, so that administering the cluster does not include reading them (decision
@@ -18,6 +20,7 @@
 #include "base/alloc.h"
 #include "base/check.h"
 #include "base/siphash.h"
+#include "proto/key_pattern.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/mvcc/store_internal.h"
@@ -32,15 +35,22 @@
  * may exceed the limit. */
 #define RANGES_MAX 50000
 
-/* Besides one set of ranges for each right, a user has the set in which its calls need attribution:
- * they must state an end user and a purpose for the audit log. In the last set, that end user must
- * also be verified. */
-enum { NEEDS_ATTRIBUTION = SR_RIGHT_ERASE + 1, NEEDS_VERIFICATION, RANGE_SETS };
+/* Besides one set of keys for each right, a user has the set in which its calls need attribution:
+ * they must state an end user and a purpose for the audit log. In the next set, that end user must
+ * also be verified, and in the last, their own roles must permit the call. Each of these three
+ * includes the next. */
+enum { NEEDS_ATTRIBUTION = SR_RIGHT_ERASE + 1, NEEDS_VERIFICATION, NEEDS_PERMISSION, KEY_SETS };
+
+struct key_set {
+    struct sr_key_ranges ranges;
+    const char **patterns;
+    size_t pattern_count;
+};
 
 struct rights {
     bool is_ready;
-    struct sr_key_ranges of[RANGE_SETS]; /* by enum sr_right, and the two above */
-    uint8_t *successors;                 /* the ends of single keys */
+    struct key_set of[KEY_SETS]; /* by enum sr_right, and the three above */
+    uint8_t *successors;         /* the ends of single keys */
 };
 
 /* The holders of identity tokens have no users, and many have the same roles. So their ranges are
@@ -96,7 +106,8 @@ static void *unpack_system_record(struct sr_arena *arena,
 
 static void clear_rights(struct rights *rights)
 {
-    sr_free(rights->of[0].list); /* one allocation for all sets */
+    sr_free(rights->of[0].ranges.list); /* one allocation for all sets, like the next */
+    sr_free(rights->of[0].patterns);
     sr_free(rights->successors);
     *rights = (struct rights){0};
 }
@@ -308,14 +319,35 @@ static uint64_t hash_roles(const Strongroom__TokenGrant *grant)
     return sr_get_u64(key);
 }
 
+static uint64_t hash_grant(const Strongroom__TokenGrant *grant)
+{
+    uint8_t key[SR_SIPHASH_KEY_BYTES] = {0};
+    if (grant == NULL) {
+        return 0;
+    }
+    sr_put_u64(key, hash_roles(grant));
+    for (size_t i = 0; i < grant->n_claims; i++) {
+        const Strongroom__TokenClaim *claim = grant->claims[i];
+        /* The count separates the values of one claim from the name of the next. */
+        sr_put_u64(key + sizeof(uint64_t), claim->n_values);
+        sr_put_u64(key, sr_siphash(key, sr_bytes_of(claim->name)));
+        for (size_t k = 0; k < claim->n_values; k++) {
+            sr_put_u64(key, sr_siphash(key, sr_bytes_of(claim->values[k])));
+        }
+    }
+    return sr_get_u64(key);
+}
+
 /* The policy counts too, because it selects the protected keys. Its version has at most 32 bits
  * (sr_policy_state_check), so the shift loses nothing. Cached checks of the keys of a lease are
  * valid for one version. Threads share those, so they cannot use `updates`, which each thread
  * counts separately. */
 uint64_t sr_access_version(const struct sr_access *access, const Strongroom__Caller *caller)
 {
-    /* Two tokens of one account can bring different roles. */
-    uint64_t roles = caller != NULL && caller->token != NULL ? hash_roles(caller->token) : 0;
+    /* Two tokens of one account can bring different roles and claims. The factor keeps the two
+     * grants from being interchangeable. */
+    uint64_t roles =
+        caller != NULL ? hash_grant(caller->token) + 3 * hash_grant(caller->end_user) : 0;
     return roles + (policy_of(access)->version << 32) + access->users->epoch;
 }
 
@@ -459,6 +491,36 @@ static size_t count_permissions(const struct sr_access *access, struct sr_role_n
     return count;
 }
 
+/* Whether a rule of @kind belongs to @set. */
+static bool is_in_set(Strongroom__V1__Rule__Kind kind, unsigned set)
+{
+    switch (set) {
+    case SR_RIGHT_READ:
+        return sr_rule_kind_permits(kind, AUTHPB__PERMISSION__TYPE__READ);
+    case SR_RIGHT_WRITE:
+        return sr_rule_kind_permits(kind, AUTHPB__PERMISSION__TYPE__WRITE);
+    case SR_RIGHT_ERASE:
+        return kind == STRONGROOM__V1__RULE__KIND__ERASE;
+    case NEEDS_ATTRIBUTION:
+        return sr_rule_kind_restricts(kind);
+    case NEEDS_VERIFICATION:
+        return kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER ||
+               kind == STRONGROOM__V1__RULE__KIND__REQUIRE_PERMITTED_END_USER;
+    default:
+        return kind == STRONGROOM__V1__RULE__KIND__REQUIRE_PERMITTED_END_USER;
+    }
+}
+
+static void add_rule(const Strongroom__V1__Rule *rule, struct key_set *set, uint8_t *successor)
+{
+    if (sr_rule_has_pattern(rule)) {
+        set->patterns[set->pattern_count++] = rule->pattern;
+    } else {
+        set->ranges.list[set->ranges.count++] =
+            sr_key_range_of(sr_bytes_from(rule->key), sr_bytes_from(rule->range_end), successor);
+    }
+}
+
 static void add_role(const Strongroom__Role *role, struct rights *rights, uint8_t **successor)
 {
     for (size_t i = 0; i < role->n_permissions; i++) {
@@ -467,24 +529,19 @@ static void add_role(const Strongroom__Role *role, struct rights *rights, uint8_
             sr_bytes_from(permission->key), sr_bytes_from(permission->range_end), *successor);
         *successor += permission->key.len + 1;
         for (enum sr_right right = SR_RIGHT_READ; right <= SR_RIGHT_WRITE; right++) {
-            struct sr_key_ranges *ranges = &rights->of[right];
+            struct sr_key_ranges *ranges = &rights->of[right].ranges;
             if (grants(permission, right)) {
                 ranges->list[ranges->count++] = range;
             }
         }
     }
     for (size_t i = 0; i < role->n_rules; i++) {
-        const Strongroom__V1__Rule *rule = role->rules[i];
-        struct sr_key_ranges *ranges =
-            &rights->of[rule->kind == STRONGROOM__V1__RULE__KIND__ERASE ? SR_RIGHT_ERASE
-                                                                        : NEEDS_ATTRIBUTION];
-        ranges->list[ranges->count++] =
-            sr_key_range_of(sr_bytes_from(rule->key), sr_bytes_from(rule->range_end), *successor);
-        *successor += rule->key.len + 1;
-        if (rule->kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER) {
-            struct sr_key_ranges *verified = &rights->of[NEEDS_VERIFICATION];
-            verified->list[verified->count++] = ranges->list[ranges->count - 1];
+        for (unsigned set = 0; set < KEY_SETS; set++) {
+            if (is_in_set(role->rules[i]->kind, set)) {
+                add_rule(role->rules[i], &rights->of[set], *successor);
+            }
         }
+        *successor += role->rules[i]->key.len + 1;
     }
 }
 
@@ -504,15 +561,17 @@ static void join_ranges(struct sr_access *access, const Strongroom__Caller *call
     access->range_count += count + 1;
     rights->is_ready = true;
     rights->successors = sr_alloc(bytes + 1);
-    struct sr_key_range *lists = sr_calloc(RANGE_SETS * count + 1, sizeof(*lists));
-    for (size_t set = 0; set < RANGE_SETS; set++) {
-        rights->of[set].list = lists + set * count;
+    struct sr_key_range *lists = sr_calloc(KEY_SETS * count + 1, sizeof(*lists));
+    const char **patterns = sr_calloc(KEY_SETS * count + 1, sizeof(char *));
+    for (size_t set = 0; set < KEY_SETS; set++) {
+        rights->of[set].ranges.list = lists + set * count;
+        rights->of[set].patterns = patterns + set * count;
     }
     /* Root gets no ranges for erasing. Subjects lie outside these ranges, and sr_access_authorize
      * permits root's erasures by the role itself. */
     for (enum sr_right right = SR_RIGHT_READ; right <= SR_RIGHT_WRITE; right++) {
-        memcpy(rights->of[right].list, others->list, implied * sizeof(*lists));
-        rights->of[right].count = implied;
+        memcpy(rights->of[right].ranges.list, others->list, implied * sizeof(*lists));
+        rights->of[right].ranges.count = implied;
     }
     uint8_t *successor = rights->successors;
     for (size_t i = 0; i < roles.count; i++) {
@@ -522,8 +581,8 @@ static void join_ranges(struct sr_access *access, const Strongroom__Caller *call
             add_role(role, rights, &successor);
         }
     }
-    for (size_t set = 0; set < RANGE_SETS; set++) {
-        sr_key_ranges_join(&rights->of[set]);
+    for (size_t set = 0; set < KEY_SETS; set++) {
+        sr_key_ranges_join(&rights->of[set].ranges);
     }
 }
 
@@ -541,8 +600,8 @@ static bool is_combination_of(const struct combination *combination,
     return combination->rights.is_ready && at == combination->roles.size;
 }
 
-static const struct sr_key_ranges *sets_of_token(struct sr_access *access,
-                                                 const Strongroom__Caller *caller)
+static const struct key_set *sets_of_token(struct sr_access *access,
+                                           const Strongroom__Caller *caller)
 {
     const Strongroom__TokenGrant *grant = caller->token;
     if (access->combinations == NULL) {
@@ -561,10 +620,9 @@ static const struct sr_key_ranges *sets_of_token(struct sr_access *access,
     return slot->rights.of;
 }
 
-/* Returns the RANGE_SETS sets of @caller, or NULL if its user does not exist. They are valid until
+/* Returns the KEY_SETS sets of @caller, or NULL if its user does not exist. They are valid until
  * the next call, which may evict them. */
-static const struct sr_key_ranges *sets_of(struct sr_access *access,
-                                           const Strongroom__Caller *caller)
+static const struct key_set *sets_of(struct sr_access *access, const Strongroom__Caller *caller)
 {
     if (caller->token != NULL) {
         return sets_of_token(access, caller);
@@ -586,13 +644,77 @@ static struct sr_key_range range_of(struct sr_bytes key, struct sr_bytes range_e
     return sr_key_range_of(key, range_end, NULL);
 }
 
-/* An overlap is enough, or a caller could evade the rule by requesting a wider range. */
-static bool needs_attribution(const struct sr_key_ranges *sets, const Strongroom__Caller *caller,
-                              const struct sr_key_range *range)
+/* The keys of a request, as a Range names them. */
+struct request {
+    struct sr_bytes key;
+    struct sr_bytes range_end;
+    struct sr_key_range range; /* the same keys */
+};
+
+static struct request request_of(struct sr_bytes key, struct sr_bytes range_end)
 {
-    return (!caller->is_attributed && sr_key_ranges_overlap(&sets[NEEDS_ATTRIBUTION], range)) ||
-           (!caller->is_end_user_verified &&
-            sr_key_ranges_overlap(&sets[NEEDS_VERIFICATION], range));
+    const struct sr_key_range range = range_of(key, range_end);
+    return (struct request){range.begin, range_end, range};
+}
+
+/* Without a token, a claim must match nothing. With NULL, it would match its own braces. */
+static const Strongroom__TokenGrant *claims_of(const Strongroom__Caller *caller)
+{
+    static const Strongroom__TokenGrant none = STRONGROOM__TOKEN_GRANT__INIT;
+    return caller->token != NULL ? caller->token : &none;
+}
+
+typedef bool set_test_fn(const struct key_set *set, const Strongroom__Caller *caller,
+                         const struct request *request);
+
+static bool contains(const struct key_set *set, const Strongroom__Caller *caller,
+                     const struct request *request)
+{
+    bool is_found = sr_key_ranges_contain(&set->ranges, &request->range);
+    for (size_t i = 0; !is_found && i < set->pattern_count; i++) {
+        is_found = sr_pattern_contains(set->patterns[i], claims_of(caller), request->key,
+                                       request->range_end);
+    }
+    return is_found;
+}
+
+static bool overlaps(const struct key_set *set, const Strongroom__Caller *caller,
+                     const struct request *request)
+{
+    bool is_found = sr_key_ranges_overlap(&set->ranges, &request->range);
+    for (size_t i = 0; !is_found && i < set->pattern_count; i++) {
+        is_found = sr_pattern_overlaps(set->patterns[i], claims_of(caller), request->key,
+                                       request->range_end);
+    }
+    return is_found;
+}
+
+/* An overlap is enough, or a caller could evade the rule by requesting a wider range. */
+static bool needs_attribution(const struct key_set *sets, const Strongroom__Caller *caller,
+                              const struct request *request)
+{
+    return (!caller->is_attributed && overlaps(&sets[NEEDS_ATTRIBUTION], caller, request)) ||
+           (!caller->is_end_user_verified && overlaps(&sets[NEEDS_VERIFICATION], caller, request));
+}
+
+/* Whether the end user of @caller passes @test for @right, or no rule requires that. This can evict
+ * the caller's @sets, so call it last. Only the end user's grants count. Their restrictions demand
+ * an end user, which this call has. */
+static bool end_user_passes(struct sr_access *access, const struct key_set *sets,
+                            const Strongroom__Caller *caller, enum sr_right right,
+                            const struct request *request, set_test_fn *test)
+{
+    if (caller->ignores_end_user || !overlaps(&sets[NEEDS_PERMISSION], caller, request)) {
+        return true;
+    }
+    if (caller->end_user == NULL) {
+        return false;
+    }
+    Strongroom__Caller end_user = STRONGROOM__CALLER__INIT;
+    end_user.token = caller->end_user;
+    return (right == SR_RIGHT_ERASE &&
+            sr_access_has_role(access, &end_user, SR_ROLE_PRIVACY_OFFICER)) ||
+           test(&sets_of_token(access, &end_user)[right], &end_user, request);
 }
 
 typedef bool range_test_fn(const struct sr_key_ranges *ranges, const struct sr_key_range *range);
@@ -628,49 +750,71 @@ static bool has_emergency(const struct sr_access *access, const Strongroom__Call
 bool sr_access_reads_any(struct sr_access *access, const Strongroom__Caller *caller,
                          struct sr_bytes key, struct sr_bytes range_end)
 {
-    const struct sr_key_ranges *sets = sets_of(access, caller);
-    struct sr_key_range range = range_of(key, range_end);
-    return sets != NULL && (sr_key_ranges_overlap(&sets[SR_RIGHT_READ], &range) ||
-                            has_emergency(access, caller, &range, sr_key_ranges_overlap));
+    const struct key_set *sets = sets_of(access, caller);
+    const struct request request = request_of(key, range_end);
+    return sets != NULL &&
+           (overlaps(&sets[SR_RIGHT_READ], caller, &request) ||
+            has_emergency(access, caller, &request.range, sr_key_ranges_overlap)) &&
+           end_user_passes(access, sets, caller, SR_RIGHT_READ, &request, overlaps);
 }
 
-/* This serves calls that an administrator may make without a permission on the keys. They bypass
- * sr_access_permits, but the rule still binds them. */
+/* This and the next function serve calls that an administrator may make without a permission on the
+ * keys. They bypass sr_access_permits, but the rules still bind them. */
 bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
                                  struct sr_bytes key, struct sr_bytes range_end)
 {
-    const struct sr_key_ranges *sets = sets_of(access, caller);
-    struct sr_key_range range = range_of(key, range_end);
-    return sets != NULL && needs_attribution(sets, caller, &range);
+    const struct key_set *sets = sets_of(access, caller);
+    const struct request request = request_of(key, range_end);
+    return sets != NULL && needs_attribution(sets, caller, &request);
+}
+
+bool sr_access_denies_end_user(struct sr_access *access, const Strongroom__Caller *caller,
+                               enum sr_right right, struct sr_bytes key, struct sr_bytes range_end)
+{
+    const struct key_set *sets = sets_of(access, caller);
+    const struct request request = request_of(key, range_end);
+    return sets != NULL && !end_user_passes(access, sets, caller, right, &request, contains);
 }
 
 bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *caller,
                        enum sr_right right, struct sr_bytes key, struct sr_bytes range_end)
 {
-    const struct sr_key_ranges *sets = sets_of(access, caller);
-    struct sr_key_range range = range_of(key, range_end);
+    const struct key_set *sets = sets_of(access, caller);
+    const struct request request = request_of(key, range_end);
     /* One role's demand for attribution overrides all grants, and an emergency access too. */
-    if (sets == NULL || needs_attribution(sets, caller, &range)) {
+    if (sets == NULL || needs_attribution(sets, caller, &request)) {
         return false;
     }
-    return sr_key_ranges_contain(&sets[right], &range) ||
-           (right == SR_RIGHT_READ && has_emergency(access, caller, &range, sr_key_ranges_contain));
+    return (contains(&sets[right], caller, &request) ||
+            (right == SR_RIGHT_READ &&
+             has_emergency(access, caller, &request.range, sr_key_ranges_contain))) &&
+           end_user_passes(access, sets, caller, right, &request, contains);
 }
 
 bool sr_access_reads_pattern(struct sr_access *access, const Strongroom__Caller *caller,
                              const char *pattern)
 {
-    /* Grants are ranges, and the keys of a pattern are not. So the caller needs the whole range
-     * that begins with the text before the first star. */
+    const struct key_set *sets = caller != NULL ? sets_of(access, caller) : NULL;
+    if (sets == NULL) {
+        return false;
+    }
+    /* The keys of a pattern are not a range. So the caller needs the whole range that begins with
+     * the text before the first star, or a pattern of its own that matches the text. Only a star
+     * matches a star there, because no claim has one. */
     const struct sr_bytes prefix = {(const uint8_t *)pattern, strcspn(pattern, "*")};
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     sr_append_prefix_end(prefix, &end);
-    const struct sr_key_ranges *sets = caller != NULL ? sets_of(access, caller) : NULL;
-    struct sr_key_range range = range_of(prefix, sr_buf_bytes(&end));
+    const struct request request = request_of(prefix, sr_buf_bytes(&end));
+    const struct key_set *readable = &sets[SR_RIGHT_READ];
+    bool is_readable = sr_key_ranges_contain(&readable->ranges, &request.range);
+    for (size_t i = 0, size = 0; !is_readable && i < readable->pattern_count; i++) {
+        is_readable =
+            sr_pattern_match(readable->patterns[i], claims_of(caller), sr_bytes_of(pattern), &size);
+    }
     /* An emergency access does not count, because an index would outlast it. That index could
      * reject the subject's later writes by their content, which the audit log would then show. */
-    return sets != NULL && !needs_attribution(sets, caller, &range) &&
-           sr_key_ranges_contain(&sets[SR_RIGHT_READ], &range);
+    return is_readable && !needs_attribution(sets, caller, &request) &&
+           end_user_passes(access, sets, caller, SR_RIGHT_READ, &request, contains);
 }
 
 /* An index or a compression dictionary reveals facts about the records of its pattern. Protected

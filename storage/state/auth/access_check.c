@@ -118,6 +118,14 @@ bool sr_access_subject_needs_attribution(struct sr_access *access, const Strongr
                                                       (struct sr_bytes){end, subject.len});
 }
 
+bool sr_access_subject_denies_end_user(struct sr_access *access, const Strongroom__Caller *caller,
+                                       enum sr_right right, ProtobufCBinaryData subject)
+{
+    SR_AUTO_PTR(sr_free) uint8_t *end = end_of(subject);
+    return end != NULL && sr_access_denies_end_user(access, caller, right, sr_bytes_from(subject),
+                                                    (struct sr_bytes){end, subject.len});
+}
+
 bool sr_access_permits_subject(struct sr_access *access, const Strongroom__Caller *caller,
                                enum sr_right right, ProtobufCBinaryData subject)
 {
@@ -200,15 +208,18 @@ bool sr_command_is_for_privacy_officers(const Strongroom__Command *command)
     }
 }
 
-/* Whether @command is a step of an erasure that does not state the end user and the purpose that a
- * role of its caller requires. That rule binds administrators too, so it is checked before them. */
-static bool erases_without_attribution(struct sr_access *access, const Strongroom__Command *command)
+/* Whether @command is a step of an erasure that lacks the end user and the purpose that a role of
+ * its caller requires. Those rules bind administrators too, so they are checked before them. */
+static bool erases_without_end_user(struct sr_access *access, const Strongroom__Command *command)
 {
     const Strongroom__ErasureChange *change = command->erasure;
-    return command->operation_case == STRONGROOM__COMMAND__OPERATION_ERASURE &&
-           (is_request(change) || is_decision(change)) &&
-           sr_access_subject_needs_attribution(access, command->user,
-                                               sr_erasure_change_request(change)->subject);
+    if (command->operation_case != STRONGROOM__COMMAND__OPERATION_ERASURE ||
+        (!is_request(change) && !is_decision(change))) {
+        return false;
+    }
+    ProtobufCBinaryData subject = sr_erasure_change_request(change)->subject;
+    return sr_access_subject_needs_attribution(access, command->user, subject) ||
+           sr_access_subject_denies_end_user(access, command->user, SR_RIGHT_ERASE, subject);
 }
 
 /* Whether @command needs a caller, because a node never proposes it on its own behalf. The commands
@@ -271,7 +282,7 @@ enum sr_api_error sr_access_authorize(struct sr_access *access, const Strongroom
     if (caller == NULL) {
         return is_for_clients(command) ? SR_API_USER_EMPTY : SR_API_NONE;
     }
-    if (erases_without_attribution(access, command)) {
+    if (erases_without_end_user(access, command)) {
         return SR_API_PERMISSION_DENIED;
     }
     /* This precedes the lookup of the user. Administrators are names of certificates, and need no

@@ -12,6 +12,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cleanup.h"
+#include "proto/access_change.h"
+#include "proto/key_pattern.h"
+
 struct sr_key_range sr_key_range_of(struct sr_bytes key, struct sr_bytes range_end,
                                     uint8_t *successor)
 {
@@ -21,7 +25,7 @@ struct sr_key_range sr_key_range_of(struct sr_bytes key, struct sr_bytes range_e
         /* The queries always test the first key of a range, so they need no real end, and no
          * memory. */
         range.end = key;
-    } else if (range_end.size == 0) {
+    } else if (range_end.size == 0 && successor != NULL) {
         /* The next possible key is this one followed by a zero byte. A member of a set needs this
          * real end, because ends are exclusive: ending at its own key, it would cover nothing. */
         memcpy(successor, key.data, key.size);
@@ -114,4 +118,30 @@ bool sr_key_ranges_overlap(const struct sr_key_ranges *ranges, const struct sr_k
      * later one without passing the following one. */
     return (before > 0 && has_first(&ranges->list[before - 1], range)) ||
            (before < ranges->count && has_first(range, &ranges->list[before]));
+}
+
+struct sr_key_range sr_key_range_of_rule(const Strongroom__V1__Rule *rule, struct sr_buf *end)
+{
+    static const uint8_t first_key[] = {0};
+    if (!sr_rule_has_pattern(rule) && rule->range_end.len > 0) {
+        return sr_key_range_of(sr_bytes_from(rule->key), sr_bytes_from(rule->range_end), NULL);
+    }
+    if (!sr_rule_has_pattern(rule)) { /* a single key ends at its successor */
+        sr_buf_append(end, rule->key.data, rule->key.len);
+        sr_buf_append_u8(end, 0);
+        return (struct sr_key_range){.begin = sr_bytes_from(rule->key), .end = sr_buf_bytes(end)};
+    }
+    struct sr_bytes prefix = sr_pattern_prefix(rule->pattern, true);
+    sr_append_prefix_end(prefix, end);
+    return sr_key_range_of(prefix.size > 0 ? prefix
+                                           : (struct sr_bytes){first_key, sizeof(first_key)},
+                           sr_buf_bytes(end), NULL);
+}
+
+bool sr_key_ranges_overlap_rule(const struct sr_key_ranges *ranges,
+                                const Strongroom__V1__Rule *rule)
+{
+    SR_AUTO(sr_buf_close) struct sr_buf end = {0};
+    const struct sr_key_range range = sr_key_range_of_rule(rule, &end);
+    return sr_key_ranges_overlap(ranges, &range);
 }

@@ -14,6 +14,7 @@
 #include <stddef.h>
 
 #include "base/buf.h"
+#include "proto/strongroom.pb-c.h"
 
 /* Keys from @begin up to, and without, @end. */
 struct sr_key_range {
@@ -48,5 +49,11 @@ bool sr_key_ranges_contain(const struct sr_key_ranges *ranges, const struct sr_k
 /* Whether they have any key of @range. A permission must contain a request, whereas a restriction
  * applies as soon as it overlaps it. */
 bool sr_key_ranges_overlap(const struct sr_key_ranges *ranges, const struct sr_key_range *range);
+/* Whether they may have a key of @rule, which need not be valid. A pattern counts as all keys that
+ * begin like it, up to its first wildcard. */
+bool sr_key_ranges_overlap_rule(const struct sr_key_ranges *ranges,
+                                const Strongroom__V1__Rule *rule);
+/* Returns that range of @rule. It borrows from @rule, and from the empty @end. */
+struct sr_key_range sr_key_range_of_rule(const Strongroom__V1__Rule *rule, struct sr_buf *end);
 
 #endif

@@ -101,10 +101,14 @@ struct sr_protected_keys *sr_protected_keys_new(const Strongroom__V1__PolicyStat
                                                 const Strongroom__ErasureState *erasure)
 {
     struct sr_protected_keys *keys = sr_zalloc(sizeof(*keys));
+    bool has_patterns = false;
+    for (size_t i = 0; policy != NULL && i < policy->n_settings; i++) {
+        has_patterns |= strcmp(policy->settings[i]->path, "notation") == 0;
+    }
     for (size_t i = 0; policy != NULL && i < policy->n_settings; i++) {
         const char *value = policy->settings[i]->value;
         if (is_entry_of(policy->settings[i], "audit.read_prefixes")) {
-            add_prefix(keys, value, strlen(value));
+            add_prefix(keys, value, has_patterns ? strcspn(value, "*") : strlen(value));
         } else if (is_entry_of(policy->settings[i], "erasure.subjects")) {
             add_prefix(keys, value, strcspn(value, "*"));
         }

@@ -4,8 +4,8 @@
  * administrator could read the records of every subject, which is a person with a key prefix of
  * their own (decision 0216). The role root is an implicit grant on all other keys.
  *
- * A key is protected if it begins with an entry of audit.read_prefixes, or with the part of a
- * subject pattern before its first star. So the protected keys are ranges, and one lookup decides
+ * A key is protected if it begins with an entry of audit.read_prefixes or a subject pattern, up to
+ * the first star of that. So the protected keys are ranges, and one lookup decides
  * about any range of a request, whichever keys exist. That can protect more keys than a pattern
  * matches, for which root then needs a grant too.
  */

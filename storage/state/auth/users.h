@@ -49,7 +49,7 @@ void sr_access_refresh(struct sr_access *access, struct sr_store *store);
  * user, and has no token. */
 void sr_access_follow(struct sr_access *access, const struct sr_store *store);
 
-/* Identifies the users, the policy, and the roles of a token that decide about the writes of
+/* Identifies the users, the policy, and the grants of the tokens that decide about the writes of
  * @caller. It is the same for the same state in every thread, so the threads can share their checks
  * of a lease's keys, which are valid for one version. */
 uint64_t sr_access_version(const struct sr_access *access, const Strongroom__Caller *caller);
@@ -104,8 +104,9 @@ bool sr_access_is_root(const struct sr_access *access, const Strongroom__Caller 
  * permissions of the user count together. An empty @key is the first one. The role root may read
  * and write the keys that are not protected, and an open emergency access permits reading its
  * subject. The latter requires a certificate, because another administrator may have chosen the
- * user's password. No user has any right if a rule requires attribution and the call lacks it. This
- * does not check whether authentication is enabled. */
+ * user's password. No user has any right if a rule requires attribution and the call lacks it, or
+ * requires a permitted end user, and that one lacks the right. This does not check whether
+ * authentication is enabled. */
 bool sr_access_permits(struct sr_access *access, const Strongroom__Caller *caller,
                        enum sr_right right, struct sr_bytes key, struct sr_bytes range_end);
 /* Whether @caller has the permission to read at least one of these keys. An index lookup requires
@@ -131,6 +132,17 @@ bool sr_access_needs_attribution(struct sr_access *access, const Strongroom__Cal
 /* The same for the keys of @subject, which is a prefix. */
 bool sr_access_subject_needs_attribution(struct sr_access *access, const Strongroom__Caller *caller,
                                          ProtobufCBinaryData subject);
+/* Whether a rule of @caller requires its end user to be permitted for any of these keys, and that
+ * end user lacks @right for all of them. It serves the same calls. */
+bool sr_access_denies_end_user(struct sr_access *access, const Strongroom__Caller *caller,
+                               enum sr_right right, struct sr_bytes key, struct sr_bytes range_end);
+bool sr_access_subject_denies_end_user(struct sr_access *access, const Strongroom__Caller *caller,
+                                       enum sr_right right, ProtobufCBinaryData subject);
+/* Makes @caller meet all rules about end users, so that only its own permissions count. */
+static inline void sr_caller_ignore_end_user(Strongroom__Caller *caller)
+{
+    caller->is_attributed = caller->is_end_user_verified = caller->ignores_end_user = true;
+}
 /* Whether @caller has @right for all keys of @subject, which is a prefix that ends with a slash.
  * The roles of root and of privacy officers need no rule to erase, and sr_access_authorize checks
  * them separately. */

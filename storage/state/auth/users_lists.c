@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "proto/message.h"
 #include "storage/state/auth/users_lists.h"
 
 void *sr_users_insert(struct sr_arena *arena, void *list, size_t count, size_t at, const void *item)
@@ -82,5 +83,21 @@ size_t sr_users_find_name(char *const *names, size_t count, const char *name, bo
         at++;
     }
     *ret_found = at < count && strcmp(names[at], name) == 0;
+    return at;
+}
+
+static bool are_same_rule(const Strongroom__V1__Rule *a, const Strongroom__V1__Rule *b)
+{
+    return a->kind == b->kind && sr_bytes_equal(sr_bytes_from(a->key), sr_bytes_from(b->key)) &&
+           sr_bytes_equal(sr_bytes_from(a->range_end), sr_bytes_from(b->range_end)) &&
+           strcmp(a->pattern, b->pattern) == 0;
+}
+
+size_t sr_role_find_rule(const Strongroom__Role *role, const Strongroom__V1__Rule *rule)
+{
+    size_t at = 0;
+    while (at < role->n_rules && !are_same_rule(role->rules[at], rule)) {
+        at++;
+    }
     return at;
 }

@@ -34,4 +34,7 @@ void *sr_users_insert(struct sr_arena *arena, void *list, size_t count, size_t a
  * place, and must be part of the caller's own copy of the state. */
 void sr_users_remove(void *list, size_t count, size_t at);
 
+/* Returns the position of the rule of @role that equals @rule, or the number of its rules. */
+size_t sr_role_find_rule(const Strongroom__Role *role, const Strongroom__V1__Rule *rule);
+
 #endif

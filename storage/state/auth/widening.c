@@ -12,7 +12,7 @@
  * - a *guarded* role for a user. That is one with such a permission, or a built-in one;
  * - a password for a *guarded* user, which is one with a guarded role.
  *
- * Disabling authentication and lifting require-attribution or require-verified-end-user widen
+ * Disabling authentication and lifting a restriction, such as require-attribution, widen
  * access too.
  *
  * A user or role that a pending action names is guarded already. Otherwise a thief could add a link
@@ -144,7 +144,7 @@ static bool reaches(const Strongroom__Role *role, const struct sr_key_ranges *ke
     }
     for (size_t i = 0; role != NULL && i < role->n_rules; i++) {
         const Strongroom__V1__Rule *rule = role->rules[i];
-        if (rule->kind == RULE(ERASE) && overlaps(keys, rule->key, rule->range_end)) {
+        if (sr_rule_kind_grants(rule->kind) && sr_key_ranges_overlap_rule(keys, rule)) {
             return true;
         }
     }
@@ -219,43 +219,45 @@ void sr_remember_guarded_names(struct sr_arena *arena, Strongroom__AuthState *us
 
 /* ---- Attribution ---- */
 
-static const Strongroom__V1__Rule__Kind restrictions[] = {RULE(REQUIRE_ATTRIBUTION),
-                                                          RULE(REQUIRE_VERIFIED_END_USER)};
+static const Strongroom__V1__Rule__Kind restrictions[] = {
+    RULE(REQUIRE_ATTRIBUTION), RULE(REQUIRE_VERIFIED_END_USER), RULE(REQUIRE_PERMITTED_END_USER)};
 
 /* The joined ranges in scope on which a role requires attribution. Calls for those keys must state
  * an end user and a purpose for the audit log. */
 struct attributed {
     Strongroom__V1__Rule__Kind kind; /* of the rules, one of `restrictions` */
     struct sr_key_ranges ranges;
-    struct sr_buf successors; /* the ends of single keys */
+    struct sr_buf *ends; /* the memory of the ranges; one for each rule of the role */
+    size_t end_count;
 };
 
 static void attributed_close(struct attributed *attributed)
 {
     sr_free(attributed->ranges.list);
-    sr_buf_close(&attributed->successors);
+    for (size_t i = 0; i < attributed->end_count; i++) {
+        sr_buf_close(&attributed->ends[i]);
+    }
+    sr_free(attributed->ends);
 }
 
+/* The range of a pattern has more keys than it matches. To err only toward making a change wait,
+ * patterns must count among the restrictions that are lifted, and not among those that remain. */
 static struct attributed attributed_of(const struct sr_widening_scope *scope,
                                        const Strongroom__Role *role,
-                                       Strongroom__V1__Rule__Kind kind)
+                                       Strongroom__V1__Rule__Kind kind, bool with_patterns)
 {
-    struct attributed attributed = {
-        .kind = kind, .ranges.list = sr_calloc(role->n_rules + 1, sizeof(struct sr_key_range))};
-    /* In a set, a single key needs an explicit end, which is that key followed by a zero byte. All
-     * ends get their space at once, because a growing buffer could move under the ranges. Nothing
-     * depends on the spare byte here, or on the spare range above. */
-    size_t bytes = 1;
-    for (size_t i = 0; i < role->n_rules; i++) {
-        bytes += role->rules[i]->key.len + 1;
-    }
-    uint8_t *successor = sr_buf_extend(&attributed.successors, bytes);
+    /* Nothing depends on the spare elements. */
+    struct attributed attributed = {.kind = kind,
+                                    .ranges.list =
+                                        sr_calloc(role->n_rules + 1, sizeof(struct sr_key_range)),
+                                    .ends = sr_calloc(role->n_rules + 1, sizeof(struct sr_buf)),
+                                    .end_count = role->n_rules};
     for (size_t i = 0; i < role->n_rules; i++) {
         const Strongroom__V1__Rule *rule = role->rules[i];
-        if (rule->kind == kind && overlaps(scope->keys, rule->key, rule->range_end)) {
-            attributed.ranges.list[attributed.ranges.count++] = sr_key_range_of(
-                sr_bytes_from(rule->key), sr_bytes_from(rule->range_end), successor);
-            successor += rule->key.len + 1;
+        if (rule->kind == kind && (with_patterns || !sr_rule_has_pattern(rule)) &&
+            sr_key_ranges_overlap_rule(scope->keys, rule)) {
+            attributed.ranges.list[attributed.ranges.count++] =
+                sr_key_range_of_rule(rule, &attributed.ends[i]);
         }
     }
     sr_key_ranges_join(&attributed.ranges);
@@ -265,26 +267,40 @@ static struct attributed attributed_of(const struct sr_widening_scope *scope,
 /* Overlap is enough for @lifted, but @kept must contain the range, because a single key that loses
  * the requirement widens access. This can err only toward making a change wait. */
 static bool is_exposed(const struct attributed *lifted, const struct attributed *kept,
-                       ProtobufCBinaryData key, ProtobufCBinaryData range_end)
+                       struct sr_key_range range)
 {
-    struct sr_key_range range = sr_key_range_of(sr_bytes_from(key), sr_bytes_from(range_end), NULL);
     return sr_key_ranges_overlap(&lifted->ranges, &range) &&
            !sr_key_ranges_contain(&kept->ranges, &range);
+}
+
+/* Whether @role has a restriction of @kind with the same pattern as its @grant. */
+static bool restricts_pattern(const Strongroom__Role *role, Strongroom__V1__Rule__Kind kind,
+                              const Strongroom__V1__Rule *grant)
+{
+    Strongroom__V1__Rule restriction = *grant;
+    restriction.kind = kind;
+    return sr_rule_has_pattern(grant) && sr_role_find_rule(role, &restriction) < role->n_rules;
 }
 
 /* Whether @role permits anything in the @lifted ranges without requiring attribution itself. */
 static bool exposes(const struct sr_widening_scope *scope, const Strongroom__Role *role,
                     const struct attributed *lifted)
 {
-    SR_AUTO(attributed_close) struct attributed kept = attributed_of(scope, role, lifted->kind);
+    SR_AUTO(attributed_close)
+    struct attributed kept = attributed_of(scope, role, lifted->kind, false);
     for (size_t i = 0; i < role->n_permissions; i++) {
-        if (is_exposed(lifted, &kept, role->permissions[i]->key, role->permissions[i]->range_end)) {
+        const Authpb__Permission *permission = role->permissions[i];
+        if (is_exposed(lifted, &kept,
+                       sr_key_range_of(sr_bytes_from(permission->key),
+                                       sr_bytes_from(permission->range_end), NULL))) {
             return true;
         }
     }
     for (size_t i = 0; i < role->n_rules; i++) {
         const Strongroom__V1__Rule *rule = role->rules[i];
-        if (rule->kind == RULE(ERASE) && is_exposed(lifted, &kept, rule->key, rule->range_end)) {
+        SR_AUTO(sr_buf_close) struct sr_buf end = {0};
+        if (sr_rule_kind_grants(rule->kind) && !restricts_pattern(role, lifted->kind, rule) &&
+            is_exposed(lifted, &kept, sr_key_range_of_rule(rule, &end))) {
             return true;
         }
     }
@@ -339,7 +355,7 @@ static bool frees_token(const struct sr_widening_scope *scope, const Strongroom_
     return false;
 }
 
-/* Whether a rule of @issuer gives @role for @test, or with NULL for any. */
+/* Whether a rule of @issuer gives @role to callers for @test, or with NULL for any. */
 static bool gives_role(const struct sr_issuer *issuer, const struct sr_claim_test *test,
                        const char *role)
 {
@@ -347,7 +363,8 @@ static bool gives_role(const struct sr_issuer *issuer, const struct sr_claim_tes
         const struct sr_issuer_rule *rule = &issuer->rules[i];
         bool has_test = test == NULL || (strcmp(rule->test.claim, test->claim) == 0 &&
                                          strcmp(rule->test.value, test->value) == 0);
-        if (has_test && sr_policy_lists(rule->roles, rule->roles_count, role)) {
+        if (has_test && !rule->end_users_only &&
+            sr_policy_lists(rule->roles, rule->roles_count, role)) {
             return true;
         }
     }
@@ -363,7 +380,7 @@ static bool lifts_attribution(const struct sr_widening_scope *scope, const char 
     const Strongroom__Role *lost = find_role(scope, name);
     for (size_t i = 0; lost != NULL && i < sizeof(restrictions) / sizeof(restrictions[0]); i++) {
         SR_AUTO(attributed_close)
-        struct attributed lifted = attributed_of(scope, lost, restrictions[i]);
+        struct attributed lifted = attributed_of(scope, lost, restrictions[i], true);
         if (lifted.ranges.count > 0 &&
             (issuer != NULL ? frees_token(scope, lost, &lifted, issuer)
                             : frees_user(scope, lost, &lifted, user_name))) {
@@ -423,7 +440,7 @@ bool sr_issuer_change_widens(const struct sr_widening_scope *scope, const struct
 {
     for (unsigned i = 0; i < from->rules_count; i++) {
         const struct sr_issuer_rule *rule = &from->rules[i];
-        for (unsigned k = 0; k < rule->roles_count; k++) {
+        for (unsigned k = 0; !rule->end_users_only && k < rule->roles_count; k++) {
             if (!gives_role(to, &rule->test, rule->roles[k]) &&
                 lifts_attribution(scope, rule->roles[k], NULL, to)) {
                 return true;
@@ -457,22 +474,53 @@ static bool permission_widens(const struct sr_widening_scope *scope,
     return overlaps(scope->keys, wanted->key, wanted->range_end);
 }
 
-/* The rule `erase` permits something, and the other rules restrict. So access widens when the
- * first is granted, or another is revoked. */
+/* Access widens when a grant is added, or a restriction is removed. */
 static bool rule_widens(const struct sr_widening_scope *scope,
                         const Strongroom__V1__RoleChangeRuleRequest *request)
 {
     const Strongroom__V1__Rule *rule = request->rule;
     return rule != NULL &&
-           (request->revoke ? sr_rule_kind_restricts(rule->kind) : rule->kind == RULE(ERASE)) &&
-           overlaps(scope->keys, rule->key, rule->range_end);
+           (request->revoke ? sr_rule_kind_restricts : sr_rule_kind_grants)(rule->kind) &&
+           sr_key_ranges_overlap_rule(scope->keys, rule);
+}
+
+/* Whether @change grants a pattern whose text the role has as a literal prefix, as it does after
+ * release 0.9.0. A tool that applies the same file after an upgrade would otherwise widen that
+ * grant unnoticed, so this waits even if no key is protected. */
+static bool turns_prefix_into_pattern(const struct sr_widening_scope *scope,
+                                      const Strongroom__AuthChange *change)
+{
+    if (change->change_case != SR_AUTH_CHANGE_KIND(ROLE_RULE)) {
+        return false;
+    }
+    const Strongroom__V1__Rule *rule = change->role_rule->rule;
+    const Strongroom__Role *role = find_role(scope, change->role_rule->role);
+    if (rule == NULL || role == NULL || change->role_rule->revoke || !sr_rule_has_pattern(rule) ||
+        !sr_rule_kind_grants(rule->kind)) {
+        return false;
+    }
+    const struct sr_bytes text = sr_bytes_of(rule->pattern);
+    bool has_text = false;
+    for (size_t i = 0; i < role->n_permissions; i++) {
+        has_text |= sr_bytes_equal(sr_bytes_from(role->permissions[i]->key), text);
+    }
+    for (size_t i = 0; i < role->n_rules; i++) {
+        has_text |= sr_bytes_equal(sr_bytes_from(role->rules[i]->key), text);
+    }
+    return has_text;
 }
 
 bool sr_access_change_widens(const struct sr_widening_scope *scope,
                              const Strongroom__AuthChange *change)
 {
     /* Without authentication, every client has access already. */
-    if (!scope->users->enabled || scope->keys->count == 0) {
+    if (!scope->users->enabled) {
+        return false;
+    }
+    if (turns_prefix_into_pattern(scope, change)) {
+        return true;
+    }
+    if (scope->keys->count == 0) {
         return false;
     }
     const char *user = sr_access_change_user(change);

@@ -27,8 +27,8 @@ struct sr_widening_scope {
 };
 
 /* Whether @change, which need not be valid, can let a client do more with the keys of @scope, now
- * or once a pending action is carried out. Always false without such keys or without
- * authentication. In the latter case, every client has access already. Other changes do not wait,
+ * or once a pending action is carried out. Always false without authentication, because
+ * every client has access already. Other changes do not wait,
  * so that one administrator can lock a thief out at once. */
 bool sr_access_change_widens(const struct sr_widening_scope *scope,
                              const Strongroom__AuthChange *change);

@@ -19,13 +19,6 @@ static unsigned level_of_settings(Strongroom__V1__PolicySetting *const *settings
                : 1;
 }
 
-static unsigned level_of_rule(const Strongroom__V1__Rule *rule)
-{
-    return rule != NULL && rule->kind == STRONGROOM__V1__RULE__KIND__REQUIRE_VERIFIED_END_USER
-               ? SR_LEVEL_IDENTITY_TOKENS
-               : 1;
-}
-
 static unsigned level_of_action(const Strongroom__V1__PendingAction *action)
 {
     if (action->approver[0] != 0) {
@@ -39,7 +32,7 @@ static unsigned level_of_action(const Strongroom__V1__PendingAction *action)
     }
     bool changes_rule = action->kind_case == SR_ACTION_KIND(ACCESS) &&
                         action->access->change_case == SR_AUTH_CHANGE_KIND(ROLE_RULE);
-    return changes_rule ? level_of_rule(action->access->role_rule->rule) : 1;
+    return changes_rule ? sr_rule_feature_level(action->access->role_rule->rule) : 1;
 }
 
 static unsigned level_of_row(const struct sr_control_row *row, struct sr_arena *arena)
@@ -56,7 +49,7 @@ static unsigned level_of_row(const struct sr_control_row *row, struct sr_arena *
     case SR_CONTROL_KIND(POLICY):
         return level_of_settings(value->policy->settings, value->policy->n_settings);
     case SR_CONTROL_KIND(RULE):
-        return level_of_rule(value->rule->rule);
+        return sr_rule_feature_level(value->rule->rule);
     case SR_CONTROL_KIND(PENDING):
         return level_of_action(value->pending);
     case SR_CONTROL_KIND(ERASURE):

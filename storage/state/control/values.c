@@ -139,6 +139,7 @@ static bool append_name(struct sr_buf *name, const Strongroom__ControlValue *val
          * and revoked separately. */
         append_range(name, value->rule->role, value->rule->rule->key, value->rule->rule->range_end);
         sr_buf_append_u32(name, (uint32_t)value->rule->rule->kind);
+        sr_buf_append_text(name, value->rule->rule->pattern);
         return true;
     case SR_CONTROL_KIND(HOLD):
         sr_hold_append_name(value->hold->subject, value->hold->case_name, name);

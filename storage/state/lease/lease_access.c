@@ -53,7 +53,7 @@ uint64_t sr_lease_grantor(struct sr_access *access, const Strongroom__Caller *ca
     uint8_t digest[SR_SHA256_BYTES];
     /* The result identifies the user, so it must not differ between that user's calls. */
     Strongroom__Caller attributed = *caller;
-    attributed.is_attributed = attributed.is_end_user_verified = true;
+    sr_caller_ignore_end_user(&attributed);
     /* A lease without keys has nothing protected, so the role root can still revoke it. */
     if (may_write_all(access, &attributed) || sr_access_is_root(access, caller)) {
         return 0;
@@ -80,10 +80,10 @@ static bool is_granted_by_other(const struct access_check *check, int64_t id)
 static uint64_t fingerprint_of(const struct access_check *check)
 {
     const uint8_t *key = check->cost->view->store->hash_key;
-    const uint64_t parts[] = {sr_siphash(key, sr_bytes_of(check->caller->user)),
-                              (uint64_t)check->caller->is_attributed,
-                              (uint64_t)check->caller->is_end_user_verified,
-                              sr_access_version(check->access, check->caller)};
+    const uint64_t parts[] = {
+        sr_siphash(key, sr_bytes_of(check->caller->user)), (uint64_t)check->caller->is_attributed,
+        (uint64_t)check->caller->is_end_user_verified, (uint64_t)check->caller->ignores_end_user,
+        sr_access_version(check->access, check->caller)};
     return sr_siphash(key, (struct sr_bytes){(const uint8_t *)parts, sizeof(parts)}) | 1;
 }
 

@@ -137,6 +137,12 @@ static enum sr_api_error check_identity(const struct sr_identity_rules *rules,
     return error != SR_API_NONE ? error : sr_identity_check(rules, command->user->user, NULL);
 }
 
+/* @grant may be NULL. @version is 0 if there is no policy. */
+static bool is_outdated(const Strongroom__TokenGrant *grant, uint64_t version)
+{
+    return grant != NULL && (version == 0 || grant->policy_version != version);
+}
+
 enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Command *command)
 {
     const struct sr_policy *policy = sr_policy_current(store);
@@ -147,9 +153,9 @@ enum sr_api_error sr_policy_admit(struct sr_store *store, const Strongroom__Comm
     }
     /* Apply has neither the token nor a clock. So the node verifies it again under the new policy.
      */
-    if (command->user != NULL && command->user->token != NULL &&
-        (policy == NULL ||
-         command->user->token->policy_version != store->apply_context->policy->version)) {
+    uint64_t version = policy != NULL ? store->apply_context->policy->version : 0;
+    if (command->user != NULL && (is_outdated(command->user->token, version) ||
+                                  is_outdated(command->user->end_user, version))) {
         return SR_API_POLICY_CHANGED;
     }
     /* A new cluster has no policy until its leader has proposed the first one, and so has no list

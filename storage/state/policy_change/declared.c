@@ -51,7 +51,7 @@ static int try_changes(struct trial *trial, struct sr_policy_step *step, bool de
      * that first. */
     sr_remember_guarded_names(&trial->arena, trial->users,
                               &sr_access_protected_keys(sr_step_access(step))->ranges);
-    sr_access_changes_open(&trial->changes, trial->users, step->policy.access);
+    sr_access_changes_open(&trial->changes, trial->users, &step->policy);
     const struct sr_widening_scope scope = {.users = trial->users,
                                             .keys =
                                                 sr_access_guarded_keys(step->store, step->command),
@@ -132,7 +132,7 @@ uint64_t sr_declared_digest_of(const Strongroom__AuthState *users,
      * only its name, because its definition is in the pending file, which cannot change. */
     SR_AUTO(sr_buf_close) struct sr_buf lines = {0};
     SR_AUTO(sr_access_changes_close) struct sr_access_changes changes;
-    sr_access_changes_open(&changes, users, policy->access);
+    sr_access_changes_open(&changes, users, policy);
     for (size_t i = 0; i < changes.count; i++) {
         sr_access_change_describe(&changes.list[i], &lines);
         sr_buf_append_u8(&lines, '\n');

@@ -79,22 +79,21 @@ static void add_user(struct listing *listing, const Strongroom__User *user)
               user->hash[0] != 0 ? ", which has a password" : ", which has no password");
 }
 
-static void add_range(struct listing *listing, const char *access, const Authpb__Permission *range)
+static void add_range(struct listing *listing, struct sr_shown_grant grant)
 {
     char before[64];
     SR_AUTO(sr_buf_close) struct sr_buf after = {0};
-    const char *kind = sr_permission_range_kind(range);
-    (void)snprintf(before, sizeof(before), "the role has %s on ", access);
-    if (listing->bytes_left > 0 && strcmp(kind, "end") == 0) {
+    (void)snprintf(before, sizeof(before), "the role has %s on ", grant.access);
+    if (listing->bytes_left > 0 && grant.end.size > 0) {
         sr_buf_append_text(&after, " up to ");
-        (void)sr_escape(sr_bytes_from(range->range_end), false, &after);
+        (void)sr_escape(grant.end, false, &after);
     }
     sr_buf_append_text(&after, " (");
-    sr_buf_append_text(&after, kind);
+    sr_buf_append_text(&after, grant.kind);
     sr_buf_append(&after, ")", sizeof(")"));
     SR_AUTO(sr_buf_close) struct sr_buf key = {0};
     if (listing->bytes_left > 0) {
-        (void)sr_escape(sr_bytes_from(range->key), false, &key);
+        (void)sr_escape(grant.key, false, &key);
     }
     add_effect(listing, before, sr_buf_bytes(&key), (const char *)after.data);
 }
@@ -109,12 +108,10 @@ static void add_role(struct listing *listing, const Strongroom__AuthState *users
     }
     const Strongroom__Role *role = users->roles[at];
     for (size_t i = 0; i < role->n_permissions; i++) {
-        add_range(listing, sr_permission_access_name(role->permissions[i]), role->permissions[i]);
+        add_range(listing, sr_permission_shown(role->permissions[i]));
     }
     for (size_t i = 0; i < role->n_rules; i++) {
-        const Strongroom__V1__Rule *rule = role->rules[i];
-        add_range(listing, sr_rule_kind_name(rule->kind),
-                  &(Authpb__Permission){.key = rule->key, .range_end = rule->range_end});
+        add_range(listing, sr_rule_shown(role->rules[i]));
     }
 }
 
@@ -307,7 +304,7 @@ static void list_users(struct sr_widening_scope scope, const struct sr_policy *f
         (void *)sr_message_unpack(current->base.descriptor, &arena, packed.data, packed.size, NULL);
     sr_check(users != NULL); /* apply unpacks the same users within this limit */
     SR_AUTO(sr_access_changes_close) struct sr_access_changes declared;
-    sr_access_changes_open(&declared, users, scope.settings->access);
+    sr_access_changes_open(&declared, users, scope.settings);
     SR_AUTO_PTR(sr_free) bool *widens = sr_calloc(declared.count + 1, sizeof(bool));
     sr_remember_guarded_names(&arena, users, scope.keys);
     scope.users = users;

@@ -22,6 +22,7 @@
 #include "base/cleanup.h"
 #include "proto/access_change.h"
 #include "proto/command.h"
+#include "proto/key_pattern.h"
 #include "proto/message.h"
 #include "storage/policy/declarations.h"
 #include "storage/state/auth/users.h"
@@ -80,15 +81,21 @@ static bool is_range(struct range range, ProtobufCBinaryData key, ProtobufCBinar
            sr_bytes_equal(sr_bytes_from(range.end), sr_bytes_from(end));
 }
 
+/* An entry of a role's lists is either a pattern, or a prefix. */
+static bool is_pattern(const struct sr_access_changes *changes, const char *entry)
+{
+    return changes->has_patterns && sr_pattern_is_meant(entry);
+}
+
 /* Whether one of the @count @prefixes has exactly the range from @key to @end. */
-static bool lists_range(char *const *prefixes, size_t count, ProtobufCBinaryData key,
-                        ProtobufCBinaryData end)
+static bool lists_range(const struct sr_access_changes *changes, char *const *prefixes,
+                        size_t count, ProtobufCBinaryData key, ProtobufCBinaryData end)
 {
     /* This reverses what range_of does to the empty prefix. */
     bool is_first_key = key.len == 1 && key.data[0] == 0;
     struct sr_bytes wanted = is_first_key ? sr_bytes_of("") : sr_bytes_from(key);
     for (size_t i = 0; i < count; i++) {
-        if (sr_bytes_equal(sr_bytes_of(prefixes[i]), wanted)) {
+        if (sr_bytes_equal(sr_bytes_of(prefixes[i]), wanted) && !is_pattern(changes, prefixes[i])) {
             SR_AUTO(sr_buf_close) struct sr_buf prefix_end = {0};
             sr_append_prefix_end(wanted, &prefix_end);
             return sr_bytes_equal(sr_buf_bytes(&prefix_end), sr_bytes_from(end));
@@ -101,12 +108,13 @@ static bool lists_range(char *const *prefixes, size_t count, ProtobufCBinaryData
 
 /* A role has one permission for each range, so one that is listed for reading and for writing gets
  * both. Returns false if @declared does not list the range. */
-static bool declared_type(const struct sr_declared_role *declared, ProtobufCBinaryData key,
+static bool declared_type(const struct sr_access_changes *changes,
+                          const struct sr_declared_role *declared, ProtobufCBinaryData key,
                           ProtobufCBinaryData end, Authpb__Permission__Type *ret)
 {
-    bool both = lists_range(declared->readwrite, declared->readwrite_count, key, end);
-    bool reads = both || lists_range(declared->read, declared->read_count, key, end);
-    bool writes = both || lists_range(declared->write, declared->write_count, key, end);
+    bool both = lists_range(changes, declared->readwrite, declared->readwrite_count, key, end);
+    bool reads = both || lists_range(changes, declared->read, declared->read_count, key, end);
+    bool writes = both || lists_range(changes, declared->write, declared->write_count, key, end);
     *ret = reads && writes ? AUTHPB__PERMISSION__TYPE__READWRITE
            : reads         ? AUTHPB__PERMISSION__TYPE__READ
                            : AUTHPB__PERMISSION__TYPE__WRITE;
@@ -121,11 +129,14 @@ static void grant_permissions(struct sr_access_changes *changes, const Strongroo
                               size_t count)
 {
     for (size_t i = 0; i < count; i++) {
+        if (is_pattern(changes, prefixes[i])) {
+            continue; /* it becomes a rule */
+        }
         struct range range = range_of(changes, prefixes[i]);
         Authpb__Permission *wanted = NEW(changes, Authpb__Permission, authpb__permission);
         wanted->key = range.key;
         wanted->range_end = range.end;
-        sr_check(declared_type(declared, range.key, range.end, &wanted->permtype));
+        sr_check(declared_type(changes, declared, range.key, range.end, &wanted->permtype));
         bool exists = false;
         for (size_t k = 0; !exists && k < role->n_permissions; k++) {
             const Authpb__Permission *old = role->permissions[k];
@@ -150,7 +161,7 @@ static void revoke_permissions(struct sr_access_changes *changes, const Strongro
     for (size_t i = 0; i < role->n_permissions; i++) {
         const Authpb__Permission *old = role->permissions[i];
         Authpb__Permission__Type type;
-        if (!declared_type(declared, old->key, old->range_end, &type)) {
+        if (!declared_type(changes, declared, old->key, old->range_end, &type)) {
             Etcdserverpb__AuthRoleRevokePermissionRequest *request =
                 NEW(changes, Etcdserverpb__AuthRoleRevokePermissionRequest,
                     etcdserverpb__auth_role_revoke_permission_request);
@@ -173,29 +184,44 @@ static void change_rule(struct sr_access_changes *changes, char *role, Strongroo
     add(changes, SR_AUTH_CHANGE(ROLE_RULE, role_rule, request));
 }
 
-/* Gives @role exactly the rules of @kind on the @count @prefixes. A rule is what etcd's permissions
- * cannot express: the right to erase subjects, or the duty to state an end user and a purpose. */
-static void reconcile_rules(struct sr_access_changes *changes, const Strongroom__Role *role,
-                            Strongroom__V1__Rule__Kind kind, char *const *prefixes, size_t count)
+/* Returns the rule of @kind that the declared @entry stands for. */
+static Strongroom__V1__Rule *declared_rule(struct sr_access_changes *changes,
+                                           Strongroom__V1__Rule__Kind kind, char *entry)
 {
+    Strongroom__V1__Rule *rule = NEW(changes, Strongroom__V1__Rule, strongroom__v1__rule);
+    rule->kind = kind;
+    if (is_pattern(changes, entry)) {
+        rule->pattern = entry;
+    } else {
+        struct range range = range_of(changes, entry);
+        rule->key = range.key;
+        rule->range_end = range.end;
+    }
+    return rule;
+}
+
+/* Gives @role exactly the rules of @kind on the @count @entries. A rule is what etcd's permissions
+ * cannot express. So for reading and writing, only the entries that are patterns count here. */
+static void reconcile_rules(struct sr_access_changes *changes, const Strongroom__Role *role,
+                            Strongroom__V1__Rule__Kind kind, char *const *entries, size_t count)
+{
+    bool has_ranges = kind == RULE(ERASE) || sr_rule_kind_restricts(kind);
     for (size_t i = 0; i < count; i++) {
-        struct range range = range_of(changes, prefixes[i]);
-        bool exists = false;
-        for (size_t k = 0; !exists && k < role->n_rules; k++) {
-            const Strongroom__V1__Rule *old = role->rules[k];
-            exists = old->kind == kind && is_range(range, old->key, old->range_end);
+        if (!has_ranges && !is_pattern(changes, entries[i])) {
+            continue;
         }
-        if (!exists) {
-            Strongroom__V1__Rule *rule = NEW(changes, Strongroom__V1__Rule, strongroom__v1__rule);
-            rule->kind = kind;
-            rule->key = range.key;
-            rule->range_end = range.end;
+        Strongroom__V1__Rule *rule = declared_rule(changes, kind, entries[i]);
+        if (sr_role_find_rule(role, rule) == role->n_rules) {
             change_rule(changes, role->name, rule, false);
         }
     }
     for (size_t i = 0; i < role->n_rules; i++) {
         Strongroom__V1__Rule *old = role->rules[i];
-        if (old->kind == kind && !lists_range(prefixes, count, old->key, old->range_end)) {
+        bool is_declared =
+            sr_rule_has_pattern(old)
+                ? changes->has_patterns && sr_policy_lists(entries, count, old->pattern)
+                : lists_range(changes, entries, count, old->key, old->range_end);
+        if (old->kind == kind && !is_declared) {
             change_rule(changes, role->name, old, true);
         }
     }
@@ -225,12 +251,19 @@ static void reconcile_role(struct sr_access_changes *changes, const Strongroom__
     grant_permissions(changes, role, declared, declared->read, declared->read_count);
     grant_permissions(changes, role, declared, declared->write, declared->write_count);
     grant_permissions(changes, role, declared, declared->readwrite, declared->readwrite_count);
+    /* These precede the revocations, so that a pattern is seen to replace the same literal text. */
+    reconcile_rules(changes, role, RULE(READ), declared->read, declared->read_count);
+    reconcile_rules(changes, role, RULE(WRITE), declared->write, declared->write_count);
+    reconcile_rules(changes, role, RULE(READWRITE), declared->readwrite, declared->readwrite_count);
     revoke_permissions(changes, role, declared);
     reconcile_rules(changes, role, RULE(ERASE), declared->erase, declared->erase_count);
     reconcile_rules(changes, role, RULE(REQUIRE_ATTRIBUTION), declared->require_attribution,
                     declared->require_attribution_count);
     reconcile_rules(changes, role, RULE(REQUIRE_VERIFIED_END_USER),
                     declared->require_verified_end_user, declared->require_verified_end_user_count);
+    reconcile_rules(changes, role, RULE(REQUIRE_PERMITTED_END_USER),
+                    declared->require_permitted_end_user,
+                    declared->require_permitted_end_user_count);
 }
 
 /* Whether one of the first @count declared users has @role. */
@@ -364,9 +397,10 @@ static void prune(struct sr_access_changes *changes, const Strongroom__AuthState
 }
 
 void sr_access_changes_open(struct sr_access_changes *ret, const Strongroom__AuthState *users,
-                            const struct sr_declared_access *declared)
+                            const struct sr_policy *policy)
 {
-    *ret = (struct sr_access_changes){0};
+    const struct sr_declared_access *declared = policy->access;
+    *ret = (struct sr_access_changes){.has_patterns = policy->notation != NULL};
     sr_arena_init(&ret->arena, SR_APPLY_UNPACK_BYTES_MAX);
     /* The results have their own arena, because compact_results resets it while the requests are
      * still needed. */

@@ -21,16 +21,17 @@
 struct sr_access_changes {
     Strongroom__AuthChange *list; /* in order of execution: a role precedes its grants */
     size_t count;
+    bool has_patterns;       /* the policy has the setting `notation` */
     struct sr_buf memory;    /* of the list */
     struct sr_arena arena;   /* of the requests */
     struct sr_arena results; /* of what executing them adds to the users */
 };
 
-/* Fills @ret with the changes that lead from @users to @declared, which is NULL if the file
- * declares no access. The list is then empty, so such a file deletes no user. The changes borrow
+/* Fills @ret with the changes that lead from @users to those that @policy declares. If it
+ * declares no access, the list is empty, so such a file deletes no user. The changes borrow
  * names and keys from both, and stay valid while they are executed on @users. */
 void sr_access_changes_open(struct sr_access_changes *ret, const Strongroom__AuthState *users,
-                            const struct sr_declared_access *declared);
+                            const struct sr_policy *policy);
 /* Applies the change at position @at to @users, like sr_users_execute, but with memory that does
  * not grow with the number of changes. This can move all parts of @users, so keep no pointer to one
  * from an earlier call. @rules may be NULL, because it only restricts the disabling of

@@ -18,6 +18,7 @@
 
 #include "base/buf.h"
 #include "base/check.h"
+#include "proto/key_pattern.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "storage/state/auth/users.h"
@@ -301,31 +302,35 @@ revoke_permission(const Strongroom__AuthState *record,
     return SR_API_NONE;
 }
 
-static bool are_same_rule(const Strongroom__V1__Rule *a, const Strongroom__V1__Rule *b)
+/* Reading and writing a range are etcd's permissions, so rules of those kinds need a pattern. */
+static bool is_valid_rule(const Strongroom__V1__Rule *rule)
 {
-    return a->kind == b->kind && sr_bytes_equal(sr_bytes_from(a->key), sr_bytes_from(b->key)) &&
-           sr_bytes_equal(sr_bytes_from(a->range_end), sr_bytes_from(b->range_end));
+    bool is_grant = sr_rule_kind_grants(rule->kind);
+    if (!sr_rule_has_pattern(rule)) {
+        return is_interval(sr_bytes_from(rule->key), sr_bytes_from(rule->range_end)) &&
+               (rule->kind == STRONGROOM__V1__RULE__KIND__ERASE ||
+                sr_rule_kind_restricts(rule->kind));
+    }
+    return (is_grant || sr_rule_kind_restricts(rule->kind)) && rule->key.len == 0 &&
+           rule->range_end.len == 0 && sr_pattern_is_meant(rule->pattern) &&
+           sr_pattern_check(rule->pattern, is_grant) == NULL;
 }
 
 /* Grants or revokes a rule, which etcd's permissions cannot express: the right to erase subjects,
- * or the duty to state an end user and a purpose. */
+ * a permission on a pattern, or the duty to state an end user and a purpose. */
 static enum sr_api_error change_rule(struct sr_arena *arena, const Strongroom__AuthState *record,
                                      const Strongroom__V1__RoleChangeRuleRequest *request,
                                      bool *ret_changed)
 {
     Strongroom__V1__Rule *rule = request->rule;
     Strongroom__Role *role = find_role(record, request->role);
-    size_t at = 0;
-    if (rule == NULL || !is_interval(sr_bytes_from(rule->key), sr_bytes_from(rule->range_end)) ||
-        (rule->kind != STRONGROOM__V1__RULE__KIND__ERASE && !sr_rule_kind_restricts(rule->kind))) {
+    if (rule == NULL || !is_valid_rule(rule)) {
         return SR_API_INVALID_AUTH_MANAGEMENT;
     }
     if (role == NULL) {
         return SR_API_ROLE_NOT_FOUND;
     }
-    while (at < role->n_rules && !are_same_rule(role->rules[at], rule)) {
-        at++;
-    }
+    size_t at = sr_role_find_rule(role, rule);
     /* Only revoking a present rule or granting an absent one has an effect. As with permissions, a
      * repeated grant succeeds, and a repeated revocation is an error. */
     *ret_changed = (at < role->n_rules) == (request->revoke != 0);

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "proto/access_change.h"
 #include "proto/limits.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
@@ -196,8 +197,22 @@ int sr_users_end_expired_sessions(struct sr_store *store, struct sr_statehash *h
                                     pack(&sessions->base, sessions->epoch), err);
 }
 
+static size_t count_patterns(const Strongroom__AuthState *users)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < users->n_roles; i++) {
+        for (size_t k = 0; k < users->roles[i]->n_rules; k++) {
+            count += sr_rule_has_pattern(users->roles[i]->rules[k]);
+        }
+    }
+    return count;
+}
+
 bool sr_users_are_too_large(const Strongroom__AuthState *users)
 {
+    if (count_patterns(users) > SR_PATTERN_RULES_MAX) {
+        return true;
+    }
     /* The size is limited because every change repacks the record, and because it must fit into the
      * first chunk of a snapshot. The guarded names, which have had access to protected keys, have
      * their own limit. They can grow with any change, and must not make the deletion of a user

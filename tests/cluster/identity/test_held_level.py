@@ -37,7 +37,8 @@ def test_an_initial_policy_above_the_level_stops_the_start(tmp_path):
 def test_a_later_setting_cannot_hide_behind_a_gap_in_a_list(one_node):
     """Loading skips that entry, so the policy would pass for level 1. A member of 0.9.0 would reject it, and diverge."""
     one_node.start()
-    for path in b"auth.issuers[1].algorithms[0]", b"access.roles[1].require_verified_end_user[0]":
+    rules = b"access.roles[1].require_verified_end_user[0]", b"access.roles[1].require_permitted_end_user[0]"
+    for path in b"auth.issuers[1].algorithms[0]", *rules:
         assert "without gaps" in send(one_node.nodes[0], "Policy/Apply", text(1, text(1, path) + text(2, b"RS256")))
 
 

@@ -1,5 +1,6 @@
 # unit tests of proto
 strongroom_test(batch test_batch.c sr_proto LABELS single-threaded)
+strongroom_test(key_pattern test_key_pattern.c sr_proto LABELS single-threaded)
 strongroom_test(message test_message.c sr_proto LABELS bulky)
 strongroom_test(validate test_validate.c sr_proto LABELS single-threaded)
 strongroom_test(command test_command.c sr_proto LABELS single-threaded)

@@ -29,7 +29,7 @@ static void many_insertions_into_a_long_list_fit_in_memory(void **state)
     users.n_roles = EXISTING;
     const struct sr_declared_access declared = {.roles = roles, .roles_count = DECLARED};
     SR_AUTO(sr_access_changes_close) struct sr_access_changes changes;
-    sr_access_changes_open(&changes, &users, &declared);
+    sr_access_changes_open(&changes, &users, &(struct sr_policy){.access = sr_unconst(&declared)});
     for (size_t i = 0; i < changes.count; i++) {
         assert_int_equal(sr_access_changes_execute(&changes, i, &users, NULL), SR_API_NONE);
     }
