@@ -261,6 +261,7 @@ int restore_find_later_audit(struct restore *restore, struct sr_later_audit *ret
     }
     *ret = (struct sr_later_audit){
         .plan = restore->later_plan,
+        .options = options,
         .target = restore->source.targets[0],
         .keyrings = restore->later_keyrings,
         .keyring_count = list_keyrings(restore, restore->later_keyrings),

@@ -6,9 +6,14 @@
  * has moved all staged entries to the targets, and some later ones too. The log of the full backup
  * then replaces the staged one. Its audit state leads to the moved entries, so none is lost.
  *
+ * If that full backup is unreadable, the previous one takes its place, and so on. An intruder could
+ * otherwise hide all later entries by changing the recovery key, and requesting one backup.
+ *
  * A replacement cannot be undone, so that archive is first read once without any effect.
  */
 #include "storage/backup/restore/later_audit.h"
+
+#include <string.h>
 
 #include "storage/backup/restore/archive_start.h"
 #include "storage/backup/restore/staging_impl.h"
@@ -133,22 +138,59 @@ static int import_archive(struct import *import, const struct sr_manifest *manif
     return SR_OK;
 }
 
+/* Imports the steps of @plan that continue the log. Sets @loss to the first failure, unless it has
+ * one. */
+static int import_plan(struct import *import, const struct sr_plan *plan, struct sr_err *loss,
+                       struct sr_err *err)
+{
+    for (size_t i = 0; i < plan->step_count; i++) {
+        const struct sr_manifest *manifest = plan->steps[i];
+        struct sr_err cause = {0};
+        if (manifest->body->audit_until <= import->staged->state.audit.head.number ||
+            import_archive(import, manifest, &cause) == SR_OK) {
+            continue;
+        }
+        if (import->has_failed || sr_target_is_outage(cause.status)) {
+            return sr_err_set(err, cause.status, "read the later audit entries: %s", cause.text);
+        }
+        /* Backups can overlap, so a later one may still continue the log. */
+        *loss = loss->status == SR_OK ? cause : *loss;
+    }
+    return SR_OK;
+}
+
+/* Imports the full backup @sequence, and the incremental ones after it. */
+static int import_from(struct import *import, uint64_t sequence, struct sr_err *loss,
+                       struct sr_err *err)
+{
+    const struct sr_later_audit *later = import->later;
+    struct sr_restore_options options = later->options;
+    options.sequence = sequence;
+    SR_AUTO_PTR(sr_plan_free) struct sr_plan *plan = NULL;
+    struct sr_err cause = {0};
+    int status = sr_plan_create(later->target, &options, &plan, &cause);
+    if (sr_target_is_outage(status)) {
+        return sr_err_set(err, status, "read the later audit entries: %s", cause.text);
+    }
+    /* The target may have changed since the first plan, so the signer is checked again. */
+    return status == SR_OK && strcmp(plan->fingerprint, later->plan->fingerprint) == 0
+               ? import_plan(import, plan, loss, err)
+               : SR_OK;
+}
+
 int sr_staged_add_later_audit(struct sr_staged *staged, const struct sr_later_audit *later,
                               struct sr_err *ret_loss, struct sr_err *err)
 {
     SR_AUTO(import_close) struct import import = {.staged = staged, .later = later};
-    for (size_t i = 0; i < later->plan->step_count; i++) {
-        const struct sr_manifest *manifest = later->plan->steps[i];
-        struct sr_err cause = {0};
-        if (manifest->body->audit_until <= staged->state.audit.head.number ||
-            import_archive(&import, manifest, &cause) == SR_OK) {
-            continue;
+    const struct sr_plan *plan = later->plan;
+    SR_TRY(import_plan(&import, plan, ret_loss, err));
+    const Strongroom__Manifest *base = sr_plan_base(plan)->body;
+    for (size_t i = plan->full_count;
+         i-- > 0 && staged->state.audit.head.number < base->audit_until;) {
+        if (plan->full[i]->body->index < base->index) {
+            base = plan->full[i]->body;
+            SR_TRY(import_from(&import, base->sequence, ret_loss, err));
         }
-        if (import.has_failed || sr_target_is_outage(cause.status)) {
-            return sr_err_set(err, cause.status, "read the later audit entries: %s", cause.text);
-        }
-        /* Backups can overlap, so a later one may still continue the log. */
-        *ret_loss = ret_loss->status == SR_OK ? cause : *ret_loss;
     }
     if (staged->state.audit.head.number >= later->plan->newest->body->audit_until) {
         *ret_loss = (struct sr_err){0};

@@ -11,7 +11,8 @@
 
 /* All is borrowed. */
 struct sr_later_audit {
-    const struct sr_plan *plan; /* of the same cluster and signer, without a bound */
+    const struct sr_plan *plan;        /* of the same cluster and signer, without a bound */
+    struct sr_restore_options options; /* with which it was made */
     struct sr_target *target;
     const struct sr_archive_keyring *keyrings; /* each is tried */
     size_t keyring_count;
@@ -20,9 +21,9 @@ struct sr_later_audit {
 };
 
 /* Adds the entries of @later to @staged, after its last archive. A later backup that is corrupt or
- * cannot be decrypted must not prevent the restore. So this then stops, succeeds, and sets the
- * zeroed @ret_loss to the cause. It fails if the target is unavailable, or as sr_staged_put does,
- * and the directory is then invalid. Blocks. */
+ * cannot be decrypted must not prevent the restore. So this then adds what the other backups have,
+ * succeeds, and sets the zeroed @ret_loss to the cause. It fails if the target is unavailable, or
+ * as sr_staged_put does, and the directory is then invalid. Blocks. */
 int sr_staged_add_later_audit(struct sr_staged *staged, const struct sr_later_audit *later,
                               struct sr_err *ret_loss, struct sr_err *err);
 

@@ -76,3 +76,21 @@ def test_a_corrupt_later_backup_is_a_loss_and_does_not_prevent_the_restore(site)
     assert restored.returncode == 0, restored.stderr
     site.start()
     assert intrusion(cluster) == entries
+
+
+def test_an_unreadable_full_backup_does_not_hide_the_entries_before_it(site):
+    cluster = site.cluster
+    intrude(site)
+    entries = intrusion(cluster)
+    for _ in range(2):
+        wait_for(lambda: cluster.strongroom("backup", "create", check=False).returncode == 0, "a full backup")
+    site.end()
+    for path in sorted(site.target.glob("*/full/*.sra"))[-2:]:
+        path.write_bytes(bytes(path.stat().st_size))
+
+    restored = site.restore("--at", site.good)
+    if restored.returncode != 0:  # unless incremental backups have all entries of the full ones
+        restored = accept_losses(restored, "")
+    assert restored.returncode == 0, restored.stderr
+    site.start()
+    assert len(entries) == 2 and intrusion(cluster) == entries
