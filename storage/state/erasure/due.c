@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "base/rfc3339.h"
+#include "proto/access_change.h"
 #include "proto/erasure.pb-c.h"
 #include "proto/internal_key.h"
 #include "proto/message.h"
@@ -251,7 +252,7 @@ static int find_any_record(struct sr_view *view, struct sr_bytes subject, struct
     SR_AUTO_PTR(sr_scan_close) struct sr_scan *scan = NULL;
     int64_t erased;
     SR_TRY(sr_view_last_purge(view, subject, INT64_MAX, &erased, err));
-    set_key(&end, (struct sr_bytes){subject.data, subject.size - 1}, '/' + 1);
+    sr_append_prefix_end(subject, &end);
     const struct sr_interval keys = {subject, sr_buf_bytes(&end)};
     SR_TRY(sr_scan_open(view, &keys, INT64_MAX, NULL, &scan, err));
     sr_scan_include_deleted(scan);

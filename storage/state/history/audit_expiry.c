@@ -31,6 +31,7 @@
 #include "proto/command.h"
 #include "proto/level.h"
 #include "proto/message.h"
+#include "proto/subject.h"
 #include "storage/audit/scope.h"
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/audit/audit.h"
@@ -86,6 +87,19 @@ static bool range_has_hold(const struct sr_hold_set *holds, const struct sr_audi
            (is_unbounded || sr_bytes_compare(sr_bytes_from(next->subject), key->end) < 0);
 }
 
+/* Returns the prefix of @key that stands for a person, or an empty one. A policy can retain each
+ * person's records, with a star, without making them subjects that can be erased. */
+static struct sr_bytes person_of(const struct sr_policy *policy, struct sr_bytes key)
+{
+    struct sr_audit_patterns patterns = {policy->erasure.subjects, policy->erasure.subjects_count};
+    size_t size = sr_audit_subject_of(patterns, key).size;
+    for (unsigned i = 0; size == 0 && i < policy->storage.retention_count; i++) {
+        const char *pattern = policy->storage.retention[i].keys;
+        size = strchr(pattern, '*') != NULL ? sr_subject_size(pattern, key) : 0;
+    }
+    return (struct sr_bytes){key.data, size};
+}
+
 /* After a failure, which it stores in @round, this returns true. */
 static bool must_keep(struct round *round, const struct sr_audit_key *key)
 {
@@ -94,8 +108,7 @@ static bool must_keep(struct round *round, const struct sr_audit_key *key)
     if (sr_hold_of(holds, key->begin) != NULL || range_has_hold(holds, key)) {
         return true;
     }
-    struct sr_audit_patterns patterns = {policy->erasure.subjects, policy->erasure.subjects_count};
-    struct sr_bytes subject = sr_audit_subject_of(patterns, key->begin);
+    struct sr_bytes subject = person_of(policy, key->begin);
     if (subject.size == 0 || sr_bytes_equal(subject, sr_buf_bytes(&round->free_subject))) {
         return false;
     }
@@ -116,7 +129,7 @@ static bool must_keep(struct round *round, const struct sr_audit_key *key)
 static bool can_keep(const struct round *round)
 {
     return sr_hold_set_summary(round->retention.holds).count > 0 ||
-           round->policy->erasure.subjects_count > 0;
+           round->policy->erasure.subjects_count > 0 || round->policy->storage.retention_count > 0;
 }
 
 /* ---- The examination ---- */

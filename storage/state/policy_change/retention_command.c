@@ -43,6 +43,11 @@ static int keep_audit_entries(struct sr_policy_step *step, struct sr_bytes subje
     if (revision == 0 || sr_subject_period(step->current, subject) > 0) {
         return SR_OK;
     }
+    struct sr_retain_until old = {0};
+    SR_TRY(sr_retain_until_get(step->change->view, subject, &old, step->err));
+    if (old.date_ms > 0) { /* so does one that has had a date, which may be extended very often */
+        return SR_OK;
+    }
     bool is_old = sr_subject_info_of(step->store->subjects, subject).created <= revision;
     if (!is_old) { /* records can be older than the key of their subject */
         SR_TRY(sr_legacy_find_values(step->change, subject, &is_old, step->err));

@@ -63,7 +63,7 @@ static uint64_t put_record(struct fixture *fixture, const char *key)
     return sr_store_audit_span(fixture->store).head.number;
 }
 
-static Strongroom__Command *set_date(struct fixture *fixture, const char *subject)
+static Strongroom__Command *set_date(struct fixture *fixture, const char *subject, uint64_t date_ms)
 {
     SR_AUTO_PTR(sr_view_close) struct sr_view *view = NULL;
     assert_int_equal(sr_view_open(fixture->store, &view, NULL), SR_OK);
@@ -72,7 +72,7 @@ static Strongroom__Command *set_date(struct fixture *fixture, const char *subjec
     change->subject = data_of(subject);
     change->encrypted_date =
         (ProtobufCBinaryData){SR_ENCRYPTED_DATE_BYTES, commands_alloc(SR_ENCRYPTED_DATE_BYTES)};
-    sr_retain_until_encrypt(view, sr_bytes_of(subject), 9000, change->encrypted_date.data);
+    sr_retain_until_encrypt(view, sr_bytes_of(subject), date_ms, change->encrypted_date.data);
     Strongroom__Command *command =
         policy_command(NULL, STRONGROOM__V1__POLICY_CHANGE__CHANGE_SET_RETENTION);
     command->policy->set_retention = change;
@@ -105,12 +105,20 @@ static void a_subject_that_is_due_still_keeps_its_entries(void **state)
     assert_int_equal(settle(*state), other);
 }
 
+static void a_period_keeps_entries_without_a_subject_pattern(void **state)
+{
+    start(*state, 3, AUDITED " storage.retention[0].keys=p/*/a storage.retention[0].period=1s");
+    uint64_t other = put_record(*state, "p/1/b");
+    (void)put_record(*state, "p/2/a");
+    assert_int_equal(settle(*state), other);
+}
+
 static void check_date_during_examination(struct fixture *fixture, unsigned members)
 {
     start(fixture, members, SUBJECTS);
     uint64_t kept = put_record(fixture, "p/2/a");
     const Strongroom__Command *confirmation = await_confirmation(fixture, members);
-    applied(fixture, set_date(fixture, "p/2/"));
+    applied(fixture, set_date(fixture, "p/2/", 9000));
     applied(fixture, confirmation);
     assert_int_equal(settle(fixture), kept - 1);
 }
@@ -132,7 +140,7 @@ static void it_does_so_if_the_records_are_older_than_their_subject_pattern(void 
     applied(*state, policy_apply(NULL, SUBJECTS));
     const Strongroom__Command *confirmation = await_confirmation(*state, 2);
     (void)put_record(*state, "p/2/b");
-    applied(*state, set_date(*state, "p/2/"));
+    applied(*state, set_date(*state, "p/2/", 9000));
     applied(*state, confirmation);
     assert_int_equal(settle(*state), kept - 1);
 }
@@ -143,9 +151,24 @@ static void a_date_for_a_new_subject_does_not_delay_the_expiry(void **state)
     uint64_t due = put_record(*state, "p/2/a");
     const Strongroom__Command *confirmation = await_confirmation(*state, 2);
     (void)put_record(*state, "p/3/a");
-    applied(*state, set_date(*state, "p/3/"));
+    applied(*state, set_date(*state, "p/3/", 9000));
     applied(*state, confirmation);
     assert_int_equal(last_expired(*state), due);
+}
+
+static void a_further_date_does_not_delay_it_either(void **state)
+{
+    start(*state, 3, SUBJECTS);
+    uint64_t due = put_record(*state, "p/2/a");
+    /* While auditing is disabled, the subject gets no entry that would keep the log. */
+    applied(*state, policy_apply(NULL, "erasure.grace_period=0 erasure.subjects[0]=p/*/"));
+    (void)put_record(*state, "p/3/a");
+    applied(*state, set_date(*state, "p/3/", 9000));
+    applied(*state, policy_apply(NULL, SUBJECTS));
+    const Strongroom__Command *confirmation = await_confirmation(*state, 2);
+    applied(*state, set_date(*state, "p/3/", 9500));
+    applied(*state, confirmation);
+    assert_true(last_expired(*state) > due);
 }
 
 static void a_period_or_a_hold_during_the_examination_keeps_the_entries(void **state)
@@ -171,7 +194,7 @@ static void an_examination_from_before_the_report_confirms_nothing(void **state)
     uint64_t kept = put_record(*state, "p/2/a");
     const Strongroom__Command *first = examine(*state, 1);
     const Strongroom__Command *third = examine(*state, 3);
-    applied(*state, set_date(*state, "p/2/"));
+    applied(*state, set_date(*state, "p/2/", 9000));
     applied(*state, first);
     applied(*state, third);
     assert_int_equal(settle(*state), kept - 1);
@@ -184,10 +207,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_subject_that_is_due_still_keeps_its_entries),
+        TEST(a_period_keeps_entries_without_a_subject_pattern),
         TEST(a_date_during_the_examination_keeps_the_entries),
         TEST(it_does_so_with_one_member_too),
         TEST(it_does_so_if_the_records_are_older_than_their_subject_pattern),
         TEST(a_date_for_a_new_subject_does_not_delay_the_expiry),
+        TEST(a_further_date_does_not_delay_it_either),
         TEST(a_period_or_a_hold_during_the_examination_keeps_the_entries),
         TEST(an_examination_from_before_the_report_confirms_nothing),
     };
