@@ -75,7 +75,7 @@ def test_the_archive_has_a_readable_summary_the_documents_and_the_exact_data(off
     dana.get((archive / "summary.html").as_uri())
     dana.see(r"retained until.*Contents.*Document reference: 2 records\s+Observation: 1 record.*Documents: 2 files")
     dana.see(r"Status\s+final\s+Code\s+Body Weight\s+Effective\s+2026-03-04 10:20:30 UTC.*Value\s+71\.50 kg")
-    dana.see(r"Only its differences are shown\.\s+Status\s+preliminary\s+Patient")
+    dana.see(r"Only its differences are shown\.\s+Status\s+preliminary\s+person/cai/fhir/1")
     dana.see(r"Current version.*penicillin.*none.*dr-jones \(claimed\)\s+ward-round\s+Read\s+1")
     assert "{" not in dana.text() and DOCUMENT["content"][0]["attachment"]["data"] not in dana.text()
     assert "Withheld" not in dana.text()
@@ -114,6 +114,26 @@ def archive_without(office, person, *labels):
     for label in labels:
         dana.press(label) if label.startswith("Fields of") else dana.toggle(label)
     return dana, dana.unpack_archive("access-request-SAR-17.zip")
+
+
+def mentions(browser):
+    """Maps each withheld topic that the archive still has to its source, and to the files that have it."""
+    return {topic: (source, re.split(r",?\s+", paths)) for topic, source, paths in browser.rows("Remaining topics")}
+
+
+def removals(browser):
+    return {(kind, what): keys.split(", ") for kind, what, _, keys in browser.rows("Also withheld")}
+
+
+def put_all(office, person, values):
+    for key, value in values.items():
+        if not isinstance(value, bytes):
+            value = (value if isinstance(value, str) else json.dumps(value)).encode()
+        office.cluster.call(None, "kv/put", client="app", key=f"person/{person}/{key}".encode(), value=value)
+
+
+def binary(media_type, contents):
+    return {"resourceType": "Binary", "contentType": media_type, "data": base64.b64encode(contents).decode()}
 
 
 def test_each_reader_of_an_included_record_is_listed_and_reveals_no_other(office):
@@ -159,7 +179,14 @@ def test_a_copy_of_something_withheld_is_withheld_or_pointed_out(office, tmp_pat
     (tmp_path / "note").write_bytes(NOTE)
     office.cluster.run("app", f"blob put person/fay/letter/1 --file {tmp_path / 'note'}")
     dana, archive = archive_without(office, "fay", "Document reference", "Condition", "Fields of Observation", "Note")
-    dana.see(r"still mention these topics[^\n]*\s+Epilepsy")
+    assert mentions(dana)["Epilepsy"] == ("Condition", ["summary.html", "data.jsonl"])
+    assert removals(dana) == {
+        ("Diagnostic report", "A document"): ["fhir/2"],
+        ("Letter", "A document"): ["letter/1"],
+        ("Observation", "The contents"): ["fhir/7"],
+        ("Observation", "The narrative"): ["fhir/6"],
+        ("Results", "The contents"): ["results/1"],
+    }
     assert not (archive / "documents").exists() and not re.findall("neighbor|grave", text_of(archive))
 
 
@@ -188,3 +215,109 @@ def test_the_summary_changes_no_meaning(office):
     dana.get((archive / "documents/document-1.html").as_uri())
     dana.switch_to.frame(0)
     assert dana.find_element("tag name", "div").text == "Troponin <5, load 105" and dana.find_element("tag name", "sup")
+
+
+def test_the_check_finds_withheld_topics_in_every_text_and_counts_the_other_files(office):
+    diagnosis = {"coding": [{"code": "13445001", "display": "Ménière's disease (disorder)"}]}
+    put_all(
+        office,
+        "hal",
+        {
+            "fhir/1": {"resourceType": "Condition", "code": diagnosis},
+            "fhir/2": {"resourceType": "Patient", "birthDate": "1974-12-25", "telecom": [{"value": "0113 496 0000"}]},
+            "fhir/3": binary("text/plain", "Born on 1974-12-25.\nHistory of MÉNIÈRE'S\ndisease.".encode("latin1")),
+            "fhir/4": binary("Text/HTML", b"<p>M&eacute;ni&#232;re's <b>disease</b></p>"),
+            "fhir/5": binary("text/plain", "Call 0113-496-0000".encode("utf-16")),
+            "fhir/6": binary("Application/PDF", b"%PDF-1.7"),
+            "fhir/7": binary("image/gif", b"GIF89a\0\0"),
+            "fhir/8": {"resourceType": "Claim", "diagnosis": {"coding": [{"code": "13445001"}]}},
+        },
+    )
+    dana, _ = archive_without(office, "hal", "Condition", "Fields of Patient", "Birth date", "Telecom")
+    dana.press("1 more", "Ménière")
+    dana.see("document-2.txt")
+    first, second, third = (f"documents/document-{number}.txt" for number in (1, 2, 3))
+    assert mentions(dana) == {
+        "Ménière's disease (disorder)": ("Condition", ["summary.html", "data.jsonl", first, "1", "more", second]),
+        "1974-12-25": ("Patient: Birth date", [first]),
+        "0113 496 0000": ("Patient: Telecom", [third]),
+    }
+    dana.see(r"2 files could not be searched in full[^\n]*\s+documents/document-4.pdf, documents/document-5.gif")
+    dana.check_accessibility()
+
+
+def test_each_resource_within_a_record_is_chosen_by_its_own_type(office):
+    informant = {"resourceType": "RelatedPerson", "name": [{"family": "Informant"}]}
+    weight = {"resourceType": "Observation", "code": {"text": "Weight"}}
+    patient = {"resourceType": "Patient", "gender": "female"}
+    birth = {"birthDate": "1974-12-25", "_birthDate": {"extension": [{"valueDateTime": "1974-12-25T14:35:45Z"}]}}
+    narrative = {"status": "generated", "div": "<div>Born at Christmas</div>"}
+    entries = [
+        {"resource": {**patient, **birth, "text": narrative}},
+        {"resource": {**weight, "contained": [informant]}},
+        {"fullUrl": "RelatedPerson/1", "resource": informant},
+    ]
+    put_all(
+        office,
+        "ida",
+        {
+            "fhir/1": {"resourceType": "Bundle", "entry": entries},
+            "fhir/2": {"resourceType": "Claim", "contained": [weight]},
+            "inbox/1": {"from": "lab", "body": informant},
+        },
+    )
+    put_all(office, "ida", {"inbox/1": {"from": "lab", "body": "canceled"}})
+    dana, archive = archive_without(office, "ida", "Related person", "Claim", "Fields of Patient", "Birth date")
+    assert [(line["json"], line["withheld_resources"]) for line in lines_of(archive, "record")] == [
+        ({"resourceType": "Bundle", "entry": [{"resource": patient}, {"resource": weight}]}, 2),
+        ({"from": "lab", "body": "canceled"}, 0),
+        ({"from": "lab"}, 1),
+    ]
+    assert removals(dana) == {("Patient", "The narrative"): ["fhir/1"], ("Observation", "The record"): ["fhir/2"]}
+    dana.toggle("Observation")
+    assert not dana.offers("Download the archive")
+    dana.get((archive / "summary.html").as_uri())
+    dana.see(r"Patient: 1 record\s+Bundle: 1 record\s+Inbox: 1 record\s+Observation: 1 record")
+    dana.see(r"Withheld: 1 record within it\.\s+Body\s+\(Withheld, or not recorded\)")
+
+
+def test_a_type_covers_the_records_whose_keys_name_it(office):
+    put_all(
+        office,
+        "jo",
+        {
+            "fhir/Condition/1": {"resourceType": "Condition"},
+            "fhir/Condition/2": '<Condition><code><text value="secret"/></code></Condition>',
+            "fhir/Condition/3": "secret café".encode("latin1"),
+            "fhir/Observation/1": {"resourceType": "Observation", "valueString": "tall"},
+            "safeguarding/1": "an allegation",
+            "safeguarding/2": {"resourceType": "Observation", "valueString": "secret"},
+        },
+    )
+    dana, archive = archive_without(office, "jo", "Condition", "Safeguarding")
+    dana.see(r"Condition \(3 records\).*Observation \(2 records\)\s+fhir/Observation/, safeguarding/")
+    assert [line["key"] for line in lines_of(archive, "record")] == ["person/jo/fhir/Observation/1"]
+    assert removals(dana) == {("Observation", "The record"): ["safeguarding/2"]}
+
+
+def test_the_summary_shows_every_value_of_the_data_file(office):
+    signature = base64.b64encode(b"signature" * 20).decode()
+    resource = {
+        "resourceType": "Provenance",
+        "id": "in-id",
+        "meta": {"security": [{"system": "in-system", "code": "in-code", "display": "in-label"}]},
+        "text": {"status": "generated", "div": '<div title="in-attribute">in-narrative<!-- in-comment --></div>'},
+        "target": [{"reference": "in-reference", "display": "in-display"}],
+        "signature": [{"sigFormat": "image/png", "data": signature}],
+    }
+    values = {
+        "in-key": {"resourceType": "Bundle", "entry": [{"fullUrl": "in-url", "resource": resource}]},
+        "allergies": '{"allergy": "in-first", "allergy": "in-second"}',
+    }
+    put_all(office, "kay", values)
+    dana, archive = archive_without(office, "kay")
+    dana.see("No record or field is withheld")
+    dana.get((archive / "summary.html").as_uri())
+    text = dana.text()
+    assert [value for value in re.findall(r"in-\w+", json.dumps(values)) if value not in text] == []
+    assert signature not in text and "documents/document-2.png" in text

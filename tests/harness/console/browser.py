@@ -172,7 +172,8 @@ class ConsoleBrowser(webdriver.Chrome):
         self.execute_script("return arguments[0].closest('label').control", found).send_keys(Keys.SPACE)
 
     def unpack_archive(self, name):
-        """Downloads the archive of an access request, and returns the new directory with its files."""
+        """Checks and downloads the archive of an access request, and returns the new directory with its files."""
+        self.press("Check the archive")
         path = self.download("Download the archive", name)
         directory = pathlib.Path(tempfile.mkdtemp(dir=self.downloads))
         with zipfile.ZipFile(path) as archive:

@@ -1,70 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Finds the chosen fields that are copies of something withheld. FHIR servers store a note in two resources, for example, and a
-// narrative repeats the fields of its resource.
-import { bytesOf } from "../core/format.js";
-import { isAttachment, isNarrative, objectsIn } from "./fhir.js";
+// Finds the documents that are copies of others. FHIR servers store one note in two resources, for example.
+import { groupBy } from "../core/format.js";
+import { attachmentOf, encodedMemberOf, ownObjectsIn } from "./fhir.js";
+import { CONTENTS } from "./units.js";
 
-/** Returns the objects in a field. The fields of a FHIR Binary are those of an attachment. */
-const objectsOf = (version, name, value) =>
-  version.isObject ? [...objectsIn({ [name]: value, contentType: version.fields.get("contentType") })] : [];
-
-/** Returns a Blob for each document in a field. */
-function documentsOf(version, name, value) {
-  if (version.isDocument) return [new Blob(value.parts)];
-  return objectsOf(version, name, value)
-    .filter(isAttachment)
-    .map(({ data }) => {
-      try {
-        return new Blob([bytesOf(data)]);
-      } catch {
-        return new Blob([data]); // it is not base64
-      }
-    });
+/** Returns { key, unit, field, object, parts } for each document of `version`. `object` is its attachment, or else that of the unit. */
+export function documentsOf({ key, units, document }) {
+  if (document) return [{ key, unit: units[0], field: CONTENTS, object: units[0].object, parts: document.parts }];
+  const inUnit = (unit) =>
+    [...unit.fields.keys()].flatMap((field) =>
+      [unit.object, ...ownObjectsIn(unit.valuesOf(field))]
+        .filter((object) => object !== unit.object || field === encodedMemberOf(object)) // a Binary is an attachment itself
+        .flatMap((object) => {
+          const attachment = attachmentOf(object);
+          return attachment ? [{ key, unit, field, object, parts: [attachment.bytes] }] : [];
+        }),
+    );
+  return units.filter(({ isFhir }) => isFhir).flatMap(inUnit);
 }
 
-const digestOf = async (blob) => new Uint8Array(await crypto.subtle.digest("SHA-256", await blob.arrayBuffer())).join();
+const sizeOf = ({ parts }) => parts.reduce((total, part) => total + (part.size ?? part.length), 0);
 
-export class Copies {
-  #documents = new Map(); // by their size, so that few must be read
-  #digests = new Map();
-  #incompleteTypes = new Set();
+const digestOf = async ({ parts }) =>
+  new Uint8Array(await crypto.subtle.digest("SHA-256", await new Blob(parts).arrayBuffer())).join();
 
-  /** Notes a field that is not in the archive. A misfiled one is unrelated to the choice of its type. */
-  addWithheld(version, name, value, isMisfiled) {
-    if (!isMisfiled) this.#incompleteTypes.add(version.type);
-    for (const blob of documentsOf(version, name, value)) {
-      if (!this.#documents.has(blob.size)) this.#documents.set(blob.size, []);
-      this.#documents.get(blob.size).push(blob);
+/** Returns a pair of [copy, original] for each of `documents` that has the bytes of one of `originals`. */
+export async function findCopies(documents, originals) {
+  const originalsBySize = groupBy(originals, sizeOf); // so that few must be read
+  const pairs = [];
+  for (const [size, candidates] of groupBy(documents, sizeOf)) {
+    if (!originalsBySize.has(size)) continue;
+    const byDigest = new Map();
+    for (const original of originalsBySize.get(size)) byDigest.set(await digestOf(original), original);
+    for (const candidate of candidates) {
+      const original = byDigest.get(await digestOf(candidate));
+      if (original) pairs.push([candidate, original]);
     }
   }
-
-  async #isWithheld(blob) {
-    const candidates = this.#documents.get(blob.size) ?? [];
-    const digest = candidates.length > 0 && (await digestOf(blob));
-    for (const other of candidates) {
-      if (!this.#digests.has(other)) this.#digests.set(other, await digestOf(other));
-      if (this.#digests.get(other) === digest) return true;
-    }
-    return false;
-  }
-
-  /** A value that could not be divided into fields may have any field of its type, or a resource of another. */
-  #mayHaveFields(version, value) {
-    const nested = version.isDocument
-      ? []
-      : [...value.matchAll(/"resourceType"\s*:\s*"(\w+)"/g)].map((match) => match[1]);
-    return version.line.type !== "blob" && [version.type, ...nested].some((type) => this.#incompleteTypes.has(type));
-  }
-
-  /** Whether a chosen field must be withheld. */
-  async has(version, name, value) {
-    for (const blob of documentsOf(version, name, value)) if (await this.#isWithheld(blob)) return true;
-    if (!version.isObject) return this.#mayHaveFields(version, value);
-    return objectsOf(version, name, value).some(
-      (object) =>
-        (name !== "resourceType" && this.#incompleteTypes.has(object.resourceType)) ||
-        (isNarrative(object) && this.#incompleteTypes.has(version.type)),
-    );
-  }
+  return pairs;
 }

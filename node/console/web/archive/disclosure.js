@@ -1,74 +1,76 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reduces an export to what its person may see (decision 0408). The archive is built only from the result of this file.
+// Reduces an export to the lines and documents that its person may see (decision 0408). The archive is built only from the result.
 //
-// Everything here copies what a list names, and nothing removes what a list forbids. So a field that a later release adds to the
-// export, or that an application adds to its records, is withheld until it is listed.
+// Everything here copies what a list names. So a field that a later release adds to the export, or a field or a type of resource that
+// an application adds to its records, is withheld until it is listed.
 import { actorOf, discloseAccesses } from "./accesses.js";
-import { Copies } from "./copies.js";
 import { Documents } from "./documents.js";
-import { isText, objectsIn, topicOf } from "./fhir.js";
-import { CONTENTS, textOf } from "./person_export.js";
+import { hasOnly, isObject } from "./fhir.js";
+import { textOf } from "./person_export.js";
+import { CONTENTS } from "./units.js";
 
-/** A version that waits for a purge may be about another person. If a key has no others, its deletion is about that person too. */
-function findMisfiled(versions) {
-  const pendingKeys = new Set(versions.filter(({ line }) => line.purge_pending).map(({ key }) => key));
-  const ownKeys = new Set(versions.filter(({ line }) => !line.purge_pending && !line.deleted).map(({ key }) => key));
-  return new Set(versions.filter(({ line, key }) => line.purge_pending || (pendingKeys.has(key) && !ownKeys.has(key))));
+/** Whether `value` is an entry of a Bundle that only locates its resource. Any other wrapper has data that the officer has chosen. */
+const isPlainEntry = (value) =>
+  hasOnly(value, ["fullUrl", "resource", "search", "request", "response"]) && !value.response?.outcome;
+
+/** Returns a copy of the JSON object of `version`, with only what `selection` includes. */
+function selectedJson(version, selection) {
+  const units = new Map(version.units.map((unit) => [unit.object, unit]));
+  const copyMembers = (entries) =>
+    entries.map(([member, value]) => [member, copy(value)]).filter(([, value]) => value !== undefined);
+  const copyUnit = (unit) => {
+    const isIncluded = ([member]) => unit.statesType(member) || selection.has(unit, unit.fieldOf(member));
+    return Object.fromEntries(copyMembers(Object.entries(unit.object).filter(isIncluded)));
+  };
+  /** Returns undefined if all of `value` is withheld. */
+  function copy(value) {
+    if (!isObject(value)) return value;
+    if (units.has(value)) return selection.fields.has(units.get(value)) ? copyUnit(units.get(value)) : undefined;
+    if (selection.repetitions.has(value)) return undefined;
+    // The rest of a Bundle's entry has the type and the ID of its resource.
+    const resource = isPlainEntry(value) && units.get(value.resource);
+    if (resource && !selection.fields.has(resource)) return undefined;
+    const members = copyMembers(Object.entries(value));
+    // An empty list would state that the person has no such thing.
+    if (members.length === 0 && Object.keys(value).length > 0) return undefined;
+    return Array.isArray(value) ? members.map(([, item]) => item) : Object.fromEntries(members);
+  }
+  return copyUnit(version.units[0]);
 }
 
-function discloseVersion(version, fields, choice, documents) {
-  const { line, key, type } = version;
+function discloseVersion(version, selection, choice, documents) {
+  const { line, key, type, units, document, text } = version;
   const result = { type: "record", record_type: type, key, revision: line.mod_revision };
   if (line.type === "unreadable") return { ...result, unreadable: true };
+  const withheld = selection.countWithheld(version);
   Object.assign(result, { time: line.time, current: Boolean(line.current), deleted: Boolean(line.deleted) });
-  Object.assign(result, actorOf(line, textOf(line, "author"), choice), {
-    withheld_fields: (version.fields?.size ?? 0) - fields.length,
-  });
+  Object.assign(result, actorOf(line, textOf(line, "author"), choice));
+  Object.assign(result, { withheld_fields: withheld.fields, withheld_resources: withheld.resources });
   if (version.isObject) {
-    result.json = Object.fromEntries(fields);
-    if (version.isFhir) documents.addEmbedded(key, result.json);
-  } else if (fields.length > 0 && version.isDocument) {
-    const { mediaType, parts } = version.fields.get(CONTENTS);
-    Object.assign(result, { file: documents.add(key, mediaType, parts), media_type: mediaType });
-  } else if (fields.length > 0) {
-    result.text = version.fields.get(CONTENTS);
+    result.json = selectedJson(version, selection);
+    documents.addEmbedded(key, result.json);
+  } else if (selection.has(units[0], CONTENTS)) {
+    const { mediaType, parts } = document ?? {};
+    Object.assign(result, document ? { file: documents.add(key, mediaType, parts), media_type: mediaType } : { text });
   }
   return result;
 }
 
-/** Returns the topics of `withheld` FHIR resources that the `lines` still have, as when an encounter names its diagnosis. */
-function findMentions(withheld, lines) {
-  const texts = new Set(lines.flatMap(({ json }) => [...objectsIn(json)].flatMap(Object.values).filter(isText)));
-  const topics = withheld.filter(({ isFhir }) => isFhir).map(({ fields }) => topicOf(Object.fromEntries(fields)));
-  return [...new Set(topics.flatMap((topic) => topic.split("; ")))].filter((topic) => topic && texts.has(topic));
-}
-
 /**
- * Returns { versions, accesses, documents, withheldRecords, withheldAccesses, mentions }. The first two are the lines of the data file.
- * `mentions` is a warning for the officer, and must not be in the archive.
- * `choice` has `fields`, a Map from each included type to the Set of its included fields, and the flags `staff` and `purposes`.
+ * Returns { versions, accesses, documents, withheldRecords, withheldAccesses } for a Selection of the PersonExport `data`. The first
+ * two are the lines of the data file. `choice` has the flags `staff` and `purposes`.
  */
-export async function disclose(data, choice) {
+export function disclose(data, selection, choice) {
   const documents = new Documents();
-  const misfiled = findMisfiled(data.versions);
-  const isShown = (version) => !misfiled.has(version) && choice.fields.has(version.type);
-  const isChosen = (version, name) => isShown(version) && choice.fields.get(version.type).has(name);
-  const copies = new Copies();
-  for (const version of data.versions)
-    for (const [name, value] of version.fields ?? [])
-      if (!isChosen(version, name)) copies.addWithheld(version, name, value, misfiled.has(version));
+  const isShown = ({ units }) => selection.fields.has(units[0]);
   const withheld = data.versions.filter((version) => !isShown(version));
   // The purpose of a transaction can be about any of its writes.
   const withheldRevisions = new Set(withheld.map(({ line }) => line.mod_revision));
-  const versions = [];
-  for (const version of data.versions.filter(isShown)) {
-    const fields = [];
-    for (const [name, value] of version.fields ?? [])
-      if (isChosen(version, name) && !(await copies.has(version, name, value))) fields.push([name, value]);
+  const versions = data.versions.filter(isShown).map((version) => {
     const purposes = choice.purposes && !withheldRevisions.has(version.line.mod_revision);
-    versions.push(discloseVersion(version, fields, { ...choice, purposes }, documents));
-  }
+    return discloseVersion(version, selection, { ...choice, purposes }, documents);
+  });
   const shownKeys = new Set(versions.map(({ key }) => key));
   const withheldKeys = [...new Set(withheld.map(({ key }) => key))];
   const accesses = discloseAccesses(data, [...shownKeys], withheldKeys, choice);
@@ -78,6 +80,5 @@ export async function disclose(data, choice) {
     documents,
     withheldRecords: withheldKeys.filter((key) => !shownKeys.has(key)).length,
     withheldAccesses: data.accesses.length - accesses.length,
-    mentions: findMentions(withheld, versions),
   };
 }

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Collects the files of an archive. Their writers are not trusted, so no file may run a program when the person opens it.
-import { bytesOf } from "../core/format.js";
-import { isAttachment, isNarrative, objectsIn } from "./fhir.js";
+import { attachmentOf, isNarrative, isResource, objectsIn, ownObjectsIn } from "./fhir.js";
 
 const EXTENSIONS = new Map(
   Object.entries({
@@ -14,13 +13,24 @@ const EXTENSIONS = new Map(
     "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet": "xlsx",
     "application/vnd.openxmlformats-officedocument.wordprocessingml.document": "docx",
     "audio/mpeg": "mp3",
+    "audio/wav": "wav",
+    "image/bmp": "bmp",
+    "image/gif": "gif",
     "image/jpeg": "jpg",
+    "image/jpg": "jpg",
     "image/png": "png",
     "image/tiff": "tif",
-    "text/plain": "txt",
+    "image/webp": "webp",
+    "text/rtf": "rtf",
     "video/mp4": "mp4",
   }),
 );
+
+/** Other text is saved as plain text, because HTML, XML, and CSV can have scripts or formulas. */
+function extensionOf(mediaType = "") {
+  const essence = mediaType.split(";")[0].trim().toLowerCase();
+  return EXTENSIONS.get(essence) ?? (/^text\/|[/+](xml|json)$/.test(essence) ? "txt" : "bin");
+}
 
 /** A narrative is XHTML, whose tables and styles carry meaning. The sandbox shows it without scripts, forms, or downloads. */
 const narrativePage = (markup) => `<!DOCTYPE html><html lang="en"><meta charset="utf-8"><title>Narrative</title>
@@ -34,26 +44,24 @@ export class Documents {
   #byObject = new Map();
 
   /** Returns the path. */
-  add(key, mediaType, parts, extension = EXTENSIONS.get(mediaType?.split(";")[0].trim()) ?? "bin") {
+  add(key, mediaType, parts, extension = extensionOf(mediaType)) {
     const path = `documents/document-${this.files.length + 1}.${extension}`;
     this.files.push({ path, contents: new Blob(parts), mediaType, key });
     return path;
   }
 
-  #addAttachment(key, { contentType, data }) {
-    try {
-      if (!this.#byData.has(data)) this.#byData.set(data, this.add(key, contentType, [bytesOf(data)]));
-    } catch {
-      // It is not base64, and so is shown as text.
-    }
-    return this.#byData.get(data);
+  #addAttachment(key, { mediaType, base64, bytes }) {
+    if (!this.#byData.has(base64)) this.#byData.set(base64, this.add(key, mediaType, [bytes]));
+    return this.#byData.get(base64);
   }
 
-  /** Stores each attachment within the FHIR `resource`, and each narrative that has more than its fields do. */
-  addEmbedded(key, resource) {
-    for (const object of objectsIn(resource)) {
-      if (isAttachment(object)) this.#byObject.set(object, this.#addAttachment(key, object));
-      else if (isNarrative(object) && !isGenerated(object, resource))
+  /** Stores each narrative and each attachment of the FHIR resources in `json`. */
+  addEmbedded(key, json) {
+    const resources = [...objectsIn(json)].filter(isResource);
+    for (const object of resources.flatMap((resource) => [...ownObjectsIn(resource)])) {
+      const attachment = attachmentOf(object);
+      if (attachment) this.#byObject.set(object, this.#addAttachment(key, attachment));
+      else if (isNarrative(object))
         this.#byObject.set(object, this.add(key, "text/html", [narrativePage(object.div)], "html"));
     }
   }
@@ -63,7 +71,3 @@ export class Documents {
     return this.#byObject.get(object);
   }
 }
-
-/** Whether `value` is the narrative of `resource`, and only repeats its fields. */
-export const isGenerated = (value, resource) =>
-  value === resource.text && isNarrative(value) && value.status === "generated" && Object.keys(value).length === 2;

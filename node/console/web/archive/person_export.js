@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Collects the lines of a subject's export (docs/command.md, "Export a subject"). It divides the records into types, and their
-// values into fields, among which an officer then chooses.
-import { bytesOf, count, date, decode, groupBy } from "../core/format.js";
+// Collects the lines of a subject's export (docs/command.md, "Export a subject").
+import { bytesOf, count, date, decode } from "../core/format.js";
 import { USES, omitsContents, operationLabel } from "../core/requests.js";
-
-/** The one field of a value that is no JSON object. */
-export const CONTENTS = "contents";
+import { CONTENTS, assignTypes, parseObject, typesOf, unitsOf } from "./units.js";
 
 /** A field that is not UTF-8 has another name. */
 export const textOf = (line, field) => line[field] ?? decode(line[`${field}_base64`]);
@@ -31,21 +28,12 @@ export function actionOf(access, keys) {
   );
 }
 
-/** Returns the JSON object in `text`, or null. Its numbers keep their digits, because a dose of 1.50 is not 1.5. */
-function parseObject(value) {
-  const text = value.replace(/^\ufeff/, ""); // .NET writes a byte order mark by default
-  if (!JSON.rawJSON || !/^\s*\{/.test(text)) return null;
-  try {
-    return JSON.parse(text, (_, value, { source }) => (typeof value === "number" ? JSON.rawJSON(source) : value));
-  } catch {
-    return null; // it is malformed, or nested too deeply
-  }
-}
-
 export class PersonExport {
-  /** Each has its `line`, `key`, and `type`. Unless it is a deletion or unreadable, it also has `fields`, a Map from names to
-   * values. The value of a document is { mediaType, parts }, and is marked by `isDocument`. `isFhir` marks a FHIR resource. */
+  /** Each has its `line`, `key`, and `units`, and what assignTypes adds. Unless it is a deletion or unreadable, it also has one of
+   * `isObject`, `text`, and `document`, which is { mediaType, parts }. */
   versions = [];
+  /** The result of typesOf, once the export is complete. */
+  types = [];
   /** Each has its `line`, and the `keys` that it has used. Those have `use` and `key`. A range also has `range`, and `end` unless
    * it includes all later keys. An emergency access has no keys. */
   accesses = [];
@@ -65,17 +53,13 @@ export class PersonExport {
       case "blob":
         return this.#addVersion(line);
       case "blob_data":
-        return this.versions
-          .at(-1)
-          .fields.get(CONTENTS)
-          .parts.push(new Blob([line.data ?? bytesOf(line.data_base64)]));
+        return this.versions.at(-1).document.parts.push(new Blob([line.data ?? bytesOf(line.data_base64)]));
       case "unreadable":
         return this.#addUnreadable(line);
       case "access":
         return this.#addAccess(line);
       case "summary":
-        this.totals = line;
-        return this.#assignTypes();
+        return this.#finish(line);
       default:
         throw new Error(`the export has a line of the unknown type ${line.type}`);
     }
@@ -83,15 +67,16 @@ export class PersonExport {
 
   #addVersion({ value, value_base64: binary, ...line }) {
     const version = { line, key: textOf(line, "key") };
-    const object = value === undefined ? null : parseObject(value);
+    let object = {};
     if (line.type === "blob" || (binary && !line.deleted)) {
-      version.isDocument = true;
-      version.fields = new Map([[CONTENTS, { mediaType: line.media_type, parts: binary ? [bytesOf(binary)] : [] }]]);
+      version.document = { mediaType: line.media_type, parts: binary ? [bytesOf(binary)] : [] };
+      object = { [CONTENTS]: "A file" };
     } else if (!line.deleted) {
-      version.isObject = object !== null;
-      version.isFhir = typeof object?.resourceType === "string";
-      version.fields = new Map(object ? Object.entries(object) : [[CONTENTS, value ?? ""]]);
+      object = parseObject(value ?? "");
+      if (object) version.isObject = true;
+      else version.text = value ?? "";
     }
+    version.units = unitsOf(object ?? { [CONTENTS]: version.text });
     this.versions.push(version);
   }
 
@@ -99,7 +84,7 @@ export class PersonExport {
     const key = textOf(line, "key");
     const last = this.versions.at(-1);
     if (last?.key === key && last.line.mod_revision === line.mod_revision) this.versions.pop(); // a document, removed halfway
-    this.versions.push({ line, key });
+    this.versions.push({ line, key, units: unitsOf({}) });
   }
 
   #addAccess(line) {
@@ -110,32 +95,10 @@ export class PersonExport {
     if (keys.length > 0 || line.operation === "policy.open_emergency") this.accesses.push({ line, keys });
   }
 
-  /** A FHIR resource states its type. Otherwise that is the first part of the key. A deletion has the type of its record. */
-  #assignTypes() {
-    for (const [key, versions] of groupBy(this.versions, (version) => version.key)) {
-      const stated = (version) => version.fields?.get("resourceType");
-      const typed = versions.filter((version) => typeof stated(version) === "string");
-      const fallback = typed.length > 0 ? stated(typed[0]) : key.slice(this.subject.length).split("/")[0];
-      for (const version of versions) version.type = typed.includes(version) ? stated(version) : fallback;
-    }
-  }
-
-  /** Returns { type, records, fields } for each type. `fields` maps each name to an example of its value. */
-  types() {
-    return [...groupBy(this.versions, (version) => version.type)]
-      .map(([type, versions]) => ({
-        type,
-        records: new Set(versions.map((version) => version.key)).size,
-        fields: new Map(
-          versions
-            .toReversed()
-            .flatMap((version) =>
-              [...(version.fields ?? [])].map(([name, value]) => [name, version.isDocument ? null : value]),
-            )
-            .sort(([a], [b]) => a.localeCompare(b)),
-        ),
-      }))
-      .sort((a, b) => a.type.localeCompare(b.type));
+  #finish(totals) {
+    this.totals = totals;
+    assignTypes(this.versions, this.subject);
+    this.types = typesOf(this.versions);
   }
 
   /** Returns a sentence for each way in which the export is incomplete. The person gets these too. */

@@ -2,7 +2,7 @@
 //
 // Builds elements. Keys, values, names, and reasons come from the cluster's clients, and may be hostile. So a string only ever
 // becomes a text node, and the content security policy forbids every function that parses markup.
-import { time } from "./format.js";
+import { number, time } from "./format.js";
 
 const codeOf = (character) => `\\u{${character.codePointAt(0).toString(16)}}`;
 
@@ -93,6 +93,16 @@ export function disclosure(label, build) {
   const details = el("details", el("summary", label));
   details.addEventListener("toggle", () => details.append(el("div.stack", build())), { once: true });
   return details;
+}
+
+/** Shows the first three of `names`, and the others on request. */
+export function someNames(names) {
+  const line = (part) => el("div", name(part.join(", ")));
+  const others = names.slice(3);
+  return [
+    line(names.slice(0, 3)),
+    others.length > 0 && disclosure(`${number(others.length)} more`, () => line(others)),
+  ];
 }
 
 /** Moves the focus to `element`, which is no control, so that a screen reader continues there. */

@@ -5,12 +5,13 @@
 import { buildArchive } from "../archive/archive.js";
 import { PersonExport } from "../archive/person_export.js";
 import { lastPage, pages } from "../core/api.js";
-import { button, card, download, el, list, name, notice } from "../core/dom.js";
+import { button, card, download, el, fill, list, notice } from "../core/dom.js";
 import { count, number } from "../core/format.js";
 import { PERMANENT_HINT, field, form, submitButton } from "../core/forms.js";
-import { load } from "../core/loading.js";
+import { load, loaded } from "../core/loading.js";
 import { personLink } from "../core/router.js";
 import { noteActivity } from "../core/session.js";
+import { archiveCheck } from "./archive_check.js";
 import { disclosureForm } from "./disclosure_form.js";
 
 async function runExport(subject, reference, progress) {
@@ -54,44 +55,49 @@ function checks(data) {
   ];
 }
 
-function result(data) {
-  const { content, choice } = disclosureForm(data);
+/** Builds the archive, and returns its check with the button that saves it. So the officer gets the file that was checked. */
+async function checkedArchive(data, choice) {
+  const archive = await buildArchive(data, choice);
   // The name has the reference, so that the archives of two people are not mixed up.
   const fileName = `access-request-${data.reference.replace(/[^\w-]+/g, "-").slice(0, 60)}.zip`;
-  const status = el("div.stack");
-  const save = () =>
-    load(status, async () => {
-      const { file, mentions } = await buildArchive(data, choice());
-      download(fileName, [file]);
-      return [
-        notice("good", `${fileName} is in your downloads. Unpack it, and open summary.html.`),
-        mentions.length > 0 &&
-          notice(
-            "warn",
-            el(
-              "strong",
-              "Records in the archive still mention these topics of withheld records. Search the summary for them.",
-            ),
-            list(mentions.map((topic) => name(topic))),
-          ),
-      ];
-    });
+  const status = el("div", { role: "status" });
+  const save = () => {
+    download(fileName, [archive.file]);
+    fill(status, notice("good", `${fileName} is in your downloads. Unpack it, and open summary.html.`));
+  };
+  return [
+    archiveCheck(archive, data.subject),
+    el("div.buttons", button("Download the archive", save, "primary")),
+    status,
+  ];
+}
+
+function result(data) {
+  const outcome = el("div.stack");
+  // After a change, the archive of the earlier choice could have what is now withheld.
+  const { content, choice } = disclosureForm(data, () => fill(outcome));
+  // Each check has a new part, so that one that is still running cannot show its result after a change.
+  const check = () =>
+    fill(
+      outcome,
+      loaded(() => checkedArchive(data, choice())),
+    );
   return [
     card("1. Check the export", checks(data)),
     card("2. Choose what the person may see", content),
     card(
-      "3. Download the archive",
+      "3. Check and download the archive",
       el(
         "p",
         "It has a summary for the person to read or print, their documents, and the exact data for other systems.",
       ),
-      el("div.buttons", button("Download the archive", save, "primary")),
-      status,
+      el("div.buttons", button("Check the archive", check)),
+      outcome,
     ),
     card(
       "4. Read it, and hand it over",
       list([
-        "Records and documents may mention other people. If you must not disclose something, change your choice, and download the archive again.",
+        "Records and documents may mention other people. If you must not disclose something, change your choice, and check the archive again.",
         "Add any data that your organization keeps elsewhere.",
         "Send the result by a secure channel. Then delete your copies: they are not encrypted, and no erasure reaches them.",
       ]),
