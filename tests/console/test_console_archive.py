@@ -209,6 +209,7 @@ def test_the_summary_changes_no_meaning(office):
     office.put("person/gus/fhir/4", OBSERVATION % "final")
     dana, archive = archive_without(office, "gus")
     dana.get((archive / "summary.html").as_uri())
+    dana.see(r"Observation: 1 record.*Claim: 1 record\s+Documents")
     dana.see(r"potassium.*Allergies\s+\(No value\)\s+HER2-\s+Yes.*negative")
     dana.see(r"About\s+2026-03-04: Body Weight\s+Value \(valueString\)\s+a\s+Value \(valueCode\)\s+b")
     dana.see(r"Mother\W*Item\W*\(\W*Text\W*Cancer\s*\)")

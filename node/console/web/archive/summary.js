@@ -10,6 +10,11 @@ import { labelOf } from "./fields.js";
 
 export const DATA_FILE = "data.jsonl";
 
+// These are often most of the pages, and are rarely what a person looks for. So they are last, and are printed more densely.
+const BILLING_TYPES = [
+  ...["Account", "ChargeItem", "Claim", "ClaimResponse", "Coverage", "ExplanationOfBenefit", "Invoice"],
+  ...["PaymentNotice", "PaymentReconciliation"],
+];
 const STYLE =
   "body{font:14px/1.35 sans-serif;max-width:60em;margin:auto;padding:1em;overflow-wrap:anywhere}" +
   "h2{border-bottom:2px solid;margin:1.5em 0 .3em}h3{font-size:1em;margin:0}h2,h3{break-after:avoid}" +
@@ -19,8 +24,11 @@ const STYLE =
   "dd dd .item+.item:before{content:' | '}section{margin:.4em 0 0 1.5em}table{width:100%;border-collapse:collapse}" +
   "li{padding:.25em 0}" +
   "th,td{padding:.3em .6em .3em 0;border-bottom:1px solid #bbb;text-align:left;vertical-align:top}" +
-  ".codes{font-size:.8em}" +
-  "@media print{body{font-size:9pt;max-width:none;padding:0}.codes{display:none}article{break-inside:avoid}}";
+  ".codes{font-size:.8em}@page{margin:15mm;@bottom-center{content:counter(page) ' of ' counter(pages);font:9pt sans-serif}}" +
+  "@media print{body{font-size:9pt;max-width:none;padding:0}.codes{display:none}h3+p{break-after:avoid}" +
+  ".records{columns:2;column-gap:2em}article{break-inside:avoid}article:only-child{column-span:all}dt{flex-basis:7em}" +
+  ".billing{font-size:8pt}.billing article{break-inside:auto}.billing article>dl>div{display:block}" +
+  ".billing :is(dt,dd,.item:first-child){display:inline}.billing dt:after{content:': '}}";
 
 function accessTable(accesses) {
   const rows = groupBy(accesses, (access) =>
@@ -64,14 +72,15 @@ function overview(data, disclosed, choice) {
   ]);
 }
 
-/** Returns { id, title, articles } for each type, in the order of the summary. */
+/** Returns { id, title, isBilling, articles } for each type, in the order of the summary. */
 function sectionsOf(articles) {
-  const rankOf = (type) => (type === "Patient" ? 0 : 1);
+  const rankOf = (type) => (type === "Patient" ? 0 : BILLING_TYPES.includes(type) ? 2 : 1);
   return [...groupBy(articles.all, ({ type }) => type)]
     .sort(([a], [b]) => rankOf(a) - rankOf(b) || a.localeCompare(b))
     .map(([type, ofType], i) => ({
       id: `type-${i}`,
       title: labelOf(type),
+      isBilling: BILLING_TYPES.includes(type),
       articles: ofType.sort((a, b) => b.day.localeCompare(a.day)),
     }));
 }
@@ -95,7 +104,7 @@ export function summaryOf(data, disclosed, choice) {
   const records = sections.map((section) => [
     el("h2", { id: section.id }, name(section.title)),
     el(
-      "div.records",
+      section.isBilling ? "div.records.billing" : "div.records",
       section.articles.map((article) => articles.show(article)),
     ),
   ]);
