@@ -53,10 +53,22 @@ static int check_keys(struct command_context *ctx, bool allows_claims)
                             "%s; for keys that have a star or a brace, add --literal", rule);
 }
 
+/* Whether the arguments select a single key that ends with a slash, and so looks like a prefix. */
+static bool lacks_prefix_option(const struct command_context *ctx)
+{
+    const char *slash = strrchr(ctx->args[ctx->arg_count - 1], '/');
+    return slash != NULL && slash[1] == 0 && ctx->options.flags == 0 &&
+           ctx->options.end.size == 0 && !option_is_set(ctx, "--literal");
+}
+
 static int change_rule(struct command_context *ctx, Strongroom__V1__Rule__Kind kind, bool revokes)
 {
     if (check_keys(ctx, sr_rule_kind_grants(kind)) != SR_OK) {
         return command_usage(ctx, "%s", ctx->err.text);
+    }
+    if (sr_rule_kind_restricts(kind) && !revokes && lacks_prefix_option(ctx)) {
+        return command_usage(ctx, "add --prefix, or the rule covers no key below this one; for "
+                                  "that single key, add --literal");
     }
     SR_AUTO(sr_buf_close) struct sr_buf end = {0};
     Strongroom__V1__Rule rule = STRONGROOM__V1__RULE__INIT;
@@ -238,7 +250,7 @@ static int list_roles(struct command_context *ctx)
 }
 
 static const struct command_option literal_options[] = {
-    OPTION("--literal", "stars and braces in KEY are ordinary characters"), {0}};
+    OPTION("--literal", "take KEY as it is, even if it looks like a pattern or a prefix"), {0}};
 
 const struct command role_commands[] = {
     GROUP("role", "manage roles and their permissions",

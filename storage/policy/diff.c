@@ -275,8 +275,12 @@ static void add_issuer(struct sr_policy_settings *settings, const struct sr_issu
     for (unsigned i = 0; i < issuer->rules_count; i++) {
         const struct sr_issuer_rule *rule = &issuer->rules[i];
         for (unsigned k = 0; k < rule->roles_count; k++) {
-            add_statement(settings, issuer, "rules",
-                          with_text(statement_of(&rule->test), "role", rule->roles[k]));
+            json_t *statement = with_text(statement_of(&rule->test), "role", rule->roles[k]);
+            /* Changing this thus adds a statement, and waits in either direction. */
+            if (rule->end_users_only) {
+                sr_json_set_bool(statement, "end_users_only", true);
+            }
+            add_statement(settings, issuer, "rules", statement);
         }
         if (rule->administrator) {
             json_t *statement = statement_of(&rule->test);

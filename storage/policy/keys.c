@@ -215,13 +215,14 @@ static const struct sr_config_key claim_test_keys[] = {
     {0}};
 #undef OWNER
 
+/* Rules are compared as statements, so a new key here also needs a place in add_issuer (diff.c). */
 #define OWNER struct sr_issuer_rule
 static const struct sr_config_key issuer_rule_keys[] = {
     SHORT_TEXT("claim", test.claim, REQUIRED, UNLESS_REMOVED),
     SHORT_TEXT("value", test.value, REQUIRED, UNLESS_REMOVED),
     LIST("roles", roles, OF_TEXT(1, SR_USER_NAME_BYTES_MAX, NULL), 0, SR_ISSUER_RULE_ROLES_MAX, HIGHER),
     BOOLEAN("administrator", administrator, HIGHER),
-    BOOLEAN("end_users_only", end_users_only, LOWER),
+    BOOLEAN("end_users_only", end_users_only),
     {0}};
 #undef OWNER
 

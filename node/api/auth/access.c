@@ -474,18 +474,15 @@ static enum sr_api_error check_subject_rules(struct sr_api *api, const struct sr
     return is_denied ? SR_API_END_USER_DENIED : SR_API_NONE;
 }
 
-/* A purge destroys a record without a permission on its key, so the end user needs the right to
- * erase it. */
-static bool denies_purge(struct sr_api *api, const struct sr_call *call,
-                         const ProtobufCMessage *message)
+/* A privacy officer's other calls, such as a purge or the confirmation of an action by its ID, need
+ * no permission on keys, and can affect any. So the end user must be able to erase them all. */
+static bool denies_officer(struct sr_api *api, const struct sr_call *call,
+                           const ProtobufCMessage *message, unsigned flags)
 {
     Strongroom__Caller caller;
-    return message->descriptor == &strongroom__v1__purge_request__descriptor &&
+    return (flags & (PRIVACY | ERASES)) != 0 && subject_of(message).len == 0 &&
            api_identify(api, call, &caller) == SR_API_NONE &&
-           sr_access_denies_end_user(
-               api_access(api), &caller, SR_RIGHT_ERASE,
-               sr_bytes_from(((const Strongroom__V1__PurgeRequest *)message)->key),
-               (struct sr_bytes){0});
+           sr_access_denies_end_user(api_access(api), &caller, SR_RIGHT_ERASE, all_keys, all_keys);
 }
 
 /* Whether a role of @caller permits a call with @flags that otherwise needs an administrator. */
@@ -608,7 +605,7 @@ bool api_authorize_call(struct sr_api *api, struct sr_call *call, const Protobuf
         sr_call_fail_api(call, SR_API_NOT_ADMINISTRATOR);
         return false;
     }
-    enum sr_api_error error = denies_purge(api, call, message)
+    enum sr_api_error error = denies_officer(api, call, message, flags)
                                   ? SR_API_END_USER_DENIED
                                   : check_subject_rules(api, call, message, flags);
     error = error != SR_API_NONE        ? error

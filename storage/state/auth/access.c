@@ -698,8 +698,8 @@ static bool needs_attribution(const struct key_set *sets, const Strongroom__Call
 }
 
 /* Whether the end user of @caller passes @test for @right, or no rule requires that. This can evict
- * the caller's @sets, so call it last. Only the end user's grants count. Their restrictions demand
- * an end user, which this call has. */
+ * the caller's @sets, so call it last. An end user who needs a permitted end user of their own has
+ * no right, or an application could pass a token of its own account. */
 static bool end_user_passes(struct sr_access *access, const struct key_set *sets,
                             const Strongroom__Caller *caller, enum sr_right right,
                             const struct request *request, set_test_fn *test)
@@ -712,9 +712,11 @@ static bool end_user_passes(struct sr_access *access, const struct key_set *sets
     }
     Strongroom__Caller end_user = STRONGROOM__CALLER__INIT;
     end_user.token = caller->end_user;
-    return (right == SR_RIGHT_ERASE &&
-            sr_access_has_role(access, &end_user, SR_ROLE_PRIVACY_OFFICER)) ||
-           test(&sets_of_token(access, &end_user)[right], &end_user, request);
+    const struct key_set *own = sets_of_token(access, &end_user);
+    bool is_officer =
+        right == SR_RIGHT_ERASE && sr_access_has_role(access, &end_user, SR_ROLE_PRIVACY_OFFICER);
+    return !overlaps(&own[NEEDS_PERMISSION], &end_user, request) &&
+           (is_officer || test(&own[right], &end_user, request));
 }
 
 typedef bool range_test_fn(const struct sr_key_ranges *ranges, const struct sr_key_range *range);

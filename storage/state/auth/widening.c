@@ -307,6 +307,18 @@ static bool exposes(const struct sr_widening_scope *scope, const Strongroom__Rol
     return false;
 }
 
+/* Whether the role @name may permit more than its grants show: it is built in, or a pending action
+ * names it, whose reviewer relies on the @lifted restriction. Release 0.9.0 lifts
+ * require-attribution at once in these cases, and members must agree with it. That rule demands
+ * only a statement, and keeps no record from a thief. */
+static bool may_expose(const struct sr_widening_scope *scope, const char *name,
+                       const struct attributed *lifted)
+{
+    return lifted->kind != RULE(REQUIRE_ATTRIBUTION) &&
+           (sr_role_is_built_in(name) ||
+            is_pending(scope, name, sr_access_change_role, "access.roles["));
+}
+
 /* Whether @user_name, or with NULL any user, has @lost and a role that exposes its @lifted ranges.
  */
 static bool frees_user(const struct sr_widening_scope *scope, const Strongroom__Role *lost,
@@ -323,7 +335,15 @@ static bool frees_user(const struct sr_widening_scope *scope, const Strongroom__
         if (user_name == NULL || strcmp(user->name, user_name) == 0) {
             (void)sr_users_find_name(user->roles, user->n_roles, lost->name, &loses);
         }
+        if (loses && lifted->kind != RULE(REQUIRE_ATTRIBUTION) &&
+            is_pending(scope, user->name, sr_access_change_user, "access.users[")) {
+            return true; /* that action may give it another role */
+        }
         for (size_t k = 0; loses && k < user->n_roles; k++) {
+            if (strcmp(user->roles[k], lost->name) != 0 &&
+                may_expose(scope, user->roles[k], lifted)) {
+                return true;
+            }
             bool found = false;
             size_t at = sr_users_find_role(users, user->roles[k], &found);
             /* The role root can be granted without having been created, and then lists no
@@ -346,8 +366,10 @@ static bool frees_token(const struct sr_widening_scope *scope, const Strongroom_
 {
     for (unsigned i = 0; i < issuer->rules_count; i++) {
         for (unsigned k = 0; k < issuer->rules[i].roles_count; k++) {
-            const Strongroom__Role *role = find_role(scope, issuer->rules[i].roles[k]);
-            if (role != NULL && role != lost && exposes(scope, role, lifted)) {
+            const char *name = issuer->rules[i].roles[k];
+            const Strongroom__Role *role = find_role(scope, name);
+            if (role != lost && (may_expose(scope, name, lifted) ||
+                                 (role != NULL && exposes(scope, role, lifted)))) {
                 return true;
             }
         }

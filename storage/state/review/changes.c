@@ -71,6 +71,7 @@ static void append_accounts(struct sr_buf *out, const struct sr_holder *holder)
     sr_name_append(out, holder->rule->test.claim);
     sr_buf_append_u8(out, '=');
     sr_name_append(out, holder->rule->test.value);
+    sr_buf_append_text(out, holder->rule->end_users_only ? " (as end users)" : "");
 }
 
 static void add_user(struct listing *listing, const Strongroom__User *user)

@@ -22,6 +22,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/secret.h"
+#include "proto/access_change.h"
 #include "storage/audit/key_list.h"
 #include "storage/encryption/aead.h"
 #include "storage/mvcc/control/control_table.h"
@@ -289,6 +290,17 @@ static const char *kind_name(const struct sr_control_row *row)
     return field != NULL ? field->name : NULL;
 }
 
+static void describe_rule_keys(struct sr_audit_description *description,
+                               const Strongroom__V1__Rule *rule)
+{
+    if (sr_rule_has_pattern(rule)) {
+        sr_audit_detail_text(description, "pattern", rule->pattern);
+    } else {
+        sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT, sr_bytes_from(rule->key),
+                          sr_bytes_from(rule->range_end));
+    }
+}
+
 /* Adds what a live row is about. A password's hash must not reach the log. */
 static void describe_value(const Strongroom__ControlValue *value,
                            struct sr_audit_description *description)
@@ -315,8 +327,7 @@ static void describe_value(const Strongroom__ControlValue *value,
         break;
     case SR_CONTROL_KIND(RULE):
         sr_audit_detail_text(description, "role", value->rule->role->name);
-        sr_audit_keys_add(&description->keys, SR_AUDIT_ABOUT, sr_bytes_from(value->rule->rule->key),
-                          sr_bytes_from(value->rule->rule->range_end));
+        describe_rule_keys(description, value->rule->rule);
         break;
     case SR_CONTROL_KIND(POLICY):
         sr_audit_detail(description, "version", "%" PRIu64, value->policy->version);

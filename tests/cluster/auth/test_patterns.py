@@ -101,6 +101,7 @@ def test_an_entry_that_is_not_the_pattern_it_seems_is_rejected(cluster):
     for line, expected in (
         ("role require-attribution care person/*", "a pattern needs --prefix"),
         ("role require-attribution care person/* --prefix", "a prefix needs no star at its end"),
+        ("role require-attribution care person/", "add --prefix"),
         ("role grant-permission care read tenant/{org}/", "a pattern needs --prefix"),
     ):
         assert expected in cluster.error("root", line)

@@ -10,7 +10,7 @@ import pytest
 from etcd3.etcdrpc import rpc_pb2, rpc_pb2_grpc
 
 from harness.cluster import WAIT_TIMEOUT_S, wait_for
-from harness.identity.tenants import ROLES, USERS, TenantCluster
+from harness.identity.tenants import ROLES, RULES, USERS, TenantCluster
 
 TENANTS = 10000
 PEOPLE = ["1", "2", "12"]  # one ID begins with another, as those of the tenants do
@@ -205,7 +205,39 @@ def test_a_built_in_role_does_not_lift_the_rule(cluster):
         cluster.through_application(job="carer", org="1", caseload="1"),
     ):
         assert cluster.reason(caller, "strongroom/erasure/erase", **subject) == "END_USER_DENIED"
-        assert cluster.reason(caller, "strongroom/policy/purge", key=key_of(1, 1), reason="test") == "END_USER_DENIED"
+        for path, request in (
+            ("purge", {"key": key_of(1, 1), "reason": "test"}),
+            ("hold", {**subject, "case_name": "inquest"}),
+            ("confirm", {"id": 1}),
+        ):
+            assert cluster.reason(caller, "strongroom/policy/" + path, **request) == "END_USER_DENIED"
+    assert cluster.run("root", "user revoke-role app application")[0]["pending_id"]
+
+
+def test_an_application_is_not_its_own_end_user(cluster):
+    cluster.set_issuers(
+        {**cluster.entry, "rules": [*RULES, {"claim": "job", "value": "app", "roles": ["application"]}]}
+    )
+    assert cluster.reason(cluster.through_application(job="app"), "kv/range", key=key_of(1, 1)) == "END_USER_DENIED"
+
+
+def test_one_administrator_cannot_admit_end_users_as_callers(cluster):
+    assert cluster.request_issuers({**cluster.entry, "rules": [{**rule, "end_users_only": False} for rule in RULES]})
+
+
+@pytest.mark.parametrize("grant", ["user grant-role web loader", "role grant-permission idle read tenant/*/ --prefix"])
+def test_the_rule_stays_while_a_grant_waits_for_its_review(cluster, grant):
+    for line in (
+        "role add limit",
+        "role add idle",
+        "role require-permitted-end-user limit tenant/ --prefix",
+        "user add web --no-password",
+        "user grant-role web limit",
+        "user grant-role web idle",
+    ):
+        assert not cluster.run("root", line)[0].get("pending_id")
+    for line in grant, "user revoke-role web limit", "role delete limit":
+        assert cluster.run("root", line)[0]["pending_id"]
 
 
 def test_a_change_of_a_role_reaches_cached_tokens_and_open_watches(cluster):
