@@ -114,15 +114,17 @@ json_t *sr_audit_access_json(const struct sr_audit_entry *entry, struct sr_bytes
     struct sr_audit_key key;
     bool has_outer_range[UINT8_MAX + 1] = {0}; /* for each use */
     bool is_possible = true;
+    bool has_other_keys = false;
     json_t *keys = json_array();
     for (size_t at = 0; sr_audit_keys_next(&reader, &key); at = reader.offset) {
         bool is_inside = key.begin.size >= subject.size &&
                          memcmp(key.begin.data, subject.data, subject.size) == 0;
+        bool is_match = sr_audit_keys_match(
+            (struct sr_bytes){encoded.data + at, reader.offset - at}, subject, true);
+        has_other_keys |= !is_match;
         /* All ranges that start outside look the same. Repeating them could make the line thousands
          * of times larger than the entry. */
-        if (!sr_audit_keys_match((struct sr_bytes){encoded.data + at, reader.offset - at}, subject,
-                                 true) ||
-            (!is_inside && has_outer_range[(uint8_t)key.use])) {
+        if (!is_match || (!is_inside && has_outer_range[(uint8_t)key.use])) {
             continue;
         }
         has_outer_range[(uint8_t)key.use] |= !is_inside;
@@ -139,5 +141,9 @@ json_t *sr_audit_access_json(const struct sr_audit_entry *entry, struct sr_bytes
         }
         json_array_append_new(keys, one);
     }
-    return access_line(*entry, keys, is_possible);
+    json_t *line = access_line(*entry, keys, is_possible);
+    if (has_other_keys) { /* the purpose may then be about another person */
+        sr_json_set_bool(line, "has_other_keys", true);
+    }
+    return line;
 }

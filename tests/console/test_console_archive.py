@@ -215,7 +215,9 @@ def test_the_summary_changes_no_meaning(office):
     dana.see(r"Mother\W*Item\W*\(\W*Text\W*Cancer\s*\)")
     dana.get((archive / "documents/document-1.html").as_uri())
     dana.switch_to.frame(0)
-    assert dana.find_element("tag name", "div").text == "Troponin <5, load 105" and dana.find_element("tag name", "sup")
+    assert dana.find_element(
+        "tag name", "div"
+    ).text == "Troponin <5, load 105<script>document.write('ran')</script>" and dana.find_element("tag name", "sup")
 
 
 def test_the_check_finds_withheld_topics_in_every_text_and_counts_the_other_files(office):
@@ -322,3 +324,34 @@ def test_the_summary_shows_every_value_of_the_data_file(office):
     text = dana.text()
     assert [value for value in re.findall(r"in-\w+", json.dumps(values)) if value not in text] == []
     assert signature not in text and "documents/document-2.png" in text
+
+
+def test_the_summary_does_not_guess_a_reference_or_merge_numbers(office):
+    request = {"resourceType": "MedicationRequest", "medicationReference": {"reference": "Medication/1"}}
+    div = '<div><p>10<sup class="x">5</sup>, <s>1</s>5 mg</p><link rel="preconnect" href="https://a.example"/></div>'
+    values = {
+        "gp/1": {"resourceType": "Medication", "id": "1", "code": {"text": "Paracetamol"}},
+        "gp/2": {**request, "text": {"status": "additional", "div": div}},
+        "hospital/1": {"resourceType": "Medication", "id": "1", "code": {"text": "Warfarin"}},
+    }
+    put_all(office, "ravi", values)
+    dana, archive = archive_without(office, "ravi")
+    assert "<link" not in (archive / "documents/document-1.html").read_text()
+    dana.get((archive / "summary.html").as_uri())
+    dana.see(r"10\^5, \[struck out: 1\]5 mg")
+    assert dana.text().count("Warfarin") == dana.text().count("Paracetamol") == 2  # a title, and a field
+
+
+def test_the_check_reports_resources_within_texts_and_documents(office):
+    condition = json.dumps({"resourceType": "Condition", "code": {"text": "Épilepsie"}}, ensure_ascii=False)
+    put_all(office, "sam", {"inbox/1": {"message": condition}, "inbox/2": condition.encode("latin1")})
+    dana, _ = archive_without(office, "sam")
+    [(kind, paths)] = dana.rows("Records within files")
+    assert kind == "Condition" and "data.jsonl" in paths and "document-1" in paths
+
+
+def test_the_purpose_of_a_request_about_another_person_is_withheld(office):
+    puts = [{"request_put": {"key": f"person/{name}/notes".encode(), "value": b"x"}} for name in ("tia", "uma")]
+    office.cluster.call(None, "kv/txn", client="app", headers={"purpose": "enquiry-uma"}, success=puts)
+    _, archive = archive_without(office, "tia")
+    assert lines_of(archive, "access") and "enquiry" not in text_of(archive)

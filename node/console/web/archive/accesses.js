@@ -51,7 +51,8 @@ export function discloseAccesses(data, shownKeys, withheldKeys, choice) {
     const met = keys.filter((key) => shown.meets(key));
     if (met.length === 0 && !keys.every(isUnrelated)) return [];
     // The purpose of a range across shown and withheld records, such as a whole chart, is not about one of them.
-    const concernsOthers = met.length < keys.length || met.some((key) => !key.range && withheld.meets(key));
+    const concernsOthers =
+      line.has_other_keys || met.length < keys.length || met.some((key) => !key.range && withheld.meets(key));
     const named = met.filter((key) => !key.range).map(({ key }) => key);
     const account = textOf(line, "user") || textOf(line, "certificate");
     return {

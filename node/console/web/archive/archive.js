@@ -14,7 +14,7 @@ import { zip } from "./zip.js";
  * chosen fields, and the flags `staff` and `purposes`.
  *
  * The other results are for the officer, and must not be in the archive: the `removals` of the Selection, and the `findings` of the
- * search, which are null if no unit or field is withheld.
+ * search, which are null if the archive has exactly all units and fields.
  */
 export async function buildArchive(data, choice) {
   const selection = await Selection.of(data, choice.fields);
@@ -26,6 +26,9 @@ export async function buildArchive(data, choice) {
     ...disclosed.documents.files.map(({ path, contents }) => [path, contents]),
   ];
   const isWhole = data.versions.every((version) => selection.isWhole(version));
-  const findings = isWhole ? null : await search(files, withheldTopics(data.versions, selection), DATA_FILE);
+  const found = await search(files, withheldTopics(data.versions, selection), DATA_FILE);
+  // A document or a text can hold resources, among which the officer could not choose.
+  const resources = [...found.resources].filter(([type]) => !selection.completeTypes.has(type));
+  const findings = isWhole && resources.length === 0 ? null : { ...found, resources };
   return { file: await zip(files), removals: selection.removals, findings };
 }

@@ -68,7 +68,7 @@ function statusOf({ line, json }, later) {
 
 export class Articles {
   #characters = 0;
-  #titles = new Map(); // by each form of a reference
+  #titles = new Map(); // by each form of a reference; undefined if it is ambiguous
   #byResource = new Map();
 
   /** `lines` are the versions in the data file, and `documents` their Documents. */
@@ -79,10 +79,17 @@ export class Articles {
     for (const article of this.all.filter(({ resource }) => resource)) {
       for (const { json } of article.versions) if (json) this.#byResource.set(json, article);
       const { id } = article.resource;
-      if (isText(id)) this.#titles.set(`urn:uuid:${id}`, article.title).set(`${article.type}/${id}`, article.title);
+      for (const form of isText(id) ? [`urn:uuid:${id}`, `${article.type}/${id}`] : []) this.#name(form, article);
     }
     for (const { fullUrl, resource } of lines.flatMap(({ json }) => [...objectsIn(json)]))
-      if (this.#byResource.has(resource)) this.#titles.set(fullUrl, this.#byResource.get(resource).title);
+      if (this.#byResource.has(resource)) this.#name(fullUrl, this.#byResource.get(resource));
+  }
+
+  /** Two senders can each have a `Medication/1`, and one can change between versions. A guess could name the wrong drug. */
+  #name(reference, { title, versions }) {
+    const topics = new Set(versions.filter(({ json }) => isResource(json)).map(({ json }) => topicOf(json)));
+    const isUnique = topics.size === 1 && (!this.#titles.has(reference) || this.#titles.get(reference) === title);
+    this.#titles.set(reference, isUnique ? title : undefined);
   }
 
   #linkTo(resource) {

@@ -10,9 +10,9 @@ import { hasOnly, isObject } from "./fhir.js";
 import { textOf } from "./person_export.js";
 import { CONTENTS } from "./units.js";
 
-/** Whether `value` is an entry of a Bundle that only locates its resource. Any other wrapper has data that the officer has chosen. */
-const isPlainEntry = (value) =>
-  hasOnly(value, ["fullUrl", "resource", "search", "request", "response"]) && !value.response?.outcome;
+/** Whether `value` is an entry of a Bundle. Any other wrapper of a resource has data that the officer has chosen. */
+const isEntry = (value) =>
+  hasOnly(value, ["id", "extension", "link", "fullUrl", "resource", "search", "request", "response"]);
 
 /** Returns a copy of the JSON object of `version`, with only what `selection` includes. */
 function selectedJson(version, selection) {
@@ -29,7 +29,7 @@ function selectedJson(version, selection) {
     if (units.has(value)) return selection.fields.has(units.get(value)) ? copyUnit(units.get(value)) : undefined;
     if (selection.repetitions.has(value)) return undefined;
     // The rest of a Bundle's entry has the type and the ID of its resource.
-    const resource = isPlainEntry(value) && units.get(value.resource);
+    const resource = isEntry(value) && units.get(value.resource);
     if (resource && !selection.fields.has(resource)) return undefined;
     const members = copyMembers(Object.entries(value));
     // An empty list would state that the person has no such thing.
@@ -67,6 +67,9 @@ export function disclose(data, selection, choice) {
   const withheld = data.versions.filter((version) => !isShown(version));
   // The purpose of a transaction can be about any of its writes.
   const withheldRevisions = new Set(withheld.map(({ line }) => line.mod_revision));
+  for (const { line, keys } of data.accesses)
+    if (line.has_other_keys && keys.some(({ use }) => use === "put" || use === "delete"))
+      withheldRevisions.add(line.revision);
   const versions = data.versions.filter(isShown).map((version) => {
     const purposes = choice.purposes && !withheldRevisions.has(version.line.mod_revision);
     return discloseVersion(version, selection, { ...choice, purposes }, documents);

@@ -32,10 +32,16 @@ function extensionOf(mediaType = "") {
   return EXTENSIONS.get(essence) ?? (/^text\/|[/+](xml|json)$/.test(essence) ? "txt" : "bin");
 }
 
+// The elements that FHIR permits in a narrative. Others can make a browser connect to a host, despite the sandbox.
+const ELEMENTS =
+  "a|abbr|acronym|b|big|blockquote|br|caption|cite|code|col|colgroup|dd|del|dfn|div|dl|dt|em|h[1-6]|hr|i|img|ins|li|ol|p|pre|q|s|" +
+  "samp|small|span|strike|strong|sub|sup|table|tbody|td|tfoot|th|thead|tr|tt|u|ul|var";
+const OTHER_TAG = new RegExp(`<(?!/?(?:${ELEMENTS})[\\s/>])`, "gi");
+
 /** A narrative is XHTML, whose tables and styles carry meaning. The sandbox shows it without scripts, forms, or downloads. */
 const narrativePage = (markup) => `<!DOCTYPE html><html lang="en"><meta charset="utf-8"><title>Narrative</title>
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; img-src data:">
-<iframe sandbox title="Narrative" style="width:100%;height:95vh;border:0" srcdoc="${markup.replace(/[&"]/g, (sign) => `&#${sign.charCodeAt(0)};`)}"></iframe>`;
+<iframe sandbox title="Narrative" style="width:100%;height:95vh;border:0" srcdoc="${markup.replace(OTHER_TAG, "&lt;").replace(/[&"]/g, (sign) => `&#${sign.charCodeAt(0)};`)}"></iframe>`;
 
 export class Documents {
   /** Each has its `path`, `contents`, and `mediaType`, and the `key` of the first record that has it. */

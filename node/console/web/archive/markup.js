@@ -25,9 +25,11 @@ export const withoutTags = (markup, replacement) => markup.replace(/<\/?[a-z][^<
 export function plainTextOf(markup) {
   const marked = markup
     .replace(/\s+/g, " ")
-    .replace(/<sup>/gi, "^") // or a count of 10^5 would pass for 105
+    .replace(/<(t[dh])\b[^<>]*\/>/gi, "<$1></$1>")
+    .replace(/<(?:(?:s|del|strike)\b[^<>]*|[^<>]*line-through[^<>]*)>([^<]*)/gi, "[struck out: $1]")
+    .replace(/<sup\b[^<>]*>/gi, "^") // or a count of 10^5 would pass for 105
     .replace(/<\/t[dh]>(?= ?<t[dh]\b)/gi, " | ")
-    .replace(/<(br|\/?(p|div|li|tr|h\d))\b[^<>]*>/gi, "\n");
+    .replace(/<(br|\/?(p|div|li|dt|dd|tr|h\d))\b[^<>]*>/gi, "\n");
   return withoutEntities(
     withoutTags(marked, "")
       .replace(/ +/g, " ")

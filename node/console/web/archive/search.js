@@ -16,6 +16,9 @@ const BASE64 = /[A-Za-z0-9+/]{64,}/g; // its random words would match short code
 // These are text, but have content that is not: PDF, RTF, an image in a page, and encoded parts of a message.
 const ENCODED = /^\s*(%PDF|\{\\rtf)|<img\b|quoted-printable/i;
 
+// In the data file, a resource that is a unit has plain quotes. One within a string has escaped ones.
+const RESOURCE = /(\\*)"resourceType\\*"(?:\s|\\+[nrt])*:(?:\s|\\+[nrt])*\\*"(\w+)/g;
+
 function wordsOf(text) {
   const plain = text
     .replace(/(\d)T(?=\d)/g, "$1 ") // the day of a timestamp
@@ -66,12 +69,14 @@ async function* textsOf(blob) {
   }
 }
 
-/** Returns the topics that were `found` in `blob`, and whether it `hasEncoded` content, which could have others. */
-async function searchFile(blob, phrases) {
-  const result = { found: new Set(), hasEncoded: false };
+/** Returns the topics that were `found` in `blob`, the `types` of its resources that are not units, and whether it `hasEncoded`
+ * content, which could have others. */
+async function searchFile(blob, phrases, isData) {
+  const result = { found: new Set(), types: new Set(), hasEncoded: false };
   for await (const text of textsOf(blob)) {
     if (BINARY.test(text)) return { ...result, hasEncoded: true };
     result.hasEncoded ||= ENCODED.test(text) || text.search(BASE64) >= 0;
+    for (const [, escape, type] of text.matchAll(RESOURCE)) if (escape || !isData) result.types.add(type);
     for (const reading of readingsOf(text)) phrases.find(wordsOf(reading), result.found);
   }
   return result;
@@ -80,7 +85,7 @@ async function searchFile(blob, phrases) {
 /**
  * Searches `files`, which are pairs of [path, Blob]. Returns the `mentions`, which are the `topics` that were found, each with its
  * `paths`, and the paths that are `unsearched`, in whole or in part. The attachments in the file `dataPath` are files of their own, so
- * its base64 does not count.
+ * its base64 does not count. `resources` maps each type of resource that is within a document or a text to its paths.
  */
 export async function search(files, topics, dataPath) {
   const phrases = new Phrases();
@@ -89,11 +94,13 @@ export async function search(files, topics, dataPath) {
       if (words.join(" ").length >= TOPIC_CHARACTERS_MIN) phrases.add(words, topic);
   const paths = new Map(topics.map((topic) => [topic, []]));
   const unsearched = [];
+  const resources = new Map();
   for (const [path, blob] of files) {
-    const { found, hasEncoded } = await searchFile(blob, phrases);
+    const { found, types, hasEncoded } = await searchFile(blob, phrases, path === dataPath);
+    for (const type of types) resources.set(type, [...(resources.get(type) ?? []), path]);
     for (const topic of found) paths.get(topic).push(path);
     if (hasEncoded && path !== dataPath) unsearched.push(path);
   }
   const mentions = topics.map((topic) => ({ ...topic, paths: paths.get(topic) }));
-  return { mentions: mentions.filter(({ paths }) => paths.length > 0), unsearched };
+  return { mentions: mentions.filter(({ paths }) => paths.length > 0), unsearched, resources };
 }

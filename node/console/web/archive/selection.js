@@ -27,6 +27,8 @@ export class Selection {
   repetitions = new Set();
   /** Each has the `key` and the `type` of a unit, a `reason`, and the type that is its `cause`, if one is. */
   removals = [];
+  /** The types that are chosen with all their fields. */
+  completeTypes = new Set();
 
   /** `chosen` maps each chosen type to the Set of its chosen fields. */
   static async of(data, chosen) {
@@ -79,9 +81,9 @@ export class Selection {
   #withholdUndivided(data, chosen) {
     const isComplete = ({ type, fields }) =>
       chosen.has(type) && [...fields.keys()].every((field) => field === CONTENTS || chosen.get(type).has(field));
-    const complete = new Set(data.types.filter(isComplete).map(({ type }) => type));
+    this.completeTypes = new Set(data.types.filter(isComplete).map(({ type }) => type));
     for (const { key, type, units, undividedTypes } of data.versions) {
-      const cause = undividedTypes.find((type) => !complete.has(type));
+      const cause = undividedTypes.find((type) => !this.completeTypes.has(type));
       if (cause !== undefined && this.fields.get(units[0])?.delete(CONTENTS))
         this.removals.push({ key, type, reason: "undivided", cause });
     }

@@ -46,8 +46,17 @@ function mentionsOf(mentions) {
   ];
 }
 
-function findingsOf({ mentions, unsearched }) {
+function resourcesOf(resources) {
+  const rows = resources.map(([type, paths]) => [name(labelOf(type)), someNames(paths)]);
   return [
+    notice("warn", el("strong", "Documents or texts in the archive have records that you have not chosen in full.")),
+    table("Records within files", ["Type", "Still in"], rows),
+  ];
+}
+
+function findingsOf({ mentions, unsearched, resources }) {
+  return [
+    resources.length > 0 && resourcesOf(resources),
     mentions.length > 0 ? mentionsOf(mentions) : el("p", "A search found no withheld topic in the text that it read."),
     unsearched.length > 0 &&
       notice(
