@@ -50,6 +50,7 @@ const char *sr_api_error_detail_name(enum sr_api_error error)
     case SR_API_INDEX_VALUE:
     case SR_API_INDEX_LIMIT:
     case SR_API_INDEX_TIME:
+    case SR_API_INDEX_SUSPENDED:
         return "index";
     case SR_API_ACCESS_PENDING:
         return "pending_id";

@@ -366,6 +366,9 @@ enum sr_retry_class {
     X(INDEX_NOT_FOUND, NOT_FOUND, NEVER, "strongroom: no index has this name")                     \
     X(INDEX_NOT_READY, FAILED_PRECONDITION, NEVER,                                                 \
       "strongroom: the index is being built or dropped, or has failed")                            \
+    X(INDEX_SUSPENDED, FAILED_PRECONDITION, NEVER,                                                 \
+      "strongroom: a unique index cannot check this value until it is built again; see "           \
+      "`strongroom index list`")                                                                   \
     X(TOO_MANY_INDEXES, FAILED_PRECONDITION, NEVER,                                                \
       "strongroom: a cluster has at most 64 indexes")                                              \
     X(FIND_FIELDS, INVALID_ARGUMENT, NEVER,                                                        \
@@ -573,7 +576,8 @@ static inline bool sr_api_error_has_body(enum sr_api_error error)
 {
     return error == SR_API_INDEX_DUPLICATE || error == SR_API_INDEX_VALUE ||
            error == SR_API_INDEX_LIMIT || error == SR_API_INDEX_TIME ||
-           error == SR_API_INDEX_INVALID || error == SR_API_ACCESS_PENDING;
+           error == SR_API_INDEX_SUSPENDED || error == SR_API_INDEX_INVALID ||
+           error == SR_API_ACCESS_PENDING;
 }
 
 /* Whether @error reports that the request is recorded, and waits for a second person. */

@@ -231,6 +231,7 @@ static bool concerns_records(enum sr_api_error error)
     case SR_API_INDEX_VALUE:
     case SR_API_INDEX_LIMIT:
     case SR_API_INDEX_TIME:
+    case SR_API_INDEX_SUSPENDED:
     case SR_API_LEASE_NOT_FOUND:
     case SR_API_LEASE_FULL:
     case SR_API_BLOB_NOT_FOUND:

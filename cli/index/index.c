@@ -85,6 +85,9 @@ static json_t *index_json(const Strongroom__V1__IndexStatus *index)
     if (index->unique_within[0] != 0) {
         json_object_set_new(object, "unique_within", sr_json_string(index->unique_within));
     }
+    if (index->was_ready) {
+        json_object_set_new(object, "suspended", json_true());
+    }
     if (index->is_redacted) {
         json_object_set_new(object, "records", json_null());
         json_object_set_new(object, "skipped", json_null());
@@ -133,6 +136,22 @@ static const char *failure_of(const Strongroom__V1__IndexStatus *index, struct s
     }
     (void)sr_err_set(err, SR_INVALID, "the build of %s failed: %s", index->name, reason);
     return err->text;
+}
+
+/* Warns of what the state of @index does not show. */
+static void print_notices(const Strongroom__V1__IndexStatus *index)
+{
+    if (index->was_ready) {
+        output_warning("%s is suspended: it rejects all writes of its values until it is ready",
+                       index->name);
+    }
+    if (index->state == STATE(READY) && !index->is_redacted && !index->allow_empty &&
+        index->records == 0 && (index->skipped > 0 || index->expects_records)) {
+        output_warning("%s is empty, because no record %s; if you expect that, create it with "
+                       "--allow-empty",
+                       index->name,
+                       index->skipped > 0 ? "has a value in each field" : "matches its keys");
+    }
 }
 
 /* Frees all earlier responses. */
@@ -217,12 +236,13 @@ static int read_fields(const struct command_context *ctx, struct given_fields *r
 static int print_failure(struct command_context *ctx, const Strongroom__V1__IndexStatus *index)
 {
     print_conflicts(index);
+    print_notices(index);
     return output_failure(ctx->command, EXIT_FAILED,
                           index->failure == FAILURE(EMPTY)
                               ? "drop the index, and create it with other paths or --allow-empty"
                           : index->failure == FAILURE(NO_MATCH)
                               ? "drop the index, and create it with other --keys or --allow-empty"
-                              : "correct the records, drop the index, and create it again",
+                              : "correct the records, and create the index again",
                           "%s", failure_of(index, &ctx->err));
 }
 
@@ -260,6 +280,7 @@ static int create(struct command_context *ctx)
         output_result(index_json(index), "%s: %s, %" PRIu64 " records, %" PRIu64 " skipped\n",
                       index->name, state_name(index), index->records, index->skipped);
     }
+    print_notices(index);
     return witness_await(&ctx->remote);
 }
 
@@ -318,6 +339,7 @@ static int list(struct command_context *ctx)
             print_conflicts(index);
             output_warning("%s", failure_of(index, &ctx->err));
         }
+        print_notices(index);
     }
     return EXIT_DONE;
 }
@@ -331,7 +353,8 @@ const struct command index_commands[] = {
     COMMAND(
         "index create", "NAME", create, "create an index",
         "Builds an index while the cluster serves, and waits until it is ready. If the same "
-        "index exists, nothing changes. An index of protected keys that you may not read is a "
+        "index exists, nothing changes, except that a failed one is built again. "
+        "A new index of protected keys that you may not read is a "
         "pending action: see `strongroom pending`.\n"
         "An index has up to 4 fields, and sorts by them in the order of their options. A PATH "
         "is JSONPath: $ followed by .name, ['name'], [N], [*], or [?@.name=='text']. Paths that "
@@ -354,8 +377,7 @@ const struct command index_commands[] = {
                 OPTION("--unique-within PATTERN",
                        "like --unique, but only below each match of this "
                        "start of --keys, such as 'tenant/*/'"),
-                OPTION("--allow-empty",
-                       "succeed even if the store has records, and the index gets none"),
+                OPTION("--allow-empty", "do not report that the index has no records yet"),
                 NO_WAIT_OPTION),
         REMOTE_OPTIONS),
     COMMAND("index list", "", list, "list the indexes",

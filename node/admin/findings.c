@@ -18,6 +18,7 @@
 #include "proto/member.h"
 #include "proto/pending_action.h"
 #include "proto/rpc.pb-c.h"
+#include "storage/state/index/build.h"
 #include "storage/state/policy/identities.h"
 #include "storage/state/policy/policy_state.h"
 
@@ -80,9 +81,13 @@ SR_FINDING_KIND(member_restarting, SR_WARNING,
                 "run `strongroom member wait` before you stop another node");
 SR_FINDING_KIND(standby_lag, SR_WARNING, "check the standby, and the link between the regions");
 SR_FINDING_KIND(too_few_zones, SR_NOTICE, "use three or five voters in at least three zones");
-SR_FINDING_KIND(
-    index_failed, SR_WARNING,
-    "correct the cause that `strongroom index list` shows, drop the index, and create it again");
+SR_FINDING_KIND(index_failed, SR_WARNING,
+                "correct the cause that `strongroom index list` shows, and create the index again");
+SR_FINDING_KIND(index_suspended, SR_WARNING,
+                "delete the conflicts that `strongroom index list` shows, and create the index "
+                "again; if it lists none, wait for the build");
+SR_FINDING_KIND(index_empty, SR_NOTICE,
+                "check its keys and paths; if they are right, create it again with --allow-empty");
 SR_FINDING_KIND(action_pending, SR_NOTICE,
                 "review it with `strongroom pending list`, and confirm or cancel it");
 SR_FINDING_KIND(emergency_access, SR_WARNING,
@@ -388,17 +393,37 @@ static void check_emergencies(const struct sr_admin_options *node, struct sr_fin
     }
 }
 
-/* Reports only the first, so that indexes cannot displace other findings. */
+/* Reports only the first of each kind, so that indexes cannot displace other findings. */
 static void check_indexes(const struct sr_admin_options *node, struct sr_findings *findings)
 {
     SR_SHARED const Strongroom__V1__PolicyState *state = sr_store_policy(node->store);
-    for (size_t i = 0; i < state->n_indexes; i++) {
-        const char *name = state->indexes[i]->name;
-        if (state->indexes[i]->state == STRONGROOM__V1__INDEX_STATUS__STATE__FAILED) {
-            sr_findings_add(findings, &index_failed, name,
-                            "index %s has failed, and neither finds nor checks records", name);
-            return;
+    const char *suspended = NULL;
+    const char *failed = NULL;
+    const char *empty = NULL;
+    for (size_t i = state->n_indexes; i-- > 0;) {
+        const Strongroom__V1__IndexStatus *index = state->indexes[i];
+        if (index->was_ready) {
+            suspended = index->name;
+        } else if (index->state == STRONGROOM__V1__INDEX_STATUS__STATE__FAILED) {
+            failed = index->name;
+        } else if (index->state == STRONGROOM__V1__INDEX_STATUS__STATE__READY &&
+                   sr_index_seems_misspelled(node->store, index)) {
+            empty = index->name;
         }
+    }
+    if (suspended != NULL) {
+        sr_findings_add(findings, &index_suspended, suspended,
+                        "unique index %s is not ready since a takeover, and rejects all writes of "
+                        "its values",
+                        suspended);
+    }
+    if (failed != NULL) {
+        sr_findings_add(findings, &index_failed, failed,
+                        "index %s has failed, and neither finds nor checks records", failed);
+    }
+    if (empty != NULL) {
+        sr_findings_add(findings, &index_empty, empty, "index %s is ready, but has no records",
+                        empty);
     }
 }
 

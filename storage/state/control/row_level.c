@@ -2,7 +2,7 @@
  *
  * Rows record no level, so it follows from their values. Level 2 added settings and a kind of rule.
  * Each can be in effect, or wait in a pending action. It also added the discard of missing backups,
- * final erasures, and approvals.
+ * final erasures, approvals, and members of indexes.
  */
 #include "storage/state/control/row_level.h"
 
@@ -52,6 +52,8 @@ static unsigned level_of_row(const struct sr_control_row *row, struct sr_arena *
         return sr_rule_feature_level(value->rule->rule);
     case SR_CONTROL_KIND(PENDING):
         return level_of_action(value->pending);
+    case SR_CONTROL_KIND(INDEX):
+        return value->index->was_ready ? SR_LEVEL_INDEX_REPAIRS : 1;
     case SR_CONTROL_KIND(ERASURE):
         return value->erasure->is_final ? SR_LEVEL_FINAL_ERASURES : 1;
     default:

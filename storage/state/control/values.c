@@ -504,6 +504,7 @@ static void list_index(const void *state, void *message, struct sr_buf *out)
     const Strongroom__V1__IndexCreateRequest definition = sr_index_definition_of(from);
     Strongroom__V1__IndexStatus index = sr_index_defined(&definition);
     index.state = from->state;
+    index.was_ready = from->was_ready;
     Strongroom__ControlValue value = SR_CONTROL_VALUE(INDEX, index, &index);
     sr_control_list_value(&value, out);
 }

@@ -19,6 +19,7 @@
 #include "storage/state/index/build.h"
 
 #include "base/log.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "storage/audit/key_list.h"
 #include "storage/policy/index_definition.h"
@@ -31,6 +32,8 @@
 #include "storage/state/policy/policy_state.h"
 
 #define BUILDING      STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING
+#define READY         STRONGROOM__V1__INDEX_STATUS__STATE__READY
+#define FAILED        STRONGROOM__V1__INDEX_STATUS__STATE__FAILED
 #define DROPPING      STRONGROOM__V1__INDEX_STATUS__STATE__DROPPING
 #define FAILURE(name) STRONGROOM__V1__INDEX_STATUS__FAILURE__##name
 
@@ -83,7 +86,74 @@ Strongroom__V1__IndexStatus *sr_index_unfinished(const Strongroom__V1__PolicySta
     return dropping != NULL ? dropping : building;
 }
 
+bool sr_index_seems_misspelled(const struct sr_store *store,
+                               const Strongroom__V1__IndexStatus *index)
+{
+    return !index->allow_empty && sr_entries_count(store, index->id, SR_ENTRY_INDEXED) == 0 &&
+           (index->expects_records || sr_entries_count(store, index->id, SR_ENTRY_SKIPPED) > 0);
+}
+
 /* ---- Definitions ---- */
+
+static bool has_repairs(const struct sr_store *store)
+{
+    return sr_apply_feature_level(store) >= SR_LEVEL_INDEX_REPAIRS;
+}
+
+/* Clears the position, because a drop that interrupts a build must scan from the first key to find
+ * all entries. */
+static void enter_state(Strongroom__V1__IndexStatus *index,
+                        Strongroom__V1__IndexStatus__State state)
+{
+    index->state = state;
+    index->position = (ProtobufCBinaryData){0};
+    index->was_ready = index->was_ready && (state == BUILDING || state == FAILED);
+}
+
+static void clear_failure(Strongroom__V1__IndexStatus *index)
+{
+    index->failure = FAILURE(NONE);
+    index->n_conflicts = 0;
+    index->conflict_count = 0;
+}
+
+bool sr_index_can_restart(const struct sr_store *store, const Strongroom__V1__IndexStatus *index)
+{
+    /* The listing has replaced all entries of a failed index by candidates, with which the new
+     * build cannot collide. Before the listing ends, some members still have other entries. */
+    return index->state == FAILED && has_repairs(store);
+}
+
+static void remove_index(Strongroom__V1__PolicyState *state,
+                         const Strongroom__V1__IndexStatus *index)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < state->n_indexes; i++) {
+        if (state->indexes[i] != index) {
+            state->indexes[kept++] = state->indexes[i];
+        }
+    }
+    state->n_indexes = kept;
+}
+
+/* Applies a @request that repeats the definition of @index. */
+static void repeat_definition(struct sr_index_editor *editor, Strongroom__V1__IndexStatus *index,
+                              const Strongroom__V1__IndexCreateRequest *request)
+{
+    if (sr_index_can_restart(editor->store, index)) {
+        enter_state(index, BUILDING);
+        clear_failure(index);
+        /* It becomes the newest. All indexes share the limits on a record's entries, in their
+         * order, so its build could otherwise make a later index fail that is ready. */
+        remove_index(editor->state, index);
+        editor->list[editor->state->n_indexes++] = index;
+        editor->created++;
+    }
+    /* At level 1, allow_empty matters only until the build ends. */
+    if (request->allow_empty && (index->state == BUILDING || has_repairs(editor->store))) {
+        index->allow_empty = true;
+    }
+}
 
 struct sr_index_editor *sr_index_editor_new(struct sr_store *store,
                                             Strongroom__V1__PolicyState *state)
@@ -123,8 +193,7 @@ static enum sr_api_error define_index(struct sr_index_editor *editor,
         if (!sr_index_definitions_equal(&existing, request) || old->state == DROPPING) {
             return SR_API_INDEX_EXISTS;
         }
-        /* The consent counts as long as the build has not ended. */
-        old->allow_empty = old->allow_empty || (old->state == BUILDING && request->allow_empty);
+        repeat_definition(editor, old, request);
         return SR_API_NONE;
     }
     if (editor->state->n_indexes == SR_INDEXES_MAX) {
@@ -178,13 +247,13 @@ enum sr_api_error sr_indexes_check(struct sr_store *store, const Strongroom__V1_
     return error;
 }
 
-/* Clears the position, because a drop that interrupts a build must scan from the first key to find
- * all entries. */
-static void enter_state(Strongroom__V1__IndexStatus *index,
-                        Strongroom__V1__IndexStatus__State state)
+void sr_index_inherit(struct sr_index_editor *editor, const Strongroom__V1__IndexStatus *earlier)
 {
-    index->state = state;
-    index->position = (ProtobufCBinaryData){0};
+    Strongroom__V1__IndexStatus *index = sr_index_named(editor->state, earlier->name);
+    if (index->state != READY && sr_index_guarantees_uniqueness(earlier) &&
+        has_repairs(editor->store)) {
+        index->was_ready = true;
+    }
 }
 
 enum sr_api_error sr_index_drop(struct sr_index_editor *editor, const char *name)
@@ -193,23 +262,9 @@ enum sr_api_error sr_index_drop(struct sr_index_editor *editor, const char *name
     /* A repeated drop must not reset the position of the scan that is removing the entries. */
     if (index != NULL && index->state != DROPPING) {
         enter_state(index, DROPPING);
-        index->failure = FAILURE(NONE);
-        index->n_conflicts = 0;
-        index->conflict_count = 0;
+        clear_failure(index);
     }
     return index != NULL ? SR_API_NONE : SR_API_INDEX_NOT_FOUND;
-}
-
-static void remove_index(Strongroom__V1__PolicyState *state,
-                         const Strongroom__V1__IndexStatus *index)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < state->n_indexes; i++) {
-        if (state->indexes[i] != index) {
-            state->indexes[kept++] = state->indexes[i];
-        }
-    }
-    state->n_indexes = kept;
 }
 
 void sr_index_editor_forget(struct sr_index_editor *editor, struct sr_conflict_filter filter)
@@ -257,8 +312,8 @@ static int has_records(struct sr_store *store, bool *ret, struct sr_err *err)
     return status == SR_NOT_FOUND || status == SR_AGAIN ? SR_OK : status;
 }
 
-/* This is decided at the creation. At the end of the build, an index that was declared for an empty
- * store would fail if other records had arrived before its turn. */
+/* This is decided at the creation. Later, an index that was declared for an empty store would seem
+ * misspelled as soon as records of other kinds had arrived. */
 int sr_index_editor_note_records(struct sr_index_editor *editor, struct sr_err *err)
 {
     bool expects_records = false;
@@ -273,8 +328,11 @@ int sr_index_editor_note_records(struct sr_index_editor *editor, struct sr_err *
 
 void sr_index_start_listing(struct sr_index_editor *editor, unsigned id)
 {
-    enter_state(&editor->by_id[id], BUILDING);
-    editor->by_id[id].failure = FAILURE(CONFLICTS);
+    Strongroom__V1__IndexStatus *index = &editor->by_id[id];
+    /* Only a restore finds conflicts in an index that is ready. */
+    index->was_ready = sr_index_guarantees_uniqueness(index) && has_repairs(editor->store);
+    enter_state(index, BUILDING);
+    index->failure = FAILURE(CONFLICTS);
     editor->has_failure = true;
 }
 
@@ -356,24 +414,20 @@ static int run_step(struct sr_index_editor *editor, Strongroom__V1__IndexStatus 
     return status;
 }
 
-/* A misspelled path or pattern is valid, and would give a unique index that enforces nothing. The
- * counts reveal that. They are the same on all members, because the index now covers all of its
- * keys, and they include the records that were written behind the scan. */
 static void finish_build(const struct sr_store *store, Strongroom__V1__IndexStatus *index)
 {
-    if (index->failure == FAILURE(NONE) && !index->allow_empty &&
-        sr_entries_count(store, index->id, SR_ENTRY_INDEXED) == 0) {
-        if (sr_entries_count(store, index->id, SR_ENTRY_SKIPPED) > 0) {
-            index->failure = FAILURE(EMPTY);
-        } else if (index->expects_records) {
-            index->failure = FAILURE(NO_MATCH);
-        }
+    /* Release 0.9.0 fails such an index, and its members must reach the same state. The counts are
+     * the same on all members, because the index now covers all of its keys. */
+    if (!has_repairs(store) && index->failure == FAILURE(NONE) &&
+        sr_index_seems_misspelled(store, index)) {
+        bool has_match = sr_entries_count(store, index->id, SR_ENTRY_SKIPPED) > 0;
+        index->failure = has_match ? FAILURE(EMPTY) : FAILURE(NO_MATCH);
     }
     if (index->failure == FAILURE(NONE)) {
-        enter_state(index, STRONGROOM__V1__INDEX_STATUS__STATE__READY);
+        enter_state(index, READY);
         return;
     }
-    enter_state(index, STRONGROOM__V1__INDEX_STATUS__STATE__FAILED);
+    enter_state(index, FAILED);
     /* The keys are not logged, because they can name people, and an erasure does not reach the
      * log. */
     sr_log(SR_LOG_WARN, "index", "an index has failed; `strongroom index list` shows why",

@@ -14,8 +14,11 @@
  *
  * A build fails if a record has a duplicate in a unique index, or a value that cannot be indexed.
  * It then scans the records a second time to list all such conflicts, and stays BUILDING until that
- * ends. Without allow_empty, it also fails if there are records, and none matches its pattern and
- * has all fields.
+ * ends. Creating a failed index again restarts its build.
+ *
+ * A takeover may have to build a unique index that was ready. Applications rely on that index, so
+ * it has the mark was_ready until it is ready again, and meanwhile rejects the puts that it cannot
+ * check (decision 0430).
  */
 #ifndef SR_STORAGE_STATE_INDEX_BUILD_H
 #define SR_STORAGE_STATE_INDEX_BUILD_H
@@ -33,7 +36,22 @@ Strongroom__V1__IndexStatus *sr_index_named(const Strongroom__V1__PolicyState *s
 Strongroom__V1__IndexStatus *sr_index_unfinished(const Strongroom__V1__PolicyState *state,
                                                  bool has_space);
 
+/* Whether @index has no records, although some match its pattern, or the store had some at its
+ * creation. A misspelled path or pattern is valid, and would cause that. False with allow_empty. */
+bool sr_index_seems_misspelled(const struct sr_store *store,
+                               const Strongroom__V1__IndexStatus *index);
+
+/* Whether applications may rely on @index to keep duplicates out. */
+static inline bool sr_index_guarantees_uniqueness(const Strongroom__V1__IndexStatus *index)
+{
+    return index->unique &&
+           (index->state == STRONGROOM__V1__INDEX_STATUS__STATE__READY || index->was_ready);
+}
+
 /* ---- Apply thread ---- */
+
+/* Whether creating @index again would restart its build. */
+bool sr_index_can_restart(const struct sr_store *store, const Strongroom__V1__IndexStatus *index);
 
 /* Edits the indexes of @state, which is the caller's shallow copy of the policy record. Other
  * threads read the original definitions, so the editor replaces them with copies. @state borrows
@@ -44,13 +62,16 @@ struct sr_index_editor *sr_index_editor_new(struct sr_store *store,
 void sr_index_editor_free(struct sr_index_editor *editor); /* accepts NULL */
 SR_DEFINE_AUTO_PTR(sr_index_editor_free, struct sr_index_editor *);
 
-/* Adds an index in the state BUILDING, or does nothing if the same one exists, even if it has
- * failed. One that is being dropped is INDEX_EXISTS, because it is about to disappear. The state
+/* Adds an index in the state BUILDING, unless the same one exists. If that has failed, its build
+ * restarts. One that is being dropped is INDEX_EXISTS, because it is about to disappear. The state
  * also borrows the texts and the arrays of paths in @request. After INDEX_INVALID, INDEX_EXISTS,
  * or TOO_MANY_INDEXES, it is unchanged. A repetition succeeds so that a client can retry its
  * request. */
 enum sr_api_error sr_index_create(struct sr_index_editor *editor,
                                   const Strongroom__V1__IndexCreateRequest *request);
+/* Passes the guarantee of @earlier, an index of another cluster, on to the index of that name,
+ * which must exist and have the same definition. */
+void sr_index_inherit(struct sr_index_editor *editor, const Strongroom__V1__IndexStatus *earlier);
 /* Returns the first error that creating the @count @requests in @state would have. Changes nothing.
  * A command can thus be rejected before its first change, or before it becomes a pending action.
  */

@@ -323,6 +323,53 @@ static struct record *records_of(const struct sr_index_plan *plan)
     return (void *)plan->records.data;
 }
 
+/* Finds the unique indexes for @key that were ready, and cannot look for duplicates now. */
+static void find_suspended(const Strongroom__V1__PolicyState *state, struct sr_bytes key,
+                           struct coverage *ret)
+{
+    ret->count = 0;
+    for (size_t i = 0; i < state->n_indexes; i++) {
+        if (state->indexes[i]->was_ready && sr_index_matches(state->indexes[i], key)) {
+            ret->indexes[ret->count++] = state->indexes[i];
+        }
+    }
+}
+
+static void extract_put(struct sr_change *change, const struct coverage *coverage,
+                        const Etcdserverpb__PutRequest *put, const struct sr_version *version,
+                        struct record *record)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
+    /* Decryption works in place, and the put must still store its original bytes. */
+    sr_buf_append(&value, put->value.data, put->value.len);
+    extract(change->view, coverage, version, &value, record, &change->cost->work);
+}
+
+/* Rejects @put if it could add a conflict to a suspended index. A put without the index's fields
+ * passes, because a pattern can also match many other kinds of records. */
+static void check_suspended(struct sr_index_plan *plan, const Etcdserverpb__PutRequest *put,
+                            const struct sr_version *version)
+{
+    SR_AUTO(record_close) struct record record = {.key = sr_bytes_from(put->key)};
+    struct coverage suspended;
+    find_suspended(state_of(plan->change), record.key, &suspended);
+    if (suspended.count == 0) {
+        return;
+    }
+    extract_put(plan->change, &suspended, put, version, &record);
+    struct sr_reader claims = list_reader(&record.names.claims);
+    struct sr_bytes claim;
+    if (record.names.failed != NULL) {
+        plan->rejected_by = record.names.failed->id;
+        plan->rejected_key = record.key;
+        plan->cause = record.names.cause;
+    } else if (sr_entry_list_next(&claims, &claim)) {
+        plan->rejected_by = claim.data[0];
+        plan->rejected_key = record.key;
+        plan->cause = SR_INDEX_CAUSE(NONE);
+    }
+}
+
 void sr_index_plan_put(struct sr_index_plan *plan, const Etcdserverpb__PutRequest *put,
                        uint32_t plain_size)
 {
@@ -347,15 +394,16 @@ void sr_index_plan_put(struct sr_index_plan *plan, const Etcdserverpb__PutReques
         /* The value exceeds the budget, so the command is rejected without the work of parsing
          * it. */
         work->left = 0;
-    } else if (coverage.count > 0 && plan->rejected_by == 0) {
-        SR_AUTO(sr_buf_wipe) struct sr_buf value = {0};
-        /* Decryption works in place, and the put must still store its original bytes. */
-        sr_buf_append(&value, put->value.data, put->value.len);
-        extract(change->view, &coverage, &version, &value, &record, work);
+    } else if (plan->rejected_by == 0) {
+        if (coverage.count > 0) {
+            extract_put(change, &coverage, put, &version, &record);
+        }
         if (record.names.failed != NULL && !sr_index_lists_conflicts(record.names.failed)) {
             plan->rejected_by = record.names.failed->id;
             plan->rejected_key = record.key;
             plan->cause = record.names.cause;
+        } else {
+            check_suspended(plan, put, &version);
         }
     }
     /* A record that no index covers is planned too. Its empty list removes the entries that a
@@ -480,7 +528,8 @@ static void describe_rejection(const struct sr_index_plan *plan, struct sr_buf *
 
 int sr_index_plan_check(struct sr_index_plan *plan, struct sr_buf *detail, struct sr_err *err)
 {
-    static const enum sr_api_error errors[] = {[SR_INDEX_CAUSE(DUPLICATE)] = SR_API_INDEX_DUPLICATE,
+    static const enum sr_api_error errors[] = {[SR_INDEX_CAUSE(NONE)] = SR_API_INDEX_SUSPENDED,
+                                               [SR_INDEX_CAUSE(DUPLICATE)] = SR_API_INDEX_DUPLICATE,
                                                [SR_INDEX_CAUSE(INVALID_JSON)] = SR_API_INDEX_VALUE,
                                                [SR_INDEX_CAUSE(TOO_MANY_VALUES)] =
                                                    SR_API_INDEX_LIMIT,

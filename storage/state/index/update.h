@@ -31,7 +31,7 @@ struct sr_index_plan {
     struct sr_buf ranges;  /* struct sr_interval of each range that is deleted */
     unsigned rejected_by;  /* the ID of an index that cannot take a value, or 0 */
     struct sr_bytes rejected_key;
-    Strongroom__V1__IndexConflict__Cause cause; /* of the rejection */
+    Strongroom__V1__IndexConflict__Cause cause; /* of the rejection; NONE: the index is suspended */
     bool is_checked; /* sr_index_plan_check has accepted it, so nothing more may be planned */
 };
 
@@ -42,10 +42,10 @@ void sr_index_plan_put(struct sr_index_plan *plan, const Etcdserverpb__PutReques
                        uint32_t plain_size);
 /* Notes that the command deletes @keys, so that its puts may take their unique values. */
 void sr_index_plan_delete(struct sr_index_plan *plan, const struct sr_interval *keys);
-/* Rejects the command with INDEX_VALUE, INDEX_LIMIT, INDEX_TIME, INDEX_DUPLICATE, or the result of
- * sr_cost_error. For the first four, appends the body of the error to @detail. Uniqueness is
- * checked against the state after the entire command, so a transaction can swap two values. This
- * changes nothing in the store, so a rejected plan only has to be closed. */
+/* Rejects the command with INDEX_VALUE, INDEX_LIMIT, INDEX_TIME, INDEX_DUPLICATE, INDEX_SUSPENDED,
+ * or the result of sr_cost_error. For the first five, appends the body of the error to @detail.
+ * Uniqueness is checked against the state after the entire command, so a transaction can swap two
+ * values. This changes nothing in the store, so a rejected plan only has to be closed. */
 int sr_index_plan_check(struct sr_index_plan *plan, struct sr_buf *detail, struct sr_err *err);
 /* Stores the entries of the puts. sr_index_plan_check must have accepted @plan. This does not look
  * for duplicates again. The plan has kept the entries, so no value is parsed twice. */

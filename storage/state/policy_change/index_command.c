@@ -190,8 +190,8 @@ static void describe_request(struct sr_policy_step *step,
     sr_index_describe_drop(step, action);
 }
 
-/* Duplicates that are written without a unique index stay, so dropping one waits. An index that is
- * not ready has not guaranteed uniqueness yet, and is dropped at once. So is one that is not
+/* Duplicates that are written without a unique index stay, so dropping one waits. An index that has
+ * never been ready has guaranteed nothing, and is dropped at once. So is one that is not
  * unique, because it can be built again. For an unknown name, sr_index_drop returns the error. */
 static int drop_index(struct sr_policy_step *step, char *name)
 {
@@ -200,8 +200,8 @@ static int drop_index(struct sr_policy_step *step, char *name)
     const Strongroom__V1__PendingAction *earlier =
         index != NULL ? sr_pending_like(&step->pending, &wanted) : NULL;
     sr_audit_detail_text(sr_step_name_entry(step, "index.drop"), "name", name);
-    if (index == NULL || !index->unique || step->current->erasure.grace_period_ms == 0 ||
-        index->state != STRONGROOM__V1__INDEX_STATUS__STATE__READY) {
+    if (index == NULL || !sr_index_guarantees_uniqueness(index) ||
+        step->current->erasure.grace_period_ms == 0) {
         /* A pending drop has only the name, and could otherwise hit a later index of that name. */
         sr_pending_remove(&step->pending, earlier);
         return sr_reject(step->err, sr_index_drop(step->indexes, name));

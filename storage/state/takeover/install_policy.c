@@ -447,8 +447,8 @@ static int edit_index(struct sr_store *store, const char *name,
     Strongroom__V1__IndexCreateRequest request = STRONGROOM__V1__INDEX_CREATE_REQUEST__INIT;
     if (index != NULL) {
         request = sr_index_definition_of(index);
-        /* An index that was ready has proved its paths, or had the consent. These records may be
-         * older than the first one with its fields, and it must guard them all the same. */
+        /* An index that was ready has proved its paths, although these records may be older than
+         * the first one with its fields. */
         request.allow_empty =
             index->allow_empty || index->state == STRONGROOM__V1__INDEX_STATUS__STATE__READY;
     }
@@ -459,6 +459,9 @@ static int edit_index(struct sr_store *store, const char *name,
          * operator how to exclude one source. */
         return sr_err_set(err, error == SR_API_TOO_MANY_INDEXES ? SR_LIMIT : SR_CORRUPT,
                           "index %s: %s", name, sr_api_error_text(error));
+    }
+    if (index != NULL) {
+        sr_index_inherit(editor, index);
     }
     return sr_policy_state_install(store, next, err);
 }
@@ -488,11 +491,13 @@ static int unpack_index(struct sr_control_install *install, const struct sr_cont
     return SR_OK;
 }
 
-/* A failed index may have been dropped and created again, so it gets another build too. */
-static bool can_stay(const Strongroom__V1__IndexStatus *own,
+/* A failed index may have been created again, so it gets another build too. It stays if that needs
+ * no drop, because a promotion cannot wait for the drop, and would lose the index. */
+static bool can_stay(const struct sr_store *store, const Strongroom__V1__IndexStatus *own,
                      const Strongroom__V1__IndexStatus *newer)
 {
-    if (newer == NULL || own->failure != STRONGROOM__V1__INDEX_STATUS__FAILURE__NONE) {
+    if (newer == NULL || (own->failure != STRONGROOM__V1__INDEX_STATUS__FAILURE__NONE &&
+                          !sr_index_can_restart(store, own))) {
         return false;
     }
     const Strongroom__V1__IndexCreateRequest ours = sr_index_definition_of(own);
@@ -506,7 +511,7 @@ static int update_own_index(struct sr_control_install *install,
                             const Strongroom__V1__IndexStatus *own,
                             const Strongroom__V1__IndexStatus *newer, struct sr_err *err)
 {
-    if (!can_stay(own, newer)) {
+    if (!can_stay(install->store, own, newer)) {
         return install_index(install, own->name, NULL, err);
     }
     return own->state == STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING
@@ -539,8 +544,8 @@ int sr_control_install_indexes(struct sr_control_install *install, struct sr_err
     SR_TRY(finish_indexes(install, err)); /* a name is free only after its drop */
     for (size_t i = 0; i < rows.count; i++) {
         SR_TRY(unpack_index(install, &rows.list[i], &newer, err));
-        /* An index that has stayed needs no exception, because creating the same one again does
-         * nothing. */
+        /* An index that has stayed needs no exception, because creating the same one again at most
+         * restarts a failed build. */
         SR_TRY(newer != NULL ? install_index(install, newer->name, newer, err) : SR_OK);
     }
     return finish_indexes(install, err);

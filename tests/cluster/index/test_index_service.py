@@ -264,7 +264,17 @@ def test_each_copy_of_the_state_derives_its_entries(deployment, tmp_path):
         (key(2), key(1))
     ]
     assert failed.records == 0  # as on a member that joins now
-    assert ("index_failed", "nhs") in cluster.findings()
+    # The index was ready, so it accepts no duplicate before, during, or after its repair.
+    assert ("index_suspended", "nhs") in cluster.findings()
+    assert "built again" in rejection(node, m.PutRequest(key=key(99999), value=patient(5)))
+    create(node)
+    assert status(node).state == m.IndexStatus.FAILED and status(node).was_ready
+    put(node, key(2), b"{}")
+    create(node)
+    assert status(node).state == m.IndexStatus.READY and not status(node).was_ready
+    assert "another record has" in rejection(node, m.PutRequest(key=key(2), value=patient(1)))
+    put(node, key(2), patient(2))
+    assert find(node, "1") == [key(1)] and status(node).records == 1500
 
     # The index has proved its path, so it also guards a state from before the first value.
     assert restore_new_cluster(deployment, "--at", empty).returncode == 0

@@ -100,12 +100,31 @@ def test_a_policy_declares_an_index_that_is_unique_for_each_tenant(node, tmp_pat
     assert len(run(node, "find mrn 1001").splitlines()) == 2
 
 
-def test_an_index_that_finds_nothing_needs_consent(node):
+def test_an_empty_index_is_ready_with_a_notice(node):
     create = "index create x --keys p/ --unique --field $.identifier[*].valeu"
     put(node, b"p/1", b'{"identifier": [{"value": "1"}]}')
-    assert "--allow-empty" in run(node, create, 1) and json.loads(run(node, "index list --json"))["failure"] == "empty"
-    run(node, "index drop x")
+    assert "x is empty, because no record has a value" in run(node, create)
+    assert "x is empty" in run(node, "index list") and ("index_empty", "x") in node.cluster.findings()
     assert run(node, create + " --allow-empty") == "x: ready, 0 records, 1 skipped\n"
+    assert ("index_empty", "x") not in node.cluster.findings()
+
+    assert "no record matches its keys" in run(node, "index create y --keys invoice/ --unique --field $.number")
+    assert ("index_empty", "y") in node.cluster.findings()
+    for key, code in ("invoice/1", 0), ("invoice/2", 4):
+        run(node, f'put {key} {{"number":"1"}}', code)
+    assert ("index_empty", "y") not in node.cluster.findings()
+
+
+def test_a_repeated_build_cannot_fail_an_index_that_is_ready(node):
+    """Either index can take the record, but both together exceed the limit on its entries."""
+    for key in b"p/1", b"p/2":
+        put(node, key, json.dumps({"n": list(range(3000))}).encode())
+    create = "index create first --keys p/ --unique --field $.n[*]"
+    run(node, create, 1)
+    run(node, "del p/2")
+    run(node, "index create second --keys p/ --unique --field $.n[*]")
+    assert "too many values" in run(node, create, 1)
+    assert run(node, "find second 7 --keys-only") == "p/1\n"
 
 
 def test_a_build_lists_many_conflicts_only_to_readers_and_until_an_erasure(node):

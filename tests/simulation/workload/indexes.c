@@ -77,7 +77,7 @@ static void change_index(struct member *leader, const Strongroom__V1__PolicyStat
     }
     create.fields = fields.list;
     create.n_fields = fields.count;
-    /* The compound index can fail for lack of values, on which the members must agree. */
+    /* At level 1, the compound index can fail for lack of values, on which members must agree. */
     create.allow_empty = !is_compound;
     create.unique = which == 0;
     Strongroom__V1__PolicyChange change = SR_POLICY_CHANGE(CREATE_INDEX, create_index, &create);

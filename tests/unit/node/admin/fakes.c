@@ -12,6 +12,7 @@
 #include "storage/mvcc/shares/shares.h"
 #include "storage/state/backup/backups.h"
 #include "storage/state/cluster/cluster.h"
+#include "storage/state/index/build.h"
 #include "storage/state/policy/policy_state.h"
 
 struct fake_node fake;
@@ -264,4 +265,12 @@ const struct sr_rpc_metrics *fake_rpc_metrics(const struct sr_rpc *rpc)
 {
     (void)rpc;
     return &fake.rpc;
+}
+
+bool sr_index_seems_misspelled(const struct sr_store *store,
+                               const Strongroom__V1__IndexStatus *index)
+{
+    (void)store;
+    (void)index;
+    return false;
 }
