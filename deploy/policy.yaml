@@ -210,7 +210,7 @@ auth:
 #     keys: person/*/Patient # the records, with a star for one segment
 #     fields: # up to 4, in the order in which the index sorts
 #       - paths: ["$.identifier[*].value"] # up to 4 in JSONPath; the first that selects a value is used
-#         type: plain # for strings and numbers, or `time`
+#         type: plain # for strings and numbers; `ignore_case` for the same without case; or `time`
 #     unique: true # whether a write that gives two records the same values is rejected; false by default
 #     unique_within: person/*/ # compare only records below the same match of this start of `keys`; all by default
 #     allow_empty: false # whether the status omits the notice that a new index has no records yet

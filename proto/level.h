@@ -29,6 +29,8 @@
 /* It also makes an empty index ready, builds a failed one again, and added IndexStatus.was_ready.
  */
 #define SR_LEVEL_INDEX_REPAIRS 2
+/* IndexField.ignore_case. */
+#define SR_LEVEL_IGNORE_CASE 2
 /* It also lets the first incremental backups of a new cluster continue its predecessor's. */
 #define SR_LEVEL_CONTINUED_BACKUPS 2
 /* It also lets erasures wait until backups that a takeover has found missing are discarded. */

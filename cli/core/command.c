@@ -273,3 +273,17 @@ bool command_poll(struct command_context *ctx, int fd, int timeout_ms)
     strongroom_dispatch(ctx->client);
     return fds[0].revents != 0;
 }
+
+int command_require_level(struct command_context *ctx, unsigned level, const char *option)
+{
+    if (level <= 1) {
+        return EXIT_DONE;
+    }
+    const Strongroom__V1__MemberStatusResponse *status =
+        command_call(ctx, SR_METHOD_CLUSTER_MEMBER_STATUS, REMOTE_READ, NULL);
+    return status->feature_level >= level
+               ? EXIT_DONE
+               : output_failure(ctx->command, EXIT_FAILED,
+                                "upgrade all nodes, and remove cluster.max_feature_level",
+                                "%s needs feature level %u", option, level);
+}

@@ -140,6 +140,10 @@ struct strongroom *command_client(struct command_context *ctx);
 const void *command_call(struct command_context *ctx, enum sr_method_id method,
                          enum sr_remote_use use, const ProtobufCMessage *request);
 
+/* Fails unless the cluster has the feature level @level, which @option needs. A node of an earlier
+ * release would ignore the fields that it does not know. Returns an exit code. */
+int command_require_level(struct command_context *ctx, unsigned level, const char *option);
+
 /* Frees the last result, and returns the location for the next. */
 const struct strongroom_result **command_result(struct command_context *ctx);
 /* Prints the error of the last result, and returns the exit code. */

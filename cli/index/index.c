@@ -55,8 +55,8 @@ static json_t *fields_json(const Strongroom__V1__IndexStatus *index)
             json_array_append_new(paths, sr_json_string(field->paths[k]));
         }
         bool is_time = field->type == STRONGROOM__V1__INDEX_FIELD__TYPE__TIME;
-        json_array_append_new(
-            fields, json_pack("{so ss}", "paths", paths, "type", is_time ? "time" : "plain"));
+        const char *type = is_time ? "time" : field->ignore_case ? "ignore_case" : "plain";
+        json_array_append_new(fields, json_pack("{so ss}", "paths", paths, "type", type));
     }
     return fields;
 }
@@ -219,6 +219,12 @@ static int read_fields(const struct command_context *ctx, struct given_fields *r
             field->paths = ret->paths[ret->fields.count - 1];
             field->type = is_time ? STRONGROOM__V1__INDEX_FIELD__TYPE__TIME
                                   : STRONGROOM__V1__INDEX_FIELD__TYPE__PLAIN;
+        } else if (strcmp(option->name, "--ignore-case") == 0) {
+            if (field == NULL || field->type != STRONGROOM__V1__INDEX_FIELD__TYPE__PLAIN) {
+                return command_usage(ctx, "--ignore-case must follow --field");
+            }
+            field->ignore_case = true;
+            continue;
         } else if (strcmp(option->name, "--or") != 0) {
             continue;
         }
@@ -261,6 +267,10 @@ static int create(struct command_context *ctx)
     request.unique = option_is_set(ctx, "--unique") || option_is_set(ctx, "--unique-within");
     request.unique_within = sr_unconst(option_text(ctx, "--unique-within", ""));
     request.allow_empty = option_is_set(ctx, "--allow-empty");
+    code = command_require_level(ctx, sr_index_feature_level(&request), "--ignore-case");
+    if (code != EXIT_DONE) {
+        return code;
+    }
     const Strongroom__V1__IndexChangeResponse *response =
         command_call(ctx, SR_METHOD_INDEX_CREATE, REMOTE_IDEMPOTENT, &request.base);
     if (response->pending_id != 0) {
@@ -373,6 +383,8 @@ const struct command index_commands[] = {
                 OPTION("--or PATH",
                        "use this for the preceding field if its earlier paths select no value",
                        .max_count = (size_t)SR_INDEX_FIELDS_MAX * SR_INDEX_PATHS_MAX),
+                OPTION("--ignore-case", "compare the strings of the preceding --field without case",
+                       .max_count = SR_INDEX_FIELDS_MAX),
                 OPTION("--unique", "reject a write that gives two records the same values"),
                 OPTION("--unique-within PATTERN",
                        "like --unique, but only below each match of this "

@@ -44,7 +44,10 @@ Strongroom__V1__IndexCreateRequest sr_declared_index_request(const struct sr_dec
         Strongroom__V1__IndexField *field = sr_index_fields_add(fields);
         field->paths = index->fields[i].paths;
         field->n_paths = index->fields[i].paths_count;
-        field->type = (Strongroom__V1__IndexField__Type)index->fields[i].type;
+        field->type = index->fields[i].type == SR_FIELD_TIME
+                          ? STRONGROOM__V1__INDEX_FIELD__TYPE__TIME
+                          : STRONGROOM__V1__INDEX_FIELD__TYPE__PLAIN;
+        field->ignore_case = index->fields[i].type == SR_FIELD_IGNORE_CASE;
     }
     request.fields = fields->list;
     request.n_fields = fields->count;

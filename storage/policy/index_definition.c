@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "proto/level.h"
 #include "proto/subject.h"
 #include "storage/policy/json_path.h"
 
@@ -32,6 +33,9 @@ static int check_field(const Strongroom__V1__IndexField *field, size_t number, s
     if ((unsigned)field->type > STRONGROOM__V1__INDEX_FIELD__TYPE__TIME ||
         field->base.n_unknown_fields > 0) {
         return sr_err_set(err, SR_INVALID, "fields[%zu]: has an unknown type or member", number);
+    }
+    if (field->ignore_case && field->type != STRONGROOM__V1__INDEX_FIELD__TYPE__PLAIN) {
+        return sr_err_set(err, SR_INVALID, "fields[%zu].ignore_case: a time has no case", number);
     }
     if (field->n_paths == 0 || field->n_paths > SR_INDEX_PATHS_MAX) {
         return sr_err_set(err, SR_INVALID, "fields[%zu].paths: must have 1 to %d entries", number,
@@ -109,7 +113,8 @@ int sr_index_definition_check(const Strongroom__V1__IndexCreateRequest *definiti
 
 static bool fields_equal(const Strongroom__V1__IndexField *a, const Strongroom__V1__IndexField *b)
 {
-    bool is_same = a->type == b->type && a->n_paths == b->n_paths;
+    bool is_same = a->type == b->type && (a->ignore_case != 0) == (b->ignore_case != 0) &&
+                   a->n_paths == b->n_paths;
     for (size_t i = 0; is_same && i < a->n_paths; i++) {
         is_same = strcmp(a->paths[i], b->paths[i]) == 0;
     }
@@ -139,7 +144,18 @@ void sr_index_describe_fields(const Strongroom__V1__IndexCreateRequest *definiti
             sr_buf_append_text(out, k > 0 ? " or " : "");
             sr_buf_append_text(out, field->paths[k]);
         }
+        sr_buf_append_text(out, field->ignore_case ? " ignoring case" : "");
     }
+}
+
+unsigned sr_index_feature_level(const Strongroom__V1__IndexCreateRequest *definition)
+{
+    for (size_t i = 0; i < definition->n_fields; i++) {
+        if (definition->fields[i]->ignore_case) {
+            return SR_LEVEL_IGNORE_CASE;
+        }
+    }
+    return 1;
 }
 
 Strongroom__V1__IndexCreateRequest sr_index_definition_of(const Strongroom__V1__IndexStatus *index)

@@ -28,12 +28,14 @@ Strongroom__V1__IndexField *sr_index_fields_add(struct sr_index_fields *fields);
 int sr_index_definition_check(const Strongroom__V1__IndexCreateRequest *definition,
                               struct sr_err *err);
 /* Whether both have the same entries and enforce the same rule. The name is not compared, and
- * neither is allow_empty, which concerns only the build. */
+ * neither is allow_empty, which concerns only a notice. */
 bool sr_index_definitions_equal(const Strongroom__V1__IndexCreateRequest *a,
                                 const Strongroom__V1__IndexCreateRequest *b);
 /* Appends the fields of @definition for a person to read: "$.code, time $.start or $.end". */
 void sr_index_describe_fields(const Strongroom__V1__IndexCreateRequest *definition,
                               struct sr_buf *out);
+/* Returns the lowest feature level that has all members of @definition. */
+unsigned sr_index_feature_level(const Strongroom__V1__IndexCreateRequest *definition);
 /* Returns the definition of @index, which borrows from it. */
 Strongroom__V1__IndexCreateRequest sr_index_definition_of(const Strongroom__V1__IndexStatus *index);
 /* Returns an index without an ID in the state BUILDING, which borrows from @definition. */

@@ -184,8 +184,9 @@ static const struct sr_config_key access_keys[] = {
     {0}};
 #undef OWNER
 
-/* In the order of IndexField.Type (proto/index.proto). */
-static const char *const field_types[] = {"plain", "time", NULL};
+/* In the order of enum sr_declared_field_type. Ignoring case is a type, because a key of its own
+ * would be sent with its default, which 0.9.0 rejects. */
+static const char *const field_types[] = {"plain", "time", "ignore_case", NULL};
 
 #define OWNER struct sr_declared_field
 static const struct sr_config_key field_keys[] = {

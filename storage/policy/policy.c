@@ -287,6 +287,18 @@ static unsigned max_level(unsigned a, unsigned b)
     return a > b ? a : b;
 }
 
+static unsigned level_of_declarations(const struct sr_policy *policy)
+{
+    unsigned level = 1;
+    for (unsigned i = 0; i < policy->indexes_count; i++) {
+        struct sr_index_fields fields;
+        const Strongroom__V1__IndexCreateRequest request =
+            sr_declared_index_request(&policy->indexes[i], &fields);
+        level = max_level(level, sr_index_feature_level(&request));
+    }
+    return level;
+}
+
 unsigned sr_policy_feature_level(const struct sr_policy *policy)
 {
     bool uses_tokens = policy->auth.issuers_count > 0;
@@ -297,6 +309,7 @@ unsigned sr_policy_feature_level(const struct sr_policy *policy)
     }
     unsigned level = uses_tokens ? SR_LEVEL_IDENTITY_TOKENS : 1;
     level = max_level(level, uses_patterns ? SR_LEVEL_PATTERNS : 1);
+    level = max_level(level, level_of_declarations(policy));
     level = max_level(level, policy->repair != NULL ? SR_LEVEL_REPAIRS : 1);
     level = max_level(level, policy->approval != NULL ? SR_LEVEL_APPROVALS : 1);
     level = max_level(level, policy->attestations != NULL ? SR_LEVEL_ATTESTATIONS : 1);

@@ -65,10 +65,12 @@ struct sr_declared_access {
     bool prune; /* delete all other users and roles */
 };
 
+enum sr_declared_field_type { SR_FIELD_PLAIN, SR_FIELD_TIME, SR_FIELD_IGNORE_CASE };
+
 struct sr_declared_field {
     char **paths;
     unsigned paths_count;
-    unsigned type; /* a Strongroom__V1__IndexField__Type */
+    unsigned type; /* enum sr_declared_field_type */
 };
 
 struct sr_declared_index {

@@ -19,7 +19,7 @@ strongroom_library(sr_state
         backup/catalog_builder.c backup/claim_commands.c backup/series.c backup/stored_commands.c
         backup/predecessor.c backup/protection.c backup/remainder.c backup/successor.c backup/summary.c backup/used_targets.c
         audit/audit_apply.c audit/audit_offline.c audit/audit_sign.c audit/audit_state.c audit/audit_step.c
-        index/build.c index/conflicts.c index/extract.c index/find.c index/spans.c index/tuples.c
+        index/build.c index/case_fold.c index/conflicts.c index/extract.c index/find.c index/spans.c index/tuples.c
         index/update.c index/value.c index/derive.c index/rebuild.c
         kv/blob_command.c kv/compare.c kv/revision.c kv/txn.c kv/txn_path.c kv/txn_read.c
         watch/events.c

@@ -16,6 +16,8 @@
 #include "proto/command.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
+#include "storage/policy/index_definition.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/index/extract.h"
 #include "storage/state/index/find.h"
 
@@ -218,6 +220,12 @@ static void handle_find(struct sr_api *api, struct sr_call *call, ProtobufCMessa
 
 static void handle_create(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
+    unsigned level = sr_index_feature_level((const Strongroom__V1__IndexCreateRequest *)message);
+    /* A member of an earlier release would stop at a command with a field that it does not know. */
+    if (level > 1 && level > sr_store_feature_level(api->env->store)) {
+        sr_call_fail_api(call, SR_API_UPGRADE_INCOMPLETE);
+        return;
+    }
     api_policy_propose(api, call, SR_POLICY_CHANGE(CREATE_INDEX, create_index, (void *)message));
 }
 

@@ -9,6 +9,7 @@
 #include "proto/access_change.h"
 #include "proto/level.h"
 #include "proto/pending_action.h"
+#include "storage/policy/index_definition.h"
 #include "storage/state/control/values.h"
 
 static unsigned level_of_settings(Strongroom__V1__PolicySetting *const *settings, size_t count)
@@ -17,6 +18,12 @@ static unsigned level_of_settings(Strongroom__V1__PolicySetting *const *settings
     return sr_policy_unpack(settings, count, &policy, &(struct sr_err){0}) == SR_OK
                ? sr_policy_feature_level(&policy)
                : 1;
+}
+
+static unsigned level_of_index(const Strongroom__V1__IndexStatus *index)
+{
+    const Strongroom__V1__IndexCreateRequest definition = sr_index_definition_of(index);
+    return index->was_ready ? SR_LEVEL_INDEX_REPAIRS : sr_index_feature_level(&definition);
 }
 
 static unsigned level_of_action(const Strongroom__V1__PendingAction *action)
@@ -29,6 +36,9 @@ static unsigned level_of_action(const Strongroom__V1__PendingAction *action)
     }
     if (action->kind_case == SR_ACTION_KIND(DISCARD)) {
         return action->discard->has_missing_backups ? SR_LEVEL_MISSING_BACKUPS : 1;
+    }
+    if (action->kind_case == SR_ACTION_KIND(CREATE_INDEX)) {
+        return sr_index_feature_level(action->create_index);
     }
     bool changes_rule = action->kind_case == SR_ACTION_KIND(ACCESS) &&
                         action->access->change_case == SR_AUTH_CHANGE_KIND(ROLE_RULE);
@@ -53,7 +63,7 @@ static unsigned level_of_row(const struct sr_control_row *row, struct sr_arena *
     case SR_CONTROL_KIND(PENDING):
         return level_of_action(value->pending);
     case SR_CONTROL_KIND(INDEX):
-        return value->index->was_ready ? SR_LEVEL_INDEX_REPAIRS : 1;
+        return level_of_index(value->index);
     case SR_CONTROL_KIND(ERASURE):
         return value->erasure->is_final ? SR_LEVEL_FINAL_ERASURES : 1;
     default:

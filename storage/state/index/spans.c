@@ -9,6 +9,7 @@
 #include "base/rfc3339.h"
 #include "base/secret.h"
 #include "proto/message.h"
+#include "storage/state/index/case_fold.h"
 #include "storage/state/index/extract.h"
 
 struct builder {
@@ -49,6 +50,24 @@ static bool is_time_field(const Strongroom__V1__IndexStatus *index, size_t field
     return index->fields[field]->type == STRONGROOM__V1__INDEX_FIELD__TYPE__TIME;
 }
 
+/* Returns @text as @field compares it. The result may point into the empty buffer @folded. Numbers
+ * keep their meaning, because JSON accepts an exponent in both cases. */
+static const char *comparable(const Strongroom__V1__IndexField *field, const char *text,
+                              struct sr_buf *folded)
+{
+    if (!field->ignore_case) {
+        return text;
+    }
+    sr_case_fold(sr_bytes_of(text), folded);
+    return (const char *)folded->data;
+}
+
+static size_t comparable_size(const Strongroom__V1__IndexField *field, const char *text)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf folded = {0};
+    return strlen(comparable(field, text, &folded));
+}
+
 static bool is_time(const char *text)
 {
     struct sr_instant instant;
@@ -76,7 +95,8 @@ enum sr_api_error sr_spans_check(const Strongroom__V1__IndexStatus *index,
             if (!is_time(bounds[i])) {
                 return SR_API_FIND_TIME;
             }
-        } else if (strlen(bounds[i]) > sr_index_ordered_bytes(index)) {
+        } else if (comparable_size(index->fields[request->n_values], bounds[i]) >
+                   sr_index_ordered_bytes(index)) {
             /* Strings are ordered only by their first bytes, so a longer bound would select
              * arbitrary records. */
             return SR_API_FIND_BOUND;
@@ -97,12 +117,20 @@ static struct sr_span *add_span(struct builder *builder)
     return span;
 }
 
+static bool append_value(const struct builder *builder, struct sr_buf *out, size_t field,
+                         enum sr_index_type type, const char *text)
+{
+    SR_AUTO(sr_buf_wipe) struct sr_buf folded = {0};
+    return sr_index_append_text(out, type, comparable(builder->index->fields[field], text, &folded),
+                                builder->ordered);
+}
+
 static bool append_bound(const struct builder *builder, struct sr_buf *out, enum sr_index_type type,
                          bool is_end)
 {
     const char *text = is_end ? builder->request->end : builder->request->start;
     if (text[0] != 0) {
-        return sr_index_append_text(out, type, text, builder->ordered);
+        return append_value(builder, out, builder->request->n_values, type, text);
     }
     /* An open bound is the start of this type, or of the next one. */
     sr_buf_append_u8(out, (uint8_t)(type + is_end));
@@ -137,8 +165,7 @@ static void add_spans(struct builder *builder, size_t field)
          type++) {
         if (field == request->n_values) {
             add_bounded_span(builder, type);
-        } else if (sr_index_append_text(&builder->start, type, request->values[field],
-                                        builder->ordered)) {
+        } else if (append_value(builder, &builder->start, field, type, request->values[field])) {
             add_spans(builder, field + 1);
         }
         builder->start.size = size;

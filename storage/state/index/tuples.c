@@ -18,6 +18,7 @@
 
 #include "base/check.h"
 #include "storage/policy/json_path.h"
+#include "storage/state/index/case_fold.h"
 
 /* What encoding a value, and looking a tuple up among the others, costs in steps. */
 #define ENCODING_STEPS 4
@@ -25,6 +26,8 @@
  * far longer than visiting a value. */
 #define HASH_STEPS            32
 #define STRING_BYTES_PER_STEP 32
+/* Folding the case can search a table for each character. */
+#define FOLDED_BYTES_PER_STEP 2
 /* The paths are parsed for each record. */
 #define PATH_BYTES_PER_STEP 4
 
@@ -103,6 +106,18 @@ static bool use_value(struct search *search, size_t number, const struct sr_json
         return true;
     }
     search->fields[number].has_value = true;
+    SR_AUTO(sr_buf_wipe) struct sr_buf text = {0};
+    struct sr_json_value folded;
+    if (search->index->fields[number]->ignore_case && value->type == JSON_STRING) {
+        search->document->steps += value->size / FOLDED_BYTES_PER_STEP;
+        if (!is_within_steps(search)) {
+            return false;
+        }
+        sr_case_fold((struct sr_bytes){(const uint8_t *)value->string, value->size}, &text);
+        folded = (struct sr_json_value){
+            .type = JSON_STRING, .size = text.size, .string = (const char *)text.data};
+        value = &folded;
+    }
     size_t size = value->size;
     search->document->steps +=
         ENCODING_STEPS + size / STRING_BYTES_PER_STEP + (size > search->ordered ? HASH_STEPS : 0);
