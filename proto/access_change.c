@@ -19,6 +19,11 @@
 
 bool sr_role_is_built_in(const char *role)
 {
+    return sr_role_is_built_in_at_level_1(role) || strcmp(role, SR_ROLE_IMPORT_HISTORY) == 0;
+}
+
+bool sr_role_is_built_in_at_level_1(const char *role)
+{
     static const char *const names[] = {SR_ROOT, SR_ROLE_AUDIT, SR_ROLE_COMPACT, SR_ROLE_EXPORT,
                                         SR_ROLE_PRIVACY_OFFICER};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {

@@ -14,11 +14,14 @@
 #define SR_ROLE_AUDIT             "audit"
 #define SR_ROLE_COMPACT           "compact"
 #define SR_ROLE_EXPORT            "export"
+#define SR_ROLE_IMPORT_HISTORY    "import-history" /* from SR_LEVEL_ORIGINS on */
 #define SR_ROLE_PRIVACY_OFFICER   "privacy-officer"
 
 #define SR_AUTH_CHANGE_KIND(KIND) STRONGROOM__AUTH_CHANGE__CHANGE_##KIND
 
 bool sr_role_is_built_in(const char *role);
+/* The same, but only for the roles of release 0.9.0. Apply must use this at feature level 1. */
+bool sr_role_is_built_in_at_level_1(const char *role);
 
 /* Returns a static name such as "erase", or "?" for a kind that this version does not know. */
 const char *sr_rule_kind_name(Strongroom__V1__Rule__Kind kind);

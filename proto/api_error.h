@@ -317,6 +317,12 @@ enum sr_retry_class {
       "strongroom: value: a blob's descriptor cannot be written; copy or move the blob")           \
     X(BLOB_SOURCE, INVALID_ARGUMENT, NEVER,                                                        \
       "strongroom: blob: needs either upload or copy, and excludes value and ignore_value")        \
+    X(ORIGIN_DENIED, PERMISSION_DENIED, NEVER,                                                     \
+      "strongroom: a put with an origin requires the role `import-history`")                       \
+    X(ORIGIN_INVALID, INVALID_ARGUMENT, NEVER,                                                     \
+      "strongroom: origin: needs a time in the past and valid texts, and excludes ignore_value")   \
+    X(ORIGIN_OUTDATED, FAILED_PRECONDITION, NEVER,                                                 \
+      "strongroom: origin: the record has a write at that time or later")                          \
     X(BLOB_SOURCE_CHANGED, UNAVAILABLE, AGAIN,                                                     \
       "strongroom: the source of a blob changed concurrently: nothing was written; try again")     \
     X(BLOB_ARGUMENT, INVALID_ARGUMENT, NEVER,                                                      \

@@ -185,6 +185,31 @@ bool sr_command_puts(const Strongroom__Command *command)
             sr_txn_has_put(command->txn));
 }
 
+/* The decoder bounds the nesting. */
+static size_t count_origins(const Etcdserverpb__TxnRequest *txn)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        const Etcdserverpb__RequestOp *op =
+            i < txn->n_success ? txn->success[i] : txn->failure[i - txn->n_success];
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
+            count += op->request_put->origin != NULL;
+        } else if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN) {
+            count += count_origins(op->request_txn);
+        }
+    }
+    return count;
+}
+
+size_t sr_command_origins(const Strongroom__Command *command)
+{
+    if (command->operation_case == STRONGROOM__COMMAND__OPERATION_TXN) {
+        return count_origins(command->txn);
+    }
+    return command->operation_case == STRONGROOM__COMMAND__OPERATION_PUT &&
+           command->put->origin != NULL;
+}
+
 bool sr_command_allows_standby(struct sr_bytes packed, uint64_t member)
 {
     SR_AUTO(sr_arena_close) struct sr_arena arena;

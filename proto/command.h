@@ -70,6 +70,9 @@ const Strongroom__ErasureErase *sr_erasure_change_request(const Strongroom__Eras
 /* Whether @command may store a value or a part of an upload. */
 bool sr_command_puts(const Strongroom__Command *command);
 
+/* Counts the puts of @command that have an origin, in all branches. */
+size_t sr_command_origins(const Strongroom__Command *command);
+
 /* Whether @command changes a subject's retain-until date. It is the only policy command that
  * applications send, so the rules for administration do not apply to it. */
 static inline bool sr_command_sets_retention(const Strongroom__Command *command)

@@ -31,6 +31,8 @@
 #define SR_LEVEL_INDEX_REPAIRS 2
 /* IndexField.ignore_case. */
 #define SR_LEVEL_IGNORE_CASE 2
+/* PutRequest.origin, the origins of versions, and the role import-history. */
+#define SR_LEVEL_ORIGINS 2
 /* It also lets the first incremental backups of a new cluster continue its predecessor's. */
 #define SR_LEVEL_CONTINUED_BACKUPS 2
 /* It also lets erasures wait until backups that a takeover has found missing are discarded. */

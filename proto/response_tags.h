@@ -76,6 +76,11 @@ enum sr_wire_type {
     X(VERSION_COMPACT_REVISION, strongroom__v1__version, compact_revision, 8, VARINT)              \
     X(VERSION_PURGE_PENDING, strongroom__v1__version, purge_pending, 9, VARINT)                    \
     X(VERSION_END_USER_VERIFIED, strongroom__v1__version, end_user_verified, 10, VARINT)           \
+    X(VERSION_ORIGIN, strongroom__v1__version, origin, 11, LEN)                                    \
+    X(ORIGIN_TIME_MS, etcdserverpb__origin, time_ms, 1, VARINT)                                    \
+    X(ORIGIN_AUTHOR, etcdserverpb__origin, author, 2, LEN)                                         \
+    X(ORIGIN_ON_BEHALF_OF, etcdserverpb__origin, on_behalf_of, 3, LEN)                             \
+    X(ORIGIN_PURPOSE, etcdserverpb__origin, purpose, 4, LEN)                                       \
     X(VERSION_SIZE, strongroom__v1__version, size, 4, VARINT)                                      \
     X(VERSION_AUTHOR, strongroom__v1__version, author, 5, LEN)                                     \
     X(VERSION_ON_BEHALF_OF, strongroom__v1__version, on_behalf_of, 6, LEN)                         \

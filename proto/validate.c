@@ -4,6 +4,7 @@
  */
 #include "proto/validate.h"
 
+#include "proto/attribution.h"
 #include "proto/blob.h"
 #include "proto/internal_key.h"
 #include "proto/limits.h"
@@ -22,6 +23,13 @@ enum sr_api_error sr_validate_range(const Etcdserverpb__RangeRequest *request)
     return known ? SR_API_NONE : SR_API_INVALID_SORT;
 }
 
+static bool is_valid_origin(const Etcdserverpb__Origin *origin)
+{
+    return origin->time_ms > 0 && sr_attribution_is_valid(sr_bytes_of(origin->author)) &&
+           sr_attribution_is_valid(sr_bytes_of(origin->on_behalf_of)) &&
+           sr_attribution_is_valid(sr_bytes_of(origin->purpose));
+}
+
 enum sr_api_error sr_validate_put(const Etcdserverpb__PutRequest *request)
 {
     if (request->key.len == 0) {
@@ -38,6 +46,9 @@ enum sr_api_error sr_validate_put(const Etcdserverpb__PutRequest *request)
     }
     if (request->blob == NULL && sr_value_is_descriptor(sr_bytes_from(request->value))) {
         return SR_API_BLOB_DESCRIPTOR;
+    }
+    if (request->origin != NULL && (request->ignore_value || !is_valid_origin(request->origin))) {
+        return SR_API_ORIGIN_INVALID;
     }
     if (sr_key_is_internal(sr_bytes_from(request->key))) {
         return SR_API_KEY_INTERNAL;

@@ -42,7 +42,15 @@ struct sr_version {
     bool encrypted;       /* the value is encrypted with its subject's key (subject_value.h) */
     uint16_t author_size; /* of its packed author (version_author.h); 0: it has none */
     uint64_t time_ms;     /* the commit time of its revision, since 1970 (decision 0089) */
+    uint64_t origin_ms;   /* the time that an import has stated (decision 0432); 0: none */
 };
+
+/* The time from which the retention of @version counts. Unlike commit times, these are not ordered
+ * by revision, so a search by time must not use them. */
+static inline uint64_t sr_version_written_ms(const struct sr_version *version)
+{
+    return version->origin_ms != 0 ? version->origin_ms : version->time_ms;
+}
 
 /* The size of the value in a response, plus the overhead of its subject's encryption at most.
  * Limits on memory and work use this size. The stored size would let a value that compresses well

@@ -67,6 +67,11 @@ void sr_statehash_event(struct sr_statehash *hash, struct sr_bytes key, struct s
         update(hash, head, 1 + 2);
         update(hash, author.data, author.size);
     }
+    if (version->origin_ms > 0) {
+        head[0] = SR_HASH_ORIGIN;
+        sr_put_u64(head + 1, version->origin_ms);
+        update(hash, head, 1 + 8);
+    }
     /* The value is hashed as the Raft log has it, so all members hash the same bytes, and none has
      * to decompress it. Compressed bytes would mean something else in an uncompressed value, so the
      * hash must include that difference. The same holds for encryption with a subject's key, which

@@ -46,6 +46,7 @@ enum sr_hash_kind {
     SR_HASH_POLICY,
     SR_HASH_DICTIONARIES,
     SR_HASH_AUTHOR, /* no system record: precedes a put or a delete that has an author */
+    SR_HASH_ORIGIN, /* likewise: precedes a put that has the time of an origin */
 };
 
 struct sr_statehash;

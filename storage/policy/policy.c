@@ -8,6 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "proto/access_change.h"
 #include "proto/identity.h"
 #include "proto/level.h"
 #include "proto/subject.h"
@@ -295,6 +296,15 @@ static unsigned level_of_declarations(const struct sr_policy *policy)
         const Strongroom__V1__IndexCreateRequest request =
             sr_declared_index_request(&policy->indexes[i], &fields);
         level = max_level(level, sr_index_feature_level(&request));
+    }
+    /* Release 0.9.0 accepts this role only if the file declares it, as an ordinary one. */
+    const struct sr_declared_access *access = policy->access;
+    for (unsigned i = 0; access != NULL && i < access->users_count; i++) {
+        const struct sr_declared_user *user = &access->users[i];
+        if (sr_policy_lists(user->roles, user->roles_count, SR_ROLE_IMPORT_HISTORY) &&
+            sr_declared_role(access, SR_ROLE_IMPORT_HISTORY) == NULL) {
+            level = max_level(level, SR_LEVEL_ORIGINS);
+        }
     }
     return level;
 }

@@ -16,6 +16,7 @@
  * turns that into the client's error. Every other status passes through, and stops the node.
  */
 #include "base/check.h"
+#include "proto/access_change.h"
 #include "proto/attribution.h"
 #include "proto/budgets.h"
 #include "proto/command.h"
@@ -36,6 +37,7 @@
 #include "storage/state/history/purged_result.h"
 #include "storage/state/index/update.h"
 #include "storage/state/kv/blob_command.h"
+#include "storage/state/kv/origin.h"
 #include "storage/state/kv/revision.h"
 #include "storage/state/kv/txn.h"
 #include "storage/state/lease/lease.h"
@@ -77,6 +79,7 @@ static int apply_put(struct sr_change *change, const Etcdserverpb__PutRequest *r
      * changed since the command was built, and the record must not refer to chunks that are
      * gone. */
     SR_TRY(sr_blob_check(change->view, request, err));
+    SR_TRY(sr_origin_check(change, request, err));
     SR_TRY(sr_cost_put(change->cost, request, err));
     SR_AUTO(sr_index_plan_close) struct sr_index_plan indexes = {.change = change};
     /* The uncompressed sizes are read through a cursor. Planning uses a copy, because sr_change_put
@@ -309,6 +312,11 @@ static int check_caller(struct sr_store *store, const Strongroom__Command *comma
         return SR_OK;
     }
     SR_TRY(sr_reject(err, sr_access_authorize(access, command)));
+    /* An origin names another author, and starts the retention early. Not even root may do that. */
+    if (sr_command_origins(command) > 0 &&
+        !sr_access_has_role(access, command->user, SR_ROLE_IMPORT_HISTORY)) {
+        return sr_reject(err, SR_API_ORIGIN_DENIED);
+    }
     /* Even an authorized administrator may not discard the replicas or the history of protected
      * keys alone, by removing members or compacting. */
     SR_TRY(sr_reject(err, sr_safeguards_check(store, command)));

@@ -61,7 +61,7 @@ def test_each_json_path_of_the_baseline_has_the_same_method():
 @pytest.mark.parametrize(
     "old, new, rule",
     [
-        ("blob = 100", "blob = 101", "FIELD_NO_DELETE"),
+        ("blob = 100", "blob = 199", "FIELD_NO_DELETE"),
         ("int64 limit", "int32 limit", "FIELD_SAME_TYPE"),
         ("bool keys_only", "bool keysOnly", "FIELD_SAME_NAME"),  # the gateway writes this name, and not the JSON name
         ("blob = 100", 'blob = 100 [json_name = "file"]', "FIELD_SAME_JSON_NAME"),

@@ -11,14 +11,27 @@
 #include "node/api/kv/mistakes.h"
 #include "node/config/config.h"
 #include "proto/command.h"
+#include "proto/level.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
 #include "proto/validate.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/kv/txn_read.h"
 #include "storage/state/range/range.h"
 #include "storage/state/values/command_values.h"
 
 /* ---- Writes ---- */
+
+static void propose_puts(struct sr_api *api, struct sr_call *call, Strongroom__Command *command)
+{
+    /* A member of an earlier release would stop at a command with a field that it does not know. */
+    if (sr_command_origins(command) > 0 &&
+        sr_store_feature_level(api->env->store) < SR_LEVEL_ORIGINS) {
+        sr_call_fail_api(call, SR_API_UPGRADE_INCOMPLETE);
+        return;
+    }
+    api_propose(api, call, command);
+}
 
 static void handle_put(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
 {
@@ -32,7 +45,7 @@ static void handle_put(struct sr_api *api, struct sr_call *call, ProtobufCMessag
         return;
     }
     Strongroom__Command command = SR_COMMAND(PUT, put, request);
-    api_propose(api, call, &command);
+    propose_puts(api, call, &command);
 }
 
 static void handle_delete_range(struct sr_api *api, struct sr_call *call, ProtobufCMessage *message)
@@ -63,7 +76,7 @@ static void propose_txn(struct sr_api *api, struct sr_call *call,
                         const Etcdserverpb__TxnRequest *request)
 {
     Strongroom__Command command = SR_COMMAND(TXN, txn, sr_unconst(request));
-    api_propose(api, call, &command);
+    propose_puts(api, call, &command);
 }
 
 /* ---- Range ---- */

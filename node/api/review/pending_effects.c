@@ -418,6 +418,8 @@ static const char *rights_of(const char *role)
         {SR_ROLE_AUDIT, "reading the audit log and the policy"},
         {SR_ROLE_COMPACT, "removing the earlier versions of records that are not retained"},
         {SR_ROLE_EXPORT, "exporting the store without encryption"},
+        {SR_ROLE_IMPORT_HISTORY, "writing records with past times and authors, from which their "
+                                 "retention counts"},
         {SR_ROLE_PRIVACY_OFFICER, "reading the audit log, and requesting and confirming erasures, "
                                   "purges, and changes of holds and retention"}};
     for (size_t i = 0; i < sizeof(rights) / sizeof(rights[0]); i++) {

@@ -20,7 +20,11 @@
 #define ENCRYPTED_BIT  UINT32_C(0x40000000)
 #define COMPRESSED_BIT UINT32_C(0x20000000)
 #define AUTHOR_BIT     UINT32_C(0x10000000)
-#define FLAG_BITS      (TOMBSTONE_BIT | ENCRYPTED_BIT | COMPRESSED_BIT | AUTHOR_BIT)
+#define ORIGIN_BIT     UINT32_C(0x08000000)
+#define FLAG_BITS      (TOMBSTONE_BIT | ENCRYPTED_BIT | COMPRESSED_BIT | AUTHOR_BIT | ORIGIN_BIT)
+/* In the short form, this flag shares a word with the author's size. */
+#define SHORT_ORIGIN_BIT 0x8000
+_Static_assert(SR_VERSION_AUTHOR_BYTES_MAX < SHORT_ORIGIN_BIT, "the flag is no part of a size");
 
 static int invalid_header(int64_t revision, struct sr_err *err)
 {
@@ -61,11 +65,16 @@ void sr_header_pack(uint8_t *out, const struct sr_version *version)
     sr_put_u32(out + 28, version->value_size | (version->tombstone ? TOMBSTONE_BIT : 0) |
                              (version->encrypted ? ENCRYPTED_BIT : 0) |
                              (version->author_size > 0 ? AUTHOR_BIT : 0) |
+                             (version->origin_ms > 0 ? ORIGIN_BIT : 0) |
                              (version->plain_size > 0 ? COMPRESSED_BIT : 0));
     sr_put_u64(out + 32, version->time_ms);
     uint8_t *end = pack_plain_size(out + 40, version);
     if (version->author_size > 0) {
         sr_put_u16(end, version->author_size);
+        end += 2;
+    }
+    if (version->origin_ms > 0) {
+        sr_put_u64(end, version->origin_ms);
     }
 }
 
@@ -96,6 +105,9 @@ int sr_header_read(struct sr_reader *reader, int64_t revision, struct sr_version
             return invalid_header(revision, err);
         }
     }
+    if ((size & ORIGIN_BIT) != 0 && (version.origin_ms = sr_read_u64(reader)) == 0) {
+        return invalid_header(revision, err);
+    }
     /* This version will be stored in the short form, which cannot represent a create revision
      * outside this range, or a negative version. It would also turn an encrypted value with version
      * 0 into a tombstone. */
@@ -118,8 +130,12 @@ static uint8_t *pack_short(uint8_t *out, const struct sr_version *version)
                                  (version->tombstone || version->encrypted));
     out = sr_put_varint(out, (uint64_t)version->lease);
     out = sr_put_varint(out, version->time_ms);
-    sr_put_u16(out, version->author_size);
-    return out + 2;
+    if (version->origin_ms == 0) {
+        sr_put_u16(out, version->author_size);
+        return out + 2;
+    }
+    sr_put_u16(out, (uint16_t)(version->author_size | SHORT_ORIGIN_BIT));
+    return sr_put_varint(out + 2, version->origin_ms);
 }
 
 static void unpack_short(struct sr_reader *reader, struct sr_version *version)
@@ -135,7 +151,11 @@ static void unpack_short(struct sr_reader *reader, struct sr_version *version)
     version->encrypted = number > 1 && (number & 1) != 0;
     version->lease = (int64_t)sr_read_varint(reader);
     version->time_ms = sr_read_varint(reader);
-    version->author_size = sr_read_u16(reader);
+    uint16_t author_size = sr_read_u16(reader);
+    bool has_origin = (author_size & SHORT_ORIGIN_BIT) != 0;
+    version->author_size = (uint16_t)(author_size & ~SHORT_ORIGIN_BIT);
+    version->origin_ms = has_origin ? sr_read_varint(reader) : 0;
+    reader->failed = reader->failed || (has_origin && version->origin_ms == 0);
 }
 
 /* A failure of the reader persists, so this one test covers all earlier fields. The packers leave

@@ -14,6 +14,10 @@
  * of the value size flags that; in a record, the header's size does. The long form then ends with
  * the author's size (u16) if there is an author, which the fourth highest bit flags.
  *
+ * An imported version also has the time of its origin (feature level 2). The long form ends with it
+ * as a u64, which the fifth highest bit flags. The short form has it as a varint after the author's
+ * size, whose highest bit flags it.
+ *
  * The second highest bit of the long form's value size flags a value that is encrypted with its
  * subject's key. The short form flags that with the tombstone bit and a version above 0. A
  * tombstone always has version 0, so the two cannot be confused.
@@ -29,16 +33,17 @@
 
 #include "storage/mvcc/mvcc.h"
 
-/* This fits every form. The longest is that of the index: four varints of up to 10 bytes, 5 bytes
+/* This fits every form. The longest is that of the index: five varints of up to 10 bytes, 5 bytes
  * for sub, two sizes of 4, and one of 2. */
-#define SR_ANY_HEADER_BYTES 56
+#define SR_ANY_HEADER_BYTES 66
 
 /* The long form, which snapshots and backups use. LMDB stores the short form. The plain size lets a
  * command be charged for a compressed value without decompressing it, and bounds the output when it
  * is decompressed. */
 static inline size_t sr_header_bytes(const struct sr_version *version)
 {
-    return 40U + (version->plain_size > 0 ? 4U : 0U) + (version->author_size > 0 ? 2U : 0U);
+    return 40U + (version->plain_size > 0 ? 4U : 0U) + (version->author_size > 0 ? 2U : 0U) +
+           (version->origin_ms > 0 ? 8U : 0U);
 }
 /* Writes sr_header_bytes to @out. */
 void sr_header_pack(uint8_t *out, const struct sr_version *version);

@@ -365,7 +365,8 @@ static bool headers_agree(const struct sr_version *a, const struct sr_version *b
     return a->create_revision == b->create_revision && a->version == b->version &&
            a->lease == b->lease && a->time_ms == b->time_ms && a->value_size == b->value_size &&
            a->tombstone == b->tombstone && a->encrypted == b->encrypted &&
-           a->plain_size == b->plain_size && a->author_size == b->author_size;
+           a->plain_size == b->plain_size && a->author_size == b->author_size &&
+           a->origin_ms == b->origin_ms;
 }
 
 int sr_record_read(struct sr_decryptor *decryptor, MDB_cursor *cursor,

@@ -15,6 +15,7 @@
  */
 #include "storage/state/audit/audit_apply.h"
 #include "proto/attribution.h"
+#include "proto/command.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -228,7 +229,8 @@ static bool is_rejected_early(enum sr_api_error error)
            error == SR_API_REQUEST_CANCELED || error == SR_API_NO_SPACE ||
            error == SR_API_CORRUPT || error == SR_API_TOO_MANY_REQUESTS ||
            error == SR_API_CERTIFICATE_REVOKED || error == SR_API_IDENTITY_REVOKED ||
-           error == SR_API_ADMINISTRATOR_REVOKED || error == SR_API_KEY_NOT_BOUND;
+           error == SR_API_ADMINISTRATOR_REVOKED || error == SR_API_KEY_NOT_BOUND ||
+           error == SR_API_ORIGIN_DENIED;
 }
 
 /* Removes the reads that span subjects from @keys. The entry of the response has their result. */
@@ -436,6 +438,12 @@ int sr_audit_after(struct sr_store *store, const Strongroom__Command *command,
         sr_audit_describe_destruction(&audit->description, audit->erasure, command->wall_ms);
     }
     describe_approval(audit, command, error);
+    /* The entry keeps its own time and caller. It only shows that the command has stated others. */
+    size_t origins = sr_command_origins(command);
+    if (origins > 0) {
+        describe_command(&audit->description, command, error);
+        sr_audit_detail(&audit->description, "origins", "%zu", origins);
+    }
     struct sr_audit_entry entry = {.time_ms = command->wall_ms};
     /* The field has the size of the certificate's serial number, that number, and the address. */
     struct sr_reader client = sr_reader_of(command->client.data, command->client.len);

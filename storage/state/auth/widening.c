@@ -155,7 +155,9 @@ static bool reaches(const Strongroom__Role *role, const struct sr_key_ranges *ke
  * not show what it reaches. */
 static bool is_guarded_role(const struct sr_widening_scope *scope, const char *name)
 {
-    return sr_role_is_built_in(name) || reaches(find_role(scope, name), scope->keys) ||
+    bool is_built_in =
+        scope->is_level_1 ? sr_role_is_built_in_at_level_1(name) : sr_role_is_built_in(name);
+    return is_built_in || reaches(find_role(scope, name), scope->keys) ||
            was_guarded(scope->users, ROLE_NAME, name) ||
            is_pending(scope, name, sr_access_change_role, "access.roles[");
 }
@@ -209,7 +211,8 @@ void sr_remember_guarded_names(struct sr_arena *arena, Strongroom__AuthState *us
     for (size_t i = 0; i < users->n_users; i++) {
         const Strongroom__User *user = users->users[i];
         for (size_t k = 0; k < user->n_roles; k++) {
-            if (sr_role_is_built_in(user->roles[k]) ||
+            /* The role import-history reaches no key without another role, which counts here. */
+            if (sr_role_is_built_in_at_level_1(user->roles[k]) ||
                 was_guarded(users, ROLE_NAME, user->roles[k])) {
                 remember(users, USER_NAME, user->name);
             }

@@ -24,6 +24,7 @@ struct sr_widening_scope {
     const struct sr_key_ranges *keys;
     const Strongroom__V1__PolicyState *policy; /* for its pending actions */
     const struct sr_policy *settings;          /* for its issuers; may be NULL */
+    bool is_level_1; /* the cluster is at that feature level, which has fewer built-in roles */
 };
 
 /* Whether @change, which need not be valid, can let a client do more with the keys of @scope, now

@@ -4,6 +4,7 @@
  * key prefix, and its period starts at the last put or delete of any of them. The listing therefore
  * scans the keys, including deleted ones, and skips the rest of a subject at its first recent
  * write. The work of a page is bounded, so a page can end within a subject, or list none.
+ * An imported version counts with the time of its origin.
  * A subject with a retain-until date (retain_until.h) is due after that day, whatever its writes.
  *
  * Keys name people, so their buffers are wiped.
@@ -45,8 +46,8 @@ static int note_write(struct sr_view *view, struct sr_bytes key, struct sr_versi
 {
     /* A compacted deletion does not count, because other members may have removed it already. */
     int status = version.tombstone ? sr_view_check_retained(view, key, &version, err) : SR_OK;
-    if (status == SR_OK && version.time_ms > *last_write_ms) {
-        *last_write_ms = version.time_ms;
+    if (status == SR_OK && sr_version_written_ms(&version) > *last_write_ms) {
+        *last_write_ms = sr_version_written_ms(&version);
     }
     return status == SR_NOT_FOUND ? SR_OK : status;
 }
@@ -89,7 +90,7 @@ int sr_due_find_last_write(struct sr_view *view, const struct sr_interval *keys,
         }
         SR_TRY(note_revision(view, key, version, &ret->revision, err));
         /* The deletes of an earlier erasure are not writes of the subject. */
-        if (version.time_ms > ret->time_ms &&
+        if (sr_version_written_ms(&version) > ret->time_ms &&
             (!version.tombstone || version.mod_revision > erased)) {
             SR_TRY(note_write(view, key, version, &ret->time_ms, err));
         }

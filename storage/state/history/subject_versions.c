@@ -13,6 +13,7 @@
 #include "base/rfc3339.h"
 #include "proto/access_change.h"
 #include "proto/message.h"
+#include "proto/origin_json.h"
 #include "proto/rejection.h"
 #include "storage/mvcc/erasure/subject_value.h"
 #include "storage/mvcc/history/retention.h"
@@ -113,6 +114,7 @@ static void set_metadata(json_t *line, const Strongroom__V1__Version *version)
         sr_json_set_bool(line, "end_user_verified", version->end_user_verified);
     }
     set_unless_empty(line, "purpose", version->purpose);
+    sr_json_set_origin(line, version->origin);
 }
 
 /* Adds the value at @revision to @line, or describes its blob and makes that the current one. */

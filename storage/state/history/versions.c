@@ -97,13 +97,21 @@ static void append_text(struct sr_buf *body, enum sr_response_tag tag, struct sr
     }
 }
 
-static void append_author(struct sr_buf *body, struct sr_bytes author)
+static void append_author(struct sr_buf *body, struct sr_bytes author, uint64_t origin_ms)
 {
     struct sr_version_author fields = sr_version_author_unpack(author);
     append_text(body, SR_TAG_VERSION_AUTHOR, fields.name);
     append_text(body, SR_TAG_VERSION_ON_BEHALF_OF, fields.on_behalf_of);
     append_text(body, SR_TAG_VERSION_PURPOSE, fields.purpose);
     sr_response_number(body, SR_TAG_VERSION_END_USER_VERIFIED, fields.is_end_user_verified);
+    if (origin_ms != 0) {
+        size_t origin = sr_response_begin(body, SR_TAG_VERSION_ORIGIN);
+        sr_response_number(body, SR_TAG_ORIGIN_TIME_MS, (int64_t)origin_ms);
+        append_text(body, SR_TAG_ORIGIN_AUTHOR, fields.origin_name);
+        append_text(body, SR_TAG_ORIGIN_ON_BEHALF_OF, fields.origin_on_behalf_of);
+        append_text(body, SR_TAG_ORIGIN_PURPOSE, fields.origin_purpose);
+        sr_response_end(body, origin);
+    }
 }
 
 int sr_versions_append_fields(struct sr_buf *body, struct sr_view *view, struct sr_bytes key,
@@ -120,7 +128,7 @@ int sr_versions_append_fields(struct sr_buf *body, struct sr_view *view, struct 
     sr_response_number(body, SR_TAG_VERSION_SIZE, plain_size_of(version));
     SR_AUTO(sr_buf_wipe) struct sr_buf author = {0};
     SR_TRY(sr_view_author(view, key, version, &author, err));
-    append_author(body, sr_buf_bytes(&author));
+    append_author(body, sr_buf_bytes(&author), version->origin_ms);
     return SR_OK;
 }
 

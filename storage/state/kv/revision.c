@@ -20,6 +20,7 @@
 #include "storage/mvcc/shares/shares.h"
 #include "storage/state/blob/format.h"
 #include "storage/state/index/update.h"
+#include "storage/state/kv/origin.h"
 #include "storage/state/range/response.h"
 #include "storage/state/subject/subject_command.h"
 #include "storage/state/values/command_values.h"
@@ -39,18 +40,17 @@ static void note_obsolete(struct sr_change *change, struct sr_bytes key, size_t 
     }
 }
 
-/* Adds one version. Every event of a change passes through here, so the hash and the leases cannot
- * miss one. @lease_before is the lease of the replaced version. The key is detached from that,
- * whose expiry must no longer delete it, unless the new version has the same lease. */
-static void add_event(struct sr_change *change, struct sr_bytes key, struct sr_bytes value,
-                      struct sr_version version, int64_t lease_before)
+/* Adds one version by the packed @author. Every event of a change passes through here, so the hash
+ * and the leases cannot miss one. @lease_before is the lease of the replaced version. The key is
+ * detached from that, whose expiry must no longer delete it, unless the new version has the same
+ * lease. */
+static void add_event_by(struct sr_change *change, struct sr_bytes author, struct sr_bytes key,
+                         struct sr_bytes value, struct sr_version version, int64_t lease_before)
 {
     sr_check(change->store != NULL && change->events < UINT32_MAX);
     version.mod_revision = change->base_revision + 1;
     version.sub = change->events;
     version.value_size = (uint32_t)value.size;
-    /* An internal key has no history that a client could list, and may outlive an erasure. */
-    struct sr_bytes author = sr_key_is_internal(key) ? (struct sr_bytes){0} : change->author;
     version.author_size = (uint16_t)author.size;
     /* The time comes from the log entry, so that all members store the same one. The timeline keeps
      * it from decreasing, because reads of the past bisect these times. */
@@ -71,6 +71,15 @@ static void add_event(struct sr_change *change, struct sr_bytes key, struct sr_b
     sr_lease_move_key(change->store, key, lease_before, version.lease);
     sr_statehash_event(change->hash, key, value, author, &version);
     change->events++;
+}
+
+/* The same with the author of @change. */
+static void add_event(struct sr_change *change, struct sr_bytes key, struct sr_bytes value,
+                      struct sr_version version, int64_t lease_before)
+{
+    /* An internal key has no history that a client could list, and may outlive an erasure. */
+    struct sr_bytes author = sr_key_is_internal(key) ? (struct sr_bytes){0} : change->author;
+    add_event_by(change, author, key, value, version, lease_before);
 }
 
 int sr_change_set_internal(struct sr_change *change, struct sr_bytes key, struct sr_bytes value,
@@ -165,7 +174,9 @@ int sr_change_put(struct sr_change *change, const Etcdserverpb__PutRequest *requ
         version.plain_size = (uint32_t)value.size - SR_BLOB_TRAILER_BYTES -
                              (version.encrypted ? SR_SUBJECT_OVERHEAD_BYTES : 0);
     }
-    add_event(change, key, value, version, old.lease);
+    uint8_t author[SR_VERSION_AUTHOR_BYTES_MAX];
+    version.origin_ms = request->origin != NULL ? request->origin->time_ms : 0;
+    add_event_by(change, sr_origin_author(change, request, author), key, value, version, old.lease);
     if (exists) {
         note_obsolete(change, key, old.value_size + old.author_size);
     }

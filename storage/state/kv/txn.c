@@ -26,6 +26,7 @@
 #include "storage/mvcc/lease/leases.h"
 #include "storage/state/blob/source.h"
 #include "storage/state/index/update.h"
+#include "storage/state/kv/origin.h"
 #include "storage/state/kv/revision.h"
 #include "storage/state/kv/txn_path.h"
 #include "storage/state/range/range.h"
@@ -59,6 +60,7 @@ static int check_put(struct run *run, const Etcdserverpb__PutRequest *put, struc
     if (put->lease != 0 && !sr_lease_find(run->change->store, put->lease, &lease)) {
         return sr_reject(err, SR_API_LEASE_NOT_FOUND);
     }
+    SR_TRY(sr_origin_check(run->change, put, err));
     /* A put can publish a blob, a large value that was uploaded in chunks. If that has changed or
      * is incomplete, the record would refer to chunks that do not exist. */
     return sr_blob_check(run->change->view, put, err);

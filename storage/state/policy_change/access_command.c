@@ -52,7 +52,8 @@ bool sr_access_command_widens(struct sr_store *store, const Strongroom__Command 
                                                 sr_access_auth_state(store->apply_context->access),
                                             .keys = sr_access_guarded_keys(store, command),
                                             .policy = state,
-                                            .settings = sr_policy_current(store)};
+                                            .settings = sr_policy_current(store),
+                                            .is_level_1 = sr_apply_feature_level(store) <= 1};
     if (!sr_access_change_widens(&scope, command->auth)) {
         return false;
     }

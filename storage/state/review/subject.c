@@ -57,9 +57,10 @@ static void add_version(struct totals *totals, const Strongroom__V1__Version *ve
     sr_buf_clear(&totals->last_key);
     sr_buf_append(&totals->last_key, key.data, key.size);
     totals->records += !version->deleted;
+    uint64_t written_ms = version->origin != NULL ? version->origin->time_ms : version->time_ms;
     if ((!version->deleted || version->kv->mod_revision > erased) &&
-        version->time_ms > totals->last_write_ms) {
-        totals->last_write_ms = version->time_ms;
+        written_ms > totals->last_write_ms) {
+        totals->last_write_ms = written_ms;
     }
 }
 

@@ -43,12 +43,14 @@ static void extreme_header_values_round_trip(void **state)
     static const struct sr_version versions[] = {
         {.create_revision = 2, .mod_revision = 2, .version = 1},
         {.mod_revision = INT64_MAX, .tombstone = true},
-        {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, INT32_MAX / 8, 0, false, false, 0, UINT64_MAX},
-        {1, 129, 64, INT64_MIN, 128, 16384, 0, false, false, 0, 0},
-        {2, 2, 1, 0, 0, 34, 0, false, true, 0, 1800000000000},
-        {2, 2, 1, 0, 0, 34, 4096, false, true, 0, 1800000000000},
+        {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, INT32_MAX / 16, 0, false, false, 0, UINT64_MAX,
+         0},
+        {1, 129, 64, INT64_MIN, 128, 16384, 0, false, false, 0, 0, 0},
+        {2, 2, 1, 0, 0, 34, 0, false, true, 0, 1800000000000, 0},
+        {2, 2, 1, 0, 0, 34, 4096, false, true, 0, 1800000000000, 0},
+        {2, 2, 1, 0, 0, 34, 0, false, true, 0, 1800000000000, 1},
         {1, INT64_MAX, INT64_MAX, -1, UINT32_MAX, 1, SR_REQUEST_BYTES_CEILING, false, false,
-         SR_VERSION_AUTHOR_BYTES_MAX, UINT64_MAX},
+         SR_VERSION_AUTHOR_BYTES_MAX, UINT64_MAX, UINT64_MAX},
     };
     (void)state;
     for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++) {
