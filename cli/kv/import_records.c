@@ -24,6 +24,7 @@
 #include "base/check.h"
 #include "base/hex.h"
 #include "cli/kv/import_erasures.h"
+#include "cli/kv/import_fields.h"
 #include "cli/kv/loader.h"
 #include "cli/kv/subject_set.h"
 #include "proto/blob.h"
@@ -112,6 +113,7 @@ static int process_blob_data(struct pass *pass, const json_t *object, struct sr_
         return sr_err_set(err, SR_INVALID, "the preceding blob is incomplete");
     }
     SR_TRY(text_from_json(object, "data", &pass->value, err));
+    SR_TRY(import_fields_check(object, IMPORT_BLOB_DATA, err));
     if ((json_int_t)pass->value.size > pass->blob_size - pass->blob_offset) {
         return sr_err_set(err, SR_INVALID, "the blob has more data than its size");
     }
@@ -249,6 +251,7 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
     }
     SR_TRY(text_from_json(object, "key", &pass->key, err));
     SR_TRY(parse_content(pass, object, err));
+    SR_TRY(import_fields_check(object, has_type(object, "blob") ? IMPORT_BLOB : IMPORT_VALUE, err));
     if (pass->key.size == 0 || pass->key.size > SR_KEY_BYTES_MAX) {
         return sr_err_set(err, SR_INVALID, "the key must have 1 to %d bytes", SR_KEY_BYTES_MAX);
     }
@@ -274,6 +277,7 @@ static int parse_line(struct pass *pass, struct sr_bytes line, struct sr_json_tr
                       struct sr_err *err)
 {
     SR_TRY(sr_json_parse(line, tree, err));
+    import_fields_remove_ignored(pass->ctx, tree->root);
     return tree->size == line.size
                ? process_record(pass, tree->root, err)
                : sr_err_set(err, SR_INVALID, "unexpected data after the record");
@@ -423,14 +427,17 @@ static int import_file(struct command_context *ctx)
 }
 
 const struct command import_commands[] = {
-    COMMAND("import", "FILE", import_file, "import records from JSON lines",
-            "Writes records in many transactions, replacing those with the same keys. FILE, or - "
-            "for standard input, has one record per line, as `strongroom export` prints them. A "
-            "file is validated before anything is written. To migrate from etcd, see `strongroom "
-            "cluster import-etcd`.\n"
-            "    {\"key\": \"person/1\", \"value\": \"Ann\"}",
-            OPTIONS(OPTION("--with-leased",
-                           "also import records that had a lease; they will never expire"),
-                    OPTION("--partial", "accept lines of an export without its summary")),
-            REMOTE_OPTIONS),
+    COMMAND(
+        "import", "FILE", import_file, "import records from JSON lines",
+        "Writes records in many transactions, replacing those with the same keys. FILE, or - "
+        "for standard input, has one record per line, as `strongroom export` prints them. A "
+        "file is validated before anything is written. To migrate from etcd, see `strongroom "
+        "cluster import-etcd`.\n"
+        "    {\"key\": \"person/1\", \"value\": \"Ann\"}",
+        OPTIONS(
+            OPTION("--with-leased", "also import records that had a lease; they will never expire"),
+            OPTION("--partial", "accept lines of an export without its summary"),
+            OPTION("--ignore-field NAME", "discard this field of each line instead of rejecting it",
+                   .max_count = 64)),
+        REMOTE_OPTIONS),
     {0}};

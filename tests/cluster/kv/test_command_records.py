@@ -291,6 +291,18 @@ def test_export_and_import(sr, tmp_path):
     assert sr.cluster.revision() - deleted["revision"] < 40
 
 
+@pytest.mark.parametrize(
+    "field, value", [("time", "2019-03-01T10:00:00Z"), ("ttl", 60), ("lease", 7), ("media_type", "text/plain")]
+)
+def test_import_rejects_a_field_that_it_would_discard(sr, tmp_path, field, value):
+    path, key = tmp_path / "in", f"discarded/{field}"
+    path.write_bytes(lines_of([(key, "a")]) + b"\n" + json.dumps({"key": key, "value": "b", field: value}).encode())
+    assert f'the field "{field}"' in sr.fails(2, "import", path)
+    sr.fails(3, "get", key)
+    sr("import", path, "--ignore-field", field)
+    assert sr("get", key) == b"b"
+
+
 def test_import_keeps_the_last_line_for_a_key(sr):
     sr("import", "-", stdin=lines_of([("d/0", "a"), *((f"d/{i % 150}", str(i)) for i in range(600))]))
     assert sorted(int(record["value"]) for record in sr.json("list", "d/")) == list(range(450, 600))
