@@ -22,7 +22,7 @@ add_executable(strongroom
     history/changes.c history/history.c history/revert.c history/revert_plan.c history/revert_writer.c
     index/find.c index/index.c
     kv/blob.c kv/export.c kv/export_file.c kv/export_lines.c kv/export_passes.c kv/export_subject.c
-    kv/import_erasures.c kv/import_fields.c kv/import_records.c
+    kv/import_erasures.c kv/import_fields.c kv/import_keys.c kv/import_origin.c kv/import_records.c kv/import_template.c
     kv/kv.c kv/loader.c kv/records.c kv/subject_set.c kv/txn.c
     lease/lease.c
     login/credential.c login/device_flow.c login/login.c login/oauth.c login/store.c

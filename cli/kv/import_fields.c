@@ -15,7 +15,7 @@
 
 struct field {
     const char *name;
-    json_type type;
+    json_type type; /* JSON_FALSE: any Boolean */
     unsigned groups;
 };
 
@@ -32,10 +32,18 @@ static const struct field fields[] = {
     {"offset", JSON_INTEGER, IMPORT_BLOB_DATA},
     {"data", JSON_STRING, IMPORT_BLOB_DATA},
     {"data_base64", JSON_STRING, IMPORT_BLOB_DATA},
+    {"time", JSON_STRING, IMPORT_ORIGIN},
+    {"author", JSON_STRING, IMPORT_ORIGIN},
+    {"on_behalf_of", JSON_STRING, IMPORT_ORIGIN},
+    {"purpose", JSON_STRING, IMPORT_ORIGIN},
+    {"origin", JSON_OBJECT, IMPORT_HISTORY},
     /* The rest describes the cluster from which the line comes. */
     {"create_revision", JSON_INTEGER, RECORD},
     {"mod_revision", JSON_INTEGER, ANY},
     {"version", JSON_INTEGER, RECORD},
+    {"deleted", JSON_FALSE, IMPORT_HISTORY},
+    {"size", JSON_INTEGER, IMPORT_HISTORY},
+    {"end_user_verified", JSON_FALSE, IMPORT_HISTORY}, /* no origin is verified */
     {"revision", JSON_INTEGER, RECORD},
     {"previous_value", JSON_STRING, IMPORT_VALUE},
     {"previous_value_base64", JSON_STRING, IMPORT_VALUE},
@@ -60,11 +68,21 @@ static int reject_field(const char *name, struct sr_err *err)
 
 static int check_field(const char *name, const json_t *value, unsigned groups, struct sr_err *err)
 {
+    json_type type = json_is_boolean(value) ? JSON_FALSE : json_typeof(value);
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        if ((fields[i].groups & groups) != 0 && strcmp(fields[i].name, name) == 0) {
-            return json_typeof(value) == fields[i].type
+        if (strcmp(fields[i].name, name) != 0) {
+            continue;
+        }
+        if ((fields[i].groups & groups) != 0) {
+            return type == fields[i].type
                        ? SR_OK
                        : sr_err_set(err, SR_INVALID, "the field \"%s\" has the wrong type", name);
+        }
+        if (fields[i].groups == IMPORT_ORIGIN) {
+            return sr_err_set(err, SR_INVALID,
+                              "the field \"%s\" would be discarded; add --keep-origin, or "
+                              "--ignore-field %s",
+                              name, name);
         }
     }
     return reject_field(name, err);

@@ -13,6 +13,8 @@ enum import_fields {
     IMPORT_VALUE = 1 << 0,
     IMPORT_BLOB = 1 << 1,
     IMPORT_BLOB_DATA = 1 << 2,
+    IMPORT_ORIGIN = 1 << 3,
+    IMPORT_HISTORY = 1 << 4, /* the other fields of `strongroom history --json` */
 };
 
 /* Removes the fields that --ignore-field names from @line. */

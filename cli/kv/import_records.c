@@ -13,6 +13,8 @@
  *
  * An export also has the subjects that were erased after it ended. The cluster rejects their
  * records, which the import skips (import_erasures.h).
+ *
+ * With --key-template, each line is a document instead, which is stored as it is.
  */
 #include <ctype.h>
 #include <errno.h>
@@ -25,9 +27,13 @@
 #include "base/hex.h"
 #include "cli/kv/import_erasures.h"
 #include "cli/kv/import_fields.h"
+#include "cli/kv/import_keys.h"
+#include "cli/kv/import_origin.h"
+#include "cli/kv/import_template.h"
 #include "cli/kv/loader.h"
 #include "cli/kv/subject_set.h"
 #include "proto/blob.h"
+#include "proto/level.h"
 #include "storage/encryption/evp.h"
 #include "storage/state/blob/format.h"
 
@@ -35,9 +41,22 @@
 #define LINE_BYTES_MAX ((size_t)10 * 1024 * 1024) /* the largest value, with each byte escaped */
 #define IDLE_FLUSH_MS  50 /* a partial batch is sent after this long without input */
 
+/* The form of the lines, which the options select. */
+struct format {
+    bool has_documents;
+    bool has_origins;
+    /* These are only for documents. */
+    struct import_templates templates;
+    struct sr_json_path time_path;
+    struct sr_json_path author_path;
+    bool has_author;
+};
+
 /* The state of one read of the input. */
 struct pass {
     struct command_context *ctx;
+    const struct format *format;
+    struct import_keys keys; /* of the first read, for documents and origins */
     int fd;
     struct loader *loader; /* NULL: validate only */
     struct progress checked;
@@ -227,6 +246,77 @@ static void load_record(struct pass *pass, const json_t *object)
     }
 }
 
+static int check_sizes(struct sr_bytes key, struct sr_bytes value, struct sr_err *err)
+{
+    if (key.size == 0 || key.size > SR_KEY_BYTES_MAX) {
+        return sr_err_set(err, SR_INVALID, "the key must have 1 to %d bytes", SR_KEY_BYTES_MAX);
+    }
+    return key.size + value.size <= (size_t)SR_REQUEST_BYTES_CEILING
+               ? SR_OK
+               : sr_err_set(err, SR_INVALID, "key and value have more than 3.5 MiB");
+}
+
+/* Counts or writes @value under the current key. @origin may be NULL. */
+static void add_version(struct pass *pass, struct sr_bytes value,
+                        const Etcdserverpb__Origin *origin)
+{
+    const struct strongroom_bytes text = {(const char *)value.data, value.size};
+    if (pass->loader == NULL) {
+        import_keys_add(&pass->keys, pass->lines, sr_buf_bytes(&pass->key), value,
+                        origin != NULL ? origin->time_ms : 0);
+        progress_add(&pass->checked, 1);
+    } else if (origin != NULL) {
+        loader_put_with_origin(pass->loader, text_of(&pass->key), text, origin);
+    } else {
+        loader_put(pass->loader, text_of(&pass->key), text);
+    }
+}
+
+static int process_document(struct pass *pass, struct sr_bytes line, struct sr_err *err)
+{
+    const struct format *format = pass->format;
+    SR_AUTO(sr_json_record_close) struct sr_json_record document = {0};
+    if (!sr_json_record_parse(line, &document) || document.root == NULL) {
+        return sr_err_set(err, SR_INVALID, "not a JSON object, or malformed, or ambiguous");
+    }
+    SR_TRY(import_templates_expand(&format->templates, document.root, &pass->key, err));
+    SR_TRY(check_sizes(sr_buf_bytes(&pass->key), line, err));
+    Etcdserverpb__Origin origin;
+    if (format->has_origins) {
+        SR_TRY(import_origin_of_document(document.root, &format->time_path,
+                                         format->has_author ? &format->author_path : NULL, &origin,
+                                         err));
+    }
+    add_version(pass, line, format->has_origins ? &origin : NULL);
+    return SR_OK;
+}
+
+static bool skips_leased(struct pass *pass, const json_t *object)
+{
+    bool is_skipped =
+        json_object_get(object, "lease") != NULL && !option_is_set(pass->ctx, "--with-leased");
+    pass->leased += is_skipped;
+    return is_skipped;
+}
+
+/* Processes a line with --keep-origin. An export has no times, so none of its rules apply. */
+static int process_version(struct pass *pass, const json_t *object, struct sr_err *err)
+{
+    if (json_is_true(json_object_get(object, "deleted")) || has_type(object, "blob")) {
+        return sr_err_set(err, SR_INVALID, "--keep-origin imports neither deletions nor blobs");
+    }
+    Etcdserverpb__Origin origin;
+    SR_TRY(text_from_json(object, "key", &pass->key, err));
+    SR_TRY(parse_content(pass, object, err));
+    SR_TRY(import_fields_check(object, IMPORT_VALUE | IMPORT_ORIGIN | IMPORT_HISTORY, err));
+    SR_TRY(check_sizes(sr_buf_bytes(&pass->key), sr_buf_bytes(&pass->value), err));
+    SR_TRY(import_origin_of_line(object, &origin, err));
+    if (!skips_leased(pass, object)) {
+        add_version(pass, sr_buf_bytes(&pass->value), &origin);
+    }
+    return SR_OK;
+}
+
 static int process_record(struct pass *pass, const json_t *object, struct sr_err *err)
 {
     pass->awaits_summary |=
@@ -246,26 +336,20 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
                           "an import deletes nothing; use `strongroom export` without --since");
     }
     if (json_object_get(object, "deleted") != NULL) { /* the oldest version would be written last */
-        return sr_err_set(err, SR_INVALID,
-                          "this is history; use `strongroom export` without --subject");
+        return sr_err_set(
+            err, SR_INVALID,
+            "this is history; use `strongroom export` without --subject, or add --keep-origin");
     }
     SR_TRY(text_from_json(object, "key", &pass->key, err));
     SR_TRY(parse_content(pass, object, err));
     SR_TRY(import_fields_check(object, has_type(object, "blob") ? IMPORT_BLOB : IMPORT_VALUE, err));
-    if (pass->key.size == 0 || pass->key.size > SR_KEY_BYTES_MAX) {
-        return sr_err_set(err, SR_INVALID, "the key must have 1 to %d bytes", SR_KEY_BYTES_MAX);
-    }
-    if (pass->key.size + pass->value.size > (size_t)SR_REQUEST_BYTES_CEILING) {
-        return sr_err_set(err, SR_INVALID, "key and value have more than 3.5 MiB");
-    }
+    SR_TRY(check_sizes(sr_buf_bytes(&pass->key), sr_buf_bytes(&pass->value), err));
     warn_of_unchecked(pass);
-    if (json_is_string(json_object_get(object, "lease")) &&
-        !option_is_set(pass->ctx, "--with-leased")) {
-        pass->leased++;
+    if (skips_leased(pass, object) ||
+        (pass->loader != NULL && subject_set_covers(pass->retracted, text_of(&pass->key)))) {
+        pass->uploads_blob = false;
     } else if (pass->loader == NULL) {
         progress_add(&pass->checked, 1);
-    } else if (subject_set_covers(pass->retracted, text_of(&pass->key))) {
-        pass->uploads_blob = false;
     } else {
         load_record(pass, object);
     }
@@ -278,9 +362,11 @@ static int parse_line(struct pass *pass, struct sr_bytes line, struct sr_json_tr
 {
     SR_TRY(sr_json_parse(line, tree, err));
     import_fields_remove_ignored(pass->ctx, tree->root);
-    return tree->size == line.size
-               ? process_record(pass, tree->root, err)
-               : sr_err_set(err, SR_INVALID, "unexpected data after the record");
+    if (tree->size != line.size) {
+        return sr_err_set(err, SR_INVALID, "unexpected data after the record");
+    }
+    return pass->format->has_origins ? process_version(pass, tree->root, err)
+                                     : process_record(pass, tree->root, err);
 }
 
 static int process_line(struct pass *pass, struct sr_bytes line, struct sr_err *err)
@@ -292,8 +378,9 @@ static int process_line(struct pass *pass, struct sr_bytes line, struct sr_err *
     if (line.size == 0) {
         return SR_OK;
     }
-    struct sr_json_tree tree;
-    int status = parse_line(pass, line, &tree, err);
+    struct sr_json_tree tree = {0};
+    int status = pass->format->has_documents ? process_document(pass, line, err)
+                                             : parse_line(pass, line, &tree, err);
     json_decref(tree.root);
     SR_TRY_PREFIX(status, err, "line %" PRId64, pass->lines);
     return SR_OK;
@@ -352,7 +439,9 @@ static int run_pass(struct pass *pass, struct sr_err *err)
     sr_buf_wipe(&pass->digest);
     sr_buf_wipe(&pass->unhashed);
     sr_buf_wipe(&pass->hashes);
+    SR_AUTO(import_keys_close) struct import_keys keys = SR_TAKE(pass->keys);
     SR_TRY(status);
+    SR_TRY(import_keys_check(&keys, err));
     if (pass->blob_offset != pass->blob_size) {
         return sr_err_set(err, SR_INVALID, "the last blob is incomplete");
     }
@@ -364,11 +453,43 @@ static int run_pass(struct pass *pass, struct sr_err *err)
     return SR_OK;
 }
 
-static int import_from(struct command_context *ctx, int fd, const char *name, json_t *retracted)
+/* Prints the result of the completed @pass. Returns the exit code. */
+static int report(const struct pass *pass)
+{
+    json_int_t count = pass->loader->progress.done;
+    int64_t outdated = pass->loader->outdated;
+    output_result(
+        json_pack("{sI sI}", "imported", count, "skipped",
+                  (json_int_t)pass->leased + (json_int_t)pass->erased + (json_int_t)outdated),
+        "imported %lld records\n", count);
+    if (pass->leased > 0) {
+        output_result(NULL, "skipped %" PRId64 " that had a lease; --with-leased imports them\n",
+                      pass->leased);
+    }
+    if (pass->erased > 0) {
+        output_result(NULL, "skipped %" PRId64 " of erased subjects\n", pass->erased);
+    }
+    if (outdated > 0) {
+        output_result(NULL, "skipped %" PRId64 " whose keys have a write at their time or later\n",
+                      outdated);
+    }
+    return pass->retracted_late == 0
+               ? EXIT_DONE
+               : output_failure(
+                     pass->ctx->command, EXIT_FAILED, "erase the subjects that the warnings name",
+                     "records of %" PRId64 " hidden or erased subjects may have been imported",
+                     pass->retracted_late);
+}
+
+static int import_from(struct command_context *ctx, const struct format *format, int fd,
+                       const char *name, json_t *retracted)
 {
     struct sr_err err = {0};
-    struct pass check = {
-        .ctx = ctx, .fd = fd, .retracted = retracted, .checked = {.verb = "checked"}};
+    struct pass check = {.ctx = ctx,
+                         .format = format,
+                         .fd = fd,
+                         .retracted = retracted,
+                         .checked = {.verb = "checked"}};
     SR_AUTO(import_erasures_close) struct import_erasures erasures;
     import_erasures_init(&erasures, ctx);
     off_t start = lseek(fd, 0, SEEK_CUR);
@@ -377,10 +498,16 @@ static int import_from(struct command_context *ctx, int fd, const char *name, js
                               "nothing was written: fix the file, and import it again", "%s: %s",
                               name, err.text);
     }
+    if (command_require_level(ctx, format->has_origins ? SR_LEVEL_ORIGINS : 1, "an origin") !=
+        EXIT_DONE) {
+        return EXIT_FAILED;
+    }
     struct loader loader;
-    struct pass pass = {.ctx = ctx, .fd = fd, .retracted = retracted, .loader = &loader};
+    struct pass pass = {
+        .ctx = ctx, .format = format, .fd = fd, .retracted = retracted, .loader = &loader};
     pass.erasures = &erasures;
     loader_open(&loader, ctx, check.checked.done);
+    loader.is_resuming = option_is_set(ctx, "--resume");
     int status = run_pass(&pass, &err);
     if (loader_close(&loader) != EXIT_DONE) {
         return loader.exit_code;
@@ -390,27 +517,67 @@ static int import_from(struct command_context *ctx, int fd, const char *name, js
                               "the earlier lines were written: fix this one, and import the rest",
                               "%s: %s", name, err.text);
     }
-    json_int_t count = loader.progress.done;
-    output_result(json_pack("{sI sI}", "imported", count, "skipped",
-                            (json_int_t)pass.leased + (json_int_t)pass.erased),
-                  "imported %lld records\n", count);
-    if (pass.leased > 0) {
-        output_result(NULL, "skipped %" PRId64 " that had a lease; --with-leased imports them\n",
-                      pass.leased);
+    return report(&pass);
+}
+
+/* Rejects the options that would have no effect. Returns the exit code. */
+static int check_options(const struct command_context *ctx, const struct format *format)
+{
+    const char *const not_for_documents = "cannot be combined with --key-template";
+    const struct {
+        const char *option;
+        bool applies;
+        const char *otherwise;
+    } rules[] = {
+        {"--with-leased", !format->has_documents, not_for_documents},
+        {"--ignore-field", !format->has_documents, not_for_documents},
+        {"--keep-origin", !format->has_documents, "is for lines with keys; use --origin-time"},
+        {"--partial", !format->has_documents && !format->has_origins, "is only for an export"},
+        {"--origin-time", format->has_documents, "requires --key-template"},
+        {"--origin-author", option_is_set(ctx, "--origin-time"), "requires --origin-time"},
+        {"--resume", format->has_origins, "requires --keep-origin or --origin-time"}};
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        if (!rules[i].applies && option_is_set(ctx, rules[i].option)) {
+            return command_usage(ctx, "%s %s", rules[i].option, rules[i].otherwise);
+        }
     }
-    if (pass.erased > 0) {
-        output_result(NULL, "skipped %" PRId64 " of erased subjects\n", pass.erased);
+    return EXIT_DONE;
+}
+
+static int read_format(const struct command_context *ctx, struct format *ret, struct sr_err *err)
+{
+    const char *time = option_text(ctx, "--origin-time", NULL);
+    const char *author = option_text(ctx, "--origin-author", NULL);
+    ret->has_documents = option_is_set(ctx, "--key-template");
+    ret->has_origins = time != NULL || option_is_set(ctx, "--keep-origin");
+    ret->has_author = author != NULL;
+    const char *template = NULL;
+    for (size_t i = 0; (template = option_at(ctx, "--key-template", i)) != NULL; i++) {
+        SR_TRY_PREFIX(import_templates_add(&ret->templates, template, err), err, "--key-template");
     }
-    return pass.retracted_late == 0
-               ? EXIT_DONE
-               : output_failure(
-                     ctx->command, EXIT_FAILED, "erase the subjects that the warnings name",
-                     "records of %" PRId64 " hidden or erased subjects may have been imported",
-                     pass.retracted_late);
+    if (time != NULL) {
+        SR_TRY_PREFIX(import_path_parse(time, &ret->time_path, err), err, "--origin-time");
+    }
+    if (author != NULL) {
+        SR_TRY_PREFIX(import_path_parse(author, &ret->author_path, err), err, "--origin-author");
+    }
+    return SR_OK;
+}
+
+static void format_close(struct format *format)
+{
+    import_templates_close(&format->templates);
 }
 
 static int import_file(struct command_context *ctx)
 {
+    SR_AUTO(format_close) struct format format = {0};
+    if (read_format(ctx, &format, &ctx->err) != SR_OK) {
+        return command_usage(ctx, "%s", ctx->err.text);
+    }
+    if (check_options(ctx, &format) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
     const char *path = ctx->args[0];
     bool is_stdin = strcmp(path, "-") == 0;
     int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
@@ -418,7 +585,7 @@ static int import_file(struct command_context *ctx)
         return command_usage(ctx, "open %s: %m", path);
     }
     json_t *retracted = json_object();
-    int code = import_from(ctx, fd, is_stdin ? "standard input" : path, retracted);
+    int code = import_from(ctx, &format, fd, is_stdin ? "standard input" : path, retracted);
     json_decref(retracted);
     if (!is_stdin) {
         close(fd);
@@ -433,8 +600,24 @@ const struct command import_commands[] = {
         "for standard input, has one record per line, as `strongroom export` prints them. A "
         "file is validated before anything is written. To migrate from etcd, see `strongroom "
         "cluster import-etcd`.\n"
-        "    {\"key\": \"person/1\", \"value\": \"Ann\"}",
+        "    {\"key\": \"person/1\", \"value\": \"Ann\"}\n"
+        "With --key-template, each line is a JSON document, as in a FHIR bulk export, and is "
+        "stored as it is. In a template, {PATH} is the value at a JSONPath, and {PATH#PREFIX} "
+        "is the rest of that value after PREFIX.\n"
+        "    strongroom import Observation.ndjson --key-template "
+        "'person/{$.subject.reference#Patient/}/Observation/{$.id}'\n"
+        "A version can keep its original time and author, which needs the role import-history. "
+        "Its retention then counts from that time. List the versions of each key oldest first.",
         OPTIONS(
+            OPTION("--key-template TEMPLATE",
+                   "derive each key from its line; the first template that has all of its values "
+                   "is used",
+                   .max_count = 16),
+            OPTION("--origin-time PATH", "with --key-template: keep the time at this JSONPath"),
+            OPTION("--origin-author PATH", "with --origin-time: keep the author at this JSONPath"),
+            OPTION("--keep-origin", "keep the fields time, author, on_behalf_of, and purpose"),
+            OPTION("--resume", "with origins: skip the first lines, whose keys have a write at "
+                               "their time or later"),
             OPTION("--with-leased", "also import records that had a lease; they will never expire"),
             OPTION("--partial", "accept lines of an export without its summary"),
             OPTION("--ignore-field NAME", "discard this field of each line instead of rejecting it",

@@ -7,6 +7,7 @@
 #include "cli/kv/loader.h"
 
 #include "base/crc32.h"
+#include "proto/message.h"
 
 #define BATCH_BYTES_MAX ((size_t)512 * 1024)
 
@@ -29,9 +30,10 @@ static void handle_result(struct loader *loader, const struct strongroom_result 
     }
     char hint[320];
     snprintf(hint, sizeof(hint),
-             "%s. Some records may have been written, so import all of them again",
+             "%s. Some records may have been written, so import all of them again%s",
              result->code == STRONGROOM_OUTCOME_UNKNOWN ? "check `strongroom status`"
-                                                        : sr_remote_hint(result));
+                                                        : sr_remote_hint(result),
+             loader->with_origins.size > 0 ? " with --resume" : "");
     loader->exit_code = output_failed_call(loader->ctx->command, result, hint);
 }
 
@@ -43,12 +45,37 @@ static void on_committed(void *arg, const struct strongroom_result *result)
     batch->count = 0;
 }
 
+static bool has_error(const struct strongroom_result *result, enum sr_api_error error)
+{
+    return result->code != STRONGROOM_OK && sr_api_error_of_name(result->reason) == error;
+}
+
+/* Commits @batch, and waits for the result. The library's transactions have no origins. */
+static void commit_with_origins(struct loader *loader, struct loader_batch *batch)
+{
+    struct command_context *ctx = loader->ctx;
+    (void)strongroom_call(ctx->client, sr_method(SR_METHOD_KV_TXN)->path,
+                          text_of(&loader->with_origins), NULL, command_result(ctx));
+    loader->is_resuming = loader->is_resuming && has_error(ctx->result, SR_API_ORIGIN_OUTDATED);
+    if (loader->is_resuming) {
+        loader->outdated += (int64_t)batch->count;
+    } else {
+        handle_result(loader, ctx->result, batch->count);
+    }
+    sr_buf_wipe(&loader->with_origins);
+    batch->count = 0;
+}
+
 void loader_flush(struct loader *loader)
 {
     struct command_context *ctx = loader->ctx;
     struct loader_batch *batch = &loader->batches[loader->filling];
     struct strongroom_options options = {.done = on_committed, .arg = batch};
     if (batch->count == 0 || loader->exit_code != EXIT_DONE) {
+        return;
+    }
+    if (loader->with_origins.size > 0) {
+        commit_with_origins(loader, batch);
         return;
     }
     batch->loader = loader;
@@ -111,10 +138,34 @@ void loader_put(struct loader *loader, struct strongroom_bytes key, struct stron
     strongroom_txn_put(loader->txn, key, value, NULL);
 }
 
-static bool is_erased(const struct strongroom_result *result)
+void loader_put_with_origin(struct loader *loader, struct strongroom_bytes key,
+                            struct strongroom_bytes value, const Etcdserverpb__Origin *origin)
 {
-    return result->code != STRONGROOM_OK &&
-           sr_api_error_of_name(result->reason) == SR_API_SUBJECT_ERASED;
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    put.key = (ProtobufCBinaryData){key.size, sr_unconst(key.data)};
+    put.value = (ProtobufCBinaryData){value.size, sr_unconst(value.data)};
+    put.origin = sr_unconst(origin);
+    Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT;
+    op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    op.request_put = &put;
+    /* Protobuf merges concatenated messages, so each put is packed as a transaction of its own. */
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+    txn.success = (Etcdserverpb__RequestOp *[]){&op};
+    txn.n_success = 1;
+
+    struct loader_batch *batch = &loader->batches[loader->filling];
+    uint32_t hash = sr_crc32(key.data, key.size);
+    size_t size = etcdserverpb__txn_request__get_packed_size(&txn);
+    /* A rejection does not name its record, so a resumed import sends one at a time. */
+    if (loader->is_resuming || is_in_ring(loader, hash) || batch->count == SR_TXN_OPS_MAX ||
+        loader->with_origins.size + size > BATCH_BYTES_MAX) {
+        loader_flush(loader);
+    }
+    if (loader->exit_code == EXIT_DONE) {
+        batch->hashes[batch->count++] = hash;
+        sr_buf_reserve_wiping(&loader->with_origins, size);
+        sr_message_append(&loader->with_origins, &txn.base);
+    }
 }
 
 bool loader_put_unless_erased(struct loader *loader, struct strongroom_bytes key,
@@ -125,7 +176,7 @@ bool loader_put_unless_erased(struct loader *loader, struct strongroom_bytes key
         return true;
     }
     (void)strongroom_put(loader->ctx->client, key, value, NULL, command_result(loader->ctx));
-    if (is_erased(loader->ctx->result)) {
+    if (has_error(loader->ctx->result, SR_API_SUBJECT_ERASED)) {
         return false;
     }
     handle_result(loader, loader->ctx->result, 1);
@@ -141,7 +192,7 @@ bool loader_begin_blob(struct loader *loader, struct strongroom_bytes key,
     }
     (void)strongroom_blob_create(loader->ctx->client, key, upload, &loader->blob, NULL,
                                  command_result(loader->ctx));
-    if (may_be_erased && is_erased(loader->ctx->result)) {
+    if (may_be_erased && has_error(loader->ctx->result, SR_API_SUBJECT_ERASED)) {
         return false;
     }
     handle_result(loader, loader->ctx->result, 0);

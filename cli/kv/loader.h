@@ -8,6 +8,7 @@
 #include "cli/core/command.h"
 #include "cli/util/progress.h"
 #include "proto/limits.h"
+#include "proto/rpc.pb-c.h"
 
 #define LOADER_BATCHES 8
 
@@ -27,12 +28,22 @@ struct loader {
     struct strongroom_blob *blob;
     size_t txn_bytes;
     size_t in_flight;
+    /* The batch as a packed TxnRequest, in place of `txn`, if its records have origins. */
+    struct sr_buf with_origins;
+    /* Set by the caller: skip versions with origins until the cluster accepts one. */
+    bool is_resuming;
+    int64_t outdated; /* the versions that were skipped */
 };
 
 /* Connects, and prepares for @total records, or 0 if that is unknown. */
 void loader_open(struct loader *loader, struct command_context *ctx, int64_t total);
 /* Adds a copy of a record. Blocks while all batches are in flight. */
 void loader_put(struct loader *loader, struct strongroom_bytes key, struct strongroom_bytes value);
+/* The same for a version with an @origin. Do not mix it with loader_put. These batches commit in
+ * their order, so that a failed import has written a prefix of its input, which a later one can
+ * skip. */
+void loader_put_with_origin(struct loader *loader, struct strongroom_bytes key,
+                            struct strongroom_bytes value, const Etcdserverpb__Origin *origin);
 /* Writes one record on its own, after all earlier ones. Returns false, which is no failure, if the
  * cluster rejects it because its subject is erased. */
 bool loader_put_unless_erased(struct loader *loader, struct strongroom_bytes key,

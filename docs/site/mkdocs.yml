@@ -27,6 +27,7 @@ nav:
       - Install a cluster: docs/operations/install.md
       - Going to production: docs/operations/production.md
       - Migrate from etcd: docs/operations/from-etcd.md
+      - Import from another system: docs/operations/import.md
       - Changelog: CHANGELOG.md
   - Developers:
       - docs/modeling-records.md
