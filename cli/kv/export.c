@@ -49,6 +49,9 @@ static int write_to_stream(void *arg, FILE *out)
     int code = export_begin(export);
     export->out = out;
     export->rest = export->is_plain ? NULL : out;
+    if (code == EXIT_DONE && !export->is_plain) {
+        export_write_header(export);
+    }
     return code == EXIT_DONE ? export_run(export) : code;
 }
 
@@ -136,7 +139,8 @@ const struct command export_commands[] = {
     COMMAND(
         "export", "[PREFIX]", export_records, "export records as JSON lines",
         "Prints the records whose keys start with PREFIX, at one revision, as JSON lines that "
-        "`strongroom import` reads. The last line is a summary. Binary data is in base64. An "
+        "`strongroom import` reads. The first line is a header, and the last a summary. Binary "
+        "data is in base64. An "
         "export is not a backup: it is "
         "unencrypted, and has no history, users, or leases.\n"
         "A subject that is hidden or erased is named in a line of the type `omitted`. Delete all "

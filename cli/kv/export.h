@@ -76,6 +76,8 @@ int export_run(struct range_export *export);
 
 /* ---- export_lines.c. Each function also counts its line. ---- */
 
+/* Writes the first line of an export in the default format. */
+void export_write_header(struct range_export *export);
 void export_write_record(struct range_export *export, const struct strongroom_record *record);
 /* Writes the blob that @record describes. False: the last result is a failure, and a part of the
  * blob may have been written. */

@@ -247,6 +247,9 @@ static int write_files(struct range_export *export, struct sizes sizes)
     } else {
         export->rest = export->out;
     }
+    if (!export->is_plain && sizes.out == 0) { /* a resumed file has its header */
+        export_write_header(export);
+    }
     export->save_resume_point = save_resume_point;
     code = code == EXIT_DONE ? export_run(export) : code;
     if (export->is_plain && export->rest != NULL) {

@@ -82,6 +82,29 @@ static void write_plain(FILE *out, struct strongroom_bytes value)
 
 /* ---- Lines ---- */
 
+/* DuckDB and other tools infer the columns of a file from its first lines, and fail at a later line
+ * with another field, such as the summary. So the header has every field that any line can have,
+ * with a placeholder of its type (decision 0433). A text is not empty, because a receiver that
+ * overlooks the type would take the subject "" for all keys, and delete them. */
+void export_write_header(struct range_export *export)
+{
+    static const char *const texts[] = {
+        "key",  "key_base64",  "value",   "value_base64",   "lease",  "digest", "media_type",
+        "data", "data_base64", "subject", "subject_base64", "reason", "error",  "error_base64"};
+    static const char *const numbers[] = {
+        "create_revision", "mod_revision", "version",        "size",    "offset", "exported",
+        "omitted",         "unreadable",   "since_revision", "deleted", "erased", "not_plain"};
+    json_t *line = json_pack("{ss sI}", "type", "header", "revision", export->state.revision);
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        sr_json_set_text(line, texts[i], "(none)");
+    }
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        sr_json_set_number(line, numbers[i], 0);
+    }
+    sr_json_set_bool(line, "retracts", false);
+    output_object_to(export->out, line);
+}
+
 void export_write_record(struct range_export *export, const struct strongroom_record *record)
 {
     export->state.records++;

@@ -327,8 +327,8 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
     if (pass->blob_offset < pass->blob_size) {
         return process_blob_data(pass, object, err);
     }
-    if (has_type(object, "summary")) {
-        pass->awaits_summary = false;
+    if (has_type(object, "header") || has_type(object, "summary")) {
+        pass->awaits_summary = has_type(object, "header");
         return SR_OK;
     }
     if (has_type(object, "deleted") || has_type(object, "erased")) {

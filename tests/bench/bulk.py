@@ -78,7 +78,7 @@ def export(cluster, options):
         expected = count
     else:
         result, _ = measure_command(cluster, count, "export", "person/", "--file", path)
-        expected = count + 1  # the summary
+        expected = count + 2  # the header and the summary
     lines = int(run("wc", "-l", path).split()[0])
     path.unlink()
     require(lines == expected, f"the export has {lines} lines instead of {expected}")

@@ -74,7 +74,7 @@ def load(cluster, options):
     cluster.call("import", cluster.dir / "records")
     exported = map(json.loads, cluster.call("export").splitlines())
     require(
-        {one["key"]: one["value"] for one in exported if "key" in one} == records,
+        {one["key"]: one["value"] for one in exported if "type" not in one} == records,
         "the records differ from their source",
     )
     time.sleep(options.settle)

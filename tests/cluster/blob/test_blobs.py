@@ -499,7 +499,7 @@ def test_exports_and_etcd_snapshots_have_the_data(web, tmp_path):
     cluster.strongroom("txn", "put-blob", "a", tmp_path / "data", "put-blob", "b", "/dev/null", "put", "c", "plain")
     before = records(web.node)
     cluster.strongroom("export", "--file", tmp_path / "export")
-    lines = (tmp_path / "export").read_bytes().splitlines(True)
+    lines = (tmp_path / "export").read_bytes().splitlines(True)[1:]
     cluster.strongroom("txn", "move-blob", "a", "d", "del", "b", "del", "c")
     for broken in (lines[:2], lines[:1] + lines[2:], lines[:2] + lines[4:]):
         assert "incomplete" in command.fails(1, "import", "-", stdin=b"".join(broken))

@@ -81,7 +81,7 @@ def assert_records(cluster):
     assert run(cluster, "find", "visits", "7", "2026-10-25T00:30:00Z", "--keys-only").stdout.split() == [
         "person/4711/Visit"
     ]
-    assert lines(cluster, "export", "person/4711/scan")[0]["media_type"] == "image/png"
+    assert lines(cluster, "export", "person/4711/scan")[1]["media_type"] == "image/png"
     assert lines(cluster, "history", "person/4711/allergy")[0]["on_behalf_of"] == "ann"
     assert "wrong" not in run(cluster, "history", "person/4714/misfiled", "--values", "--json").stdout
     assert [action["kind"] for action in lines(cluster, "pending", "list")] == ["release", "erasure"]

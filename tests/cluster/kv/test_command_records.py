@@ -271,7 +271,7 @@ def test_export_and_import(sr, tmp_path):
     def content():
         return [
             {name: value for name, value in record.items() if "revision" not in name}
-            for record in sr.json("export", "e/")[:-1]
+            for record in sr.json("export", "e/")[1:-1]
         ]
 
     large = os.urandom(1536 * 1024 - 64 - 11)  # the limit includes the request ID and its digest

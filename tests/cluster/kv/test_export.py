@@ -51,7 +51,15 @@ def start(cluster, grace_period_ms=0, records=PEOPLE):
 
 
 def parse(text):
-    return [json.loads(line) for line in text.splitlines()]
+    """Returns the lines after the header, which must have each of their fields, with the same type."""
+    header, *lines = map(json.loads, text.splitlines())
+    assert header["type"] == "header"
+    assert all(type(header[name]) is type(value) for line in lines for name, value in line.items())
+    return lines
+
+
+def exported(sr, *words):
+    return parse(sr("export", *words))
 
 
 def without(*subjects):
@@ -218,7 +226,7 @@ def test_an_export_fails_if_its_revision_is_compacted(one_node, tmp_path, is_ret
     assert "compacted" in error and "start a new one" in error and not (tmp_path / "out").exists()
     assert "without --since" in sr.fails(1, "export", "--keys", "person/*/", "--since", revision)
     if is_retained:
-        assert receive(sr.json("export", "--keys", "person/*/", "--revision", revision)) == without("person/8/")
+        assert receive(exported(sr, "--keys", "person/*/", "--revision", revision)) == without("person/8/")
 
 
 def test_a_takeover_ends_an_export_and_its_changes(deployment):
@@ -242,7 +250,7 @@ def test_a_takeover_ends_an_export_and_its_changes(deployment):
 def test_changes_bring_a_receiver_up_to_date(one_node):
     one_node.nodes[0].max_feature_level = RETURNS_LEVEL
     sr = start(one_node, records={f"person/{person}/{name}": "old" for person in range(5) for name in "bc"})
-    full = sr.json("export")
+    full = exported(sr)
     since, time = str(full[-1]["revision"]), time_between_writes()
     for words in ("put person/0/b new", "del person/1/b", "put person/2/brief x", "del person/2/brief"):
         sr(*words.split())
@@ -258,10 +266,10 @@ def test_changes_bring_a_receiver_up_to_date(one_node):
         (None, "person/4/a"),
         ("summary", None),
     ]
-    assert receive(parse(text), receive(full)) == receive(sr.json("export"))
+    assert receive(parse(text), receive(full)) == receive(exported(sr))
     assert sr("export", "--since", time) == text
-    assert len(sr.json("export", "--since", str(parse(text)[-1]["revision"]))) == 1
-    assert [line["exported"] for line in sr.json("export", "--since", since, "--revision", since, "person/0/")] == [0]
+    assert len(exported(sr, "--since", str(parse(text)[-1]["revision"]))) == 1
+    assert [line["exported"] for line in exported(sr, "--since", since, "--revision", since, "person/0/")] == [0]
     assert "deletes nothing" in sr.fails(1, "import", "-", stdin=text)
     assert "cannot import" in sr.fails(1, "import", "-", stdin=b'{"type": "later", "key": "k", "value": "v"}\n')
     assert "person/1/b was deleted" in sr.fails(1, "export", "--since", since, "--plain")
@@ -277,14 +285,14 @@ def test_an_erasure_is_named_although_all_keys_were_written_again(one_node):
     sr("del", keys[1])
     for key in keys:
         sr("put", key, "new")
-    lines = sr.json("export", "--since", since)
+    lines = exported(sr, "--since", since)
     assert [line.get("key") or line.get("subject") for line in lines[:-1]] == ["person/1/", *keys] and lines[0][
         "type"
     ] == "erased"
     since = str(lines[-1]["revision"])
     sr("del", keys[0])
     sr("put", keys[0], "newer")
-    assert [line.get("type") for line in sr.json("export", "--since", since)] == [
+    assert [line.get("type") for line in exported(sr, "--since", since)] == [
         None,
         "summary",
     ]  # it is named only once
@@ -321,10 +329,10 @@ def test_changes_bring_back_a_subject_whose_erasure_was_canceled(one_node):
     records = {"person/1/a": "v", "person/1/b": "v", "person/2/a": "v"}
     sr = start(one_node, None, records)
     erase(one_node, "person/1/")
-    full = sr.json("export")
+    full = exported(sr)
     cancel_erasure(one_node, "person/1/")
     assert list(receive(full)) == ["person/2/a"]
-    assert receive(sr.json("export", "--since", str(full[-1]["revision"])), receive(full)) == records
+    assert receive(exported(sr, "--since", str(full[-1]["revision"])), receive(full)) == records
 
 
 def test_a_pattern_selects_keys_and_subjects(one_node):
@@ -340,10 +348,10 @@ def test_a_pattern_selects_keys_and_subjects(one_node):
     sr = start(one_node, None, dict.fromkeys(keys, "v"))
     for subject in ("person/3/", "person/4/"):
         erase(one_node, subject)
-    lines = sr.json("export", "--keys", "person/*/Patient")
+    lines = exported(sr, "--keys", "person/*/Patient")
     assert list(receive(lines)) == [keys[0], keys[1], keys[3]] and omitted(lines) == [("person/3/", "hidden", False)]
-    assert list(receive(sr.json("export", "person/2", "--keys", "person/*/Patient"))) == [keys[3]]
-    assert list(receive(sr.json("export", "--keys", "*/1/Patient"))) == [keys[0], keys[1], keys[6]]
+    assert list(receive(exported(sr, "person/2", "--keys", "person/*/Patient"))) == [keys[3]]
+    assert list(receive(exported(sr, "--keys", "*/1/Patient"))) == [keys[0], keys[1], keys[6]]
     for words in (
         ["--keys", "person/*"],
         ["--keys", ""],
@@ -389,7 +397,7 @@ def test_a_blob_is_exported_after_its_revision_was_compacted(one_node):
     sr = start(one_node, records={})
     sr("blob", "put", "scan", stdin=b"data")
     send(one_node.nodes[0], messages.CompactionRequest(revision=put(one_node.nodes[0], b"other", b"")))
-    assert [line["data"] for line in sr.json("export", "scan") if "data" in line] == ["data"]
+    assert [line["data"] for line in exported(sr, "scan") if "data" in line] == ["data"]
 
 
 def test_the_node_rejects_invalid_requests(one_node):
@@ -413,20 +421,20 @@ def test_a_stale_export_needs_no_quorum(cluster):
     cluster.wait_caught_up()
     for node in cluster.nodes[1:]:
         node.kill()
-    assert receive(sr.json("export", "--stale", "--endpoints", cluster.nodes[0].endpoint)) == {"a": "v"}
+    assert receive(exported(sr, "--stale", "--endpoints", cluster.nodes[0].endpoint)) == {"a": "v"}
 
 
 def test_an_import_rejects_a_truncated_export(one_node, tmp_path):
     sr = start(one_node, records={"a": "1", "b": "2"})
     lines = sr("export").splitlines(True)
     sr("txn", "del", "a", "del", "b")
-    for kept in (lines[:1], lines[:2], lines + lines[:1]):
+    for kept in (lines[:1], lines[:3], lines[1:3], lines + lines[:1]):
         (tmp_path / "cut").write_bytes(b"".join(kept))
         assert "truncated" in sr.fails(2, "import", tmp_path / "cut")
-    assert receive(sr.json("export")) == {}
-    assert "truncated" in sr.fails(1, "import", "-", stdin=lines[0])
-    sr("import", "-", "--partial", stdin=lines[1])
-    assert receive(sr.json("export")) == {"a": "1", "b": "2"}
+    assert receive(exported(sr)) == {}
+    assert "truncated" in sr.fails(1, "import", "-", stdin=lines[1])
+    sr("import", "-", "--partial", stdin=lines[2])
+    assert receive(exported(sr)) == {"a": "1", "b": "2"}
 
 
 def test_an_import_skips_an_erased_subject_also_after_a_compaction(one_node, tmp_path):
