@@ -36,6 +36,10 @@ int audit_log_parse(struct audit_log *log, const struct command_context *ctx)
     struct sr_audit_segment_reader *moved = &log->moved;
     struct source source = {0};
     struct sr_err err = {0};
+    const char *unused = option_given_of(ctx, bucket_options);
+    if (unused != NULL && !option_is_set(ctx, "--from")) {
+        return command_usage(ctx, "%s requires --from", unused);
+    }
     const char *path = NULL;
     log->scans_all = option_is_set(ctx, "--full-scan");
     if (option_is_set(ctx, "--from") != option_is_set(ctx, "--recovery-key")) {

@@ -92,6 +92,20 @@ char *option_at(const struct command_context *ctx, const char *name, size_t inde
     return NULL;
 }
 
+const char *option_given_of(const struct command_context *ctx, const struct command_option *options)
+{
+    for (size_t i = 0; i < ctx->given_count; i++) {
+        const char *name = ctx->given[i].name;
+        for (const struct command_option *option = options; option->syntax != NULL; option++) {
+            size_t size = strcspn(option->syntax, " ");
+            if (strlen(name) == size && memcmp(name, option->syntax, size) == 0) {
+                return name;
+            }
+        }
+    }
+    return NULL;
+}
+
 static bool parse_request_id(struct command_context *ctx, const char *text)
 {
     size_t size = sizeof(ctx->request_id.bytes);

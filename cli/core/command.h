@@ -117,6 +117,9 @@ const char *option_text(const struct command_context *ctx, const char *name, con
 int64_t option_number(const struct command_context *ctx, const char *name, int64_t fallback);
 /* Returns the value at @index of a list option, or NULL after the last. */
 char *option_at(const struct command_context *ctx, const char *name, size_t index);
+/* Returns the name of the first given option that is in the list @options, or NULL. */
+const char *option_given_of(const struct command_context *ctx,
+                            const struct command_option *options);
 /* Returns the argument at @index, or no bytes if there are fewer. */
 struct strongroom_bytes command_arg(const struct command_context *ctx, int index);
 

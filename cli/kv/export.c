@@ -114,6 +114,14 @@ static int export_range(struct command_context *ctx)
     return code;
 }
 
+/* Returns a given option that only concerns the audit log, or NULL. */
+static const char *find_audit_option(const struct command_context *ctx)
+{
+    const char *name = option_given_of(ctx, audit_scan_options);
+    name = name != NULL ? name : option_given_of(ctx, audit_moved_options);
+    return name != NULL ? name : option_given_of(ctx, bucket_options);
+}
+
 static int export_records(struct command_context *ctx)
 {
     static const char *const range_options[] = {"--keys",   "--since",    "--plain",
@@ -124,10 +132,15 @@ static int export_records(struct command_context *ctx)
                 return command_usage(ctx, "%s cannot be combined with --subject", *name);
             }
         }
+        if (option_is_set(ctx, "--no-audit") && find_audit_option(ctx) != NULL) {
+            return command_usage(ctx, "%s cannot be combined with --no-audit",
+                                 find_audit_option(ctx));
+        }
         return export_subject(ctx);
     }
-    if (option_is_set(ctx, "--from") || option_is_set(ctx, "--recovery-key")) {
-        return command_usage(ctx, "--from and --recovery-key require --subject");
+    const char *unused = option_is_set(ctx, "--no-audit") ? "--no-audit" : find_audit_option(ctx);
+    if (unused != NULL) {
+        return command_usage(ctx, "%s requires --subject", unused);
     }
     if (option_is_set(ctx, "--resume") && ctx->file == NULL) {
         return command_usage(ctx, "--resume requires --file");

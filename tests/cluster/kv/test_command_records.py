@@ -308,6 +308,18 @@ def test_import_keeps_the_last_line_for_a_key(sr):
     assert sorted(int(record["value"]) for record in sr.json("list", "d/")) == list(range(450, 600))
 
 
+def test_options_without_an_effect_are_reported(sr):
+    for line, error in {
+        "export --no-audit": "requires --subject",
+        "export --full-scan": "requires --subject",
+        "export --region eu": "requires --subject",
+        "export --subject a/ --no-audit --full-scan": "cannot be combined",
+        "audit search --credentials-file none": "requires --from",
+    }.items():
+        assert error in sr.fails(2, *line.split())
+    assert "--keys takes one value" in sr.cluster.strongroom("export", "--keys", "a/", "--keys", "b/").stderr
+
+
 def test_import_writes_records_before_its_input_is_complete(sr):
     with sr.start("import", "-") as process:
         process.stdin.write(lines_of([("slow", "x")]))
