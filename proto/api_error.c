@@ -59,6 +59,10 @@ const char *sr_api_error_detail_name(enum sr_api_error error)
         return "resource";
     case SR_API_TIME_COMPACTED:
         return "oldest_time";
+    case SR_API_OTHER_CLUSTER:
+        return "generation";
+    case SR_API_POSITION_REPLACED:
+        return "fork_revision";
     default:
         return NULL;
     }

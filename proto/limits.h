@@ -336,6 +336,8 @@
 /* Promotions in a lineage. A member of an older predecessor is rejected as one of another cluster.
  */
 #define SR_PROMOTIONS_MAX 8
+/* A generation as clients get it: four numbers of 16 digits, three hyphens, and a terminator. */
+#define SR_CLIENT_GENERATION_BYTES 68
 /* How often a takeover follows a later policy to further backup targets. */
 #define SR_LATER_POLICIES_MAX 4
 /* What a promotion takes from the backups must fit in its first log entry. That is about 10,000

@@ -390,7 +390,7 @@ def start_again(store, earlier_pages, values):
     return page
 
 
-def test_a_promotion_and_its_undoing_each_replace_the_history(regions, strongroom):
+def test_a_promotion_replaces_only_the_lost_history_and_its_undoing_all(regions, strongroom):
     cluster = regions.cluster
     with connected(cluster, strongroom) as store:
         put_plan(store, "a", "replicated")
@@ -402,7 +402,13 @@ def test_a_promotion_and_its_undoing_each_replace_the_history(regions, strongroo
 
     feed.fail_over(regions)
     with connected(cluster, strongroom) as store:
-        pages.append(start_again(store, pages, ["replicated", "erased by the promoted cluster"]))
+        kept, lost = pages
+        for reader in READERS:
+            assert read(reader, store, position=kept.position).changes == []
+        with pytest.raises(strongroom.errors.Replaced) as replaced:
+            store.client.changes(PATTERN, lost.position)
+        assert replaced.value.details == {"fork_revision": str(kept.complete_revision)}
+        pages.append(start_again(store, [lost], ["replicated", "erased by the promoted cluster"]))
         feed.hide(cluster, store.client, "person/b/")
         feed.confirm_erasure(cluster, "person/b/", wait_s=0)
     cluster.strongroom("backup", "create")

@@ -261,13 +261,33 @@ def test_the_mirror_starts_again_only_after_a_failover(regions, strongroom, serv
         mirror.check(people, [])
 
         fail_over_with_losses(regions, mirror, people)
-        with pytest.raises(strongroom.errors.Replaced):  # as a mirror would find that was started only now
+        with pytest.raises(strongroom.errors.Replaced) as replaced:  # as a mirror would find that was started only now
             people.client.changes(PATTERN, mirror.position())
+        assert "fork_revision" in replaced.value.details
         mirror.check(people, ["REPLACED"])
         mirror.kill()
         for operation in people.update, people.cancel, people.erase, people.purge_deleted, people.compact:
             operation()
         mirror.check(people, ["REPLACED"])
+
+
+def test_the_mirror_continues_after_a_promotion_and_learns_of_its_merged_erasure(tmp_path, strongroom, server):
+    with (
+        feed.two_regions(tmp_path, voters=1) as regions,
+        mirrored(regions.cluster, strongroom, server, PATTERN) as (mirror, people, _),
+    ):
+        cluster = regions.cluster
+        mirror.check(people, [])
+        mirror.stop()
+        feed.stop_standby(cluster)
+        subject = people.move_one(people.visible, people.erased)
+        unwitnessed(cluster, f"erase {subject} --reason requested --yes")
+        feed.confirm_erasure(cluster, subject, wait_s=0)
+        feed.fail_over(regions)
+        people.reconnect()
+        assert not any(key.startswith(subject.encode()) for key in people.records())
+        people.update()
+        mirror.check(people, [])
 
 
 def test_the_mirror_starts_again_after_a_restore(deployment, strongroom, server):

@@ -15,6 +15,7 @@
 #include "base/secret.h"
 #include "node/api/auth/auth.h"
 #include "node/api/cluster/cluster.h"
+#include "node/api/core/generation.h"
 #include "node/cluster/join_token.h"
 #include "node/cluster/member_health.h"
 #include "node/cluster/restart_lock.h"
@@ -99,6 +100,8 @@ static void handle_member_status(struct sr_api *api, struct sr_call *call,
     for (size_t i = 0; lineage != NULL && i < lineage->n_promotions; i++) {
         predecessors[status.response.n_predecessors++] = lineage->promotions[i]->from_cluster_id;
     }
+    char generation[SR_CLIENT_GENERATION_BYTES];
+    status.response.generation = api_generation(api, generation);
     SR_AUTO(sr_arena_close) struct sr_arena arena;
     sr_arena_init(&arena, SIZE_MAX / 2);
     if (((const Strongroom__V1__MemberStatusRequest *)message)->findings && env->findings != NULL) {

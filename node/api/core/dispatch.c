@@ -20,6 +20,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/api/core/generation.h"
 #include "node/api/core/internal.h"
 #include "node/api/core/request_id.h"
 #include "node/api/core/shares.h"
@@ -104,7 +105,7 @@ static void run_pipeline(struct sr_api *api, struct sr_call *call, unsigned trie
     /* A client that names another cluster must learn that. This one might not know its user, so the
      * check precedes authentication. */
     if (call->cluster_id != 0 && call->cluster_id != api->env->cluster_id) {
-        sr_call_fail_api(call, SR_API_OTHER_CLUSTER);
+        api_fail_other_cluster(api, call);
         return;
     }
     api->tries = tries;

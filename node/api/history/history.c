@@ -5,6 +5,7 @@
  */
 #include "node/api/history/history.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "base/rfc3339.h"
@@ -16,6 +17,7 @@
 #include "storage/mvcc/history/retention.h"
 #include "storage/state/history/changes.h"
 #include "storage/state/history/export.h"
+#include "storage/state/history/feed_position.h"
 #include "storage/state/history/time_search.h"
 #include "storage/state/history/versions.h"
 
@@ -106,6 +108,7 @@ static void handle_revision_at(struct sr_api *api, struct sr_call *call, Protobu
 struct list_read {
     struct sr_buf body;
     int64_t header_revision;
+    int64_t fork_revision; /* not 0: the feed cannot continue, and there is no page */
 };
 
 static struct list_read *list_read_of(struct api_pending *pending)
@@ -128,6 +131,28 @@ static bool is_inside_hidden(const struct sr_view *view,
            request->range_end.data[last] <= hidden->prefix.data[last] + may_be_prefix_end;
 }
 
+/* A rejection cannot carry a detail, so finish_list reports the one that has a fork revision. */
+static int read_changes(struct list_read *read, const Strongroom__V1__ChangesRequest *request,
+                        struct sr_view *view, struct sr_err *err)
+{
+    int status = sr_changes_page(request, view, &read->body, err);
+    bool is_replaced = sr_rejection(status, err) == SR_API_POSITION_REPLACED;
+    read->fork_revision = is_replaced ? sr_feed_fork_revision(request, view) : 0;
+    return read->fork_revision != 0 ? SR_OK : status;
+}
+
+static void fail_at_fork(struct sr_call *call, int64_t fork_revision)
+{
+    char revision[24];
+    char text[256];
+    (void)snprintf(revision, sizeof(revision), "%" PRId64, fork_revision);
+    (void)snprintf(text, sizeof(text), "%s; the histories parted after revision %s",
+                   sr_api_error_text(SR_API_POSITION_REPLACED), revision);
+    struct sr_failure failure = sr_failure_of(SR_API_POSITION_REPLACED, text);
+    failure.detail = revision;
+    sr_call_fail_with(call, failure);
+}
+
 /* @request is NULL if there was no memory to unpack it. */
 static int read_page(struct sr_api *api, struct api_pending *pending,
                      const ProtobufCMessage *request, struct sr_view *view, struct sr_err *err)
@@ -141,8 +166,8 @@ static int read_page(struct sr_api *api, struct api_pending *pending,
                               &list_read_of(pending)->body, err);
     }
     if (request->descriptor == &strongroom__v1__changes_request__descriptor) {
-        return sr_changes_page((const Strongroom__V1__ChangesRequest *)request, view,
-                               &list_read_of(pending)->body, err);
+        return read_changes(list_read_of(pending), (const Strongroom__V1__ChangesRequest *)request,
+                            view, err);
     }
     if (is_inside_hidden(view, (const void *)request)) {
         return sr_reject(err, SR_API_SUBJECT_HIDDEN);
@@ -170,7 +195,12 @@ static void finish_list(struct sr_api *api, struct api_pending *pending, uint64_
     struct list_read read = *list_read_of(pending);
 
     list_read_of(pending)->body = (struct sr_buf){0};
-    api_reply_with(api, api_pending_drop(api, pending), read.header_revision, term, &read.body);
+    struct sr_call *call = api_pending_drop(api, pending);
+    if (read.fork_revision != 0) {
+        fail_at_fork(call, read.fork_revision);
+    } else {
+        api_reply_with(api, call, read.header_revision, term, &read.body);
+    }
     sr_buf_close(&read.body);
 }
 

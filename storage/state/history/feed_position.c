@@ -9,9 +9,11 @@
  * position that is corrupt, or is used for other keys, either of which would silently skip
  * changes. No signature is needed, because a position only selects among what its caller may read.
  *
- * Every takeover invalidates all positions, even those before the first lost write. A page omits
- * the records that are hidden or purged when it is read, so it depends on later revisions too. And
- * a restore takes the hidden subjects from their newest keys, without any marker (decision 0266).
+ * A page omits the records that are hidden or purged when it is read, so a position depends on all
+ * revisions up to the one at which it was issued. It survives a promotion if the new cluster has
+ * that revision, because a promotion writes a marker for each change that it merges (decision
+ * 0421). A restore takes the hidden subjects from their newest keys, without any marker. So a
+ * restore or a recovery invalidates all positions, even those before the first lost write.
  */
 #include "storage/state/history/feed_position.h"
 
@@ -20,11 +22,14 @@
 #include "base/crc32.h"
 #include "proto/message.h"
 #include "proto/rejection.h"
+#include "proto/shared.h"
 #include "storage/mvcc/store_internal.h"
+#include "storage/state/cluster/cluster.h"
 #include "storage/state/history/selection.h"
 #include "storage/state/history/time_search.h"
 
 #define CHECKSUM_BYTES 4
+#define ISSUED_OFFSET  (CHECKSUM_BYTES + 1 + 8) /* of the store's revision */
 
 /* @packed has at least the checksum's own bytes, which are skipped. */
 static uint32_t checksum_of(const Strongroom__V1__ChangesRequest *request, struct sr_bytes packed)
@@ -57,6 +62,37 @@ void sr_feed_position_pack(const struct sr_feed_position *position,
     sr_put_u32(out->data, checksum_of(request, sr_buf_bytes(out)));
 }
 
+/* Whether @revision may be in a gap that the full @timeline has dropped. */
+static bool precedes_known_gaps(const struct sr_timeline *timeline, int64_t revision)
+{
+    return revision < timeline->gaps[SR_GAPS_MAX - 1].after;
+}
+
+/* Whether no promotion since the revision @issued has lost it. A promotion skips all revisions that
+ * its predecessor may have issued after the fork, so a lost one is in a gap. */
+static bool is_kept_by_promotions(const struct sr_view *view, int64_t issued)
+{
+    const struct sr_timeline *timeline = &view->state.timeline;
+    if (issued >= sr_timeline_restored_at(timeline)) {
+        return true;
+    }
+    SR_SHARED const Strongroom__Membership *membership = sr_store_membership(view->store);
+    return membership->rehearsal == NULL && !precedes_known_gaps(timeline, issued) &&
+           !sr_timeline_skips(timeline, issued);
+}
+
+/* Whether the history of @view has all that the cluster @cluster_id had at the revision @issued.
+ * That is the ID in the store's options, which a restore or a recovery changes, but a promotion
+ * does not. */
+static bool has_history(const struct sr_view *view, uint64_t cluster_id, int64_t issued,
+                        uint64_t issued_ms)
+{
+    /* A cluster whose disks were all rolled back keeps its ID, and reuses revisions. The read is
+     * linearizable, so a revision beyond the view's does not merely mean that this node lags. */
+    return cluster_id == view->store->options.cluster_id && is_kept_by_promotions(view, issued) &&
+           issued <= sr_view_revision(view) && !sr_history_lacks(view->store, issued, issued_ms);
+}
+
 static enum sr_api_error unpack(const Strongroom__V1__ChangesRequest *request, struct sr_view *view,
                                 struct sr_feed_position *ret)
 {
@@ -77,13 +113,8 @@ static enum sr_api_error unpack(const Strongroom__V1__ChangesRequest *request, s
     }
     ret->phase = (enum sr_feed_phase)phase;
     sr_buf_append(&ret->next_key, key.data, key.size);
-    /* A cluster whose disks were all rolled back keeps its ID, and reuses revisions. The read is
-     * linearizable, so a revision beyond the view's does not merely mean that this node lags. */
-    return cluster_id != view->store->options.cluster_id || issued > sr_view_revision(view) ||
-                   issued < sr_timeline_restored_at(&view->state.timeline) ||
-                   sr_history_lacks(view->store, issued, issued_ms)
-               ? SR_API_POSITION_REPLACED
-               : SR_API_NONE;
+    return has_history(view, cluster_id, issued, issued_ms) ? SR_API_NONE
+                                                            : SR_API_POSITION_REPLACED;
 }
 
 static enum sr_api_error start(const Strongroom__V1__ChangesRequest *request,
@@ -120,6 +151,24 @@ int sr_feed_position_open(const Strongroom__V1__ChangesRequest *request, struct 
         return sr_reject(err, SR_API_POSITION_COMPACTED);
     }
     return SR_OK;
+}
+
+int64_t sr_feed_fork_revision(const Strongroom__V1__ChangesRequest *request,
+                              const struct sr_view *view)
+{
+    int64_t seen = request->after_revision;
+    if (request->position.len > 0) {
+        struct sr_reader reader = sr_reader_of(request->position.data, request->position.len);
+        (void)sr_read_bytes(&reader, ISSUED_OFFSET);
+        seen = (int64_t)sr_read_u64(&reader);
+    }
+    /* The gaps are sorted from the newest, so this ends at the first takeover after @seen. */
+    const struct sr_gap *gaps = view->state.timeline.gaps;
+    int64_t fork = 0;
+    for (size_t i = 0; i < SR_GAPS_MAX && gaps[i].until > seen; i++) {
+        fork = gaps[i].after;
+    }
+    return precedes_known_gaps(&view->state.timeline, seen) ? 0 : fork;
 }
 
 void sr_feed_position_close(struct sr_feed_position *position)

@@ -32,6 +32,10 @@ int sr_feed_position_open(const Strongroom__V1__ChangesRequest *request, struct 
 void sr_feed_position_pack(const struct sr_feed_position *position,
                            const Strongroom__V1__ChangesRequest *request,
                            const struct sr_view *view, struct sr_buf *out);
+/* For a @request that was rejected with POSITION_REPLACED: returns the last revision that @view has
+ * from before the first takeover after the position. Returns 0 if it knows of no such takeover. */
+int64_t sr_feed_fork_revision(const Strongroom__V1__ChangesRequest *request,
+                              const struct sr_view *view);
 void sr_feed_position_close(struct sr_feed_position *position);
 
 #endif

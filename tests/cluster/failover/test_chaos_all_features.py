@@ -34,7 +34,7 @@ from harness.faults.chaos import (
 )
 from harness.faults.charts import CHARTS, Charts
 from harness.faults.consumer import Consumer
-from harness.faults.takeovers import TAKEOVERS, take_over
+from harness.faults.takeovers import TAKEOVERS, promote_and_return, take_over
 from harness.runner.soak import seed_of_run
 
 IS_LONG = MINUTES >= LONG_MINUTES
@@ -132,8 +132,11 @@ class Administrator:
         take_over(self.cluster.deployment, takeover)
         self.succeeded[takeover.__name__] += 1
         self.check(node)
-        self.consumer.check_replaced(node)
-        self.consumer.start()
+        if takeover is promote_and_return:  # it has lost no write, so the feed continues
+            self.consumer.check()
+        else:
+            self.consumer.check_replaced(node)
+            self.consumer.start()
 
     def settle(self):
         """Without faults, all erasures and key rotations must complete."""
@@ -207,7 +210,8 @@ def test_all_features_under_faults(make_chaos_cluster, record_property):
     wait_for(lambda: cluster.can_read(standby), "the promoted standby to serve")
     assert records(standby) == expected
     administrator.check(standby)
-    administrator.consumer.check_replaced(standby)
+    charts.nodes = [standby]
+    administrator.consumer.check()
 
     standby.kill()
     shutil.rmtree(restored.data_dir)

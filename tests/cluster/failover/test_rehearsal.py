@@ -6,13 +6,14 @@ import shutil
 
 import pytest
 
+from harness import messages
 from harness.audit import cluster as audited
 from harness.backup.disasters import undo_takeover
 from harness.backup.recover import RecoverySource, recover
 from harness.backup.remainders import discard, wait_inherited
 from harness.backup.restore import BackedUpCluster, listing, time_between_writes
 from harness.backup.takeover import SERVED_SINCE, accept_losses, losses, wait_announced
-from harness.cluster import free_port, wait_for
+from harness.cluster import WAIT_TIMEOUT_S, free_port, wait_for
 from harness.erasure.cluster import PATTERN, erase, put, record_wipes, records, restore_new_cluster, wait_complete
 from harness.failover import EXIT_SUPERSEDED, call, new_decision, promote, rejected_promotion, step, wait_leaderless
 from harness.runbook import Runbook, blocks
@@ -42,6 +43,13 @@ def start_isolated(primary, standby):
     standby.write_config()
     standby.start()
     wait_leaderless([standby])
+
+
+def store_of(node):
+    """Returns the ID of the store, as the node reports it to the client libraries."""
+    with node.channel() as channel:
+        packed = channel.unary_unary("/strongroom.v1.Cluster/MemberStatus")(b"", timeout=WAIT_TIMEOUT_S)
+    return int(messages.MemberStatusResponse.FromString(packed).generation.partition("-")[0], 16)
 
 
 def test_a_running_cluster_allows_only_a_rehearsal(deployment):
@@ -79,6 +87,7 @@ def test_a_running_cluster_allows_only_a_rehearsal(deployment):
         assert report["rto_ms"] > 0 and report["rpo_ms"] > 0
         put(standby, b"person/1/rehearsed", b"1")
         assert cluster.status(nodes=[standby]).startswith("rehearsal")
+        assert store_of(standby) != store_of(primary), "the clients of production would follow the rehearsal"
         assert standby.stop() == 0
         if is_first:
             shutil.rmtree(standby.data_dir)

@@ -2,7 +2,7 @@
 """A consumer of the change feed that keeps a copy of the charts (charts.py) during faults.
 
 It reads each page from a random node, and the pages are short, so positions move between nodes and end within transactions.
-The charts are retained, so nothing but a takeover may invalidate a position.
+The charts are retained, so nothing but a restore or a recovery may invalidate a position.
 """
 
 import collections
@@ -82,7 +82,7 @@ class Consumer:
         assert written <= self.received, f"the feed has omitted {written - self.received}"
 
     def check_replaced(self, node):
-        """Checks that the cluster which has taken over rejects the position, because the copy may have writes that it lacks."""
+        """Checks that a restored or recovered cluster rejects the position."""
         with node.channel() as channel, pytest.raises(grpc.RpcError) as rejected:
             self.request_page(channel)
         assert "a takeover has replaced" in rejected.value.details()
