@@ -207,21 +207,23 @@ void sr_remote_close(struct sr_remote *remote)
 
 struct strongroom_config sr_remote_config(const struct sr_remote *remote)
 {
-    return (struct strongroom_config){.endpoints = remote->settings[SETTING_ENDPOINTS],
-                                      .ca = remote->settings[SETTING_CA],
-                                      .certificate = remote->settings[SETTING_CERTIFICATE],
-                                      .private_key = remote->settings[SETTING_KEY],
-                                      .user = remote->settings[SETTING_USER],
-                                      .password = remote->password,
-                                      .token_file = remote->settings[SETTING_TOKEN_FILE],
-                                      .token_provider =
-                                          remote->login != NULL ? credential_provide : NULL,
-                                      .token_provider_arg = sr_unconst(remote->login),
-                                      .zone = getenv("STRONGROOM_ZONE"),
-                                      .region = getenv("STRONGROOM_REGION"),
-                                      .timeout_ms = remote->timeout_ms,
-                                      .own_loop = true,
-                                      .caller = &remote->caller};
+    return (struct strongroom_config){
+        .endpoints = remote->settings[SETTING_ENDPOINTS],
+        .ca = remote->settings[SETTING_CA],
+        .certificate = remote->settings[SETTING_CERTIFICATE],
+        .private_key = remote->settings[SETTING_KEY],
+        .user = remote->settings[SETTING_USER],
+        .password = remote->password,
+        .token_file = remote->settings[SETTING_TOKEN_FILE],
+        .token_provider = remote->login != NULL ? credential_provide : NULL,
+        .token_provider_arg = sr_unconst(remote->login),
+        .zone = getenv("STRONGROOM_ZONE"),
+        .region = getenv("STRONGROOM_REGION"),
+        .timeout_ms = remote->timeout_ms,
+        .own_loop = true,
+        /* An import must not report success after a takeover has lost its first batches. */
+        .no_follow = true,
+        .caller = &remote->caller};
 }
 
 /* The retry interval while the cluster is not ready for a change. */
@@ -461,13 +463,6 @@ struct call {
     bool needs_voter;     /* a standby has rejected it, and no endpoint gave a final response */
 };
 
-/* Administrative calls address a node, whichever cluster it belongs to by now. */
-static void ignore_promotion(void *arg, const struct strongroom_result *result)
-{
-    (void)arg;
-    (void)result;
-}
-
 /* The caller frees the result. A client is replaced after a failure, because it would back off. */
 static const struct strongroom_result *call_endpoint(struct call *call, const char *url)
 {
@@ -478,7 +473,8 @@ static const struct strongroom_result *call_endpoint(struct call *call, const ch
         struct strongroom_config config = sr_remote_config(remote);
         config.endpoints = url;
         config.only_endpoints = true;
-        config.on_promoted = ignore_promotion;
+        /* Administrative calls address a node, whichever cluster it belongs to by now. */
+        config.no_follow = false;
         config.silence_ms = remote->timeout_ms;
         strongroom_close(remote->client);
         sr_free(remote->client_url);

@@ -103,7 +103,7 @@ public sealed class ExpiredException(string message) : StrongroomException(messa
 /// <summary>Another record has this value in a unique index, which the detail "index" names.</summary>
 public sealed class DuplicateException(string message) : StrongroomException(message);
 
-/// <summary>A restored, promoted, or new cluster has replaced this one. Discard what you have read, and create a new client.</summary>
+/// <summary>The client does not follow the cluster that has replaced its own, or a takeover has invalidated a feed's position.</summary>
 public sealed class ReplacedException(string message) : StrongroomException(message);
 
 /// <summary>A stored value or chunk cannot be decoded.</summary>

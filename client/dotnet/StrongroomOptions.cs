@@ -9,8 +9,20 @@ namespace Strongroom;
 /// <summary>The configuration of a <see cref="StrongroomClient"/>, which copies it.</summary>
 public sealed class StrongroomOptions
 {
-    /// <summary>The nodes, such as "https://n1:2379,https://n2:2379". The client starts with the first, and uses no others.</summary>
+    /// <summary>The nodes, such as "https://n1:2379,https://n2:2379". The client starts with the first, and discovers the other members.</summary>
     public string Endpoints { get; set; } = "";
+
+    /// <summary>Uses only the endpoints, and not the addresses that the members advertise. Set it behind a proxy or a load balancer.</summary>
+    public bool OnlyEndpoints { get; set; }
+
+    /// <summary>
+    /// Runs in the thread pool each time that the client has followed a promotion, a restore, or a recovery. The new cluster may
+    /// lack the last writes, so drop your caches. Calls do not wait for it, and its exceptions are unobserved task exceptions.
+    /// </summary>
+    public Action<Takeover>? OnTakeover { get; set; }
+
+    /// <summary>Never follows a takeover. Calls throw <see cref="ReplacedException"/> instead.</summary>
+    public bool NoFollow { get; set; }
 
     /// <summary>The path of a PEM file with the cluster's root CA, and any intermediates. Null: the system's CAs.</summary>
     public string? CaFile { get; set; }

@@ -126,18 +126,7 @@ func (l attributedLease) KeepAlive(ctx context.Context, id clientv3.LeaseID) (<-
 	ctx, cancel := context.WithCancel(ctx)
 	closeAfter(ctx, l.client, lease)
 	renewals, err := lease.KeepAlive(ctx, id)
-	forwarded := make(chan *clientv3.LeaseKeepAliveResponse, cap(renewals))
-	go func() { // ends the stream with the lease, even if ctx never ends
-		defer cancel()
-		defer close(forwarded)
-		for renewal := range renewals {
-			select {
-			case forwarded <- renewal:
-			default: // clientv3 also drops those that are not read
-			}
-		}
-	}()
-	return forwarded, err
+	return forward(renewals, cancel), err // which ends the stream with the lease
 }
 
 const firstRenewalTimeout = 5 * time.Second // clientv3's default

@@ -81,7 +81,9 @@ func (i *Interceptor) cancel(ctx context.Context, w write, method string, reques
 		send := func(ctx context.Context) error {
 			ctx = clientv3.WithRequireLeader(withMetadata(ctx, "strongroom-request-cancel", "true"))
 			reply := new(emptypb.Empty)
-			return i.cluster.check(reply, invoke(i.cluster.context(ctx), method, request, reply, conn, options...))
+			return i.cluster.attempt(ctx, reply, func(ctx context.Context) error {
+				return invoke(ctx, method, request, reply, conn, options...)
+			})
 		}
 		// It outlasts a rejected login. Otherwise, writes after a later login could overtake the canceled one.
 		for pause := rejectedLoginPause; ctx.Err() == nil; pause *= 2 {

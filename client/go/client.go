@@ -26,7 +26,12 @@ type Client struct {
 // wrapper, with complete keys.
 var ErrWrapped = errors.New("strongroom: history, erasure, blobs, and indexes do not support a wrapped KV, such as a namespace")
 
-// New creates a client with an [Interceptor]. Unless config sets DialKeepAliveTime, it also enables keepalives, so
+var errNoFollow = errors.New("strongroom: NoFollow and OnTakeover are mutually exclusive")
+
+// New creates a client with an [Interceptor]. The client discovers the members, and follows a takeover. It sets its own
+// endpoints for that, so Endpoints returns only the nodes that it uses now.
+//
+// Unless config sets DialKeepAliveTime, it also enables keepalives, so
 // that the client leaves a silent node. MaxCallSendMsgSize defaults to 4 MiB, which fits any request that a cluster
 // accepts.
 func New(config clientv3.Config) (*Client, error) {
@@ -39,6 +44,12 @@ func NewWith(config clientv3.Config, interceptor *Interceptor) (*Client, error) 
 		interceptor.hasTokenSource() && cmp.Or(config.Username, config.Password, config.Token) != "" {
 		return nil, errTwoCredentials
 	}
+	if interceptor.NoFollow && interceptor.OnTakeover != nil {
+		return nil, errNoFollow
+	}
+	cluster := &interceptor.cluster
+	cluster.noFollow, cluster.onTakeover = interceptor.NoFollow, interceptor.OnTakeover
+	cluster.members = newMembers(cluster, config, interceptor.attemptTimeout())
 	config.DialOptions = append(slices.Clip(config.DialOptions), grpc.WithChainUnaryInterceptor(interceptor.Unary),
 		grpc.WithChainStreamInterceptor(interceptor.Stream))
 	config.MaxCallSendMsgSize = cmp.Or(config.MaxCallSendMsgSize, 4<<20)
@@ -49,6 +60,11 @@ func NewWith(config clientv3.Config, interceptor *Interceptor) (*Client, error) 
 	if err != nil {
 		return nil, err
 	}
-	client.Lease = attributedLease{client.Lease, client}
+	client.Lease = boundLease{attributedLease{client.Lease, client}, cluster}
+	cluster.members.isRunning.Store(true)
+	go cluster.members.probeUntilClosed(client)
+	if !interceptor.OnlyEndpoints {
+		go cluster.members.listUntilClosed(client)
+	}
 	return &Client{client, client.KV}, nil
 }

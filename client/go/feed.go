@@ -64,7 +64,8 @@ type FeedPage struct {
 // Changes returns one page of the change feed, and does not wait for changes.
 //
 // The error wraps rpctypes.ErrCompacted if the changes since the position are no longer retained, and [ErrReplaced]
-// after a takeover. After both, discard your copy and start again; after ErrReplaced, with a new client.
+// if a takeover has invalidated the position. After both, discard your copy and start again. The detail "fork_revision"
+// of [Info] shows where the histories parted.
 func (c *Client) Changes(ctx context.Context, query FeedQuery) (FeedPage, error) {
 	response, err := c.callWithKeys(ctx, methodHistoryChanges, query.encode())
 	switch {

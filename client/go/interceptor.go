@@ -87,6 +87,17 @@ type Interceptor struct {
 	// return when ctx ends, which is after 30 seconds. After an error, the client keeps its last token.
 	TokenProvider func(ctx context.Context) (string, error)
 
+	// The next three apply only with [NewWith]. An Interceptor alone neither discovers members nor follows a takeover.
+
+	// OnlyEndpoints uses only the configured endpoints, and not the addresses that the members advertise. Set it behind
+	// a proxy or a load balancer.
+	OnlyEndpoints bool
+	// OnTakeover runs on a new goroutine each time that the client has followed a promotion, a restore, or a recovery.
+	// The new cluster may lack the last writes, so drop your caches. Calls do not wait for it.
+	OnTakeover func(Takeover)
+	// NoFollow never follows a takeover. Calls fail with [ErrReplaced] instead.
+	NoFollow bool
+
 	startTokens sync.Once
 	tokens      *tokenSource // nil without TokenFile and TokenProvider
 
@@ -127,18 +138,22 @@ func (i *Interceptor) unary(ctx context.Context, method string, request, reply a
 		return err
 	}
 	send := func(ctx context.Context) error {
-		return i.cluster.check(reply, invoke(i.cluster.context(ctx), method, request, reply, conn, options...))
+		return i.cluster.attempt(ctx, reply, func(ctx context.Context) error {
+			return invoke(ctx, method, request, reply, conn, options...)
+		})
 	}
 	if method == methodHistoryRevisionAt || method == methodHistoryList || method == methodErasureQuery ||
 		method == methodHistoryChanges || method == methodIndexFind || ctx.Value(idempotentKey{}) != nil {
 		return i.retry(ctx, send, isTransient)
 	}
-	if !isWrite(method, request) {
-		// These calls may take long, so an attempt has no timeout of its own.
-		return i.retry(ctx, func(context.Context) error { return send(ctx) }, func(err error) bool {
-			_, isRange := request.(*pb.RangeRequest) // clientv3 retries it, but only if the code is Unavailable
-			return isOtherCluster(err) || isRange && wasCutShort(err)
+	// These calls may take long, so an attempt has no timeout of its own.
+	if isRead(request) {
+		return i.retry(ctx, func(context.Context) error { return i.cluster.members.read(ctx, send) }, func(err error) bool {
+			return isOtherCluster(err) || err == errDropped || err == errLeft || wasCutShort(err)
 		})
+	}
+	if !isWrite(method, request) {
+		return i.retry(ctx, func(context.Context) error { return send(ctx) }, isOtherCluster)
 	}
 	earlier, isRepeat := ctx.Value(repeatKey{}).(*OutcomeUnknownError)
 	end, err := i.writes.begin(ctx)
@@ -231,9 +246,11 @@ func (i *Interceptor) write(ctx context.Context, conn *grpc.ClientConn, send fun
 	}
 }
 
+func (i *Interceptor) attemptTimeout() time.Duration { return cmp.Or(i.AttemptTimeout, 2*time.Second) }
+
 // retry returns the error of the last attempt, or the context's if there was none.
 func (i *Interceptor) retry(ctx context.Context, send func(context.Context) error, again func(error) bool) error {
-	timeout := cmp.Or(i.AttemptTimeout, 2*time.Second)
+	timeout := i.attemptTimeout()
 	// The first attempt depends on this check alone. If the loop checked again, a context that ended in between
 	// would leave neither an attempt nor an error, and the call would succeed without having been sent.
 	if err := ctx.Err(); err != nil {
@@ -308,6 +325,17 @@ func isRejection(err error) bool {
 		return !strings.Contains(status.Convert(err).Message(), "received message larger than max")
 	}
 	return err == ErrReplaced
+}
+
+// isRead reports whether request is one of etcd's that are harmless to send again.
+func isRead(request any) bool {
+	switch request := request.(type) {
+	case *pb.RangeRequest, *pb.LeaseTimeToLiveRequest, *pb.AuthenticateRequest:
+		return true
+	case *pb.TxnRequest:
+		return !txnWrites(request)
+	}
+	return false
 }
 
 func isWrite(method string, request any) bool {

@@ -2,12 +2,20 @@
 
 // This file binds a client to the first cluster that responds. Each later call names that cluster, and the nodes of
 // any other reject it (decision 0115).
+//
+// Such a rejection has the node's generation, a text that begins with the ID of the store and ends with that of the
+// cluster. A greater text of the same store is a successor (decision 0420). The client moves to it at once, even if the
+// predecessor still serves, since the writes there will be lost. It never follows an unrelated cluster.
 
 package strongroom
 
 import (
 	"context"
+	"io"
+	"slices"
 	"strconv"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,29 +27,81 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
-// ErrReplaced means that for three seconds, only another cluster has responded. A restored, promoted, or new cluster
-// may lack writes that the old one acknowledged. Discard what you have read, and create a new client.
+// ErrReplaced means that the client does not follow the cluster that has replaced its own, because that is unrelated,
+// or because [Interceptor.NoFollow] is set. From [Client.Changes], it can also mean that the position is invalid.
 var ErrReplaced = sentinel(reasonOtherCluster, NotApplied, "strongroom: the cluster was replaced")
 
-const confirmReplacement = 3 * time.Second // so that one wrong endpoint is not mistaken for it
+// errLeft ends an attempt at a predecessor. It has no ErrorInfo, so its outcome is unknown, and it is retried.
+var errLeft = status.Error(codes.Unavailable, "strongroom: the cluster has a successor")
 
-type binding struct {
-	id        atomic.Uint64
-	suspected atomic.Pointer[time.Time] // since when only another cluster has responded
+const (
+	confirmReplacement = 3 * time.Second // so that one wrong endpoint is not mistaken for it
+	idDigits           = 16              // of each ID in a generation
+)
+
+// Takeover is the move of a client to a cluster that has taken over from its own, by a promotion, a restore, or a
+// recovery. The IDs are those of the response headers.
+type Takeover struct {
+	PreviousClusterID uint64
+	ClusterID         uint64
 }
 
-func (b *binding) context(ctx context.Context) context.Context {
-	if id := b.id.Load(); id != 0 {
-		return metadata.AppendToOutgoingContext(ctx, "strongroom-cluster-id", strconv.FormatUint(id, 10))
+type binding struct {
+	id           atomic.Uint64
+	suspected    atomic.Pointer[time.Time] // since when only an unrelated cluster has responded
+	isSuperseded atomic.Bool               // the cluster has a successor, which the client must not follow
+
+	// These are set before the first call. An Interceptor without a Client has none of them, never learns its own
+	// generation, and so follows no takeover.
+	noFollow   bool
+	onTakeover func(Takeover)
+	members    *members
+
+	mutex      sync.Mutex
+	generation string    // empty: it is unknown
+	left       broadcast // fires when the client finds a successor
+}
+
+// context returns ctx for an attempt, and the ID of the cluster that it names, or 0.
+func (b *binding) context(ctx context.Context) (context.Context, uint64) {
+	id := b.id.Load()
+	if id != 0 {
+		ctx = metadata.AppendToOutgoingContext(ctx, "strongroom-cluster-id", strconv.FormatUint(id, 10))
 	}
-	return ctx
+	return ctx, id
+}
+
+// attempt sends one request to the client's cluster.
+func (b *binding) attempt(ctx context.Context, reply any, send func(context.Context) error) error {
+	if b.isSuperseded.Load() {
+		return ErrReplaced
+	}
+	ctx, id := b.context(ctx)
+	err := b.check(id, reply, send(ctx))
+	// Without its own generation, the client could not recognize a takeover that directly follows its first call.
+	// The login within clientv3.New must not wait, because the probes start after it.
+	if err == nil && b.members != nil && b.members.isRunning.Load() && b.id.Load() != 0 && b.members.probed.Err() == nil {
+		select {
+		case <-b.members.probed.Done():
+		case <-ctx.Done():
+		}
+	}
+	return err
 }
 
 func isOtherCluster(err error) bool { return hasReason(err, reasonOtherCluster) }
 
-// check takes the result of one attempt. Another cluster's rejection becomes transient, and later ErrReplaced.
-func (b *binding) check(reply any, err error) error {
+// generationOf returns "" unless err is the rejection by another cluster.
+func generationOf(err error) string { return failureOf(err).Details["generation"] }
+
+// check takes the result of one attempt that has named the cluster id. Another cluster's rejection becomes transient,
+// and that of an unrelated one later becomes ErrReplaced.
+func (b *binding) check(id uint64, reply any, err error) error {
 	if isOtherCluster(err) {
+		b.members.alert()
+		if b.observe(generationOf(err)) {
+			return asUnavailable(err)
+		}
 		now := time.Now()
 		b.suspected.CompareAndSwap(nil, &now)
 		if since := b.suspected.Load(); since != nil && now.Sub(*since) >= confirmReplacement {
@@ -49,13 +109,68 @@ func (b *binding) check(reply any, err error) error {
 		}
 		return asUnavailable(err)
 	}
-	if err == nil && b.id.Load() == 0 {
-		b.id.CompareAndSwap(0, clusterOf(reply))
+	if err == nil && b.hasLeft(id) { // the successor may lack the effect of this attempt
+		return errLeft
+	}
+	if err == nil && id == 0 && b.id.CompareAndSwap(0, clusterOf(reply)) {
+		b.members.alert()
 	}
 	if err == nil || isRejection(err) {
 		b.suspected.Store(nil)
+	} else {
+		b.members.alert()
 	}
 	return err
+}
+
+func (b *binding) hasLeft(id uint64) bool {
+	return id != 0 && id != b.id.Load() || b.isSuperseded.Load()
+}
+
+// observe takes the generation that a node has reported, and follows it if it is a successor. It returns whether the
+// node belongs to an earlier or a later cluster of the client's store.
+func (b *binding) observe(reported string) bool {
+	id := clusterIn(reported)
+	if id == 0 || b.members == nil {
+		return false
+	}
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	if id == b.id.Load() {
+		b.generation = reported
+		b.members.markProbed()
+	}
+	if b.generation == "" || !strings.HasPrefix(reported, b.generation[:idDigits]) {
+		return false
+	}
+	if reported > b.generation {
+		b.leaveFor(id, reported)
+	}
+	return reported != b.generation || id == b.id.Load()
+}
+
+// leaveFor requires the mutex.
+func (b *binding) leaveFor(id uint64, generation string) {
+	if b.noFollow {
+		b.isSuperseded.Store(true)
+	} else {
+		takeover := Takeover{PreviousClusterID: b.id.Swap(id), ClusterID: id}
+		b.generation = generation
+		b.suspected.Store(nil)
+		if b.onTakeover != nil {
+			go b.onTakeover(takeover)
+		}
+	}
+	b.left.fire()
+}
+
+// clusterIn returns the ID of the cluster that has the generation, or 0 if that is malformed.
+func clusterIn(generation string) uint64 {
+	if len(generation) < idDigits {
+		return 0
+	}
+	id, _ := strconv.ParseUint(generation[len(generation)-idDigits:], 16, 64)
+	return id
 }
 
 // asUnavailable returns err with the code after which clientv3 tries again.
@@ -89,22 +204,40 @@ func (i *Interceptor) Stream(ctx context.Context, description *grpc.StreamDesc, 
 	if description.StreamName == "LeaseKeepAlive" { // a lease must outlast the end user's token
 		ctx = withoutMetadata(ctx, endUserToken)
 	}
+	if i.cluster.isSuperseded.Load() {
+		return nil, ErrReplaced
+	}
 	token := i.tokens.current()
-	stream, err := open(i.cluster.context(strict(ctx)), description, conn, method, options...)
+	// A predecessor may still serve, and a stream would then stay there. clientv3 opens it again at the successor.
+	bound, cancel := i.cluster.left.cancels(strict(ctx))
+	bound, id := i.cluster.context(bound)
+	stream, err := open(bound, description, conn, method, append(slices.Clip(options), grpc.OnFinish(func(error) { cancel() }))...)
 	if err != nil {
+		cancel()
+		if i.cluster.hasLeft(id) {
+			return nil, errLeft
+		}
 		return nil, err
 	}
 	if i.tokens != nil {
 		stream = tokenStream{stream, ctx, i.tokens, token}
 	}
-	return boundStream{stream, &i.cluster}, nil
+	return boundStream{stream, &i.cluster, id}, nil
 }
 
 type boundStream struct {
 	grpc.ClientStream
 	cluster *binding
+	id      uint64 // of the cluster at which it was opened; 0: the client was not bound yet
 }
 
 func (s boundStream) RecvMsg(reply any) error {
-	return forClientv3(s.cluster.check(reply, s.ClientStream.RecvMsg(reply)))
+	err := s.ClientStream.RecvMsg(reply)
+	if s.cluster.hasLeft(s.id) {
+		return errLeft
+	}
+	if err == io.EOF {
+		return err
+	}
+	return forClientv3(s.cluster.check(s.id, reply, err))
 }

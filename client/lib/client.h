@@ -21,6 +21,7 @@
 #include "client/lib/result.h"
 #include "client/lib/token/renewal.h"
 #include "client/lib/token/text.h"
+#include "proto/limits.h"
 
 #define CLIENT_END_USER_RULE                                                                       \
     "the end user's token excludes on-behalf-of, and must have " TOKEN_TEXT_RULE
@@ -39,11 +40,16 @@ struct replacement {
     uint64_t previous_id;  /* of the cluster that the client has left */
     char message[CALL_MESSAGE_BYTES];
 
-    strongroom_done *on_promoted; /* NULL: a successor counts as a replacement */
+    bool follows_takeovers;       /* false: a takeover counts as a replacement */
+    strongroom_done *on_promoted; /* may be NULL */
     void *promoted_arg;
-    uint64_t promotions;                            /* counts those that the client has followed */
-    uint64_t promoted_ms;                           /* when it followed the last one */
-    uint64_t successor_id;                          /* verified, and not followed yet; 0: none */
+    uint64_t promotions;   /* counts those that the client has followed */
+    uint64_t promoted_ms;  /* when it followed the last one */
+    uint64_t successor_id; /* verified, and not followed yet; 0: none */
+    bool is_promotion;     /* that cluster lists this one as a predecessor */
+    /* Of the client's cluster and of that successor, as in MemberStatusResponse; empty: unknown. */
+    char cluster_generation[SR_CLIENT_GENERATION_BYTES];
+    char successor_generation[SR_CLIENT_GENERATION_BYTES];
     uint64_t predecessors[CLIENT_PREDECESSORS_MAX]; /* a ring */
     size_t predecessor_count;
     size_t lock_checks; /* held locks that are being verified after a promotion */

@@ -169,6 +169,9 @@ int client_configure(struct strongroom *client, const struct strongroom_config *
         USES_RESERVED(config->caller)) {
         return sr_err_set(err, SR_INVALID, RESERVED_ERROR);
     }
+    if (config->no_follow && (config->on_promoted != NULL || config->on_replaced != NULL)) {
+        return sr_err_set(err, SR_INVALID, "no_follow excludes on_promoted and on_replaced");
+    }
     client->timeout_ms = config->timeout_ms != 0 ? config->timeout_ms : 10000;
     client->silence_ms = config->silence_ms != 0 ? config->silence_ms : 300;
     client->calls_max = config->calls_max != 0 ? config->calls_max : 16384;
@@ -176,6 +179,9 @@ int client_configure(struct strongroom *client, const struct strongroom_config *
     client->replacement.arg = config->on_replaced_arg;
     client->replacement.on_promoted = config->on_promoted;
     client->replacement.promoted_arg = config->on_promoted_arg;
+    /* An application that has only on_replaced relies on it to learn of every other cluster. */
+    client->replacement.follows_takeovers =
+        !config->no_follow && (config->on_promoted != NULL || config->on_replaced == NULL);
     client->only_endpoints = config->only_endpoints;
     SR_TRY(
         parse_endpoints(client, setting(config, config->endpoints, "STRONGROOM_ENDPOINTS"), err));

@@ -169,9 +169,9 @@ static void on_member_list(struct call *call)
 {
     struct endpoint *endpoint = responding_endpoint(call);
     const Etcdserverpb__MemberListResponse *list = call_is_ok(call) ? call->response : NULL;
-    /* Only MemberStatus lists the predecessors, and the node has rejected the token for that. */
+    /* Only MemberStatus has the generation, and the node has rejected the token for that. */
     if (endpoint != NULL && list != NULL && is_foreign(call->client, list->header) &&
-        endpoint->was_member && call->client->replacement.on_promoted != NULL) {
+        endpoint->was_member && call->client->replacement.follows_takeovers) {
         keep_foreign(endpoint, list->header->cluster_id);
         return;
     }
@@ -235,9 +235,7 @@ static void apply_member_status(struct endpoint *endpoint,
                                 const Strongroom__V1__MemberStatusResponse *status)
 {
     struct strongroom *client = endpoint->client;
-    if (is_foreign(client, status->header) &&
-        replacement_check_lineage(endpoint, status->header->cluster_id, status->predecessors,
-                                  status->n_predecessors)) {
+    if (is_foreign(client, status->header) && replacement_check_successor(endpoint, status)) {
         keep_foreign(endpoint, status->header->cluster_id);
         return;
     }
@@ -246,7 +244,7 @@ static void apply_member_status(struct endpoint *endpoint,
     if (!check_header(endpoint, status->header)) {
         return;
     }
-    replacement_add_predecessors(client, status->predecessors, status->n_predecessors);
+    replacement_record_own(client, status);
     update_leader(endpoint, status->leader, status->header->raft_term);
     end_probe(endpoint);
     /* A node of 0.9.0 that omits itself is replaying the cluster's past. */

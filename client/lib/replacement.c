@@ -5,11 +5,12 @@
  * has a leader. Both must last for a while, so that one wrong endpoint and an election are not
  * mistaken for it. A surviving minority of the old cluster has no leader.
  *
- * A successor needs no such wait, because it lists the client's cluster as a predecessor (decision
- * 0119). The client leaves even a predecessor that still serves, since its writes will be lost.
+ * A successor needs no such wait, because it reports a higher generation of the same store
+ * (decision 0420). The client leaves even a predecessor that still serves, since its writes will be
+ * lost.
  *
- * Calls and streams remember the generation in which they began, and fail in a later one.
- * Following a successor keeps the generation.
+ * The client has a generation of its own, which counts replacements. Calls and streams remember the
+ * one in which they began, and fail in a later one. Following a successor keeps it.
  */
 #include "client/lib/replacement.h"
 
@@ -21,7 +22,8 @@
 #include "client/lib/loop.h"
 #include "client/lib/routing.h"
 
-#define CONFIRM_MS 3000
+#define CONFIRM_MS      3000
+#define STORE_ID_DIGITS 16 /* at the start of a generation */
 
 static bool is_cluster_alive(const struct strongroom *client)
 {
@@ -51,7 +53,7 @@ static bool is_predecessor(const struct strongroom *client, uint64_t id)
     return contains(client->replacement.predecessors, CLIENT_PREDECESSORS_MAX, id);
 }
 
-void replacement_add_predecessors(struct strongroom *client, const uint64_t *ids, size_t count)
+static void add_predecessors(struct strongroom *client, const uint64_t *ids, size_t count)
 {
     struct replacement *replacement = &client->replacement;
     for (size_t i = 0; i < count; i++) {
@@ -59,6 +61,17 @@ void replacement_add_predecessors(struct strongroom *client, const uint64_t *ids
             replacement->predecessors[replacement->predecessor_count++ % CLIENT_PREDECESSORS_MAX] =
                 ids[i];
         }
+    }
+}
+
+void replacement_record_own(struct strongroom *client,
+                            const Strongroom__V1__MemberStatusResponse *status)
+{
+    struct replacement *replacement = &client->replacement;
+    add_predecessors(client, status->predecessors, status->n_predecessors);
+    if (status->generation[0] != 0) {
+        snprintf(replacement->cluster_generation, sizeof(replacement->cluster_generation), "%s",
+                 status->generation);
     }
 }
 
@@ -102,6 +115,11 @@ static void bind_to(struct strongroom *client, uint64_t cluster_id)
     replacement->previous_id = client->cluster_id;
     replacement->is_replaced = false;
     replacement->suspected_ms = 0;
+    /* It is empty unless there is a successor. The client may reach the next one before any probe.
+     */
+    memcpy(replacement->cluster_generation, replacement->successor_generation,
+           sizeof(replacement->cluster_generation));
+    replacement->successor_generation[0] = 0;
     replacement->successor_id = 0;
     client->cluster_id = cluster_id;
     client->term = 0;
@@ -120,21 +138,38 @@ static void bind_to(struct strongroom *client, uint64_t cluster_id)
 
 /* ---- A successor ---- */
 
-bool replacement_check_lineage(const struct endpoint *endpoint, uint64_t id,
-                               const uint64_t *predecessors, size_t count)
+/* Positive if @other is a higher generation than @own, and negative if it is a lower one. 0 if they
+ * belong to different stores, or one is unknown. */
+static int compare_generations(const char *other, const char *own)
+{
+    return own[0] != 0 && strncmp(other, own, STORE_ID_DIGITS) == 0 ? strcmp(other, own) : 0;
+}
+
+bool replacement_check_successor(const struct endpoint *endpoint,
+                                 const Strongroom__V1__MemberStatusResponse *status)
 {
     struct strongroom *client = endpoint->client;
     struct replacement *replacement = &client->replacement;
-    if (client->is_plain || is_predecessor(client, id) ||
-        !contains(predecessors, count, client->cluster_id)) {
+    uint64_t id = status->header->cluster_id;
+    int order = compare_generations(status->generation, replacement->cluster_generation);
+    /* A node of 0.9.0 reports no generation, so the list alone shows its promotion. */
+    bool is_promotion = contains(status->predecessors, status->n_predecessors, client->cluster_id);
+    if (order < 0) {
+        add_predecessors(client, &id, 1);
+    }
+    if (client->is_plain || is_predecessor(client, id) || (order == 0 && !is_promotion)) {
         return false;
     }
     if (replacement->successor_id == 0) {
         replacement->successor_id = id;
+        replacement->is_promotion = is_promotion;
+        snprintf(replacement->successor_generation, sizeof(replacement->successor_generation), "%s",
+                 status->generation);
         snprintf(replacement->message, sizeof(replacement->message),
-                 "cluster %016" PRIx64 " was replaced by a promotion: %s belongs to its successor, "
+                 "cluster %016" PRIx64 " was replaced by a %s: %s belongs to its successor, "
                  "%016" PRIx64 ", which may lack the last writes",
-                 client->cluster_id, endpoint->address.url, id);
+                 client->cluster_id, is_promotion ? "promotion" : "takeover", endpoint->address.url,
+                 id);
         loop_use_fast_tick(client);
     }
     return true;
@@ -144,10 +179,13 @@ static void leave_for_successor(struct strongroom *client)
 {
     struct replacement *replacement = &client->replacement;
     bool is_followed = false;
-    if (replacement->on_promoted != NULL) {
-        is_followed = notify(client, replacement->on_promoted, replacement->promoted_arg,
+    /* An application with on_replaced expects that callback after a restore or a recovery. */
+    bool is_replacement = !replacement->is_promotion && replacement->on_follow != NULL;
+    if (!is_replacement && replacement->follows_takeovers) {
+        is_followed = replacement->on_promoted == NULL ||
+                      notify(client, replacement->on_promoted, replacement->promoted_arg,
                              "check your last writes, and read and watch the keys again");
-    } else if (!client->has_results) {
+    } else if (!is_replacement && !client->has_results) {
         is_followed = true;
     } else {
         if (!replacement->is_replaced) {
@@ -157,7 +195,7 @@ static void leave_for_successor(struct strongroom *client)
                       notify(client, replacement->on_follow, replacement->arg, NULL);
     }
     if (is_followed) {
-        replacement_add_predecessors(client, &client->cluster_id, 1);
+        add_predecessors(client, &client->cluster_id, 1);
         replacement->promotions++;
         replacement->promoted_ms = client->now_ms;
         bind_to(client, replacement->successor_id);

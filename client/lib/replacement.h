@@ -7,13 +7,16 @@
 #define SR_CLIENT_LIB_REPLACEMENT_H
 
 #include "client/lib/endpoint.h"
+#include "proto/strongroom.pb-c.h"
 
-/* Returns whether the cluster @id, for which @endpoint has reported @predecessors, is a successor
- * of the client's cluster. If so, the next tick leaves the client's cluster. */
-bool replacement_check_lineage(const struct endpoint *endpoint, uint64_t id,
-                               const uint64_t *predecessors, size_t count);
-/* Records clusters that the client must never follow. */
-void replacement_add_predecessors(struct strongroom *client, const uint64_t *ids, size_t count);
+/* Takes the @status that @endpoint has reported for another cluster. Returns whether that has taken
+ * over from the client's cluster. If so, the next tick leaves the client's cluster. */
+bool replacement_check_successor(const struct endpoint *endpoint,
+                                 const Strongroom__V1__MemberStatusResponse *status);
+/* Takes the @status of a node of the client's own cluster, and records its generation and the
+ * clusters that the client must never follow. */
+void replacement_record_own(struct strongroom *client,
+                            const Strongroom__V1__MemberStatusResponse *status);
 /* Checks whether the cluster was replaced. Call it on every tick. It may fail calls and close
  * connections. */
 void replacement_tick(struct strongroom *client);

@@ -37,8 +37,8 @@ static const struct {
     CODE(NO_MEMORY, "free some memory or descriptors, and try again"),
     CODE(CANCELLED, "nothing has changed: call or open it again if you still need it"),
     CODE(PROTOCOL, "check that the endpoint is the client port of a node"),
-    CODE(REPLACED, "discard what you have read, and open a new client; config.on_promoted and "
-                   "config.on_replaced follow a new cluster"),
+    CODE(REPLACED, "discard what you have read, and open a new client; config.on_replaced "
+                   "follows an unrelated cluster"),
     CODE(CORRUPT, "a client has modified the chunks: read an earlier revision, or upload it again"),
 };
 

@@ -96,7 +96,7 @@ static unsigned rank(const struct endpoint *endpoint, const struct call *call)
     const struct node *node = &endpoint->node;
     const bool reasons[] = {
         /* A successor reveals itself only after a login. Other calls need a verified node. */
-        node->id != 0 || (endpoint->was_member && call->client->replacement.on_promoted != NULL),
+        node->id != 0 || (endpoint->was_member && call->client->replacement.follows_takeovers),
         !is_partitioned(endpoint),
         !node->is_learner || (node->is_standby && call_has(call, CALL_STALE)),
         !is_avoided(endpoint),

@@ -47,28 +47,27 @@
  * repeat returns the original response, or CANCELLED if the write had no effect. A write without a
  * request ID, such as one to etcd, may still take effect later.
  *
- * Replacement. A restore, recovery, or new bootstrap creates a cluster with a different ID, which
- * may lack writes that the old one acknowledged. If, for three seconds, an endpoint belongs to
- * another cluster and no node of the client's own cluster has a leader, all calls and
- * streams fail with REPLACED (a write that may have arrived fails with OUTCOME_UNKNOWN), and leases
- * and locks are no longer renewed. During those seconds, calls wait, even with STALE. New calls
- * also fail with REPLACED, unless the old cluster returns. With config->on_replaced, new calls go
- * to the new cluster instead, if it is at one of config->endpoints. You must then reopen streams
- * and reacquire locks.
- *
- * Promotion. `strongroom cluster promote` turns the standbys of a cluster into its successor, which
- * has a new ID and may lack the last writes. The client learns the standbys' addresses, and
- * recognizes a successor as soon as one of them reports it over TLS, even if the predecessor still
- * serves. It never uses the predecessor again. Without config->on_promoted, that is a replacement.
- * With it, the client moves to the successor, and:
+ * Takeovers. A promotion, a restore, or a recovery creates a cluster that has a new ID, and may
+ * lack the last writes. The client recognizes it as soon as a node reports a higher generation of
+ * the same store, even if the old cluster still serves. It moves there, runs config->on_promoted if
+ * that is set, and never uses the old cluster again.
  * - Calls continue there, and each write still takes effect once. A blocking call may return before
  *   on_promoted has run.
  * - Streams fail with COMPACTED and revision 0.
  * - Leases are renewed and locks are verified at once. If one was among the lost writes,
  *   strongroom_lease_wait returns EXPIRED. Calls with a fence wait for the verification.
  * - An upload that may have lost a chunk fails with EXPIRED.
- * A client that has not received any result yet follows a successor without the option. A planned
- * switchover keeps the cluster's ID, and needs no option.
+ * With config->no_follow, a takeover is a replacement instead, unless the client has not received
+ * any result yet. A planned switchover keeps the cluster's ID, and is not a takeover.
+ *
+ * Replacement. A new bootstrap creates an unrelated cluster. If, for three seconds, an endpoint
+ * belongs to such a cluster and no node of the client's own cluster has a leader, all calls and
+ * streams fail with REPLACED (a write that may have arrived fails with OUTCOME_UNKNOWN), and leases
+ * and locks are no longer renewed. During those seconds, calls wait, even with STALE. New calls
+ * also fail with REPLACED, unless the old cluster returns. With config->on_replaced, new calls go
+ * to the new cluster instead, if it is at one of config->endpoints. You must then reopen streams
+ * and reacquire locks. A client with on_replaced treats a takeover in the same way, except for a
+ * promotion if it also has on_promoted.
  */
 #ifndef STRONGROOM_H
 #define STRONGROOM_H

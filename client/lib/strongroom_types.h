@@ -101,21 +101,24 @@ struct strongroom_config {
     /* Read NULL fields from STRONGROOM_ENDPOINTS, _CACERT, _CERT, _KEY, _USER, _PASSWORD, _ZONE,
      * _REGION, and _TOKEN_FILE. */
     bool from_environment;
-    /* If set, the client follows a cluster that replaces this one, and runs this as a completion
-     * with the code REPLACED each time. See "Replacement". */
+    /* If set, the client also follows an unrelated cluster that replaces this one, and runs this as
+     * a completion with the code REPLACED each time. See "Replacement". */
     strongroom_done *on_replaced;
     void *on_replaced_arg;
     const struct strongroom_caller *caller; /* for the calls without options->caller; copied */
     const char *region; /* the client's region: STALE reads prefer its members, even standbys */
-    /* If set, the client follows a promoted cluster that continues this one, and runs this as a
-     * completion with the code REPLACED each time. See "Promotion". */
+    /* If set, this runs as a completion with the code REPLACED each time that the client follows a
+     * takeover: a promotion, a restore, or a recovery. See "Takeovers". */
     strongroom_done *on_promoted;
     void *on_promoted_arg;
     /* Set at most one of `user` and these two sources. See "Identity tokens". */
     const char *token_file;
     strongroom_token_provider *token_provider;
     void *token_provider_arg;
-    uint64_t reserved[13];
+    /* Never follow a takeover: fail with REPLACED instead. For a job that must not continue after
+     * its earlier writes may have been lost. It excludes on_promoted and on_replaced. */
+    bool no_follow;
+    uint64_t reserved[12];
 };
 
 /* Identifies one write. You may store it or pass it to another process whose certificate has the

@@ -36,6 +36,7 @@ nav:
       - docs/testing-applications.md
       - docs/command.md
       - docs/api.md
+      - docs/client-life.md
       - docs/generated-clients.md
       - Python: client/python/README.md
       - Go: client/go/README.md

@@ -91,6 +91,7 @@ class Client:
     def __init__(self, driver, endpoints, directory, certificate, **login):
         """@directory has the CA, and the files of @certificate unless that is None."""
         self.driver, self.name = driver, f"client-{next(driver.numbers)}"
+        self.is_closed = False
         self.defaults = {"timeout_ms": WAIT_TIMEOUT_S * 1000, "on_behalf_of": "dr-jones", "purpose": "direct-care"}
         files = (
             {"certificate": directory / f"{certificate}.crt", "private_key": directory / f"{certificate}.key"}
@@ -102,7 +103,8 @@ class Client:
         )
 
     def close(self):
-        if "result" in self.opening.response():
+        if not self.is_closed and "result" in self.opening.response():
+            self.is_closed = True
             self.driver.start("close", client=self.name).result()
 
     def start(self, op, **fields):

@@ -1,10 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
+import contextlib
+
 from conformance.scenarios import Scenarios
+from conformance.scenarios.takeovers import recover
 from conformance.scenarios.tokens import Tokens, expired
+from harness.cluster import Cluster
 
 
 class TestGo(Scenarios, Tokens):
     language = "go"
+
+    def test_a_takeover_ends_sessions_and_watches(self, connect, tmp_path):
+        with contextlib.closing(Cluster(tmp_path, 1)) as cluster:
+            cluster.start()
+            client = connect([cluster.endpoints()], pki=cluster.pki)
+            client.session()  # its lease lasts ten minutes, and the new cluster has it
+            watch = client.start("watch", key="plan", revision=client.put(key="other", value=b"")["revision"])
+            recover(cluster)
+            client.session_ends()
+            watch.error(kind="compacted")
 
     def test_a_watch_outlasts_its_token(self, trusting, source, sign_in, subject):
         source.block()

@@ -60,7 +60,7 @@ public sealed partial class StrongroomClient
     /// <param name="afterRevision">Without a position, starts after this revision instead.</param>
     /// <param name="pageSize">The most changes in the page. 0: as many as fit in about 1 MiB.</param>
     /// <exception cref="CompactedException">The changes are no longer retained. Discard your copy, and start again.</exception>
-    /// <exception cref="ReplacedException">A takeover has happened. Do the same, with a new client.</exception>
+    /// <exception cref="ReplacedException">A takeover has invalidated the position. Do the same. The detail "fork_revision" shows where.</exception>
     public async Task<FeedPage> ChangesAsync(string keys, Bytes position = default, long afterRevision = 0, int pageSize = 0,
         CancellationToken cancellationToken = default)
     {

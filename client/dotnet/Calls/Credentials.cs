@@ -40,6 +40,8 @@ internal sealed class Credentials : IDisposable
     /// <summary>The same object until the files change.</summary>
     public SslClientAuthenticationOptions Tls => current.Tls;
 
+    public bool HasCertificate => current.Certificate is not null;
+
     /// <summary>The names in the certificate, which never change.</summary>
     public string Identity => IdentityOf(current.Certificate);
 

@@ -24,6 +24,9 @@ internal sealed record Failure(Uri? Endpoint, string Text, Outcome Outcome, Retr
 
     public IReadOnlyDictionary<string, string> Details { get; init; } = NoDetails;
 
+    /// <summary>Of the cluster that has rejected a call for another one. Empty: it is unknown.</summary>
+    public string Generation => Details.GetValueOrDefault("generation", "");
+
     public static Failure FromResponse(Uri endpoint, int status, Message body)
     {
         Message info = body.Children("details").Find(detail =>

@@ -112,6 +112,8 @@ internal readonly struct Message(JsonElement element)
     public List<Message> Children(string name) =>
         Read(name, value => value.EnumerateArray().Select(item => new Message(item)).ToList()) ?? [];
 
+    public List<string> Texts(string name) => Read(name, value => value.EnumerateArray().Select(item => item.ToString()).ToList()) ?? [];
+
     public string Text(string name) => Read(name, value => value.GetString()) ?? "";
 
     public Bytes Bytes(string name) => Read<Bytes>(name, value => value.GetBytesFromBase64());

@@ -19,7 +19,10 @@ internal sealed class Session : IAsyncDisposable
 
     private readonly Credentials credentials;
     private readonly TokenSource? tokens;
+    private readonly Binding binding;
     private readonly Routing routing;
+    private readonly Discovery discovery;
+    private readonly bool onlyEndpoints;
     private readonly OpenWrites writes = new();
     private readonly TimeSpan silence;
     private readonly Lazy<Task> disposal;
@@ -48,8 +51,15 @@ internal sealed class Session : IAsyncDisposable
         {
             throw new InvalidException("TokenFile, TokenProvider, and User are mutually exclusive");
         }
+        if (options is { NoFollow: true, OnTakeover: not null })
+        {
+            throw new InvalidException("NoFollow and OnTakeover are mutually exclusive");
+        }
         credentials = new Credentials(options);
-        routing = new Routing(endpoints.Select(endpoint => new Node(endpoint, credentials)));
+        binding = new Binding(options.NoFollow, options.OnTakeover);
+        routing = new Routing(endpoints, credentials, binding);
+        discovery = new Discovery(routing, credentials, silence, call => RunAsync(call, CancellationToken.None));
+        onlyEndpoints = options.OnlyEndpoints;
         Identity = RequestId.HashIdentity($"{credentials.Identity}\n{options.User}");
         disposal = new Lazy<Task>(CloseAsync);
         tokens = hasFile || hasProvider ? new TokenSource(options.TokenFile, options.TokenProvider, endBackground.Token) : null;
@@ -69,7 +79,7 @@ internal sealed class Session : IAsyncDisposable
         try
         {
             await call.Barrier.WaitAsync(interrupt.Token).ConfigureAwait(false);
-            if (routing.ClusterId is null)
+            if (binding.ClusterId is null && !call.PrecedesLogin)
             {
                 await BindAsync(call, interrupt.Token).ConfigureAwait(false);
             }
@@ -133,9 +143,12 @@ internal sealed class Session : IAsyncDisposable
             {
                 throw new InvalidException("the request ID has expired, or belongs to another certificate or user");
             }
+            if (binding.IsSuperseded)
+            {
+                throw new ReplacedException("the cluster was replaced by a takeover, and NoFollow is set");
+            }
             Node node = routing.Choose();
-            var attempt = new Attempt(node, call.Path, call.Body, HeadersOf(call, authorization));
-            Reply reply = await attempt.RunAsync(SilenceOf(call, silent.Count(node.Equals)), token).ConfigureAwait(false);
+            Reply reply = await AttemptAsync(call, node, authorization, silent.Count(node.Equals), token).ConfigureAwait(false);
             if (reply.Failure is { Reason: "NO_SPACE", IsSettled: false } full && retries < 2)
             {
                 reply = reply with { Failure = full with { Retry = Retry.OtherNode } }; // perhaps only this node is full
@@ -168,6 +181,23 @@ internal sealed class Session : IAsyncDisposable
         }
     }
 
+    private async Task<Reply> AttemptAsync(Call call, Node node, string authorization, int doublings, CancellationToken token)
+    {
+        string? clusterId = binding.ClusterId;
+        var attempt = new Attempt(node, call.Path, call.Body, HeadersOf(call, authorization, clusterId));
+        Reply reply = await attempt.RunAsync(SilenceOf(call, doublings), token).ConfigureAwait(false);
+        if (reply.Failure is null && clusterId is not null && (clusterId != binding.ClusterId || binding.IsSuperseded))
+        {
+            // The new cluster may lack the effect of this attempt.
+            return new Reply(default, new Failure(node.Endpoint, "the cluster has a successor", Outcome.Unknown, Retry.OtherNode));
+        }
+        if (reply.Failure is { Retry: not Retry.Never } or { Reason: "OTHER_CLUSTER" })
+        {
+            discovery.Alert();
+        }
+        return reply;
+    }
+
     // A short timeout must leave time for another node. The doubling lets a call complete that is only slow.
     private TimeSpan SilenceOf(Call call, int doublings) =>
         (call.Timeout > TimeSpan.Zero && call.Timeout / 2 < silence ? call.Timeout / 2 : silence) * (1 << doublings);
@@ -190,7 +220,7 @@ internal sealed class Session : IAsyncDisposable
         return new StrongroomTimeoutException("deadline exceeded" + detail) { Failure = call.LastFailure };
     }
 
-    private List<(string, string)> HeadersOf(Call call, string authorization)
+    private List<(string, string)> HeadersOf(Call call, string authorization, string? clusterId)
     {
         List<(string, string)> headers = [("Grpc-Metadata-Strongroom-Strict", "true"), .. call.Headers];
         void Add(string name, string? value)
@@ -201,19 +231,22 @@ internal sealed class Session : IAsyncDisposable
             }
         }
         Add("Authorization", authorization);
-        Add("Grpc-Metadata-Strongroom-Cluster-Id", routing.ClusterId);
+        Add("Grpc-Metadata-Strongroom-Cluster-Id", clusterId);
         Add("Grpc-Metadata-Strongroom-Request-Id", call.Id?.ToString());
         Add("Grpc-Metadata-Hasleader", call.IsStale ? null : "true"); // a node that is cut off then fails the call at once
         return headers;
     }
 
-    // The member list needs no login and no permission. An identity token is still sent, because there may be no certificate.
+    // The member list needs no permission. It is still sent with the token, because there may be no certificate.
     private async Task BindAsync(Call call, CancellationToken token)
     {
-        var list = new Call("cluster/member/list", "{}"u8.ToArray(), call.Timeout) { PrecedesLogin = true, IsStale = call.IsStale };
+        var list = new Call("cluster/member/list", "{}"u8.ToArray(), call.Timeout) { IsStale = call.IsStale };
         try
         {
-            routing.Bind((await RetryAsync(list, token).ConfigureAwait(false)).ClusterId);
+            binding.Bind((await RetryAsync(list, token).ConfigureAwait(false)).ClusterId);
+            discovery.Start(onlyEndpoints, endCalls.Token);
+            // Without its own generation, the client could not recognize a takeover that directly follows this call.
+            await discovery.ProbeAsync(routing.Choose(), token).ConfigureAwait(false);
         }
         finally
         {

@@ -190,7 +190,7 @@ static void on_acquired(struct call *call)
     const struct replacement *replacement = &call->client->replacement;
     if (queue->promotions != replacement->promotions) { /* the old cluster may have responded */
         queue->check(call);
-    } else if (replacement->on_promoted == NULL || start_guard(call)) {
+    } else if (!replacement->follows_takeovers || start_guard(call)) {
         call->result = (struct strongroom_result){
             .revision = call->result.revision, .lease = queue->lock.lease, .lock = &queue->lock};
     }

@@ -174,11 +174,11 @@ static bool request_token(void *arg, const char *Py_UNUSED(rejected), char *out,
 static PyObject *connection_new(PyTypeObject *type, PyObject *args, PyObject *Py_UNUSED(keywords))
 {
     struct strongroom_config config = {.own_loop = true};
-    int has_thread, only_endpoints, follows, token_socket;
-    if (!PyArg_ParseTuple(args, "pizzzzzzzzIppz", &has_thread, &token_socket, &config.endpoints,
+    int has_thread, only_endpoints, has_callback, no_follow, token_socket;
+    if (!PyArg_ParseTuple(args, "pizzzzzzzzIpppz", &has_thread, &token_socket, &config.endpoints,
                           &config.ca, &config.certificate, &config.private_key, &config.user,
                           &config.password, &config.zone, &config.region, &config.timeout_ms,
-                          &only_endpoints, &follows, &config.token_file)) {
+                          &only_endpoints, &has_callback, &no_follow, &config.token_file)) {
         return NULL;
     }
     PyObject *self = PyType_GenericAlloc(type, 0);
@@ -191,7 +191,8 @@ static PyObject *connection_new(PyTypeObject *type, PyObject *args, PyObject *Py
     connection->ready_end = &connection->ready;
     pthread_mutex_init(&connection->mutex, NULL);
     config.only_endpoints = only_endpoints;
-    config.on_promoted = follows ? on_promoted : NULL;
+    config.no_follow = no_follow;
+    config.on_promoted = has_callback ? on_promoted : NULL;
     config.on_promoted_arg = connection;
     config.token_provider = token_socket >= 0 ? request_token : NULL;
     config.token_provider_arg = connection;

@@ -195,22 +195,12 @@ export class Channel {
     let stalls = isLogin ? 1 : 0; // checking a password takes time
     let polls = 0;
     let tokenRejections = 0;
-    const startedAt = performance.now();
     try {
       for (let tries = 0; ;) {
         scope.throwIfEnded();
         const token = isLogin ? "" : (this.#credential.token ?? (await this.#credential.waitForToken(scope)));
         const endpoint = this.#router.choose();
         if (!endpoint?.connection) {
-          // Without a certificate, a rejected token leaves no node usable, so only the probes get the reason.
-          const rejected = this.#tokens && this.#router.rejectionOf(token, startedAt);
-          if (
-            rejected &&
-            (tokenRejections++ > 0 || !(await this.#tokens?.replace(token, scope))) &&
-            !this.#router.choose()
-          ) {
-            throw rejected.error;
-          }
           this.#router.probeAll();
           await scope.sleep(backoffMs(polls++, NODE_POLL_MAX_MS));
           continue;

@@ -200,7 +200,7 @@ export class ClientView {
    * Returns one page of the change feed of a prefix, or of a pattern in which a star is one segment. It does not wait.
    *
    * Throws {@link CompactedError} if the changes since the position are no longer retained, and {@link ReplacedError}
-   * after a takeover. After both, discard your copy and start again; after a takeover, with a new client.
+   * if a takeover has invalidated it; `details.fork_revision` then shows where. After both, discard your copy and start again.
    */
   async changes(keys: Data, options: ChangesOptions = {}): Promise<FeedPage> {
     known.check(options, known.CHANGES);

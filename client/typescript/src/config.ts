@@ -89,6 +89,8 @@ function loadCredentials(options: ClientOptions): { context: SecureContext; subj
 export class Config {
   readonly endpoints: string[];
   readonly onlyEndpoints: boolean;
+  readonly noFollow: boolean;
+  readonly onTakeover: ClientOptions["onTakeover"];
   readonly timeoutMs: number;
   readonly silenceMs: number;
   readonly maxCalls: number;
@@ -104,6 +106,11 @@ export class Config {
     if (options.password && !options.user) throw new InvalidError("password is set without a user");
     this.endpoints = parseEndpoints(options.endpoints);
     this.onlyEndpoints = options.onlyEndpoints ?? false;
+    this.noFollow = options.noFollow ?? false;
+    this.onTakeover = options.onTakeover;
+    if (this.onTakeover !== undefined && (typeof this.onTakeover !== "function" || this.noFollow)) {
+      throw new InvalidError("onTakeover must be a function, and excludes noFollow");
+    }
     this.timeoutMs = positive("timeoutMs", options.timeoutMs ?? 10_000);
     this.silenceMs = positive("silenceMs", options.silenceMs ?? 1000);
     this.maxCalls = positive("maxCalls", options.maxCalls ?? 16_384);

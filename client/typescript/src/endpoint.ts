@@ -1,15 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Keeps the connection to one address, and probes the node behind it. MemberStatus reports all that routing needs, but
-// only to a user. Without a valid token, MemberList reveals at least the cluster and its members, but only to
-// a client with a certificate.
+// only to a user. Without a valid token, MemberList reveals the members to a client with a certificate. And any client
+// learns the generation, which includes the cluster's ID, from the rejection of a call for another cluster.
 
 import { Connection, type ConnectionOwner } from "./connection.js";
+import { StrongroomError } from "./errors.js";
 import { Failure } from "./failure.js";
 import { Scope } from "./scope.js";
 import type * as wire from "./wire.js";
 
 const PROBE_TIMEOUT_MS = 15_000;
+/** Cluster IDs are random 64-bit numbers, so each node rejects a call that names this one. */
+const NO_CLUSTER = "1";
+const CLUSTER_ID_DIGITS = 16;
 
 /** What a node has reported. */
 export interface NodeStatus {
@@ -21,6 +25,8 @@ export interface NodeStatus {
   members: { id: string; urls: string[]; isVoter: boolean }[];
   /** The clusters that this one continues through promotions. */
   predecessors: string[];
+  /** As in MemberStatusResponse. Empty: it is unknown. */
+  generation: string;
 }
 
 function identify({ header }: wire.Header): Pick<NodeStatus, "clusterId" | "memberId" | "term"> {
@@ -41,8 +47,6 @@ export class Endpoint {
   nextProbeAt = 0;
   failedAt = -Infinity;
   leaderlessSince: number | undefined;
-  /** Why the last probe got no MemberStatus with its token, and when it was sent. */
-  rejection: { token: string; failure: Failure; sentAt: number } | undefined;
   /** Each rejected probe is an audit entry, so a token is not tried again on the same connection. */
   #rejectedToken: string | undefined;
 
@@ -61,10 +65,11 @@ export class Endpoint {
         this.#rejectedToken = this.leaderlessSince = undefined;
       }
       const connection = this.connection;
-      this.status = (await this.#readStatus(connection, scope, token)) ?? (await this.#listMembers(connection, scope));
+      this.status =
+        (await this.#readStatus(connection, scope, token)) ?? (await this.#readWithoutLogin(connection, scope));
     } catch (error) {
       this.status = undefined;
-      this.problem = (this.rejection?.failure.error ?? (error as Error)).message;
+      this.problem = (error as Error).message;
       this.connection?.drain();
     } finally {
       this.isProbing = false;
@@ -73,16 +78,13 @@ export class Endpoint {
   }
 
   async #readStatus(connection: Connection, scope: Scope, token: string | undefined): Promise<NodeStatus | undefined> {
-    this.rejection = undefined;
     if (token === undefined || token === this.#rejectedToken) return undefined;
     const headers: wire.Headers = token ? { authorization: token } : {};
     const method = "strongroom/cluster/member-status";
-    const sentAt = performance.now();
     const response = await connection.send({ method, body: "{}", headers, stalls: 0 }, scope);
     if (response instanceof Failure) {
       const { code, reason } = response.error;
       if (!reason) throw response.error;
-      this.rejection = { token, failure: response, sentAt };
       if (code === "UNAUTHENTICATED" || code === "DENIED" || code === "INVALID") this.#rejectedToken = token;
       return undefined;
     }
@@ -96,7 +98,28 @@ export class Endpoint {
         isVoter: member.role === "VOTER",
       })),
       predecessors: response.predecessors ?? [],
+      generation: response.generation ?? "",
     };
+  }
+
+  async #readWithoutLogin(connection: Connection, scope: Scope): Promise<NodeStatus> {
+    const generation = await this.#readGeneration(connection, scope);
+    try {
+      return { ...(await this.#listMembers(connection, scope)), generation };
+    } catch (error) {
+      if (!generation || !(error instanceof StrongroomError && error.reason)) throw error;
+      // The client has no certificate. The node must still get calls, or the client could never log in.
+      const clusterId = BigInt(`0x${generation.slice(-CLUSTER_ID_DIGITS)}`).toString();
+      const unknown = { memberId: "0", term: 0n, hasLeader: false, isLeader: false, members: [], predecessors: [] };
+      return { ...unknown, clusterId, generation };
+    }
+  }
+
+  async #readGeneration(connection: Connection, scope: Scope): Promise<string> {
+    const headers = { "grpc-metadata-strongroom-cluster-id": NO_CLUSTER };
+    const method = "strongroom/cluster/member-status";
+    const response = await connection.send({ method, body: "{}", headers, stalls: 0 }, scope);
+    return response instanceof Failure ? (response.error.details.generation ?? "") : "";
   }
 
   async #listMembers(connection: Connection, scope: Scope, hasLeader = true): Promise<NodeStatus> {
@@ -111,6 +134,6 @@ export class Endpoint {
       urls: member.clientURLs ?? [],
       isVoter: !member.isLearner,
     }));
-    return { ...identify(response), hasLeader, isLeader: false, members, predecessors: [] };
+    return { ...identify(response), hasLeader, isLeader: false, members, predecessors: [], generation: "" };
   }
 }

@@ -21,6 +21,8 @@ export const CLIENT = {
   silenceMs: "value",
   maxCalls: "value",
   onlyEndpoints: "flag",
+  onTakeover: "value",
+  noFollow: "flag",
 } as const;
 export const ATTRIBUTION = { purpose: "value", correlationId: "value" } as const;
 export const CALL = { signal: "value", timeoutMs: "value" } as const;

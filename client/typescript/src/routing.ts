@@ -6,8 +6,8 @@
 import { isTls, parseEndpoint, type Config } from "./config.js";
 import type { Connection, ConnectionOwner } from "./connection.js";
 import { Endpoint, type NodeStatus } from "./endpoint.js";
-import type { Failure } from "./failure.js";
 import { Binding } from "./replacement.js";
+import type { Takeover } from "./types.js";
 
 const IDLE_PROBE_MS = 5000;
 const PROBE_PAUSE_MS = 100;
@@ -23,7 +23,7 @@ function isVoter(status: NodeStatus): boolean {
 
 export class Router implements ConnectionOwner {
   readonly connections = new Set<Connection>();
-  readonly binding = new Binding();
+  readonly binding: Binding;
   readonly #token: () => string | undefined;
   #endpoints: Endpoint[];
   /** The highest term in which a node has a leader. */
@@ -36,6 +36,7 @@ export class Router implements ConnectionOwner {
     token: () => string | undefined,
   ) {
     this.#token = token;
+    this.binding = new Binding(config.noFollow);
     this.#endpoints = [...new Set(config.endpoints)].map((url) => new Endpoint(url, true));
   }
 
@@ -70,13 +71,6 @@ export class Router implements ConnectionOwner {
 
   avoid(endpoint: Endpoint): void {
     endpoint.failedAt = performance.now();
-  }
-
-  /** Returns the final rejection of a probe that was sent with this token since a time of performance.now(). */
-  rejectionOf(token: string, since: number): Failure | undefined {
-    return this.#endpoints
-      .flatMap(({ status, rejection }) => (status ? [] : (rejection ?? [])))
-      .find((each) => each.token === token && each.sentAt >= since && each.failure.retry === "never")?.failure;
   }
 
   /** Returns a phrase for each node that cannot serve calls. */
@@ -118,7 +112,8 @@ export class Router implements ConnectionOwner {
   async #probe(endpoint: Endpoint): Promise<void> {
     await endpoint.probe(this, this.#token());
     if (this.#isClosed) return;
-    this.binding.update(this.#endpoints.flatMap((each) => each.status ?? []));
+    const takeover = this.binding.update(this.#endpoints.flatMap((each) => each.status ?? []));
+    if (takeover) this.#leavePredecessor(takeover);
     this.#term = 0n;
     for (const status of this.#endpoints.map((each) => this.#usableStatus(each))) {
       if (status?.hasLeader && status.term > this.#term) this.#term = status.term;
@@ -130,6 +125,17 @@ export class Router implements ConnectionOwner {
     // The address may be that of a load balancer, which routes a new connection to a better node.
     if (!status || now - (endpoint.leaderlessSince ?? now) >= RECONNECT_MS) endpoint.connection?.drain();
     if (status && !this.config.onlyEndpoints) this.#discover(endpoint, status);
+  }
+
+  /** Moves the attempts that wait at the old cluster to the new one, and notifies the application. */
+  #leavePredecessor(takeover: Takeover): void {
+    for (const { status, connection } of this.#endpoints) {
+      if (status && status.clusterId !== this.binding.clusterId) connection?.close("the cluster has a successor");
+    }
+    // The warning omits the error, which may quote a record.
+    Promise.resolve(takeover)
+      .then(this.config.onTakeover)
+      .catch(() => process.emitWarning("strongroom: onTakeover has failed"));
   }
 
   #discover(reporter: Endpoint, status: NodeStatus): void {

@@ -61,6 +61,19 @@ export interface ClientOptions {
   maxCalls?: number | undefined;
   /** Do not use the addresses that the members advertise. */
   onlyEndpoints?: boolean | undefined;
+  /**
+   * Runs each time that the client has followed a promotion, a restore, or a recovery. The new cluster may lack the last
+   * writes, so drop your caches. Calls do not wait for it, and its errors become process warnings.
+   */
+  onTakeover?: ((takeover: Takeover) => unknown) | undefined;
+  /** Never follows a takeover. Calls fail with ReplacedError instead. */
+  noFollow?: boolean | undefined;
+}
+
+/** The move of a client to a cluster that has taken over from its own. Each ID has 16 hexadecimal digits. */
+export interface Takeover {
+  previousClusterId: string;
+  clusterId: string;
 }
 
 /** What the audit log records besides the end user. Each has up to 255 bytes, without control characters. */

@@ -39,6 +39,7 @@ interface Responses {
     members?: { id?: string; client_urls?: string[]; role?: string }[];
     leader?: string;
     predecessors?: string[];
+    generation?: string;
   };
   "strongroom/erasure/cancel": object;
   "strongroom/erasure/erase": { hidden?: ErasureEntry; erasure?: ErasureEntry };

@@ -242,14 +242,16 @@ for (const fault of ["silent", "stalled"]) {
 
 test("a successor ends the use of a cluster that still serves", async (t) => {
   const { leader, follower, client } = await twoNodes(t);
-  follower.status = { predecessors: [leader.header.cluster_id] };
+  follower.status = { ...follower.status, predecessors: [leader.header.cluster_id] };
+  const calls = leader.calls.length;
   follower.header.cluster_id = "7";
   const probes = follower.probes;
   await until(
     () => follower.probes > probes + 1,
     () => tick(5000),
   );
-  await assert.rejects(client.put("a", ""), { code: "REPLACED" });
+  await client.put("a", "");
+  assert.deepEqual([leader.calls.length, names(follower)], [calls, ["put"]]);
 });
 
 test("a repeat that the cluster would not recognize is not sent", async (t) => {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A scripted HTTP/1.1 server, for what a real node never does. It serves the member list by itself.
+// A scripted HTTP/1.1 server, for what a real node never does. It serves the member list and the probes by itself.
 
 using System.Collections.Concurrent;
 using System.Net;
@@ -79,8 +79,12 @@ internal sealed class FakeNode : IDisposable
                 await reader.ReadBlockAsync(body);
             }
             var request = new Request(head, new string(body), tls?.RemoteCertificate?.GetCertHashString());
-            Requests.Enqueue(request);
-            string response = request.Has("/member/list") ? Ok() : await respond(request);
+            bool isProbe = request.Has("/member-status");
+            if (!isProbe) // probes come at any time, so tests could not count the requests
+            {
+                Requests.Enqueue(request);
+            }
+            string response = isProbe || request.Has("/member/list") ? Ok() : await respond(request);
             if (response == Disconnect)
             {
                 return;

@@ -166,7 +166,7 @@ internal static class TransportTests
             using var node = new FakeNode(_ => Ok(), certificate);
             await using var client = Open(node.Url, options => options.CaFile = "ca.crt");
             Task get = client.GetAsync("k");
-            await Until(() => get.IsCompleted || node.Connections.Count >= 3);
+            await Until(() => get.IsCompleted || (certificate != valid && node.Connections.Count >= 3));
             That(certificate == valid ? get.IsCompletedSuccessfully : node.Requests.IsEmpty);
         }
     }

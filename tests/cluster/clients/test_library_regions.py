@@ -142,7 +142,7 @@ def test_clients_leave_a_predecessor_that_still_serves(stack, tmp_path):
         open_client(stack, cluster, [old], follows_successor=True) for _ in range(5)
     )
     both = open_client(stack, cluster, cluster.nodes, follows_successor=True, follows=True)
-    staying, unused = (open_client(stack, cluster, [old]) for _ in range(2))
+    staying, unused = (open_client(stack, cluster, [old], no_follow=True) for _ in range(2))
     script = stack.enter_context(
         subprocess.Popen(
             [sys.executable, "-c", FOLLOWER],
@@ -201,7 +201,7 @@ def test_clients_leave_a_predecessor_that_still_serves(stack, tmp_path):
         client.lease_wait(id=lease, expect="EXPIRED")
     erased.blob_commit(expect="EXPIRED")
 
-    wait_for(lambda: staying.get("care/a", expect=None).code == "REPLACED", "the client without the option to fail")
+    wait_for(lambda: staying.get("care/a", expect=None).code == "REPLACED", "the client with no_follow to fail")
     assert "promotion" in staying.put("care/a", "doomed", expect="REPLACED").message
 
     # Even a client that follows any replacement does not return.

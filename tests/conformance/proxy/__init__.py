@@ -56,6 +56,7 @@ class _Downstream(asyncio.Protocol):
         tls = transport.get_extra_info("ssl_object")
         self.transport = transport
         self.certificate = dict(part[0] for part in tls.getpeercert()["subject"])["commonName"]
+        self.serial_number = int(tls.getpeercert()["serialNumber"], 16)
         self.http = Http2() if tls.selected_alpn_protocol() == "h2" else Http1()
         self.proxy.connections.add(self)
         transport.write(self.http.output())

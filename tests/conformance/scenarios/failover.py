@@ -1,28 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Calls survive the loss of a node, and stop at the loss of the cluster. Each test leaves the shared cluster complete."""
+"""Calls survive the loss of a node. Each test leaves the shared cluster complete."""
 
-import contextlib
 import signal
 import threading
 
 import pytest
 
 from conformance.proxy import DISCONNECT
-from conformance.store import Store
-from harness.backup.recover import backdate
-from harness.cluster import WAIT_TIMEOUT_S, Cluster, free_port
-
-
-def recover(store):
-    """Replaces a cluster of one node with a new one that has its records, its certificates, and its address."""
-    [node] = store.nodes
-    assert node.stop() == 0
-    old = node.data_dir.rename(node.dir / "old")
-    backdate(old)
-    store.cluster.strongroom(
-        "cluster", "recover", "--config", node.config_path, "--from-dir", f"{old}={node.master_key_path}"
-    )
-    store.cluster.start()
+from harness.cluster import WAIT_TIMEOUT_S, free_port
 
 
 class Failover:
@@ -89,22 +74,3 @@ class Failover:
         assert resumed.wait(WAIT_TIMEOUT_S)
         assert store.values(key) == [b"rest", b"walk"]
         assert len(store.applied(key)) == 2
-
-    def test_a_takeover(self, connect, subject, tmp_path):
-        with contextlib.closing(Cluster(tmp_path, 1)) as cluster:
-            store, key = Store(cluster), f"{subject}plan"
-            writer, reader = (connect([cluster.endpoints()], pki=cluster.pki) for _ in range(2))
-            writer.put(key=key, value=b"before")
-            position = reader.changes(keys=subject)["position"]
-            recover(store)
-
-            # A write on the old connection may have arrived, as far as the library can know.
-            put, get = writer.start("put", key=key, value=b"misrouted"), reader.start("get", key=key)
-            assert put.error()["kind"] in ("replaced", "outcome_unknown")
-            get.error(kind="replaced")
-            writer.rejected("put", key=key, value=b"misrouted").error(kind="replaced", outcome="not_applied")
-
-            new = connect([cluster.endpoints()], pki=cluster.pki)
-            new.put(key=key, value=b"after")
-            new.start("changes", keys=subject, position=position).error(kind="replaced", reason="POSITION_REPLACED")
-            assert store.values(key) == [b"before", b"after"]

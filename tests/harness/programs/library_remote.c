@@ -66,6 +66,7 @@ static void open_client(const struct strongroom_result **ret)
         .region = text("region"),
         .on_promoted = number("follows_successor") ? on_replaced : NULL,
         .on_promoted_arg = &replacements,
+        .no_follow = number("no_follow"),
     };
     strongroom_open(&config, &client, ret);
 }

@@ -410,8 +410,8 @@ class AsyncClient(AsyncDriver):
         Without a position, the feed starts with a PUT for each current record, or else after after_revision if that is
         set. Then pass the position of the previous page, and the same keys. By default, a page has up to about 1 MiB.
 
-        Raises Compacted if the changes since the position are no longer retained, and Replaced after a takeover. After
-        both, discard your copy and start again; after Replaced, with a new client.
+        Raises Compacted if the changes since the position are no longer retained, and Replaced if a takeover has
+        invalidated it; details["fork_revision"] then shows where. After both, discard your copy and start again.
         """
         changes, *rest = await self._call(
             _native.CHANGES, keys, position, 0, timeout, revision=after_revision, limit=page_size

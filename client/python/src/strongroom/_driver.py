@@ -181,12 +181,16 @@ class _Driver(Generic[_L]):
         on_promoted: Callable[[str], object] | None = None,
         token_file: Path | None = None,
         token_provider: TokenProvider | None = None,
+        no_follow: bool = False,
     ) -> None:
         """Connects in the background. Without endpoints, missing settings come from the STRONGROOM_* variables.
 
         timeout is the default for each call, in seconds, including its retries. Stale reads prefer the members in
-        region, even standbys. With on_promoted, the client follows a promoted cluster and passes a message to that
-        function: a Client on a separate thread, and an AsyncClient on its event loop, where it may be async.
+        region, even standbys.
+
+        The client follows a takeover, which is a promotion, a restore, or a recovery, and passes a message to
+        on_promoted: a Client on a separate thread, and an AsyncClient on its event loop, where it may be async. With
+        no_follow, calls raise Replaced instead.
 
         Instead of a user, token_file or token_provider gives an identity token, which is renewed in the background.
         The provider runs on a separate thread. That of an AsyncClient may be async, and then runs on its event loop.
@@ -215,6 +219,7 @@ class _Driver(Generic[_L]):
             int(timeout * 1000),
             only_endpoints,
             on_promoted is not None,
+            no_follow,
             str(pathlib.Path(token_file).absolute()) if token_file else None,
         )
         link_type = self._link_type

@@ -33,7 +33,8 @@ class Connection:
         region: str | None,
         timeout_ms: int,
         only_endpoints: bool,
-        follows_promotions: bool,
+        has_callback: bool,
+        no_follow: bool,
         token_file: str | None,
         /,
     ) -> None: ...

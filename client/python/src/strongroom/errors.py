@@ -115,7 +115,7 @@ class Protocol(Error):
 
 
 class Replaced(Error):
-    """A restored, promoted, or new cluster has replaced this one. Discard what you have read, and open a new client."""
+    """The client does not follow the cluster that has replaced its own, or a takeover has invalidated a feed's position."""
 
     code = "REPLACED"
 

@@ -29,6 +29,9 @@ struct task {
     const struct strongroom_result *result; /* of the last call */
     const struct strongroom_result *next;   /* of the running call */
     struct strongroom_request_id request_id;
+    pthread_t thread;
+    bool has_thread;              /* until its client is closed */
+    _Atomic json_int_t takeovers; /* of an `open`: how many its client has followed */
 };
 
 /* The last result is freed only after the next call, because it may own an argument of that. */
@@ -396,6 +399,12 @@ static struct task *earlier_task(struct task *task, json_int_t id)
     return task;
 }
 
+static void count_takeover(void *opener, const struct strongroom_result *result)
+{
+    (void)result;
+    ((struct task *)opener)->takeovers++;
+}
+
 static void open_client(struct task *task)
 {
     const json_t *op = task->op;
@@ -406,13 +415,18 @@ static void open_client(struct task *task)
         snprintf(endpoints + used, sizeof(endpoints) - used, "%s%s", i > 0 ? "," : "",
                  json_string_value(json_array_get(urls, i)));
     }
+    bool no_follow = json_is_true(json_object_get(op, "no_follow"));
     struct strongroom_config config = {.endpoints = endpoints,
                                        .ca = text_of(op, "ca"),
                                        .certificate = text_of(op, "certificate"),
                                        .private_key = text_of(op, "private_key"),
                                        .user = text_of(op, "user"),
                                        .password = text_of(op, "password"),
-                                       .only_endpoints = true};
+                                       .only_endpoints =
+                                           !json_is_true(json_object_get(op, "discover")),
+                                       .no_follow = no_follow,
+                                       .on_promoted = no_follow ? NULL : count_takeover,
+                                       .on_promoted_arg = task};
     strongroom_open(&config, &task->client, &task->result);
     finish(task, summary(task));
 }
@@ -431,10 +445,24 @@ static void start_call(struct task *task)
     if (number_of(op, "repeat") != 0) {
         task->options.repeat = &earlier_task(task, number_of(op, "repeat"))->request_id;
     }
-    pthread_t thread;
-    if (pthread_create(&thread, NULL, run, task) != 0 || pthread_detach(thread) != 0) {
+    task->has_thread = true;
+    if (pthread_create(&task->thread, NULL, run, task) != 0) {
         errx(1, "cannot start a thread");
     }
+}
+
+/* No other thread may use a client that is being closed. */
+static void close_client(struct task *task)
+{
+    strongroom_shutdown(task->client);
+    for (struct task *call = task->earlier; call != NULL; call = call->earlier) {
+        if (call->has_thread && call->client == task->client) {
+            pthread_join(call->thread, NULL);
+            call->has_thread = false;
+        }
+    }
+    strongroom_close(task->client);
+    finish(task, json_object());
 }
 
 int main(void)
@@ -453,10 +481,13 @@ int main(void)
             strongroom_cancel(target->client, (uint64_t)target->id);
             finish(task, json_object());
         } else {
-            task->client = earlier_task(task, number_of(openers, text_of(op, "client")))->client;
-            if (is(op, "close")) {
-                strongroom_close(task->client);
-                finish(task, json_object());
+            const struct task *opener =
+                earlier_task(task, number_of(openers, text_of(op, "client")));
+            task->client = opener->client;
+            if (is(op, "takeovers")) {
+                finish(task, json_pack("{sI}", "count", (json_int_t)opener->takeovers));
+            } else if (is(op, "close")) {
+                close_client(task);
             } else {
                 start_call(task);
             }

@@ -8,6 +8,7 @@ using System.Text.Json.Nodes;
 using Strongroom;
 
 var clients = new ConcurrentDictionary<string, StrongroomClient>();
+var takeovers = new ConcurrentDictionary<string, int>();
 var running = new ConcurrentDictionary<long, CancellationTokenSource>();
 var unresolved = new ConcurrentDictionary<long, RequestId>();
 var json = new JsonSerializerOptions { PropertyNamingPolicy = JsonNamingPolicy.SnakeCaseLower };
@@ -55,6 +56,9 @@ async Task<object> RunAsync(JsonNode request, CancellationToken token)
             clients[name] = new StrongroomClient(new StrongroomOptions
             {
                 Endpoints = string.Join(',', request["endpoints"]!.AsArray()),
+                OnlyEndpoints = request["discover"] is null,
+                NoFollow = request["no_follow"] is not null,
+                OnTakeover = request["no_follow"] is null ? takeover => takeovers.AddOrUpdate(name, 1, (_, count) => count + 1) : null,
                 CaFile = (string?)request["ca"],
                 CertificateFile = (string?)request["certificate"],
                 PrivateKeyFile = (string?)request["private_key"],
@@ -64,6 +68,8 @@ async Task<object> RunAsync(JsonNode request, CancellationToken token)
                 TokenProvider = (string?)request["token_provider"] is { } path ? cancel => File.ReadAllTextAsync(path, cancel) : null,
             });
             return new { };
+        case "takeovers":
+            return new { Count = takeovers.GetValueOrDefault(name) };
         case "close":
             await clients[name].DisposeAsync();
             return new { };

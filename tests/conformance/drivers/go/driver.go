@@ -13,12 +13,14 @@ import (
 	"iter"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -44,13 +46,17 @@ type operation struct {
 	TokenFile                                              string `json:"token_file"`
 	TokenProvider                                          string `json:"token_provider"`
 
+	Discover bool
+	NoFollow bool `json:"no_follow"`
+
 	EndUsers []struct{ Name, Token *string } `json:"end_users"`
 
 	Lease clientv3.LeaseID `json:",string"`
 }
 
 var (
-	clients, cancels, unknowns sync.Map // the first by name, the others by the ID of an operation
+	clients, takeovers, sessions sync.Map // by the name of a client
+	cancels, unknowns            sync.Map // by the ID of an operation
 
 	encode = base64.StdEncoding.EncodeToString
 	states = []string{"none", "hidden", "destroying", "complete"}
@@ -186,6 +192,17 @@ func (op operation) call(ctx context.Context, client *strongroom.Client) (object
 			return nil, err
 		}
 		return object{"lease": fmt.Sprint(lease.ID)}, nil
+	case "session":
+		session, err := client.NewSession(ctx, 600)
+		sessions.Store(op.Client, session)
+		return object{}, err
+	case "session_ends":
+		select {
+		case <-lookUp[*concurrency.Session](&sessions, op.Client).Done():
+			return object{}, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
 	case "renew":
 		_, err := client.KeepAliveOnce(ctx, op.Lease)
 		return object{}, err
@@ -205,7 +222,12 @@ func (op operation) execute(ctx context.Context) (object, error) {
 	switch op.Op {
 	case "open":
 		files := transport.TLSInfo{TrustedCAFile: op.CA, CertFile: op.Certificate, KeyFile: op.PrivateKey}
-		interceptor := &strongroom.Interceptor{TokenFile: op.TokenFile}
+		interceptor := &strongroom.Interceptor{TokenFile: op.TokenFile, OnlyEndpoints: !op.Discover, NoFollow: op.NoFollow}
+		count := new(atomic.Int32)
+		takeovers.Store(op.Client, count)
+		if !op.NoFollow {
+			interceptor.OnTakeover = func(strongroom.Takeover) { count.Add(1) }
+		}
 		if op.TokenProvider != "" {
 			interceptor.TokenProvider = func(context.Context) (string, error) {
 				data, err := os.ReadFile(op.TokenProvider)
@@ -216,6 +238,8 @@ func (op operation) execute(ctx context.Context) (object, error) {
 			Username: op.User, Password: op.Password, Logger: zap.NewNop()}, interceptor)
 		clients.Store(op.Client, client)
 		return object{}, err
+	case "takeovers":
+		return object{"count": lookUp[*atomic.Int32](&takeovers, op.Client).Load()}, nil
 	case "close":
 		return object{}, lookUp[*strongroom.Client](&clients, op.Client).Close()
 	case "cancel":

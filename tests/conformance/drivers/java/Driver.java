@@ -17,6 +17,7 @@ import strongroom.*;
 /** Translates the operations of ../../README.md into calls of client/java. Each has a thread, which a cancel interrupts. */
 public final class Driver {
     private static final Map<String, Client> CLIENTS = new ConcurrentHashMap<>();
+    private static final Map<String, Integer> TAKEOVERS = new ConcurrentHashMap<>();
     private static final Map<Long, Thread> RUNNING = new ConcurrentHashMap<>();
     private static final Map<Long, String> REQUEST_IDS = new ConcurrentHashMap<>();
 
@@ -84,6 +85,9 @@ public final class Driver {
         switch (text("op")) {
             case "open" -> CLIENTS.put(text("client"), open());
             case "close" -> CLIENTS.remove(text("client")).close();
+            case "takeovers" -> {
+                return Map.of("count", TAKEOVERS.getOrDefault(text("client"), 0));
+            }
             case "cancel" -> {
                 Thread target = RUNNING.get(Lines.number(operation, "target"));
                 if (target != null) {
@@ -103,10 +107,16 @@ public final class Driver {
     }
 
     private Client open() {
-        ClientBuilder builder = Client.builder()
-                .endpoints(Lines.texts(operation, "endpoints"))
-                .onlyEndpoints()
-                .ca(Path.of(text("ca")));
+        ClientBuilder builder =
+                Client.builder().endpoints(Lines.texts(operation, "endpoints")).ca(Path.of(text("ca")));
+        if (!operation.has("discover")) {
+            builder.onlyEndpoints();
+        }
+        if (operation.has("no_follow")) {
+            builder.noFollow();
+        } else {
+            builder.onTakeover(takeover -> TAKEOVERS.merge(text("client"), 1, Integer::sum));
+        }
         if (operation.has("certificate")) {
             builder.certificate(Path.of(text("certificate")), Path.of(text("private_key")));
         }

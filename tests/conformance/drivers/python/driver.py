@@ -121,11 +121,20 @@ async def call(client, op, options):
     raise NotImplementedError(op["op"])
 
 
+takeovers = {}  # the messages of each client's callback
+
+
 async def execute(op):
     match op["op"]:
         case "open":
             settings = {name: op.get(name) for name in ("ca", "certificate", "private_key", "user", "password")}
-            clients[op["client"]] = strongroom.AsyncClient(op["endpoints"], only_endpoints=True, **settings)
+            takeovers[op["client"]] = messages = []
+            settings |= {"no_follow": True} if op.get("no_follow") else {"on_promoted": messages.append}
+            clients[op["client"]] = strongroom.AsyncClient(
+                op["endpoints"], only_endpoints=not op.get("discover"), **settings
+            )
+        case "takeovers":
+            return {"count": len(takeovers[op["client"]])}
         case "close":
             await clients.pop(op["client"]).close()
         case "cancel":

@@ -12,6 +12,7 @@ import { AbortError, Client, OutcomeUnknownError, StrongroomError, txn } from "s
 import { load } from "./load.mjs";
 
 const clients = new Map();
+const takeovers = new Map(); // how many each client has followed
 const controllers = new Map(); // of the running operations
 const requestIds = new Map(); // of those with an unknown outcome
 
@@ -43,6 +44,8 @@ const OPERATIONS = {
       password,
       token_file: tokenFile,
       token_provider: path,
+      discover,
+      no_follow: noFollow,
     },
   ) {
     const tokenProvider = path && (() => readFile(path, "utf8"));
@@ -57,10 +60,13 @@ const OPERATIONS = {
         password,
         tokenFile,
         tokenProvider,
-        onlyEndpoints: true,
+        onlyEndpoints: !discover,
+        noFollow,
+        onTakeover: noFollow ? undefined : () => takeovers.set(client, (takeovers.get(client) ?? 0) + 1),
       }),
     );
   },
+  takeovers: (_, op) => ({ count: takeovers.get(op.client) ?? 0 }),
   close: (_, op) => clients.get(op.client)?.close(),
   cancel: (_, op) => controllers.get(op.target)?.abort(),
   async get(client, op, options) {

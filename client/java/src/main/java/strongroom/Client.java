@@ -228,7 +228,7 @@ public final class Client implements AutoCloseable {
 
     /**
      * Reads one page of the change feed, and does not wait for changes. After {@link StrongroomException.Compacted} or
-     * {@link StrongroomException.Replaced}, discard your copy and start again; after the latter, with a new client.
+     * {@link StrongroomException.Replaced}, discard your copy and start again.
      *
      * @param keys a prefix, or a key pattern in which a star stands for one segment
      * @param position that of the previous page for the same keys, or {@link Bytes#EMPTY} to start the feed

@@ -9,12 +9,15 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.Callable;
+import java.util.function.Consumer;
 import javax.net.ssl.SSLContext;
 
 /** Configures a {@link Client}. It is for one thread at a time. */
 public final class ClientBuilder {
     private List<String> endpoints = List.of();
     private boolean onlyEndpoints;
+    private boolean noFollow;
+    private Consumer<Takeover> onTakeover;
     private Path ca;
     private Path certificate;
     private Path privateKey;
@@ -59,6 +62,21 @@ public final class ClientBuilder {
         return this;
     }
 
+    /**
+     * Sets a function that runs each time that the client has followed a promotion, a restore, or a recovery. The new cluster may
+     * lack the last writes, so drop your caches. It runs on one of the client's threads, may block, and does not delay calls.
+     */
+    public ClientBuilder onTakeover(Consumer<Takeover> listener) {
+        onTakeover = Objects.requireNonNull(listener);
+        return this;
+    }
+
+    /** Never follows a takeover. Calls fail with {@link StrongroomException.Replaced} instead. */
+    public ClientBuilder noFollow() {
+        noFollow = true;
+        return this;
+    }
+
     /** Trusts only the authorities in this PEM file, instead of the JDK's trust store. The client notices changes of the file. */
     public ClientBuilder ca(Path file) {
         ca = Objects.requireNonNull(file);
@@ -66,7 +84,7 @@ public final class ClientBuilder {
     }
 
     /**
-     * Sets the PEM files of the client's certificate chain and its PKCS #8 key, as {@code strongroom cert} writes them. The client
+     * Sets the PEM files of the client's certificate chain and its unencrypted key, in PKCS #8, SEC 1, or PKCS #1. The client
      * notices a renewal within seconds, if the subject stays the same.
      */
     public ClientBuilder certificate(Path certificateFile, Path privateKeyFile) {
@@ -147,10 +165,14 @@ public final class ClientBuilder {
         if (tokenFile != null && tokenProvider != null || tokens != null && !user.isEmpty()) {
             throw StrongroomException.invalid("tokenFile, tokenProvider, and login are mutually exclusive");
         }
+        if (noFollow && onTakeover != null) {
+            throw StrongroomException.invalid("noFollow and onTakeover are mutually exclusive");
+        }
+        Cluster.Settings settings = new Cluster.Settings(
+                addresses, onlyEndpoints, noFollow, Objects.requireNonNullElse(onTakeover, takeover -> {}));
         Credentials credentials =
                 sslContext != null ? new Credentials(sslContext) : new Credentials(ca, certificate, privateKey);
-        Dispatcher dispatcher =
-                new Dispatcher(addresses, onlyEndpoints, credentials, new Login(user, password, tokens), maxInFlight);
+        Dispatcher dispatcher = new Dispatcher(settings, credentials, new Login(user, password, tokens), maxInFlight);
         return new Client(new Caller(dispatcher, Map.of(), Caller.millisOf(timeout), null), true);
     }
 }

@@ -10,53 +10,57 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
+import java.util.function.Consumer;
 
 /**
  * Probes the nodes, discovers the members, chooses the node for a call, and detects a replaced cluster. It belongs to the loop.
  *
  * <p>The client binds to the first cluster that responds. Each request names that cluster, so the nodes of any other reject it.
  * The cluster counts as replaced when an endpoint responds for another one while none of its own nodes has a leader. Both must
- * last for a while, so that one wrong endpoint and an election are not mistaken for it. A successor needs no such wait, because
- * it lists the client's cluster as a predecessor (decision 0119).
+ * last for a while, so that one wrong endpoint and an election are not mistaken for it.
+ *
+ * <p>A successor needs no such wait, because it reports a higher generation of the same store (decision 0420). The client moves to
+ * it at once, and stops using even a predecessor that still serves, since its writes will be lost.
  */
 final class Cluster {
+    /** What the application has configured in {@link ClientBuilder}. */
+    record Settings(List<URI> endpoints, boolean onlyEndpoints, boolean noFollow, Consumer<Takeover> onTakeover) {}
+
     private static final String STATUS = "strongroom/cluster/member-status";
     private static final String MEMBERS = "cluster/member/list"; // needs no login, but does not report the leader
+    private static final String NO_CLUSTER = "1"; // real IDs are random 64-bit numbers
     private static final long PROBE_ALERT_MS = 200;
     private static final long PROBE_IDLE_MS = 5000;
     private static final long STATUS_DENIED_MS = 60_000; // each rejected probe is an audit entry
     private static final long CONFIRM_MS = 3000;
     private static final int LARGE_UPLOAD_BYTES = 64 * 1024;
     private static final int NODES_MAX = 64;
+    private static final int ID_DIGITS =
+            16; // a generation begins with the ID of its store, and ends with that of its cluster
 
     private final Loop loop;
     private final Credentials credentials;
     private final Login login;
-    private final boolean onlyEndpoints;
+    private final Settings settings;
     private final Runnable onProbed;
     private final List<Node> nodes = new ArrayList<>();
     private final Set<String> predecessors = new HashSet<>();
     private long term;
     private long suspectedMs;
     private long reloadedMs = Loop.nowMs();
-    private boolean hasSuccessor;
+    private boolean hasSuccessor; // only with noFollow
+    private String generation = ""; // as in MemberStatusResponse; empty: it is unknown
     String id = "";
     boolean isUsed; // a call of the application has been sent to this cluster
     Failure replacement; // not null while the cluster counts as replaced
 
-    Cluster(
-            Loop loop,
-            List<URI> endpoints,
-            boolean onlyEndpoints,
-            Credentials credentials,
-            Login login,
-            Runnable onProbed) {
+    Cluster(Loop loop, Settings settings, Credentials credentials, Login login, Runnable onProbed) {
         this.loop = loop;
         this.credentials = credentials;
         this.login = login;
-        this.onlyEndpoints = onlyEndpoints;
+        this.settings = settings;
         this.onProbed = onProbed;
-        endpoints.forEach(address -> nodes.add(new Node(address, true, credentials, loop.workers)));
+        settings.endpoints().forEach(address -> nodes.add(new Node(address, true, credentials, loop.workers)));
     }
 
     // ---- Choosing a node ----
@@ -129,7 +133,11 @@ final class Cluster {
             } else if (node.probe == null
                     && !hasSuccessor
                     && (node.probedMs == 0 || now - node.probedMs >= intervalMs)) {
-                probe(node, id);
+                if (generation.isEmpty() && login.isNeeded() && node.clusterGeneration == null) {
+                    readGeneration(node);
+                } else {
+                    probe(node, id);
+                }
             }
         }
         checkReplacement(now);
@@ -140,6 +148,24 @@ final class Cluster {
             node.probedMs = 0;
             node.statusDeniedUntilMs = 0;
         }
+    }
+
+    /**
+     * MemberStatus needs a login, so a takeover could precede its first response, and would not be recognized. A node also reports
+     * its generation when it rejects a call for another cluster, which needs none.
+     */
+    private void readGeneration(Node node) {
+        node.probe = new Exchange(loop, new Message().encode(), (response, failure) -> {
+            node.probe = null;
+            node.clusterGeneration = failure == null ? "" : failure.metadata().getOrDefault("generation", "");
+            onProbed.run();
+        });
+        node.send(node.probe, node.request(STATUS, NO_CLUSTER, ""));
+    }
+
+    private static String clusterIn(String generation) {
+        String digits = generation.substring(generation.length() - ID_DIGITS);
+        return Long.toUnsignedString(Long.parseUnsignedLong(digits, 16));
     }
 
     private void probe(Node node, String namedId) {
@@ -158,8 +184,7 @@ final class Cluster {
             if (failure == null) {
                 onResponse(node, response, isStatus);
             } else if (failure.isOtherCluster() && !namedId.isEmpty()) {
-                markOther(node, Objects.requireNonNullElse(node.otherClusterId, ""));
-                probe(node, ""); // to learn whether that cluster is a successor
+                onOtherCluster(node, failure.metadata().getOrDefault("generation", ""));
             } else if (failure.isFromServer()) {
                 onRejection(node, failure, token, namedId);
             } else {
@@ -170,6 +195,22 @@ final class Cluster {
             onProbed.run();
         });
         node.send(node.probe, request);
+    }
+
+    private void onOtherCluster(Node node, String reported) {
+        if (!isOfSameStore(reported)) {
+            markOther(node, Objects.requireNonNullElse(node.otherClusterId, ""));
+            probe(
+                    node,
+                    ""); // to learn its ID, and whether it is a promoted cluster of 0.9.0, which reports no generation
+            return;
+        }
+        markOther(node, clusterIn(reported));
+        if (reported.compareTo(generation) > 0) {
+            onSuccessor(node, reported);
+        } else {
+            predecessors.add(node.otherClusterId);
+        }
     }
 
     /** A node that rejects probes still gets calls, so that the application sees the reason instead of a timeout. */
@@ -195,8 +236,7 @@ final class Cluster {
         if (!response.clusterId().equals(id)) {
             markOther(node, response.clusterId());
             if (response.texts("predecessors").contains(id)) {
-                leaveFor(node);
-                hasSuccessor = replacement != null;
+                onSuccessor(node, response.text("generation"));
             }
             return;
         }
@@ -205,6 +245,7 @@ final class Cluster {
         List<Message> members = response.list("members", member -> member);
         if (isStatus) {
             predecessors.addAll(response.texts("predecessors"));
+            generation = response.has("generation") ? response.text("generation") : generation;
             node.term = response.message("header").number("raft_term");
             node.isLeaderless = !response.has("leader");
             node.isLeader = response.text("leader").equals(node.memberId);
@@ -213,7 +254,7 @@ final class Cluster {
                             m.text("id").equals(node.memberId) && m.text("role").equals("VOTER"));
             term = node.isLeaderless ? term : Math.max(term, node.term);
         }
-        if (!onlyEndpoints) {
+        if (!settings.onlyEndpoints()) {
             discover(node, members, isStatus);
         }
     }
@@ -262,7 +303,16 @@ final class Cluster {
     // ---- Replacement ----
 
     void bind(Message response) {
-        id = id.isEmpty() ? response.clusterId() : id;
+        if (!id.isEmpty()) {
+            return;
+        }
+        id = response.clusterId();
+        for (Node node : nodes) {
+            String reported = Objects.requireNonNullElse(node.clusterGeneration, "");
+            if (reported.length() >= ID_DIGITS && clusterIn(reported).equals(id)) {
+                generation = reported;
+            }
+        }
     }
 
     /** Records evidence that the client's cluster has a leader. A predecessor stays replaced, since its writes will be lost. */
@@ -289,20 +339,45 @@ final class Cluster {
         }
     }
 
+    private boolean isOfSameStore(String other) {
+        return !generation.isEmpty() && other.startsWith(generation.substring(0, ID_DIGITS));
+    }
+
+    private void onSuccessor(Node successor, String reported) {
+        if (settings.noFollow() && isUsed) {
+            hasSuccessor = true;
+            replacement = replacedBy(successor);
+            return;
+        }
+        Takeover takeover = Takeover.between(id, successor.otherClusterId);
+        moveTo(successor.otherClusterId, reported);
+        loop.workers.execute(() -> settings.onTakeover().accept(takeover));
+    }
+
     /** A client that has not used its cluster has nothing to discard: a node of the old one was merely the first to respond. */
     private void leaveFor(Node other) {
         if (isUsed || !other.isConfigured || other.otherClusterId.isEmpty()) {
-            replacement = Failure.local(
-                    StrongroomException.Replaced::new,
-                    "the cluster was replaced: " + other.address
-                            + " belongs to another one, which may lack the last writes");
-            return;
+            replacement = replacedBy(other);
+        } else {
+            login.reset();
+            moveTo(other.otherClusterId, "");
         }
+    }
+
+    private static Failure replacedBy(Node other) {
+        return Failure.local(
+                StrongroomException.Replaced::new,
+                "the cluster was replaced: " + other.address
+                        + " belongs to another one, which may lack the last writes");
+    }
+
+    /** Dropping the connections makes the dispatcher send their calls again. */
+    private void moveTo(String nextId, String nextGeneration) {
         predecessors.add(id);
-        id = other.otherClusterId;
+        id = nextId;
+        generation = nextGeneration;
         term = 0;
         markAlive();
-        login.reset();
         for (Node node : nodes) {
             node.disconnect("connecting to the new cluster");
             node.otherClusterId = null;

@@ -7,19 +7,14 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
-import java.security.KeyFactory;
 import java.security.KeyStore;
 import java.security.PrivateKey;
 import java.security.Signature;
 import java.security.cert.Certificate;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
-import java.security.spec.PKCS8EncodedKeySpec;
-import java.util.Base64;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
@@ -28,8 +23,6 @@ import javax.net.ssl.TrustManagerFactory;
 
 /** The TLS context of a client: the application's own, or one from PEM files, which are read again to notice a renewal. */
 final class Credentials {
-    private static final Pattern PKCS8 = Pattern.compile("-----BEGIN PRIVATE KEY-----([^-]+)-----END PRIVATE KEY-----");
-
     private final Path ca;
     private final Path certificate;
     private final Path privateKey;
@@ -112,13 +105,9 @@ final class Credentials {
     }
 
     private KeyManager[] keyManagers(List<Certificate> chain) throws IOException, GeneralSecurityException {
-        Matcher pem = PKCS8.matcher(Files.readString(privateKey, StandardCharsets.ISO_8859_1));
-        if (!pem.find()) {
-            throw StrongroomException.invalid(
-                    "the private key is not unencrypted PKCS #8: convert it with `openssl pkey`");
-        }
-        PrivateKey key = KeyFactory.getInstance(chain.get(0).getPublicKey().getAlgorithm())
-                .generatePrivate(new PKCS8EncodedKeySpec(Base64.getMimeDecoder().decode(pem.group(1))));
+        PrivateKey key = PrivateKeys.read(
+                Files.readString(privateKey, StandardCharsets.ISO_8859_1),
+                chain.get(0).getPublicKey());
         checkPair(key, chain.get(0));
         KeyStore store = emptyStore();
         store.setKeyEntry("client", key, new char[0], chain.toArray(Certificate[]::new));

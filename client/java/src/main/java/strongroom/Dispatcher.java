@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package strongroom;
 
-import java.net.URI;
 import java.net.http.HttpRequest;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -54,11 +53,11 @@ final class Dispatcher {
     private ScheduledFuture<?> timer;
     private long timerMs = Long.MAX_VALUE;
 
-    Dispatcher(List<URI> endpoints, boolean onlyEndpoints, Credentials credentials, Login login, int attemptsMax) {
+    Dispatcher(Cluster.Settings settings, Credentials credentials, Login login, int attemptsMax) {
         this.attemptsMax = attemptsMax;
         requestIds = new RequestIds(credentials.subject + "\n" + login.user);
         this.login = login;
-        cluster = new Cluster(loop, endpoints, onlyEndpoints, credentials, login, () -> tickWithin(0));
+        cluster = new Cluster(loop, settings, credentials, login, () -> tickWithin(0));
         loop.post(this::tick);
     }
 
@@ -207,7 +206,8 @@ final class Dispatcher {
 
     private void send(Call call, Node node) {
         String token = login.token();
-        HttpRequest.Builder request = node.request(call.path, cluster.id, token);
+        String clusterId = cluster.id;
+        HttpRequest.Builder request = node.request(call.path, clusterId, token);
         call.addHeaders(request);
         call.markSent();
         cluster.isUsed |= call.isFromApplication();
@@ -217,10 +217,12 @@ final class Dispatcher {
         call.node = node;
         call.nodeGeneration = node.generation;
         call.attempt = new Exchange(loop, call.body, (response, failure) -> {
-            if (failure == null) {
-                onSuccess(call, response);
-            } else {
+            if (failure != null) {
                 onFailure(call, failure, token);
+            } else if (clusterId.isEmpty() || clusterId.equals(cluster.id)) {
+                onSuccess(call, response);
+            } else { // the client has moved meanwhile, and the new cluster may lack the effect
+                onFailure(call, Failure.broken("the cluster has a successor"), token);
             }
             sendReady();
         });

@@ -24,6 +24,7 @@ final class Node {
     String problem = "not responding"; // null: it has responded for the client's cluster
     String memberId = "";
     String otherClusterId; // null, unless it belongs to another cluster; empty if that ID is unknown
+    String clusterGeneration; // as reported before the login; null: it was not queried, and empty: it has reported none
     long term; // 0: its status is unknown
     boolean isLeader;
     boolean isLeaderless;

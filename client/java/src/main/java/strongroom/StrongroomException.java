@@ -128,7 +128,7 @@ public abstract class StrongroomException extends RuntimeException {
         }
     }
 
-    /** A restored, promoted, or new cluster has replaced this one. Discard what you have read, and create a new client. */
+    /** The client does not follow the cluster that has replaced its own, or a takeover has invalidated a feed's position. */
     public static final class Replaced extends StrongroomException {
         Replaced(Failure failure, Outcome outcome) {
             super(failure, outcome);
