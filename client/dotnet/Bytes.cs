@@ -3,10 +3,13 @@
 // Defines the type of keys and values, which callers can pass as text or as bytes.
 
 using System.Text;
+using System.Text.Json.Serialization;
 
 namespace Strongroom;
 
 /// <summary>A key, a value, or a position. A string converts to it as UTF-8, and an array without a copy.</summary>
+/// <remarks>System.Text.Json writes and reads it as base64, like an array of bytes.</remarks>
+[JsonConverter(typeof(BytesJsonConverter))]
 public readonly struct Bytes : IEquatable<Bytes>
 {
     // The default encoding replaces what it cannot convert, so two different strings could name the same record.

@@ -106,8 +106,11 @@ public sealed partial class StrongroomClient : IAsyncDisposable, IDisposable
             : throw new InvalidException("a timeout must be positive and at most 24 days, or Timeout.InfiniteTimeSpan");
 
     // For a read, or another call that is harmless to apply twice.
-    private Task<Message> CallAsync(string path, Action<Fields> request, CancellationToken token) =>
-        session.RunAsync(new Call(path, Fields.Encode(request), timeout) { Headers = attribution }, token);
+    private Task<Message> CallAsync(string path, Action<Fields> request, CancellationToken token)
+    {
+        var call = new Call(path, Fields.Encode(request), timeout) { Headers = attribution };
+        return Tracing.RunAsync(call, () => session.RunAsync(call, token));
+    }
 
     private async Task<T> WriteAsync<T>(string path, Action<Fields> request, Func<Message, T> decode, RequestId? repeat,
         CancellationToken token)
@@ -118,7 +121,7 @@ public sealed partial class StrongroomClient : IAsyncDisposable, IDisposable
             Id = repeat ?? new RequestId(session.Identity),
             IsOutcomeUnknown = repeat is not null,
         };
-        Message response = await session.WriteAsync(call, token).ConfigureAwait(false);
+        Message response = await Tracing.RunAsync(call, () => session.WriteAsync(call, token)).ConfigureAwait(false);
         try
         {
             return decode(response);

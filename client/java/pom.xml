@@ -32,6 +32,13 @@
         </exclusion>
       </exclusions>
     </dependency>
+    <dependency>
+      <!-- Only for compiling. The JVM ignores the annotations in an application without Jackson. -->
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-annotations</artifactId>
+      <version>2.19.2</version>
+      <scope>provided</scope>
+    </dependency>
   </dependencies>
 
   <build>

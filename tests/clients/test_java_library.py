@@ -4,11 +4,12 @@
 import re
 import shlex
 
-from conformance.languages import java, tool
+from conformance.languages import built, java, tool
 from harness.cluster import ROOT, STRONGROOM
 from harness.dev_node import run
 
 README = (java.SOURCE / "README.md").read_text()
+JACKSON = "2.19.2"
 FRAGMENTS = """
 import java.io.*; import java.nio.file.*; import java.util.*; import strongroom.*;
 class Fragments { void run(Client client, String plan, String cursor, String password, String userToken) throws IOException { %s } }
@@ -31,6 +32,31 @@ def test_the_jar_has_the_version_of_the_project():
     version = re.search(r"project\(strongroom VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[1]
     assert re.search("<version>(.*?)<", (java.SOURCE / "pom.xml").read_text())[1] == version
     assert f"strongroom-client:{version}" in README
+
+
+def jackson():
+    """Returns the class path of Jackson, with the modules that Spring Boot registers."""
+
+    def download(directory):
+        artifacts = [("datatype", "jdk8"), ("datatype", "jsr310")]
+        dependencies = "".join(
+            f"<dependency><groupId>com.fasterxml.jackson.{group}</groupId>"
+            f"<artifactId>jackson-{group}-{name}</artifactId><version>{JACKSON}</version></dependency>"
+            for group, name in artifacts
+        )
+        pom = re.sub(
+            r"(?s)(?<=<dependencies>).*(?=</dependencies>)", dependencies, (java.SOURCE / "pom.xml").read_text()
+        )
+        (directory / "pom.xml").write_text(pom)
+        java.maven(directory, "dependency:copy-dependencies")
+
+    return f"{built(f'jackson-{JACKSON}', [], download)}/target/dependency/*"
+
+
+def test_jackson_updates_and_tracing():
+    class_path = f"{java.class_path()}:{jackson()}"
+    source = ROOT / "tests/clients/java/Integration.java"
+    run(STRONGROOM, "dev", "--", tool("java"), *java.QUICKLY, "-cp", class_path, source)
 
 
 def test_queries_futures_and_resources(tmp_path):

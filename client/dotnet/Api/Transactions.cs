@@ -77,6 +77,9 @@ public sealed class Operation
 
     internal Action<Fields> Write => operation => operation.Child(kind, WriteRequest);
 
+    internal static Operation PutWithLease(Bytes key, Bytes value, long lease) =>
+        new("request_put", request => request.Bytes("key", key).Bytes("value", value).Number("lease", lease));
+
     internal bool IsRead => kind == "request_range";
 
     /// <summary>Reads a record, or with <paramref name="prefix"/> up to <paramref name="limit"/> records; 0 is no limit.</summary>

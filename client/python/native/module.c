@@ -9,11 +9,26 @@ static PyObject *forks(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(none))
     return PyLong_FromUnsignedLong(native_forks);
 }
 
+#define AS_TEXT(name) #name,
+
+static PyObject *operation_name(PyObject *Py_UNUSED(module), PyObject *number)
+{
+    static const char *const names[] = {OPERATIONS(AS_TEXT)};
+    size_t operation = PyLong_AsSize_t(number);
+    if (operation >= sizeof(names) / sizeof(names[0])) {
+        PyErr_SetString(PyExc_ValueError, "unknown operation");
+        return NULL;
+    }
+    return PyUnicode_FromString(names[operation]);
+}
+
 static struct PyModuleDef definition = {
     .m_base = PyModuleDef_HEAD_INIT,
     .m_name = "strongroom._native",
     .m_size = -1,
-    .m_methods = (PyMethodDef[]){{"forks", forks, METH_NOARGS, NULL}, {0}},
+    .m_methods = (PyMethodDef[]){{"forks", forks, METH_NOARGS, NULL},
+                                 {"operation_name", operation_name, METH_O, NULL},
+                                 {0}},
 };
 
 #define OPERATION(name) {#name, OP_##name},

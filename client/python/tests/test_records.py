@@ -19,6 +19,43 @@ def strongroom_arguments():
     return ["--audit", "--subjects", "care/*/", "--retention-years=0"]
 
 
+def test_an_update_starts_again_after_a_conflict(strongroom_client):
+    def increment(record):
+        if record is None:
+            strongroom_client.put("counter", "10")
+        return str((record.json() if record else 0) + 1)
+
+    revision = strongroom_client.update("counter", increment)
+    record = strongroom_client.get("counter")
+    assert (record.json(), record.mod_revision) == (11, revision)
+    with pytest.raises(errors.Invalid) as invalid:
+        record._replace(value=b"secret").json()
+    assert invalid.value.__context__ is None
+
+
+def test_on_call_encloses_each_call(strongroom_dev):
+    calls = []
+
+    @contextlib.contextmanager
+    def observe(name):
+        try:
+            yield
+        except errors.Error as error:
+            calls.append((name, error.code))
+            raise
+        calls.append((name, None))
+
+    async def read():
+        async with AsyncClient(timeout=60, on_call=observe) as client:
+            await client.get("observed", revision=2**60)
+
+    with Client(timeout=60, on_call=observe) as client:
+        client.put("observed", "")
+    with pytest.raises(errors.Invalid):
+        asyncio.run(read())
+    assert calls == [("PUT", None), ("GET", "INVALID")]
+
+
 def test_history_and_erasure(strongroom_client):
     client = strongroom_client
     with on_behalf_of("dr-jones", purpose="care"):

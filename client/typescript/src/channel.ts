@@ -56,6 +56,16 @@ function backoffMs(tries: number, maxMs: number): number {
   return Math.min(BACKOFF_INITIAL_MS * 2 ** tries, maxMs) * (0.5 + Math.random() / 2);
 }
 
+/** A fault in the application's hook must not make a write that took effect look as if it had failed. */
+function guarded<T>(hook: () => T): T | undefined {
+  try {
+    return hook();
+  } catch {
+    process.emitWarning("strongroom: onCall has failed");
+    return undefined;
+  }
+}
+
 function closedError(): AbortError {
   return new AbortError("the client is closed");
 }
@@ -86,6 +96,11 @@ export class Channel {
     if (config.tokenOrigin) this.#tokens = new TokenSource(config.tokenOrigin, () => this.#router.probeAll(true));
   }
 
+  /** The default for calls. */
+  get timeoutMs(): number {
+    return this.#config.timeoutMs;
+  }
+
   get #credential(): TokenSource | Login {
     return this.#tokens ?? this.login;
   }
@@ -108,11 +123,27 @@ export class Channel {
 
   /** Makes a call that is harmless to repeat. */
   call<M extends wire.Method>(message: Message<M>, options: CallOptions): Promise<wire.Response<M>> {
-    return this.withScope(options, (scope) => this.#retry(message, scope));
+    return this.#observe(message, () => this.withScope(options, (scope) => this.#retry(message, scope)));
   }
 
   /** Makes a call that must take effect once. */
-  async write<M extends wire.Method>(message: Message<M>, options: WriteOptions): Promise<wire.Response<M>> {
+  write<M extends wire.Method>(message: Message<M>, options: WriteOptions): Promise<wire.Response<M>> {
+    return this.#observe(message, () => this.#write(message, options));
+  }
+
+  #observe<T>({ method }: Message<wire.Method>, run: () => Promise<T>): Promise<T> {
+    const { onCall } = this.#config;
+    if (!onCall) return run();
+    const end = guarded(() => onCall(method));
+    const result = run();
+    result.then(
+      () => guarded(() => end?.(undefined)),
+      (error: Error) => guarded(() => end?.(error)),
+    );
+    return result;
+  }
+
+  async #write<M extends wire.Method>(message: Message<M>, options: WriteOptions): Promise<wire.Response<M>> {
     const write = { id: new RequestId(this.#identity, options.repeat), isUnknown: options.repeat !== undefined };
     let cancellation: Latch | undefined;
     try {

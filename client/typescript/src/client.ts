@@ -8,11 +8,12 @@ import { Channel } from "./channel.js";
 import { Config } from "./config.js";
 import * as decode from "./decode.js";
 import * as encode from "./encode.js";
-import { InvalidError } from "./errors.js";
+import { InvalidError, TimeoutError } from "./errors.js";
+import { serializable } from "./json.js";
 import { find, list, Listing } from "./listing.js";
 import * as known from "./options.js";
 import { throwIfAborted } from "./scope.js";
-import { Condition, Operation } from "./txn.js";
+import { Condition, get, modRevision, Operation, put } from "./txn.js";
 import type {
   Attribution,
   BlobSource,
@@ -160,11 +161,42 @@ export class ClientView {
     const response = [...success, ...failure].every((operation) => "request_range" in operation)
       ? await this.#caller.call("kv/txn", request, options)
       : await this.#caller.write("kv/txn", request, options);
-    return {
+    return serializable({
       succeeded: response.succeeded ?? false,
       revision: decode.integer(response.header.revision),
       responses: (response.responses ?? []).map(decode.operationResult),
-    };
+    });
+  }
+
+  /**
+   * Replaces a record with the value that `modify` computes from it, and returns the revision of the write. If another
+   * write comes first, `modify` runs again with the new record, so it must have no side effects. It gets undefined if
+   * the key does not exist, and can throw to write nothing. The record keeps its lease.
+   *
+   * Throws {@link TimeoutError} if conflicts outlast the timeout. After an {@link OutcomeUnknownError}, only a read shows
+   * whether the value was written.
+   */
+  async update(
+    key: Data,
+    modify: (record: KeyValue | undefined) => Data | Promise<Data>,
+    options: CallOptions = {},
+  ): Promise<bigint> {
+    known.check(options, known.CALL);
+    const deadline = performance.now() + (options.timeoutMs ?? this.#caller.channel.timeoutMs);
+    let record = await this.get(key, options);
+    do {
+      const isUnchanged = modRevision(key).equals(record?.modRevision ?? 0n);
+      const lease = record?.lease ?? 0n;
+      const result = await this.transaction(
+        [isUnchanged],
+        [put(key, await modify(record), { lease })],
+        [get(key)],
+        options,
+      );
+      if (result.succeeded) return result.revision;
+      record = result.responses[0]?.records[0];
+    } while (performance.now() < deadline);
+    throw new TimeoutError("deadline exceeded: other writes kept changing the record");
   }
 
   // ---- History ----
@@ -344,7 +376,7 @@ export class ClientView {
     known.check(options, known.CALL);
     const request = { subject: encode.base64(subject) };
     const response = await this.#caller.call("strongroom/policy/get-retention", request, options);
-    return { until: response.retain_until, pendingId: decode.integer(response.pending_id) };
+    return serializable({ until: response.retain_until, pendingId: decode.integer(response.pending_id) });
   }
 }
 

@@ -91,6 +91,7 @@ export class Config {
   readonly onlyEndpoints: boolean;
   readonly noFollow: boolean;
   readonly onTakeover: ClientOptions["onTakeover"];
+  readonly onCall: ClientOptions["onCall"];
   readonly timeoutMs: number;
   readonly silenceMs: number;
   readonly maxCalls: number;
@@ -111,6 +112,7 @@ export class Config {
     if (this.onTakeover !== undefined && (typeof this.onTakeover !== "function" || this.noFollow)) {
       throw new InvalidError("onTakeover must be a function, and excludes noFollow");
     }
+    this.onCall = options.onCall;
     this.timeoutMs = positive("timeoutMs", options.timeoutMs ?? 10_000);
     this.silenceMs = positive("silenceMs", options.silenceMs ?? 1000);
     this.maxCalls = positive("maxCalls", options.maxCalls ?? 16_384);

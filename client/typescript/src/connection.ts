@@ -13,7 +13,7 @@
 
 import * as http2 from "node:http2";
 import * as net from "node:net";
-import * as tls from "node:tls";
+import tls from "node:tls";
 
 import { isTls, type Config } from "./config.js";
 import { broken, Failure, parseResponse } from "./failure.js";
@@ -69,7 +69,8 @@ function openSocket(url: string, config: Config): net.Socket {
   return tls.connect({
     host,
     port: Number(parsed.port || 443),
-    servername: net.isIP(host) ? "" : host,
+    // A server name must not be an IP address. Deno rejects an empty one, so it is omitted.
+    ...(net.isIP(host) ? {} : { servername: host }),
     secureContext: config.secureContext(),
     ALPNProtocols: ["h2"],
     rejectUnauthorized: true, // even with NODE_TLS_REJECT_UNAUTHORIZED=0

@@ -3,6 +3,7 @@
 // Converts the messages of wire.ts to the values of types.ts.
 
 import { ProtocolError } from "./errors.js";
+import { parse, plain, serializable } from "./json.js";
 import type { Change, Erasure, FeedChange, FeedPage, KeyValue, OperationResult } from "./types.js";
 import type * as wire from "./wire.js";
 
@@ -22,17 +23,37 @@ function time(ms = "0"): Date {
   return new Date(Number(ms));
 }
 
+// A class, because lists create many of these, and methods on a prototype cost nothing for each.
+class DecodedRecord implements KeyValue {
+  key: Buffer;
+  value: Buffer;
+  createRevision: bigint;
+  modRevision: bigint;
+  version: bigint;
+  lease: bigint;
+  isBlob: boolean;
+
+  constructor(kv: wire.KeyValue) {
+    this.key = bytes(kv.key);
+    this.value = bytes(kv.value);
+    this.createRevision = integer(kv.create_revision);
+    this.modRevision = integer(kv.mod_revision);
+    this.version = integer(kv.version);
+    this.lease = integer(kv.lease);
+    this.isBlob = this.value.toString("latin1", 0, BLOB_MARKER.length) === BLOB_MARKER;
+  }
+
+  json<T>(): T {
+    return parse(this.value) as T;
+  }
+
+  toJSON(): object {
+    return plain(this);
+  }
+}
+
 export function record(kv: wire.KeyValue): KeyValue {
-  const value = bytes(kv.value);
-  return {
-    key: bytes(kv.key),
-    value,
-    createRevision: integer(kv.create_revision),
-    modRevision: integer(kv.mod_revision),
-    version: integer(kv.version),
-    lease: integer(kv.lease),
-    isBlob: value.toString("latin1", 0, BLOB_MARKER.length) === BLOB_MARKER,
-  };
+  return new DecodedRecord(kv);
 }
 
 export function change(version: wire.Version): Change {
@@ -67,13 +88,13 @@ function feedChange(message: wire.Change): FeedChange {
 }
 
 export function feedPage(page: wire.Response<"strongroom/history/changes">): FeedPage {
-  return {
-    changes: (page.changes ?? []).map(feedChange),
+  return serializable({
+    changes: (page.changes ?? []).map((each) => serializable(feedChange(each))),
     position: bytes(page.position),
     more: page.more ?? false,
     completeRevision: integer(page.complete_revision),
     retained: page.retained ?? false,
-  };
+  });
 }
 
 export function operationResult(response: wire.ResponseOp): OperationResult {

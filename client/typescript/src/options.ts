@@ -21,6 +21,7 @@ export const CLIENT = {
   silenceMs: "value",
   maxCalls: "value",
   onlyEndpoints: "flag",
+  onCall: "value",
   onTakeover: "value",
   noFollow: "flag",
 } as const;

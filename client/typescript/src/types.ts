@@ -66,6 +66,11 @@ export interface ClientOptions {
    * writes, so drop your caches. Calls do not wait for it, and its errors become process warnings.
    */
   onTakeover?: ((takeover: Takeover) => unknown) | undefined;
+  /**
+   * Runs at the start of each call, page, or chunk, in the caller's context, with a method such as `kv/put`. The function
+   * that it returns runs once after all retries, with the error if there is one. Use them to start and end a span.
+   */
+  onCall?: ((method: string) => (error: Error | undefined) => void) | undefined;
   /** Never follows a takeover. Calls fail with ReplacedError instead. */
   noFollow?: boolean | undefined;
 }
@@ -212,6 +217,8 @@ export interface KeyValue {
   lease: bigint;
   /** Whether the value only describes a blob, which `openBlob` reads. */
   isBlob: boolean;
+  /** Parses the value as JSON, without checking its type. Throws `InvalidError` if it is not JSON. */
+  json<T = unknown>(): T;
 }
 
 /** One version in the history of a key. */

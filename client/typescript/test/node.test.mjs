@@ -8,6 +8,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { createReadStream } from "node:fs";
+import { createRequire } from "node:module";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
@@ -26,6 +27,52 @@ async function pages(listAfter) {
   }
   return result;
 }
+
+test("the package is both an ES module and a CommonJS module", () => {
+  assert.match(import.meta.resolve("strongroom"), /dist\/esm\/index\.js$/);
+  assert.equal(typeof createRequire(import.meta.url)("strongroom").Client, "function");
+});
+
+test("results work with JSON.stringify", async () => {
+  const revision = String(await client.put("person/json/plan", '{"ward": 7}'));
+  const record = await client.get("person/json/plan");
+  assert.deepEqual(record.json(), { ward: 7 });
+  const { value, modRevision } = JSON.parse(JSON.stringify(record));
+  assert.deepEqual([atob(value), modRevision], ['{"ward": 7}', revision]);
+  for (const result of [
+    await client.changes("person/json/"),
+    await all(client.history("person/json/plan")),
+    await client.transaction([], [txn.get("person/json/plan")]),
+  ]) {
+    assert.ok(JSON.stringify(result).includes(`"modRevision":"${revision}"`));
+  }
+  assert.match(JSON.stringify(await client.retention("person/json/")), /"pendingId":"0"/);
+  await client.put("not-json", "secret");
+  const text = await client.get("not-json");
+  assert.throws(() => text.json(), { code: "INVALID", message: "the value is not JSON" });
+});
+
+test("concurrent updates lose no change", async () => {
+  const increment = (record) => String((record?.json() ?? 0) + 1);
+  await Promise.all(Array.from({ length: 8 }, () => client.update("counter", increment)));
+  assert.equal((await client.get("counter")).json(), 8);
+});
+
+test("onCall sees each call, and cannot fail it", async (t) => {
+  const calls = [];
+  const onCall = (method) => (error) => {
+    calls.push([method, error?.code]);
+    throw new Error("a faulty exporter");
+  };
+  const observed = new Client({ timeoutMs: 60_000, onCall });
+  t.after(() => observed.close());
+  await observed.put("observed", "");
+  await assert.rejects(observed.get("observed", { revision: 2n ** 60n }));
+  assert.deepEqual(calls, [
+    ["kv/put", undefined],
+    ["kv/range", "INVALID"],
+  ]);
+});
 
 test("cursors continue lists and lookups", async () => {
   await client.transaction(

@@ -2,11 +2,51 @@
 //
 // Tests the calls and options that the conformance suite lacks, and races, on the node of `strongroom dev`.
 
+using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.IO.Compression;
+using System.Text.Json;
 
 internal static class NodeTests
 {
     private static readonly StrongroomClient Client = Open();
+
+    public static async Task ResultsWorkWithTheSerializer()
+    {
+        await Client.PutAsync("json/plan", """{"ward": 7}""");
+        Record record = (await Client.GetAsync("json/plan"))!;
+        That(record.Json<Dictionary<string, int>>()!["ward"] == 7);
+        That(JsonSerializer.Deserialize<Record>(JsonSerializer.Serialize(record)) == record);
+        object[] results = [await Client.ChangesAsync("json/"),
+            await Client.ListPageAsync("json/", 2, null),
+            await All(Client.HistoryAsync("json/plan")),
+            await Client.TransactionAsync([], [Operation.Get("json/plan")])];
+        That(results.All(result => JsonSerializer.Serialize(result).Contains(Convert.ToBase64String(record.Key.Span))));
+        await Throws<InvalidException>(Task.Run(() => record.Json<int>()));
+    }
+
+    public static async Task ConcurrentUpdatesLoseNoChange()
+    {
+        await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => Client.UpdateAsync("updated", record => $"{(record?.Json<int>() ?? 0) + 1}")));
+        That((await Client.GetAsync("updated"))!.Value == "8");
+    }
+
+    public static async Task EachCallIsAnActivity()
+    {
+        using Activity parent = new Activity("request").Start();
+        ConcurrentQueue<Activity> ended = [];
+        using var listener = new ActivityListener
+        {
+            ShouldListenTo = source => source.Name == "Strongroom",
+            Sample = (ref ActivityCreationOptions<ActivityContext> _) => ActivitySamplingResult.AllData,
+            ActivityStopped = ended.Enqueue,
+        };
+        ActivitySource.AddActivityListener(listener);
+        await Client.PutAsync("traced", "");
+        await Throws<InvalidException>(Client.GetAsync("traced", revision: long.MaxValue));
+        That(ended.Where(span => span.Parent == parent).Select(span => (span.DisplayName, span.Status))
+            .SequenceEqual([("kv/put", ActivityStatusCode.Unset), ("kv/range", ActivityStatusCode.Error)]));
+    }
 
     public static async Task PagesInBothDirections()
     {

@@ -182,6 +182,7 @@ class _Driver(Generic[_L]):
         token_file: Path | None = None,
         token_provider: TokenProvider | None = None,
         no_follow: bool = False,
+        on_call: Callable[[str], contextlib.AbstractContextManager[object]] | None = None,
     ) -> None:
         """Connects in the background. Without endpoints, missing settings come from the STRONGROOM_* variables.
 
@@ -191,6 +192,9 @@ class _Driver(Generic[_L]):
         The client follows a takeover, which is a promotion, a restore, or a recovery, and passes a message to
         on_promoted: a Client on a separate thread, and an AsyncClient on its event loop, where it may be async. With
         no_follow, calls raise Replaced instead.
+
+        on_call gets the name of each operation, such as "PUT", and returns a context manager that encloses it with
+        all of its retries, such as a span of OpenTelemetry.
 
         Instead of a user, token_file or token_provider gives an identity token, which is renewed in the background.
         The provider runs on a separate thread. That of an AsyncClient may be async, and then runs on its event loop.
@@ -222,6 +226,7 @@ class _Driver(Generic[_L]):
             no_follow,
             str(pathlib.Path(token_file).absolute()) if token_file else None,
         )
+        self._timeout, self._on_call = timeout, on_call
         link_type = self._link_type
         self._caller: Caller | None = None  # set in a view
         tokens = Source(token_provider) if token_provider is not None else None
@@ -273,8 +278,11 @@ class _Driver(Generic[_L]):
 class SyncDriver(_Driver[SyncLink]):
     _link_type = SyncLink
 
-    def _call(self, *arguments: Any, late: Late = None, **more: Any) -> Any:
+    def _call(self, *arguments: Any, late: Late = None, is_observed: bool = False, **more: Any) -> Any:
         """Makes a call, which an interruption cancels."""
+        if self._on_call is not None and not is_observed:
+            with self._on_call(_native.operation_name(arguments[0])):
+                return self._call(*arguments, late=late, is_observed=True, **more)
         call = self._link().connection.call(None, self._caller, arguments, more)
         try:
             return SyncLink.wait(call)
@@ -299,8 +307,11 @@ class SyncDriver(_Driver[SyncLink]):
 class AsyncDriver(_Driver[AsyncLink]):
     _link_type = AsyncLink
 
-    async def _call(self, *arguments: Any, late: Late = None, **more: Any) -> Any:
+    async def _call(self, *arguments: Any, late: Late = None, is_observed: bool = False, **more: Any) -> Any:
         """Makes a call, which the task's cancellation cancels."""
+        if self._on_call is not None and not is_observed:
+            with self._on_call(_native.operation_name(arguments[0])):
+                return await self._call(*arguments, late=late, is_observed=True, **more)
         link = self._links[_native.forks()]
         loop = link.loop  # asyncio.get_running_loop makes a system call in Python 3.11
         if loop is None or link.thread != threading.get_ident() or not loop.is_running():

@@ -60,6 +60,9 @@ class Connection:
     def fileno(self) -> int: ...
     def lease_left_ms(self, lease: int, /) -> int: ...
 
+def operation_name(operation: int, /) -> str:
+    """Returns the name of one of the constants from GET to AWAIT_PROMOTION."""
+
 def forks() -> int:
     """Returns a number that increases in the child of a fork."""
 

@@ -6,7 +6,8 @@ import contextlib
 import datetime
 import json
 import math
-from collections.abc import Generator, Iterator, Iterable
+from collections.abc import Generator, Iterator, Callable, Iterable
+from time import monotonic
 from typing import Any, Self
 
 from . import _native, errors, txn
@@ -246,6 +247,26 @@ class Client(SyncDriver):
             _native.COMMIT, timeout=timeout, fence=fence, repeat=repeat, items=txn._steps(conditions, then, otherwise)
         )
         return TxnResult(succeeded, revision, [Response(*response) for response in responses])
+
+    def update(self, key: Data, modify: Callable[[Record | None], Data], *, timeout: float | None = None) -> int:
+        """Replaces a record with the value that modify computes from it, and returns the revision of the write.
+
+        modify gets None if the key does not exist. If another write comes first, it runs again with the new record, so
+        it must have no side effects. It can raise to write nothing. The record keeps its lease.
+
+        Raises Timeout if conflicts outlast the timeout. After OutcomeUnknown, only a read shows whether it was written.
+        """
+        deadline = monotonic() + (self._timeout if timeout is None else timeout)
+        record = self.get(key, timeout=timeout)
+        while True:
+            is_unchanged = txn.mod_revision(key) == (record.mod_revision if record else 0)
+            put = txn.put(key, modify(record), lease=record.lease if record else 0)
+            result = self.transaction([is_unchanged], [put], [txn.get(key)], timeout=timeout)
+            if result.succeeded:
+                return result.revision
+            if monotonic() >= deadline:
+                raise errors.Timeout("deadline exceeded: other writes kept changing the record")
+            record = next(iter(result.responses[0].records), None)
 
     def counter_add(
         self,

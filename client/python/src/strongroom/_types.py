@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Defines the values that calls take and return. native/result.c depends on the fields of Record and Event."""
 
+import contextlib
 import dataclasses
 import datetime
 import enum
+import json
 from typing import Any, NamedTuple, TypeAlias
+
+from . import errors
 
 Data: TypeAlias = str | bytes  #: a str is encoded as UTF-8
 
@@ -34,6 +38,12 @@ class Record(NamedTuple):
     def is_blob(self) -> bool:
         """Whether value only describes a blob, which open_blob reads."""
         return self.value.startswith(b"strongroom-blob:1 size=")
+
+    def json(self) -> Any:
+        """Parses the value as JSON, or raises Invalid."""
+        with contextlib.suppress(ValueError):  # that error holds the record, and so must not become the context
+            return json.loads(self.value)
+        raise errors.Invalid("the value is not JSON")
 
 
 class Event(NamedTuple):

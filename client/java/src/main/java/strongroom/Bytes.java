@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package strongroom;
 
+import com.fasterxml.jackson.annotation.JsonValue;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
@@ -58,7 +59,8 @@ public final class Bytes implements Comparable<Bytes> {
         return data.length;
     }
 
-    /** Returns a copy of the bytes. */
+    /** Returns a copy of the bytes. Jackson serializes this, which gives base64 in JSON. */
+    @JsonValue
     public byte[] toArray() {
         return data.clone();
     }

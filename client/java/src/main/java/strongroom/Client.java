@@ -10,6 +10,7 @@ import java.time.Instant;
 import java.time.LocalDate;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
@@ -18,7 +19,7 @@ import java.util.stream.Stream;
  * <p>Create one client for the process; any number of threads can share it. Methods such as {@link #onBehalfOf} return a
  * <i>view</i>: a cheap client that shares the connections, and need not be closed.
  *
- * <p>Only {@code putBlob} blocks. A future fails with a {@link StrongroomException}, except that an argument that the library itself finds
+ * <p>Only {@code update} and {@code putBlob} block. A future fails with a {@link StrongroomException}, except that an argument that the library itself finds
  * invalid throws {@link StrongroomException.Invalid} at once. Strings are stored as UTF-8. The audit log stores each
  * {@code reason}, which must therefore not identify the person.
  */
@@ -189,6 +190,45 @@ public final class Client implements AutoCloseable {
         return writes
                 ? caller.write("kv/txn", request, Txn.Result::decode)
                 : caller.read("kv/txn", request, Txn.Result::decode);
+    }
+
+    /**
+     * Replaces a record with a value that is computed from it, and returns the revision of the write. It blocks, and an interrupt
+     * cancels it. The record keeps its lease.
+     *
+     * @param modify gets the record, or nothing if the key does not exist. If another write comes first, it runs again with the new
+     *     record, so it must have no side effects. It runs on this thread, and can throw to write nothing
+     * @throws StrongroomException.Timeout if conflicts outlast the timeout
+     * @throws StrongroomException.OutcomeUnknown after which only a read shows whether the value was written
+     */
+    public long update(String key, Function<Optional<KeyValue>, Bytes> modify) {
+        return update(Bytes.of(key), modify);
+    }
+
+    /** Like {@link #update(String, Function)}, for any key. */
+    public long update(Bytes key, Function<Optional<KeyValue>, Bytes> modify) {
+        long deadlineMs = Loop.nowMs() + caller.timeoutMs();
+        Txn.Operation read = new Txn.Operation("request_range", new Message().set("key", key));
+        Optional<KeyValue> record = get(key).await();
+        do {
+            Txn.Condition isUnchanged = Txn.modRevision(key)
+                    .isEqualTo(record.map(KeyValue::modRevision).orElse(0L));
+            long lease = record.map(KeyValue::lease).orElse(0L);
+            Message put = new Message()
+                    .set("key", key)
+                    .set("value", modify.apply(record))
+                    .set("lease", lease);
+            Txn.Result result = transaction(
+                            List.of(isUnchanged), List.of(new Txn.Operation("request_put", put)), List.of(read))
+                    .await();
+            if (result.succeeded()) {
+                return result.revision();
+            }
+            record = result.responses().get(0).records().stream().findFirst();
+        } while (Loop.nowMs() < deadlineMs);
+        throw Failure.local(
+                        StrongroomException.Timeout::new, "deadline exceeded: other writes kept changing the record")
+                .notApplied();
     }
 
     // ---- Indexes and history ----

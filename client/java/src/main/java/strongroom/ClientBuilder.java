@@ -10,6 +10,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import javax.net.ssl.SSLContext;
 
 /** Configures a {@link Client}. It is for one thread at a time. */
@@ -18,6 +19,7 @@ public final class ClientBuilder {
     private boolean onlyEndpoints;
     private boolean noFollow;
     private Consumer<Takeover> onTakeover;
+    private Function<String, Consumer<Throwable>> onCall;
     private Path ca;
     private Path certificate;
     private Path privateKey;
@@ -68,6 +70,16 @@ public final class ClientBuilder {
      */
     public ClientBuilder onTakeover(Consumer<Takeover> listener) {
         onTakeover = Objects.requireNonNull(listener);
+        return this;
+    }
+
+    /**
+     * Sets a function that runs at the start of each call, page, or chunk, on the calling thread, with a method such as "kv/put".
+     * Its result runs once after all retries, on any thread, with the error or null. Use them to start and end a span. If the first
+     * throws, the call is not made. An exception of the second is ignored.
+     */
+    public ClientBuilder onCall(Function<String, Consumer<Throwable>> observer) {
+        onCall = Objects.requireNonNull(observer);
         return this;
     }
 
@@ -172,7 +184,8 @@ public final class ClientBuilder {
                 addresses, onlyEndpoints, noFollow, Objects.requireNonNullElse(onTakeover, takeover -> {}));
         Credentials credentials =
                 sslContext != null ? new Credentials(sslContext) : new Credentials(ca, certificate, privateKey);
-        Dispatcher dispatcher = new Dispatcher(settings, credentials, new Login(user, password, tokens), maxInFlight);
+        Dispatcher dispatcher =
+                new Dispatcher(settings, credentials, new Login(user, password, tokens), maxInFlight, onCall);
         return new Client(new Caller(dispatcher, Map.of(), Caller.millisOf(timeout), null), true);
     }
 }

@@ -9,6 +9,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.Consumer;
 import java.util.function.Function;
 
 /**
@@ -36,6 +37,7 @@ final class Dispatcher {
     private static final Failure CANCELED = Failure.local(StrongroomException.Closed::new, "the call was canceled");
 
     final RequestIds requestIds;
+    private final Function<String, Consumer<Throwable>> onCall; // may be null
     private final Loop loop = new Loop();
     private final Semaphore capacity = new Semaphore(CALLS_MAX);
     private final CompletableFuture<Void> stopped = new CompletableFuture<>();
@@ -53,7 +55,13 @@ final class Dispatcher {
     private ScheduledFuture<?> timer;
     private long timerMs = Long.MAX_VALUE;
 
-    Dispatcher(Cluster.Settings settings, Credentials credentials, Login login, int attemptsMax) {
+    Dispatcher(
+            Cluster.Settings settings,
+            Credentials credentials,
+            Login login,
+            int attemptsMax,
+            Function<String, Consumer<Throwable>> onCall) {
+        this.onCall = onCall;
         this.attemptsMax = attemptsMax;
         requestIds = new RequestIds(credentials.subject + "\n" + login.user);
         this.login = login;
@@ -65,6 +73,10 @@ final class Dispatcher {
 
     <T> CallFuture<T> submit(Call call, Function<Message, T> decode) {
         CallFuture<T> future = new CallFuture<>(call.requestId, () -> loop.post(() -> cancel(call)));
+        if (onCall != null) {
+            Consumer<Throwable> end = onCall.apply(call.path);
+            future.whenComplete((value, error) -> end.accept(error));
+        }
         call.onEnd = (response, failure) -> {
             capacity.release();
             if (failure != CANCELED) { // the thread that cancels a call completes its future

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package strongroom;
 
+import com.fasterxml.jackson.annotation.JsonProperty;
 import java.util.Iterator;
 import java.util.List;
 import java.util.NoSuchElementException;
@@ -29,6 +30,7 @@ public final class Page<T> {
     }
 
     /** Returns the items of this page alone. */
+    @JsonProperty
     public List<T> items() {
         return items;
     }
@@ -54,6 +56,7 @@ public final class Page<T> {
      * Returns where the same query continues after this page, in any process, or nothing at the end. It is safe in a URL, but
      * can reveal the last key or indexed value.
      */
+    @JsonProperty
     public Optional<String> cursor() {
         return Optional.ofNullable(cursor);
     }
