@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
 )
 
 const chunkSize = 1 << 20
@@ -35,8 +36,8 @@ func blobError(err error) error {
 	return err
 }
 
-func (c *Client) callBlob(ctx context.Context, method string, request message) (fields, error) {
-	response, err := c.callWithKeys(idempotent(ctx), method, request)
+func callBlob[Response any](ctx context.Context, c *Client, method string, request proto.Message) (*Response, error) {
+	response, err := callWithKeys[Response](idempotent(ctx), c, method, request)
 	return response, clientv3.ContextError(ctx, blobError(err))
 }
 
@@ -51,20 +52,20 @@ type Blob struct {
 // OpenBlob opens the blob at key as of a revision (0: the newest). Later changes to the key do not affect it, until
 // the history is compacted. Its reads use ctx.
 func (c *Client) OpenBlob(ctx context.Context, key string, revision int64) (*Blob, error) {
-	info, err := c.callBlob(ctx, methodBlobRead, message{}.text(1, key).number(2, uint64(revision)))
+	info, err := callBlob[wireBlobReadResponse](ctx, c, methodBlobRead, &wireBlobReadRequest{Key: []byte(key), Revision: revision})
 	if err != nil {
 		return nil, err
 	}
-	reader := &chunkReader{load: func(offset int64) (fields, error) {
-		return c.callBlob(ctx, methodBlobRead,
-			message{}.text(1, key).number(2, info.numbers[4]).number(3, uint64(offset)).number(4, chunkSize))
+	reader := &chunkReader{load: func(offset int64) ([]byte, error) {
+		request := &wireBlobReadRequest{Key: []byte(key), Revision: info.ModRevision, Offset: offset, Limit: chunkSize}
+		response, err := callBlob[wireBlobReadResponse](ctx, c, methodBlobRead, request)
+		return response.GetData(), err
 	}}
-	return &Blob{io.NewSectionReader(reader, 0, int64(info.numbers[2])), int64(info.numbers[4]), []byte(info.text(3)),
-		info.text(6)}, nil
+	return &Blob{io.NewSectionReader(reader, 0, info.Size), info.ModRevision, info.Digest, info.MediaType}, nil
 }
 
 type chunkReader struct {
-	load   func(offset int64) (fields, error)
+	load   func(offset int64) ([]byte, error)
 	mutex  sync.Mutex
 	offset int64
 	chunk  []byte
@@ -77,11 +78,11 @@ func (r *chunkReader) ReadAt(out []byte, offset int64) (int, error) {
 	for done := 0; done < len(out); {
 		at := offset + int64(done)
 		if at < r.offset || at >= r.offset+int64(len(r.chunk)) {
-			response, err := r.load(at)
-			if len(response.bytes[5]) == 0 {
+			chunk, err := r.load(at)
+			if len(chunk) == 0 {
 				return done, cmp.Or(err, io.ErrUnexpectedEOF)
 			}
-			r.offset, r.chunk = at, response.bytes[5][0]
+			r.offset, r.chunk = at, chunk
 		}
 		done += copy(out[done:], r.chunk[at-r.offset:])
 	}

@@ -32,38 +32,39 @@ type Erasure struct {
 // and its key is destroyed. The audit log stores reason, so it must not identify the person.
 // If the erasure needs an approval, the request is only recorded, and the error has the Reason "ERASURE_PENDING".
 func (c *Client) Erase(ctx context.Context, subject, reason string) (Erasure, error) {
-	response, err := c.callWithKeys(ctx, methodErasureErase, message{}.text(1, subject).text(2, reason))
+	response, err := callWithKeys[wireEraseResponse](ctx, c, methodErasureErase, &wireEraseRequest{Subject: []byte(subject), Reason: reason})
 	if err != nil {
 		return Erasure{}, clientv3.ContextError(ctx, err)
 	}
-	if len(response.bytes[3]) == 0 {
+	if response.Hidden == nil {
 		return Erasure{State: ErasureDestroying}, nil
 	}
-	hidden, err := response.bytes[3][0].decode()
-	return Erasure{ErasureHidden, hidden.time(7), false}, err
+	return Erasure{State: ErasureHidden, Due: timeOf(response.Hidden.DueMs)}, nil
 }
 
 // CancelErasure makes a hidden subject visible again.
 func (c *Client) CancelErasure(ctx context.Context, subject, reason string) error {
-	_, err := c.callWithKeys(ctx, methodErasureCancel, message{}.text(1, subject).text(2, reason))
+	_, err := callWithKeys[wireEraseResponse](ctx, c, methodErasureCancel, &wireEraseRequest{Subject: []byte(subject), Reason: reason})
 	return clientv3.ContextError(ctx, err)
 }
 
 // Erasure returns the state of a subject's last erasure.
 func (c *Client) Erasure(ctx context.Context, subject string) (Erasure, error) {
-	response, err := c.callWithKeys(ctx, methodErasureQuery, message{}.text(1, subject))
-	return Erasure{ErasureState(response.numbers[2]), response.time(3), response.numbers[5] != 0}, clientv3.ContextError(ctx, err)
+	response, err := callWithKeys[wireErasureQueryResponse](ctx, c, methodErasureQuery, &wireErasureQueryRequest{Subject: []byte(subject)})
+	return Erasure{ErasureState(response.GetState()), timeOf(response.GetDueMs()), response.GetHeld()}, clientv3.ContextError(ctx, err)
 }
 
 // Hold places a case's legal hold on a subject, which blocks or suspends its erasure, and retains its history. It is for
 // administrators and privacy officers, and fails if the subject has no records.
 func (c *Client) Hold(ctx context.Context, subject, caseName, reason string) error {
-	_, err := c.callWithKeys(ctx, methodPolicyHold, message{}.text(1, subject).text(2, reason).text(60, caseName))
+	request := &wireHoldRequest{Subject: []byte(subject), Reason: reason, CaseName: caseName}
+	_, err := callWithKeys[wirePolicyChangeResponse](ctx, c, methodPolicyHold, request)
 	return clientv3.ContextError(ctx, err)
 }
 
 // ReleaseHold requests the release of a case's hold. It returns the ID of the pending action, or 0 if the hold is released.
 func (c *Client) ReleaseHold(ctx context.Context, subject, caseName, reason string) (uint64, error) {
-	response, err := c.callWithKeys(ctx, methodPolicyReleaseHold, message{}.text(1, subject).text(2, reason).text(60, caseName))
-	return response.numbers[3], clientv3.ContextError(ctx, err)
+	request := &wireHoldRequest{Subject: []byte(subject), Reason: reason, CaseName: caseName}
+	response, err := callWithKeys[wirePolicyChangeResponse](ctx, c, methodPolicyReleaseHold, request)
+	return response.GetPendingId(), clientv3.ContextError(ctx, err)
 }

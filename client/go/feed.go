@@ -67,10 +67,10 @@ type FeedPage struct {
 // if a takeover has invalidated the position. After both, discard your copy and start again. The detail "fork_revision"
 // of [Info] shows where the histories parted.
 func (c *Client) Changes(ctx context.Context, query FeedQuery) (FeedPage, error) {
-	response, err := c.callWithKeys(ctx, methodHistoryChanges, query.encode())
+	response, err := callWithKeys[wireChangesResponse](ctx, c, methodHistoryChanges, query.request())
 	switch {
 	case err == nil:
-		return decodeFeedPage(response)
+		return feedPageOf(response)
 	case hasReason(err, reasonPositionCompacted):
 		return FeedPage{}, asKind(err, rpctypes.ErrCompacted)
 	case hasReason(err, reasonPositionReplaced):
@@ -80,45 +80,33 @@ func (c *Client) Changes(ctx context.Context, query FeedQuery) (FeedPage, error)
 }
 
 // A position is valid only for the same range and pattern, so all clients derive them alike (decision 0268).
-func (q FeedQuery) encode() message {
+func (q FeedQuery) request() *wireChangesRequest {
 	prefix, _, isPattern := strings.Cut(q.Keys, "*")
 	op := clientv3.OpGet(prefix, clientv3.WithPrefix())
-	request := message{}.text(1, string(op.KeyBytes())).text(2, string(op.RangeBytes())).number(6, uint64(q.PageSize))
+	request := &wireChangesRequest{Key: op.KeyBytes(), RangeEnd: op.RangeBytes(), Position: q.Position, Limit: int64(q.PageSize)}
 	if isPattern {
-		request = request.text(3, q.Keys)
+		request.Pattern = q.Keys
 	}
-	if len(q.Position) > 0 {
-		return request.text(4, string(q.Position))
+	if len(q.Position) == 0 {
+		request.AfterRevision = q.AfterRevision
 	}
-	return request.number(5, uint64(q.AfterRevision))
+	return request
 }
 
-func decodeFeedPage(f fields) (FeedPage, error) {
-	page := FeedPage{Position: []byte(f.text(3)), More: f.numbers[4] != 0, CompleteRevision: int64(f.numbers[5]),
-		Retained: f.numbers[6] != 0}
-	for _, encoded := range f.bytes[2] {
-		change, err := decodeFeedChange(encoded)
-		if err != nil {
-			return FeedPage{}, err
+func feedPageOf(response *wireChangesResponse) (FeedPage, error) {
+	page := FeedPage{Position: response.Position, More: response.More, CompleteRevision: response.CompleteRevision,
+		Retained: response.Retained}
+	for _, received := range response.Changes {
+		change := FeedChange{Type: FeedType(received.Type), Revision: received.Revision, Time: timeOf(received.TimeMs),
+			Key: string(received.Key), Subject: string(received.Subject), BeforeRevision: received.BeforeRevision}
+		switch change.Type {
+		case FeedPut, FeedDelete:
+			change.Version = changeOf(received.Version)
+		case FeedHide, FeedRestore, FeedErase, FeedPurge:
+		default: // a consumer that skipped it might keep records that it must delete
+			return FeedPage{}, fmt.Errorf("strongroom: a change has the unknown type %d", change.Type)
 		}
 		page.Changes = append(page.Changes, change)
 	}
 	return page, nil
-}
-
-func decodeFeedChange(encoded message) (FeedChange, error) {
-	f, err := encoded.decode()
-	if err != nil {
-		return FeedChange{}, err
-	}
-	change := FeedChange{Type: FeedType(f.numbers[1]), Revision: int64(f.numbers[2]), Time: f.time(3), Key: f.text(4),
-		Subject: f.text(5), BeforeRevision: int64(f.numbers[7])}
-	switch change.Type {
-	case FeedPut, FeedDelete:
-		change.Version, err = decodeChange(message(f.text(6)))
-	case FeedHide, FeedRestore, FeedErase, FeedPurge:
-	default: // a consumer that skipped it might keep records that it must delete
-		err = fmt.Errorf("strongroom: a change has the unknown type %d", change.Type)
-	}
-	return change, err
 }

@@ -5,6 +5,7 @@
 package strongroom
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"time"
@@ -14,7 +15,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 )
 
 // Change is one version in the history of a key.
@@ -32,12 +32,12 @@ type Change struct {
 // RevisionAt returns the revision that was current at a time, for clientv3.WithRev. If that is no longer retained, the
 // error wraps rpctypes.ErrCompacted and names the oldest available time.
 func (c *Client) RevisionAt(ctx context.Context, at time.Time) (int64, error) {
-	request := message{}.number(1, uint64(max(at.UnixMilli(), 0)))
-	response, err := call(ctx, c.ActiveConnection(), methodHistoryRevisionAt, request)
+	request := &wireRevisionAtRequest{TimeMs: uint64(max(at.UnixMilli(), 0))}
+	response, err := call[wireRevisionAtResponse](ctx, c.ActiveConnection(), methodHistoryRevisionAt, request)
 	if hasReason(err, reasonTimeCompacted) {
 		return 0, asKind(err, rpctypes.ErrCompacted)
 	}
-	return int64(response.numbers[2]), clientv3.ContextError(ctx, err)
+	return response.GetRevision(), clientv3.ContextError(ctx, err)
 }
 
 // WithRetained returns a context in which Get accepts a compacted revision for keys with a retention or a legal hold.
@@ -69,14 +69,11 @@ type HistoryQuery struct {
 	OldestFirst              bool // for each key; the keys always ascend
 }
 
-func (q HistoryQuery) appendTo(request message) message {
-	request = request.number(6, uint64(q.MinRevision)).number(7, uint64(q.MaxRevision)).
-		number(8, uint64(max(q.Since.UnixMilli(), 0)))
+func (q HistoryQuery) request(op clientv3.Op) *wireHistoryRequest {
+	request := &wireHistoryRequest{Key: op.KeyBytes(), RangeEnd: op.RangeBytes(), Limit: op.Limit(), WithValues: !op.IsKeysOnly(),
+		MinRevision: q.MinRevision, MaxRevision: q.MaxRevision, MinTimeMs: uint64(max(q.Since.UnixMilli(), 0)), OldestFirst: q.OldestFirst}
 	if !q.Until.IsZero() {
-		request = request.number(9, uint64(max(q.Until.UnixMilli(), 1))) // 0 would mean no bound
-	}
-	if q.OldestFirst {
-		request = request.number(10, 1)
+		request.MaxTimeMs = uint64(max(q.Until.UnixMilli(), 1)) // 0 would mean no bound
 	}
 	return request
 }
@@ -91,35 +88,33 @@ func (c *Client) HistoryWithin(ctx context.Context, key string, query HistoryQue
 			yield(Change{}, status.Error(codes.InvalidArgument, "strongroom: to select revisions of the history, use a HistoryQuery"))
 			return
 		}
-		for token := ""; ; {
-			request := message{}.text(1, string(op.KeyBytes())).text(2, string(op.RangeBytes())).
-				number(3, uint64(op.Limit())).text(5, token)
-			if !op.IsKeysOnly() {
-				request = request.number(4, 1)
-			}
-			page, err := c.callWithKeys(ctx, methodHistoryList, query.appendTo(request))
+		for request := query.request(op); ; {
+			page, err := callWithKeys[wireHistoryResponse](ctx, c, methodHistoryList, request)
 			if err != nil {
 				yield(Change{}, clientv3.ContextError(ctx, err))
 				return
 			}
-			for _, version := range page.bytes[2] {
-				if change, err := decodeChange(version); !yield(change, err) || err != nil {
+			for _, version := range page.Versions {
+				if !yield(changeOf(version), nil) {
 					return
 				}
 			}
-			if token = page.text(3); token == "" {
+			if request.PageToken = page.NextPageToken; len(request.PageToken) == 0 {
 				return
 			}
 		}
 	}
 }
 
-func decodeChange(version message) (Change, error) {
-	f, err := version.decode()
-	if err != nil {
-		return Change{}, err
+func changeOf(version *wireVersion) Change {
+	return Change{
+		Record:          cmp.Or(version.GetKv(), &mvccpb.KeyValue{}),
+		Deleted:         version.GetDeleted(),
+		Time:            timeOf(version.GetTimeMs()),
+		Size:            int64(version.GetSize()),
+		Author:          version.GetAuthor(),
+		OnBehalfOf:      version.GetOnBehalfOf(),
+		Purpose:         version.GetPurpose(),
+		EndUserVerified: version.GetEndUserVerified(),
 	}
-	change := Change{&mvccpb.KeyValue{}, f.numbers[2] != 0, f.time(3), int64(f.numbers[4]), f.text(5), f.text(6), f.text(7),
-		f.numbers[10] != 0}
-	return change, proto.Unmarshal([]byte(f.text(1)), change.Record)
 }

@@ -10,8 +10,6 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 )
 
 // ErrDuplicate means that a write violates a unique index, and had no effect. Test for it with [errors.Is].
@@ -57,27 +55,11 @@ func (c *Client) Find(ctx context.Context, query Query) iter.Seq2[*mvccpb.KeyVal
 
 // FindPage returns one page of [Client.Find], and the token of the next, which is empty after the last.
 func (c *Client) FindPage(ctx context.Context, query Query) ([]*mvccpb.KeyValue, string, error) {
-	request := message{}.text(1, query.Index).text(5, query.Prefix).number(6, protowire.EncodeBool(query.Descending)).
-		number(7, uint64(query.PageSize)).number(8, protowire.EncodeBool(query.KeysOnly)).text(9, query.PageToken)
-	for _, value := range query.Values {
-		request = request.text(2, value)
-	}
-	if query.All {
-		request = request.number(15, 1)
-	}
+	request := &wireFindRequest{Index: query.Index, Values: query.Values, All: query.All, Prefix: []byte(query.Prefix),
+		Descending: query.Descending, Limit: int64(query.PageSize), KeysOnly: query.KeysOnly, PageToken: []byte(query.PageToken)}
 	if query.Range != nil {
-		request = request.text(3, query.Range.Start).text(4, query.Range.End)
+		request.Start, request.End = query.Range.Start, query.Range.End
 	}
-	page, err := c.callWithKeys(ctx, methodIndexFind, request)
-	if err != nil {
-		return nil, "", clientv3.ContextError(ctx, err)
-	}
-	records := make([]*mvccpb.KeyValue, len(page.bytes[2]))
-	for i, packed := range page.bytes[2] {
-		records[i] = &mvccpb.KeyValue{}
-		if err := proto.Unmarshal(packed, records[i]); err != nil {
-			return nil, "", err
-		}
-	}
-	return records, page.text(3), nil
+	page, err := callWithKeys[wireFindResponse](ctx, c, methodIndexFind, request)
+	return page.GetKvs(), string(page.GetNextPageToken()), clientv3.ContextError(ctx, err)
 }

@@ -200,7 +200,7 @@ func (i *Interceptor) newWrite(ctx context.Context, conn *grpc.ClientConn) (writ
 // probe finds out whether the server is Strongroom. The call passes through clientv3's interceptor, which logs in
 // again if the token has expired.
 func (i *Interceptor) probe(ctx context.Context, conn *grpc.ClientConn) error {
-	_, err := call(withoutMetadata(ctx, endUserToken), conn, methodHistoryRevisionAt, message{}.number(1, 1<<62))
+	_, err := call[wireRevisionAtResponse](withoutMetadata(ctx, endUserToken), conn, methodHistoryRevisionAt, &wireRevisionAtRequest{TimeMs: 1 << 62})
 	switch status.Code(err) {
 	case codes.OK:
 		i.server.Store(serverStrongroom)
@@ -310,8 +310,9 @@ func wasCutShort(err error) bool {
 // a proxy may return it after forwarding the request.
 func hadNoEffect(err error) bool {
 	// gRPC's own limits on requests and on responses differ only in their text.
-	wasNotSent := status.Code(err) == codes.ResourceExhausted &&
-		strings.HasPrefix(status.Convert(err).Message(), "trying to send message larger than max")
+	text := status.Convert(err).Message()
+	wasNotSent := status.Code(err) == codes.ResourceExhausted && strings.HasPrefix(text, "trying to send message larger than max") ||
+		status.Code(err) == codes.Internal && strings.HasPrefix(text, "grpc: error while marshaling") // such as a reason that is not UTF-8
 	return failureOf(err).Outcome == NotApplied || err == ErrReplaced || wasNotSent
 }
 

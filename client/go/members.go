@@ -130,18 +130,16 @@ func (m *members) listUntilClosed(client *clientv3.Client) {
 func (m *members) list(client *clientv3.Client) error {
 	ctx, cancel := context.WithTimeout(idempotent(client.Ctx()), probeInterval)
 	defer cancel()
-	response, err := call(ctx, client.ActiveConnection(), methodClusterMemberStatus, nil)
+	response, err := call[wireMemberStatusResponse](ctx, client.ActiveConnection(), methodClusterMemberStatus, &wireMemberStatusRequest{})
 	if err != nil {
 		return err
 	}
-	header, _ := message(response.text(1)).decode()
 	listed, isCurrent := map[string]bool{}, false
-	for _, encoded := range response.bytes[2] {
-		member, _ := encoded.decode()
-		isVoter := member.numbers[6] == 2
-		isCurrent = isCurrent || isVoter && member.numbers[1] == header.numbers[2] && response.numbers[3] != 0
-		for _, url := range member.bytes[5] {
-			listed[string(url)] = isVoter
+	for _, member := range response.Members {
+		isVoter := member.Role == wireRole_VOTER
+		isCurrent = isCurrent || isVoter && member.Id == response.Header.GetMemberId() && response.Leader != 0
+		for _, url := range member.ClientUrls {
+			listed[url] = isVoter
 		}
 	}
 	m.record(listed, isCurrent)

@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 const noCluster = "1" // real IDs are random 64-bit numbers
@@ -69,7 +68,7 @@ func (p *prober) probe(ctx context.Context, endpoints []string, report func(gene
 	for i, endpoint := range endpoints {
 		if conn := p.connect(endpoint); conn != nil {
 			probes.Go(func() {
-				generations[i] = generationOf(conn.Invoke(ctx, methodClusterMemberStatus, new(emptypb.Empty), new(emptypb.Empty)))
+				generations[i] = generationOf(conn.Invoke(ctx, methodClusterMemberStatus, &wireMemberStatusRequest{}, &wireMemberStatusResponse{}))
 				report(generations[i])
 			})
 		}

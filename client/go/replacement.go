@@ -24,7 +24,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 // ErrReplaced means that the client does not follow the cluster that has replaced its own, because that is unrelated,
@@ -182,13 +181,8 @@ func asUnavailable(err error) error {
 
 // clusterOf returns 0 if reply has no header.
 func clusterOf(reply any) uint64 {
-	switch reply := reply.(type) {
-	case interface{ GetHeader() *pb.ResponseHeader }:
+	if reply, ok := reply.(interface{ GetHeader() *pb.ResponseHeader }); ok {
 		return reply.GetHeader().GetClusterId()
-	case *emptypb.Empty: // see call
-		response, _ := message(reply.ProtoReflect().GetUnknown()).decode()
-		header, _ := message(response.text(1)).decode()
-		return header.numbers[1]
 	}
 	return 0
 }

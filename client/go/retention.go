@@ -23,25 +23,28 @@ type Retention struct {
 // date is in effect, or the ID of the pending action if it shortens the retention. It fails if the subject has no
 // records, or is hidden. The audit log stores reason, but not the date.
 func (c *Client) SetRetention(ctx context.Context, subject string, until time.Time, reason string) (uint64, error) {
-	response, err := c.callWithKeys(ctx, methodPolicySetRetention, message{}.text(1, subject).text(2, until.Format(dateLayout)).text(4, reason))
-	return response.numbers[3], clientv3.ContextError(ctx, err)
+	request := &wireSetRetentionRequest{Subject: []byte(subject), RetainUntil: until.Format(dateLayout), Reason: reason}
+	response, err := callWithKeys[wirePolicyChangeResponse](ctx, c, methodPolicySetRetention, request)
+	return response.GetPendingId(), clientv3.ContextError(ctx, err)
 }
 
 // RemoveRetention removes a subject's date, so that its period applies again. It returns as SetRetention does.
 func (c *Client) RemoveRetention(ctx context.Context, subject, reason string) (uint64, error) {
-	response, err := c.callWithKeys(ctx, methodPolicySetRetention, message{}.text(1, subject).number(3, 1).text(4, reason))
-	return response.numbers[3], clientv3.ContextError(ctx, err)
+	request := &wireSetRetentionRequest{Subject: []byte(subject), Remove: true, Reason: reason}
+	response, err := callWithKeys[wirePolicyChangeResponse](ctx, c, methodPolicySetRetention, request)
+	return response.GetPendingId(), clientv3.ContextError(ctx, err)
 }
 
 // Retention returns a subject's retain-until date. It fails if the subject has no records, or is hidden.
 func (c *Client) Retention(ctx context.Context, subject string) (Retention, error) {
-	response, err := c.callWithKeys(idempotent(ctx), methodPolicyGetRetention, message{}.text(1, subject))
+	request := &wireGetRetentionRequest{Subject: []byte(subject)}
+	response, err := callWithKeys[wireGetRetentionResponse](idempotent(ctx), c, methodPolicyGetRetention, request)
 	if err != nil {
 		return Retention{}, clientv3.ContextError(ctx, err)
 	}
-	retention := Retention{PendingID: response.numbers[3]}
-	if len(response.bytes[2]) > 0 {
-		retention.Until, err = time.Parse(dateLayout, string(response.bytes[2][0]))
+	retention := Retention{PendingID: response.PendingId}
+	if response.RetainUntil != "" {
+		retention.Until, err = time.Parse(dateLayout, response.RetainUntil)
 	}
 	return retention, err
 }

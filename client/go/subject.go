@@ -31,20 +31,16 @@ type SubjectExport struct {
 // hidden. After an error, discard the output.
 func (c *Client) ExportSubject(ctx context.Context, subject string, accesses bool, out io.Writer) (SubjectExport, error) {
 	var summary SubjectExport
-	for token := ""; ; {
-		request := message{}.text(1, subject).text(3, token)
-		if !accesses {
-			request = request.number(2, 1)
-		}
-		page, err := c.callWithKeys(idempotent(ctx), methodSubjectExport, request)
+	for request := (&wireSubjectExportRequest{Subject: []byte(subject), NoAudit: !accesses}); ; {
+		page, err := callWithKeys[wireSubjectExportResponse](idempotent(ctx), c, methodSubjectExport, request)
 		if err != nil {
 			return summary, clientv3.ContextError(ctx, err)
 		}
-		lines := page.text(2)
+		lines := page.Lines
 		if _, err := io.WriteString(out, lines); err != nil {
 			return summary, err
 		}
-		if token = page.text(3); token == "" {
+		if request.PageToken = page.NextPageToken; len(request.PageToken) == 0 {
 			last := strings.LastIndexByte(strings.TrimSuffix(lines, "\n"), '\n') + 1
 			err := json.Unmarshal([]byte(lines[last:]), &summary)
 			return summary, err

@@ -17,6 +17,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
 )
 
 const (
@@ -94,28 +95,28 @@ func (c *Client) UploadBlob(ctx context.Context, key string, data io.Reader,
 
 func (c *Client) upload(ctx context.Context, key string, content Content, options []clientv3.OpOption) (clientv3.Op, error) {
 	content.Size = cmp.Or(content.Size, bytesLeft(content.Reader))
-	created, err := c.callBlob(ctx, methodBlobCreate,
-		message{}.text(1, key).number(6, uint64(content.Size)).text(7, content.MediaType))
+	created, err := callBlob[wireBlobUploadResponse](ctx, c, methodBlobCreate,
+		&wireBlobUploadRequest{Key: []byte(key), Size: content.Size, MediaType: content.MediaType})
 	if err != nil {
 		return clientv3.Op{}, err
 	}
-	upload := slices.Clip(message{}.text(1, key).text(2, created.text(2)))
+	upload := &wireBlobUploadRequest{Key: []byte(key), Upload: created.Upload}
 	size, err := c.writeChunks(ctx, upload, content.Reader)
-	if err == nil && int64(size) < content.Size {
+	if err == nil && size < content.Size {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 		defer cancel()
-		c.callBlob(ctx, methodBlobAbort, upload) // if this fails, the upload expires
+		callBlob[wireBlobUploadResponse](ctx, c, methodBlobAbort, upload) // if this fails, the upload expires
 		return clientv3.Op{}, err
 	}
-	return opPutBlob(key, message{}.text(1, created.text(2)).number(2, size), options), nil
+	return opPutBlob(key, &wireBlobSource{Upload: created.Upload, Size: size}, options), nil
 }
 
 // OpCopyBlob returns a put of the blob that source had before the transaction. No data is copied.
 func (c *Client) OpCopyBlob(source, key string, options ...clientv3.OpOption) clientv3.Op {
-	return opPutBlob(key, message{}.text(3, source), options)
+	return opPutBlob(key, &wireBlobSource{Copy: []byte(source)}, options)
 }
 
 // OpMoveBlob returns a nested transaction that copies the blob, and deletes source.
@@ -126,16 +127,26 @@ func (c *Client) OpMoveBlob(source, key string, options ...clientv3.OpOption) cl
 // An Op has no field for the source. It travels to the interceptor as a value with IgnoreValue, which no valid put
 // has, so an application's data is never mistaken for it. The value repeats the key, to detect a wrapper such as a
 // namespace, which changes the key but not the source.
-func opPutBlob(key string, source message, options []clientv3.OpOption) clientv3.Op {
-	value := message(sourceMarker).text(1, key).text(100, string(source))
+func opPutBlob(key string, source *wireBlobSource, options []clientv3.OpOption) clientv3.Op {
+	value := appendPut(markerFor([]byte(key)), &wirePutRequest{Blob: source})
 	return clientv3.OpPut(key, string(value), append(slices.Clip(options), clientv3.WithIgnoreValue())...)
+}
+
+func markerFor(key []byte) []byte {
+	return appendPut([]byte(sourceMarker), &wirePutRequest{Key: key})
+}
+
+// appendPut cannot fail, because only an invalid string fails to encode, and the message has none.
+func appendPut(out []byte, put *wirePutRequest) []byte {
+	out, _ = proto.MarshalOptions{}.MarshalAppend(out, put)
+	return out
 }
 
 func setBlobSources(request any) error {
 	switch request := request.(type) {
 	case *pb.PutRequest:
 		if request.GetIgnoreValue() && bytes.HasPrefix(request.Value, []byte(sourceMarker)) {
-			source, sameKey := bytes.CutPrefix(request.Value, message(sourceMarker).text(1, string(request.Key)))
+			source, sameKey := bytes.CutPrefix(request.Value, markerFor(request.Key))
 			if !sameKey {
 				return ErrWrapped
 			}
@@ -153,7 +164,7 @@ func setBlobSources(request any) error {
 }
 
 // writeChunks returns when all are acknowledged.
-func (c *Client) writeChunks(ctx context.Context, upload message, data io.Reader) (total uint64, err error) {
+func (c *Client) writeChunks(ctx context.Context, upload *wireBlobUploadRequest, data io.Reader) (total int64, err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var running sync.WaitGroup
@@ -163,11 +174,11 @@ func (c *Client) writeChunks(ctx context.Context, upload message, data io.Reader
 		if size, err = fill(data, buffer); err != nil && err != io.EOF {
 			fail(err)
 		} else if size > 0 {
-			request := upload.number(3, total).text(4, string(buffer[:size]))
-			total += uint64(size)
+			request := &wireBlobUploadRequest{Key: upload.Key, Upload: upload.Upload, Offset: total, Data: bytes.Clone(buffer[:size])}
+			total += int64(size)
 			slots <- struct{}{}
 			running.Go(func() {
-				if _, err := c.callBlob(ctx, methodBlobWrite, request); err != nil {
+				if _, err := callBlob[wireBlobUploadResponse](ctx, c, methodBlobWrite, request); err != nil {
 					fail(err)
 				}
 				<-slots

@@ -55,6 +55,12 @@ def test_go_module(tmp_path):
     assert "--- SKIP" not in output
 
 
+def test_the_messages_are_up_to_date():
+    go.program("go-tests")  # skips this without Go
+    flags = '"' + go.QUICKLY[0] + '"'  # so that the generator shares the compiled packages of the tests
+    subprocess.run([ROOT / "client/go/make-messages", "--check"], env={**USER, "GOFLAGS": flags}, check=True)
+
+
 def test_go_get_needs_only_the_path_in_go_mod(tmp_path):
     """Publishes the module to a proxy in a directory. The version is a digest, because Go caches it forever."""
     go.program("go-tests")
