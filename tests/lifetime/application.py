@@ -2,7 +2,7 @@
 """An application that reads and writes people's records throughout the life, with one client of the Python library.
 
 No call may fail, and each read must match the model. The client gets the endpoints once, and has to follow new members,
-new certificates, and a promotion by itself. Only a restore restarts it, as the runbook requires.
+new certificates, and a promotion by itself. It is restarted only after a restore.
 
 One thread makes the calls, so the model is exact. Another thread must hold `paused` while it uses the model.
 """
