@@ -23,6 +23,12 @@ static size_t wildcard_size(const char *pattern, const char *at, bool allows_cla
     return size > 0 && at[size] == '/' && (at == pattern || at[-1] == '/') ? size : 0;
 }
 
+/* An index covers single keys, so its pattern can end with a star for their last segment. */
+static bool is_final_star(const char *pattern, const char *at)
+{
+    return at[0] == '*' && at[1] == 0 && (at == pattern || at[-1] == '/');
+}
+
 /* ---- The text of a pattern ---- */
 
 bool sr_pattern_is_meant(const char *text)
@@ -57,7 +63,8 @@ const char *sr_pattern_check(const char *text, bool allows_claims)
 struct sr_bytes sr_pattern_prefix(const char *pattern, bool allows_claims)
 {
     const char *at = pattern;
-    while (*at != 0 && wildcard_size(pattern, at, allows_claims) == 0) {
+    while (*at != 0 && !is_final_star(pattern, at) &&
+           wildcard_size(pattern, at, allows_claims) == 0) {
         at++;
     }
     return (struct sr_bytes){(const uint8_t *)pattern, (size_t)(at - pattern)};
@@ -130,6 +137,12 @@ static enum walk_result walk(const char *pattern, const Strongroom__TokenGrant *
 {
     size_t used = 0;
     for (const char *at = pattern; *at != 0; at++, used++) {
+        if (is_final_star(pattern, at)) {
+            while (used < key.size && key.data[used] != '/') {
+                used++;
+            }
+            break;
+        }
         if (used == key.size) {
             return ENDS_EARLY;
         }

@@ -4,7 +4,7 @@
  * is a prefix, some of whose segments may be wildcards. A wildcard is a whole segment, and a slash
  * follows it:
  *
- * - A star matches any segment, even an empty one.
+ * - A star matches any segment, even an empty one. In the pattern of an index, it can also be last.
  * - A claim, written as "{NAME}", matches each value that the caller's identity token has for it.
  *   Only grants can have claims.
  *

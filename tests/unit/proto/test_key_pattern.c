@@ -6,9 +6,11 @@
  */
 #include "tests/unit/cmocka.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "proto/key_pattern.h"
+#include "proto/subject.h"
 
 /* The digit follows the slash, so it ends each prefix of a segment. */
 static const char alphabet[] = "*/0a";
@@ -69,6 +71,33 @@ static void the_prefixes_of_the_previous_release_keep_their_meaning(void **state
     assert_false(matches("a*/", NULL, "ab/"));
 }
 
+/* The matcher of release 0.9.0. Members of both releases must derive the same index entries. */
+static size_t previous_match(const char *pattern, const char *key)
+{
+    size_t at = 0;
+    for (; *pattern != 0; pattern++) {
+        if (*pattern == '*') {
+            at += strcspn(key + at, "/");
+        } else if (key[at++] != *pattern) {
+            return 0;
+        }
+    }
+    return at;
+}
+
+static void subjects_and_indexes_match_the_same_keys_as_in_that_release(void **state)
+{
+    (void)state;
+    for (size_t p = 0; p < KEYS; p++) {
+        char with_slash[KEY_BYTES + 2];
+        (void)snprintf(with_slash, sizeof(with_slash), "%.*s/", KEY_BYTES, keys[p]);
+        for (size_t i = 0; sr_key_pattern_is_valid(with_slash) && i < KEYS; i++) {
+            assert_int_equal(sr_subject_size(keys[p], sr_bytes_of(keys[i])),
+                             previous_match(keys[p], keys[i]));
+        }
+    }
+}
+
 static void a_pattern_that_would_match_nothing_is_invalid(void **state)
 {
     (void)state;
@@ -105,7 +134,8 @@ static void check_range(const char *pattern, const bool *is_match, const char *b
 static void no_range_gains_a_key_or_escapes_a_restriction(void **state)
 {
     (void)state;
-    static const char *const patterns[] = {"*/", "a/*/", "*/a", "{org}/", "0/{org}/", "a/", "a"};
+    static const char *const patterns[] = {"*/",       "a/*/", "*/a", "{org}/",
+                                           "0/{org}/", "a/",   "a",   "a/*"};
     for (size_t p = 0; p < sizeof(patterns) / sizeof(patterns[0]); p++) {
         bool is_match[KEYS];
         for (size_t i = 0; i < KEYS; i++) {
@@ -136,6 +166,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_wildcard_matches_one_segment),
         cmocka_unit_test(the_prefixes_of_the_previous_release_keep_their_meaning),
+        cmocka_unit_test(subjects_and_indexes_match_the_same_keys_as_in_that_release),
         cmocka_unit_test(a_pattern_that_would_match_nothing_is_invalid),
         cmocka_unit_test(no_range_gains_a_key_or_escapes_a_restriction),
         cmocka_unit_test(the_result_for_a_prefix_is_exact),
