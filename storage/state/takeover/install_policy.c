@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/level.h"
 #include "proto/pending_action.h"
 #include "proto/subject.h"
 #include "storage/policy/diff.h"
@@ -511,8 +512,13 @@ static int update_own_index(struct sr_control_install *install,
                             const Strongroom__V1__IndexStatus *own,
                             const Strongroom__V1__IndexStatus *newer, struct sr_err *err)
 {
+    /* A promotion cannot replace an index, and both definitions are meant to keep duplicates out.
+     * The second pass then reports the newer one as omitted. */
+    bool keeps_rule = install->command != NULL && newer != NULL && newer->unique &&
+                      sr_index_guarantees_uniqueness(own) &&
+                      sr_apply_feature_level(install->store) >= SR_LEVEL_INDEX_REPAIRS;
     if (!can_stay(install->store, own, newer)) {
-        return install_index(install, own->name, NULL, err);
+        return keeps_rule ? SR_OK : install_index(install, own->name, NULL, err);
     }
     return own->state == STRONGROOM__V1__INDEX_STATUS__STATE__BUILDING
                ? install_index(install, own->name, newer, err)

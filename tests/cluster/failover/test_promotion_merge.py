@@ -135,6 +135,23 @@ def test_every_member_has_the_changes_that_were_backed_up_later(site):
     assert_has_the_changes(site.restored())
 
 
+def test_a_unique_index_that_was_redefined_still_rejects_duplicates(site):
+    cluster, create = site.cluster, "index create mail --keys staff/* --field $.mail --unique"
+    site.run()
+    run(cluster, 'put staff/1 {"mail":"a"}', create)
+    stop_standbys(site)
+    [drop] = cli_json(cluster, "index", "drop", "mail")
+    cluster.strongroom("pending", "confirm", str(drop["pending_id"]), client="root")
+    wait_for(lambda: not cli_json(cluster, "index", "list"), "the drop")
+    unwitnessed(cluster, create + " --ignore-case")
+    back_up_changes(cluster)
+    site.first.kill()
+    start_standbys(site)
+    assert promote(site).returncode == 1  # the later definition is omitted
+    cluster.wait_ready()
+    assert cluster.strongroom("put", "staff/2", '{"mail":"a"}', check=False).returncode == 4
+
+
 def test_a_later_policy_takes_effect_and_its_targets_are_read(site):
     cluster = site.cluster
     site.run()
