@@ -64,6 +64,7 @@ struct pass {
     int64_t leased;         /* skipped records */
     json_t *retracted;      /* the subjects that the first read has found (subject_set.h) */
     int64_t retracted_late; /* subjects whose records may have been imported */
+    bool has_found_author;  /* at the path of --origin-author, in any document */
     bool awaits_summary;    /* there are lines of an export since the last summary */
     struct sr_buf key;
     struct sr_buf value;
@@ -286,6 +287,7 @@ static int process_document(struct pass *pass, struct sr_bytes line, struct sr_e
         SR_TRY(import_origin_of_document(document.root, &format->time_path,
                                          format->has_author ? &format->author_path : NULL, &origin,
                                          err));
+        pass->has_found_author |= origin.author[0] != 0;
     }
     add_version(pass, line, format->has_origins ? &origin : NULL);
     return SR_OK;
@@ -319,6 +321,7 @@ static int process_version(struct pass *pass, const json_t *object, struct sr_er
 
 static int process_record(struct pass *pass, const json_t *object, struct sr_err *err)
 {
+    bool was_incomplete = pass->awaits_summary;
     pass->awaits_summary |=
         json_object_get(object, "mod_revision") != NULL || has_type(object, "omitted");
     if (has_type(object, "omitted") || has_type(object, "unreadable")) {
@@ -326,6 +329,9 @@ static int process_record(struct pass *pass, const json_t *object, struct sr_err
     }
     if (pass->blob_offset < pass->blob_size) {
         return process_blob_data(pass, object, err);
+    }
+    if (has_type(object, "header") && was_incomplete && !option_is_set(pass->ctx, "--partial")) {
+        return sr_err_set(err, SR_INVALID, "the preceding export does not end with its summary");
     }
     if (has_type(object, "header") || has_type(object, "summary")) {
         pass->awaits_summary = has_type(object, "header");
@@ -442,6 +448,10 @@ static int run_pass(struct pass *pass, struct sr_err *err)
     SR_AUTO(import_keys_close) struct import_keys keys = SR_TAKE(pass->keys);
     SR_TRY(status);
     SR_TRY(import_keys_check(&keys, err));
+    /* The authors could not be added later, because the same times would then be rejected. */
+    if (pass->format->has_author && pass->checked.done > 0 && !pass->has_found_author) {
+        return sr_err_set(err, SR_INVALID, "no line has a value at the path of --origin-author");
+    }
     if (pass->blob_offset != pass->blob_size) {
         return sr_err_set(err, SR_INVALID, "the last blob is incomplete");
     }
@@ -472,6 +482,11 @@ static int report(const struct pass *pass)
     if (outdated > 0) {
         output_result(NULL, "skipped %" PRId64 " whose keys have a write at their time or later\n",
                       outdated);
+    }
+    if (pass->loader->doubtful > 0) {
+        return output_failure(
+            pass->ctx->command, EXIT_FAILED, "check the history of the keys that the warnings name",
+            "%" PRId64 " skipped versions may never have been imported", pass->loader->doubtful);
     }
     return pass->retracted_late == 0
                ? EXIT_DONE

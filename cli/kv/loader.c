@@ -7,6 +7,7 @@
 #include "cli/kv/loader.h"
 
 #include "base/crc32.h"
+#include "proto/history.pb-c.h"
 #include "proto/message.h"
 
 #define BATCH_BYTES_MAX ((size_t)512 * 1024)
@@ -50,6 +51,36 @@ static bool has_error(const struct strongroom_result *result, enum sr_api_error 
     return result->code != STRONGROOM_OK && sr_api_error_of_name(result->reason) == error;
 }
 
+/* Whether the newest version of @key is an imported one. Otherwise an application has written the
+ * key, and the cluster may never have had the version that it has just rejected. */
+static bool was_imported(struct command_context *ctx, struct sr_bytes key)
+{
+    struct sr_remote *remote = command_remote(ctx);
+    Strongroom__V1__HistoryRequest request = STRONGROOM__V1__HISTORY_REQUEST__INIT;
+    request.key = sr_binary_from(key);
+    request.limit = 1;
+    const Strongroom__V1__HistoryResponse *response = (const void *)sr_remote_call(
+        remote, SR_METHOD_HISTORY_LIST, REMOTE_READ, &request.base, NULL, &(struct sr_err){0});
+    bool is_imported =
+        response != NULL && response->n_versions > 0 && response->versions[0]->origin != NULL;
+    sr_arena_reset(&remote->arena);
+    return is_imported;
+}
+
+/* Counts the only version of the batch, which the cluster has rejected as outdated. */
+static void skip_outdated(struct loader *loader)
+{
+    loader->outdated++;
+    if (!was_imported(loader->ctx, sr_buf_bytes(&loader->last_key))) {
+        SR_AUTO(sr_buf_wipe) struct sr_buf shown = {0};
+        text_escape(text_of(&loader->last_key), false, &shown);
+        output_warning("a version of %.*s may be missing: the key has a later write that was not "
+                       "imported, or you may not read it",
+                       (int)shown.size, (const char *)shown.data);
+        loader->doubtful++;
+    }
+}
+
 /* Commits @batch, and waits for the result. The library's transactions have no origins. */
 static void commit_with_origins(struct loader *loader, struct loader_batch *batch)
 {
@@ -58,11 +89,12 @@ static void commit_with_origins(struct loader *loader, struct loader_batch *batc
                           text_of(&loader->with_origins), NULL, command_result(ctx));
     loader->is_resuming = loader->is_resuming && has_error(ctx->result, SR_API_ORIGIN_OUTDATED);
     if (loader->is_resuming) {
-        loader->outdated += (int64_t)batch->count;
+        skip_outdated(loader);
     } else {
         handle_result(loader, ctx->result, batch->count);
     }
     sr_buf_wipe(&loader->with_origins);
+    sr_buf_wipe(&loader->last_key);
     batch->count = 0;
 }
 
@@ -163,6 +195,8 @@ void loader_put_with_origin(struct loader *loader, struct strongroom_bytes key,
     }
     if (loader->exit_code == EXIT_DONE) {
         batch->hashes[batch->count++] = hash;
+        sr_buf_wipe(&loader->last_key);
+        sr_buf_append(&loader->last_key, key.data, key.size);
         sr_buf_reserve_wiping(&loader->with_origins, size);
         sr_message_append(&loader->with_origins, &txn.base);
     }

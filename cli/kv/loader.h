@@ -32,7 +32,9 @@ struct loader {
     struct sr_buf with_origins;
     /* Set by the caller: skip versions with origins until the cluster accepts one. */
     bool is_resuming;
-    int64_t outdated; /* the versions that were skipped */
+    int64_t outdated;       /* the versions that were skipped */
+    int64_t doubtful;       /* those of them that an earlier run may not have imported */
+    struct sr_buf last_key; /* of the batch with origins */
 };
 
 /* Connects, and prepares for @total records, or 0 if that is unknown. */

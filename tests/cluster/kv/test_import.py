@@ -91,6 +91,7 @@ def test_versions_keep_their_order_and_are_imported_once(sr, tmp_path):
 
     # The history of one cluster can move to another. A version that was not imported gets its first origin then.
     sr("put", PLAN, "run")
+    assert PLAN + " may be missing" in sr.fails(1, "import", tmp_path / "in", "--keep-origin", "--resume")
     history = sr("history", PLAN, "--values", "--oldest-first", "--json")
     sr("import", "-", "--keep-origin", stdin=history.replace(PLAN.encode(), b"copy"))
     assert origins(sr) == [*ORIGINS, None] and origins(sr, "copy")[:3] == ORIGINS
@@ -98,6 +99,9 @@ def test_versions_keep_their_order_and_are_imported_once(sr, tmp_path):
 
     document = resource("9", "Patient/9", meta={"lastUpdated": "2019-03-01T11:00:00.123456+01:00"}, by="dr-jones")
     paths = "--origin-time=$.meta.lastUpdated", "--origin-author=$.by"
+    assert "no line has" in sr.fails(
+        2, "import", write(tmp_path / "in", [document]), *BY_PATIENT, paths[0], paths[1] + "x"
+    )
     sr("import", write(tmp_path / "in", [document]), *BY_PATIENT, *paths)
     assert origins(sr, "person/9/Observation/9") == [{"time": "2019-03-01T10:00:00.123Z", "author": "dr-jones"}]
 
