@@ -136,11 +136,11 @@ def test_every_member_has_the_changes_that_were_backed_up_later(site):
 
 
 def test_a_unique_index_that_was_redefined_still_rejects_duplicates(site):
-    cluster, create = site.cluster, "index create mail --keys staff/* --field $.mail --unique"
+    cluster, create = site.cluster, "index create badge --keys staff/* --field $.badge --unique"
     site.run()
-    run(cluster, 'put staff/1 {"mail":"a"}', create)
+    run(cluster, 'put staff/1 {"badge":"a"}', create)
     stop_standbys(site)
-    unwitnessed(cluster, "index drop mail")
+    unwitnessed(cluster, "index drop badge")
     unwitnessed(cluster, f"pending confirm {cli_json(cluster, 'pending', 'list')[0]['id']}", client="root")
     wait_for(lambda: not cli_json(cluster, "index", "list"), "the drop")
     unwitnessed(cluster, create + " --ignore-case")
@@ -149,7 +149,7 @@ def test_a_unique_index_that_was_redefined_still_rejects_duplicates(site):
     start_standbys(site)
     assert promote(site).returncode == 1  # the later definition is omitted
     cluster.wait_ready()
-    assert cluster.strongroom("put", "staff/2", '{"mail":"a"}', check=False).returncode == 4
+    assert cluster.strongroom("put", "staff/2", '{"badge":"a"}', check=False).returncode == 4
 
 
 def test_a_later_policy_takes_effect_and_its_targets_are_read(site):
